@@ -135,7 +135,7 @@ std::optional<sgd::TableFormat> find_table_format(const std::filesystem::path& p
 
 sgd::PredictionFormat select_prediction_format(const Options& options) {
   if (options.binary_scores) return sgd::PredictionFormat::kBinaryScores;
-  if (options.probabilities) return sgd::PredictionFormat::kProbabilities;
+  if (options.probabilities || options.top) return sgd::PredictionFormat::kProbabilities;
   return options.scores ? sgd::PredictionFormat::kScores : sgd::PredictionFormat::kLabels;
 }
 
@@ -167,11 +167,13 @@ sgd::Result<sgd::PredictionStats> predict_input(const Options& options, const Lo
                 .use = sgd::TableUse::kPredict,
                 .keeps_records = table.has_value(),
                 .keeps_terms = options.contributions,
-                .model_features = model.feature});
+                .model_features = model.feature,
+                .kept_columns = options.kept_columns});
   if (!source) return std::unexpected(source.error());
 
   // Keep the input's byte order mark, which Excel needs to detect UTF-8.
-  if (table && sgd::read_file_prefix(options.data, 3) == sgd::kByteOrderMark) {
+  const bool is_table_file = table && find_table_format(options.output);
+  if (is_table_file && sgd::read_file_prefix(options.data, 3) == sgd::kByteOrderMark) {
     static_cast<void>(write(sgd::kByteOrderMark));
   }
 
@@ -181,7 +183,8 @@ sgd::Result<sgd::PredictionStats> predict_input(const Options& options, const Lo
   const sgd::PredictionOptions prediction{.table = table,
                                           .is_converted = is_converted,
                                           .reading = reading,
-                                          .format = select_prediction_format(options)};
+                                          .format = select_prediction_format(options),
+                                          .top = options.top};
   auto stats = sgd::predict_source(**source, input.name(), predictor, prediction, write);
   display.finish();
   if (!stats) return stats;
@@ -260,16 +263,30 @@ DataResult<LocatedInput> locate_prediction_input(const Options& options,
   return locate_input(options.data, format, sgd::DataSplit::kTest);
 }
 
-/// Checks that `model` can give the requested --probabilities and --contributions for `source`.
+/// Checks that `model` can give --probabilities, --top, --keep and --contributions for `source`.
 /// Warns if class weights have shifted the probabilities.
 DataResult<void> validate_prediction_extras(const Options& options, const sgd::LinearModel& model,
                                             const sgd::DataSource& source) {
-  if (options.probabilities) {
+  if (options.probabilities || options.top) {
     if (const auto valid = sgd::validate_probability_support(model); !valid) {
-      return data_failure(kBadData, options.model.string() + ": " + valid.error());
+      const std::string prefix = options.top ? "--top: " : "";
+      return data_failure(kBadData, prefix + options.model.string() + ": " + valid.error());
     }
     if (sgd::has_shifted_probabilities(model)) {
       report_data_warning(options.model.string() + ": " + sgd::kShiftedProbabilitiesWarning);
+    }
+  }
+
+  if (!options.kept_columns.empty()) {
+    if (!sgd::can_predict_table(model)) {
+      return data_failure(
+          kBadData,
+          "--keep: the model was not trained on a table, so its input has no columns to keep");
+    }
+    if (!source.format) {
+      return data_failure(kBadData,
+                          "--keep: expected a table, but " + source.name() +
+                              " is read as numeric rows; pass the original file, or add --from");
     }
   }
 
@@ -330,9 +347,9 @@ int predict_and_report(const Options& options, const sgd::LinearModel& model,
   const sgd::Predictor predictor(model, classes);
 
   // If the input and the output are both tables, the output repeats the input's columns.
-  const auto table = uses_recipe && sgd::can_predict_table(model)
-                         ? find_table_format(options.output)
-                         : std::nullopt;
+  auto table = uses_recipe && sgd::can_predict_table(model) ? find_table_format(options.output)
+                                                            : std::nullopt;
+  if (!table && !options.kept_columns.empty()) table = sgd::TableFormat::kCsv;
   if (const auto valid = validate_prediction_output(options, predictor, table.has_value());
       !valid) {
     return fail_prediction(valid.error());

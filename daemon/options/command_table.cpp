@@ -104,7 +104,7 @@ constexpr CommandSpec kCommands[] = {
      "hogwild predict my.model new.csv --probabilities --output predicted.csv\n"
      "hogwild predict my.model test.csv --report metrics.json\n",
      kPredictShorthands,
-     "output probabilities scores contributions threshold from label report"},
+     "output keep top probabilities scores contributions threshold from label report"},
     {kServeCommand, "serve", "Answer HTTP requests for predictions with a model", kServeArguments,
      "hogwild serve my.model                      # at http://127.0.0.1:8080\n"
      "hogwild serve my.model --http 0.0.0.0:8080  # for other machines too\n"

@@ -336,6 +336,14 @@ constexpr OptionSpec kOptions[] = {
     {"output", kOutputFileValue, kPredictCommand, {}, "standard output",
      "Write to this file; a .csv keeps the input columns. It has one prediction per row.",
      member_target<&Options::output>()},
+    {"keep", "COLUMN", kPredictCommand, {}, "all columns for a .csv or .tsv, otherwise none",
+     "Copy only these columns, such as id,url. Their values stay unchanged. The output is then a "
+     "table with a header, also on standard output.",
+     parsed_target<parse_value<std::string>, &Options::kept_columns>()},
+    {"top", "K", kPredictCommand, {}, "off",
+     "Print the K likeliest classes with probabilities. The predicted class comes first, even if a "
+     "--threshold has chosen the less likely of two. The model needs the logistic loss.",
+     member_target<&Options::top>(), ValueRange{1, 1'000'000}},
     {"scores", {}, kPredictCommand, {}, "labels",
      "Also print the scores. That is `w*x + b`, or LABEL:SCORE per class for a multiclass model.",
      member_target<&Options::scores>()},

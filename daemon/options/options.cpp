@@ -452,6 +452,10 @@ void validate_combinations(const Options& options, UsageErrors& errors) {
                 "--binary-scores: it replaces --scores and --probabilities");
   errors.add_if(options.scores && options.probabilities,
                 "--scores and --probabilities: use only one of them");
+  errors.add_if(options.top && (options.scores || options.binary_scores),
+                "--top: it prints probabilities; omit --scores and --binary-scores");
+  errors.add_if(options.binary_scores && !options.kept_columns.empty(),
+                "--keep and --binary-scores: use only one of them");
 
   const bool uploads_report = options.command == kReportCommand && !options.upload.empty();
   errors.add_if(

@@ -227,6 +227,9 @@ struct Options : NodeOptions {
   bool probabilities = false;    ///< True to print the probability of each class.
   bool contributions = false;    ///< True to print each term's part of the scores.
   bool keeps_state = false;      ///< True if `export` keeps the training state.
+  /// The columns that `predict` copies into its output. If empty, a table gets all columns.
+  std::vector<std::string> kept_columns;
+  std::optional<std::size_t> top;  ///< The number of likeliest classes that `predict` prints.
   OutputFormat format = OutputFormat::kText;
 
   // status, members, stop, leave, watch

@@ -38,9 +38,9 @@ class PredictionWriter {
 
     out += R"(,"score":)";
     http::append_json(out, score);
-    if (row.scores.size() > 1) append_by_class(R"(,"scores":)", row.scores, out);
-    append_by_class(R"(,"probabilities":)", row.probabilities, out);
-    if (!row.contributions.empty()) append_contributions(row.contributions, out);
+    if (row.scores.size() > 1) append_by_class(R"(,"scores":)", row, row.scores, out);
+    append_by_class(R"(,"probabilities":)", row, row.probabilities, out);
+    if (!row.contributions.empty()) append_contributions(row, out);
     out += '}';
   }
 
@@ -61,32 +61,33 @@ class PredictionWriter {
     if (model_.is_multilabel) out += ']';
   }
 
-  /// Appends `prefix` and an object with one of `values` per class, or null if there are none.
-  void append_by_class(std::string_view prefix, std::span<const double> values,
-                       std::string& out) const {
+  /// Appends `prefix` and an object with the `values` of the classes that `row` reports, or null.
+  void append_by_class(std::string_view prefix, const sgd::RowPrediction& row,
+                       std::span<const double> values, std::string& out) const {
     out += prefix;
-    for (std::size_t i = 0; i < values.size(); ++i) {
-      out += i == 0 ? '{' : ',';
-      http::append_quoted(out, names_[i]);
+    for (std::size_t rank = 0; rank < row.count_reported(values); ++rank) {
+      const std::size_t label = row.find_reported(rank);
+      out += rank == 0 ? '{' : ',';
+      http::append_quoted(out, names_[label]);
       out += ':';
-      http::append_json(out, values[i]);
+      http::append_json(out, values[label]);
     }
     out += values.empty() ? "null" : "}";
   }
 
   /// Appends each term's part of the score, by class if the model has several outputs.
-  /// `contributions` has the shape [outputs, terms].
-  void append_contributions(std::span<const double> contributions, std::string& out) const {
+  /// `row.contributions` has the shape [outputs, terms].
+  void append_contributions(const sgd::RowPrediction& row, std::string& out) const {
     std::vector<double> by_class(model_.output_count());
     out += R"(,"contributions":{)";
     for (std::size_t i = 0; i < terms_.size(); ++i) {
       for (std::size_t c = 0; c < by_class.size(); ++c) {
-        by_class[c] = contributions[c * terms_.size() + i];
+        by_class[c] = row.contributions[c * terms_.size() + i];
       }
 
       http::append_key(out, terms_[i]);
       if (by_class.size() > 1) {
-        append_by_class(/*prefix=*/"", by_class, out);
+        append_by_class(/*prefix=*/"", row, by_class, out);
       } else {
         http::append_json(out, by_class[0]);
       }
@@ -104,18 +105,20 @@ class PredictionWriter {
 
 std::expected<std::string, std::string> predict_as_json(const JsonInput& input,
                                                         const sgd::Predictor& predictor,
-                                                        std::span<const std::string> class_names) {
+                                                        std::span<const std::string> class_names,
+                                                        sgd::TopCount top) {
   const PredictionWriter writer(predictor, class_names);
   std::string out = R"({"predictions":[)";
 
   // Rows beyond the size limit are skipped, and then make the request fail.
   std::size_t written = 0;
-  predictor.for_each_prediction(input.rows, [&](const sgd::RowPrediction& row) {
+  const auto append_row = [&](const sgd::RowPrediction& row) {
     if (out.size() > kMaxJsonResponseBytes) return;
     if (written > 0) out += ',';
     writer.append(row, out);
     ++written;
-  });
+  };
+  predictor.for_each_prediction(input.rows, append_row, top);
   if (written < input.rows.row_count()) {
     return std::unexpected(fmt::format(
         "expected about {} rows at most, since a response is limited to {} bytes; got {}", written,

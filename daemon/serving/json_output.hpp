@@ -14,6 +14,6 @@ namespace hogwild::daemon {
 /// is empty, labels are written as numbers. Returns a message if the response would exceed 16 MiB.
 [[nodiscard]] std::expected<std::string, std::string> predict_as_json(
     const JsonInput& input, const sgd::Predictor& predictor,
-    std::span<const std::string> class_names);
+    std::span<const std::string> class_names, sgd::TopCount top);
 
 }  // namespace hogwild::daemon

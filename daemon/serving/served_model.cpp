@@ -27,6 +27,8 @@ using http::RowFormat;
 
 /// Bounds the response size: a row of two bytes can produce one score per class.
 constexpr std::size_t kMaxScoresPerRequest = std::size_t{1} << 19U;
+/// Bounds the time of a request with ?top, which computes more scores than it returns.
+constexpr std::size_t kMaxRankedScoresPerRequest = 16 * kMaxScoresPerRequest;
 
 /// Describes the columns that a request should have, for GET /v1/model.
 std::vector<http::InputColumn> list_input_columns(const sgd::Recipe& recipe) {
@@ -60,12 +62,7 @@ sgd::Result<sgd::ConvertedChunk> parse_request_rows(
   auto chunk =
       sgd::make_table_chunk("body", std::move(body), {.format = recipe.format, .recipe = &recipe});
   if (!chunk) return std::unexpected(chunk.error());
-  auto converted = converter->convert(*chunk, /*names=*/nullptr, keeps_terms);
-  if (!converted) return std::unexpected(converted.error());
-
-  // Keep the text of the rows, because a CSV response repeats the input's columns.
-  converted->rows.records = std::make_shared<const sgd::TableChunk>(std::move(*chunk));
-  return converted;
+  return converter->convert(*chunk, /*names=*/nullptr, keeps_terms);
 }
 
 /// Returns `body` without a byte order mark and leading white space.
@@ -154,8 +151,10 @@ http::ModelSummary describe_model_file(const sgd::LinearModel& model,
 
 ServedModel::ServedModel(sgd::LinearModel model) : model_(std::move(model)) {
   if (model_.recipe) {
-    converter_.emplace(*model_.recipe, sgd::ConversionOptions{.use = sgd::TableUse::kPredict,
-                                                              .model_features = model_.feature});
+    converter_.emplace(*model_.recipe,
+                       sgd::ConversionOptions{.use = sgd::TableUse::kPredict,
+                                              .model_features = model_.feature,
+                                              .keeps_records = sgd::can_predict_table(model_)});
   }
 }
 
@@ -226,7 +225,7 @@ ServedModel::Answer ServedModel::predict_json(const http::PredictionQuery& query
 
   counters.add_rows(input->rows.row_count());
   if (model_.recipe) counters.add_values(*model_.recipe, input->stats);
-  return predict_as_json(*input, predictor_, class_names());
+  return predict_as_json(*input, predictor_, class_names(), query.top);
 }
 
 // Answers a request whose body is CSV, text or svmlight.
@@ -260,8 +259,9 @@ ServedModel::Answer ServedModel::predict_lines(const http::PredictionQuery& quer
   // By default, a table gets a column with the predicted label. Other output also has the scores.
   using enum sgd::PredictionFormat;
   const sgd::PredictionFormat default_format = sgd::can_predict_table(model_) ? kLabels : kScores;
-  auto lines = sgd::predict_batch(input->rows, predictor_,
-                                  query.with_probabilities ? kProbabilities : default_format);
+  auto lines =
+      sgd::predict_batch(input->rows, predictor_,
+                         query.with_probabilities ? kProbabilities : default_format, query.top);
   if (!lines) return std::unexpected(lines.error().message());
 
   counters.add_rows(input->rows.row_count());
@@ -274,9 +274,14 @@ std::expected<void, std::string> ServedModel::validate_row_count(
     std::size_t rows, const http::PredictionQuery& query) const {
   const std::size_t parts = query.with_contributions ? predictor_.contribution_names().size() : 0;
   const std::size_t scores_per_row = model_.output_count() * (1 + parts);
-  if (rows * scores_per_row <= kMaxScoresPerRequest) return {};
+  std::size_t max_rows = kMaxScoresPerRequest / scores_per_row;
+  if (query.top && *query.top < scores_per_row && !query.with_contributions) {
+    max_rows =
+        std::min(kMaxScoresPerRequest / *query.top, kMaxRankedScoresPerRequest / scores_per_row);
+  }
+  if (rows <= max_rows) return {};
   return std::unexpected(fmt::format("expected {} rows at most, since each has {} scores; got {}",
-                                     kMaxScoresPerRequest / scores_per_row, scores_per_row, rows));
+                                     max_rows, scores_per_row, rows));
 }
 
 std::span<const std::string> ServedModel::class_names() const {

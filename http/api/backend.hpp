@@ -46,6 +46,8 @@ struct PredictionQuery {
   std::optional<RowFormat> from{};  ///< Empty if the request names no format.
   bool with_probabilities = false;  ///< True to return class probabilities instead of scores.
   bool with_contributions = false;  ///< True to add each term's part of the scores.
+  /// If set, only this many likeliest classes are returned. It implies `with_probabilities`.
+  std::optional<std::size_t> top{};
 };
 
 /// The result of a Backend call: a value, or the error to send to the client.

@@ -60,9 +60,9 @@ constexpr std::string_view kDocumentTemplate = R"({
               "score": {"type": ["number", "null"],
                 "description": "With two classes, the score of positive_class in /v1/model. Otherwise the highest score."},
               "scores": {"type": "object", "additionalProperties": {"type": ["number", "null"]},
-                "description": "The score of each class, if the model has more than one score."},
+                "description": "The score of each class, or of the classes of ?top, if the model has more than one score."},
               "probabilities": {"type": ["object", "null"], "additionalProperties": {"type": ["number", "null"]},
-                "description": "The probability of each class; null if the model has no probabilities."},
+                "description": "The probability of each class, or of the classes of ?top; null if the model has no probabilities."},
               "contributions": {"type": "object", "additionalProperties": {
                   "type": ["number", "null", "object"], "additionalProperties": {"type": ["number", "null"]}},
                 "description": "With ?contributions, the part of the score of each term and of the intercept. With several scores, each part is keyed by class."}
@@ -102,6 +102,8 @@ constexpr std::string_view kParameterSchemas = R"({
     "description": "The text to report as the stop_reason of the run."},
   "since": {"type": "integer", "minimum": 0, "description": "Returns only log lines with a greater sequence number, or history rows with more updates."},
   "state": {"enum": ["alive", "suspect", "dead", "left"], "description": "Returns only members in this state."},
+  "top": {"type": "integer", "minimum": 1, "maximum": 1000000,
+    "description": "Returns the probabilities and scores of only this many likeliest classes, starting with the predicted class. Returns 400 if the model has no probabilities."},
   "verbose": {"enum": ["", "1", "true"], "description": "Lists the individual checks."}
 })";
 

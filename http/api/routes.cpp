@@ -277,6 +277,8 @@ HandlerResult post_predict(const ApiCall& call) {
   if (!probabilities) return make_parameter_error("probabilities", "given without a value");
   const auto contributions = call.get_flag("contributions");
   if (!contributions) return make_parameter_error("contributions", "given without a value");
+  const auto top = parse_integer<std::size_t>(call.target.find("top").value_or(""), 1, 1'000'000);
+  if (!top && call.target.find("top")) return make_parameter_error("top", "from 1 to 1000000");
   const auto from = select_row_format(call);
   if (!from && call.target.find("from")) {
     return make_parameter_error("from", "json, csv, text or svmlight");
@@ -285,8 +287,9 @@ HandlerResult post_predict(const ApiCall& call) {
   if (call.backend.model_tag().empty()) return make_error_response(503, kNoModelMessage);
   return defer_prediction(call.backend, {.rows = call.request.body(),
                                          .from = from,
-                                         .with_probabilities = *probabilities,
-                                         .with_contributions = *contributions});
+                                         .with_probabilities = *probabilities || top.has_value(),
+                                         .with_contributions = *contributions,
+                                         .top = top});
 }
 
 /// Responds with the embedded file `name` of the web page, compressed if the client accepts gzip.
@@ -389,7 +392,7 @@ constexpr Route kRoutes[] = {
     {"GET", "/v1/config", "all settings", {"format"}, get<&Backend::config>, "Config"},
     {"GET", "/v1/openapi.json", "this API as an OpenAPI document", {}, get_openapi, kJsonType, kShared},
     {"POST", "/v1/predict", "predict rows of JSON, CSV, text or svmlight",
-     {"from", "probabilities", "contributions"}, post_predict, "Predictions", kShared},
+     {"from", "probabilities", "contributions", "top"}, post_predict, "Predictions", kShared},
     {"POST", "/v1/stop", "end the run; ?reason=", {"reason"}, post_stop},
     {"POST", "/v1/leave", "leave the cluster and exit", {}, post_leave},
     {"POST", "/v1/join", "join a cluster; ?address=HOST:PORT", {"address"}, post_join},

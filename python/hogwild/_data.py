@@ -310,7 +310,7 @@ def _write_frame_file(file: BinaryIO, parts: Iterable[Rows], layout: _Layout) ->
     file.write(_FRAME_FILE_MAGIC)
     for rows in parts:
         table = _arrange_columns(rows, layout)
-        fields = [Field.create(field.name, field.type, find_writer_type(field.type)) for field in table.schema]
+        fields = [Field.create(field, find_writer_type(field.type)) for field in table.schema]
 
         fitting_rows = _BATCH_BYTES * len(table) // max(1, table.nbytes)
         batch_rows = int(np.clip(fitting_rows, _MIN_BATCH_ROWS, _MAX_BATCH_ROWS))

@@ -32,7 +32,7 @@ import pyarrow as pa
 import pyarrow.parquet as pq
 from pyarrow import fs
 
-from ._arrow import Field, WriterType, encode_batch, find_writer_type
+from ._arrow import Field, WriterType, encode_batch, find_writer_type, flatten_arrays, flatten_schema, is_nested
 
 # The types of the frames of a response. The last three report errors; see _classify().
 _DATA, _END, _INVALID, _UNREADABLE, _INACCESSIBLE = range(5)
@@ -146,12 +146,12 @@ def _describe_period_column(field: pa.Field) -> Column:
     if frequency not in _PERIOD_MONTHS | _PERIOD_SECONDS:
         return Column(f"period[{frequency}]", field=None)
 
-    starts = Field.create(field.name, pa.timestamp("s"), WriterType.TIME)
+    starts = Field.create(field.with_type(pa.timestamp("s")), WriterType.TIME)
     return Column("period", starts, restore=lambda array: _convert_periods(array, frequency))
 
 
-def _describe_columns(parquet: pq.ParquetFile) -> dict[str, Column]:
-    """Return the columns of a file by name. The metadata supply the meaning that pyarrow's types have lost."""
+def _describe_columns(parquet: pq.ParquetFile, schema: pa.Schema) -> dict[str, Column]:
+    """Return the columns of a file's flat `schema` by name. The metadata supply the meaning that the types lack."""
     stored = {column.path: column for column in parquet.schema}
     metadata = parquet.metadata.metadata or {}
     categories = _find_pandas_categories(metadata)
@@ -171,13 +171,17 @@ def _describe_columns(parquet: pq.ParquetFile) -> dict[str, Column]:
         is_int96 = name in stored and stored[name].physical_type == "INT96"
         if is_int96 and b"ARROW:schema" not in metadata:
             utc = pa.timestamp(type_.unit, "UTC")
-            return Column(str(utc), Field.create(name, utc, writer_type), restore=lambda array: array.cast(utc))
+            return Column(str(utc), Field.create(field.with_type(utc), writer_type), lambda array: array.cast(utc))
 
         if (field.metadata or {}).get(b"ARROW:extension:name") == b"pandas.period":
             return _describe_period_column(field)
-        return Column(str(type_), Field.create(name, type_, writer_type))
+        return Column(str(type_), Field.create(field, writer_type))
 
-    return {field.name: describe(field) for field in parquet.schema_arrow}
+    return {field.name: describe(field) for field in schema}
+
+
+def _flatten(batch: pa.RecordBatch) -> pa.RecordBatch:
+    return pa.record_batch(list(flatten_arrays(batch.columns)), flatten_schema(batch.schema).names)
 
 
 class File:
@@ -194,7 +198,8 @@ class File:
                 self.digest = hashlib.sha256(source.read()).digest()
 
             self.metadata = parquet.metadata
-            self.columns = _describe_columns(parquet)
+            self.schema = flatten_schema(parquet.schema_arrow)
+            self.columns = _describe_columns(parquet, self.schema)
             self.rows = sum(self.metadata.row_group(i).num_rows for i in range(self.metadata.num_row_groups))
 
     def _stat(self) -> tuple[int, int]:
@@ -230,7 +235,9 @@ class File:
 
     def read(self, group: int, needed: set[str], batch_rows: int, is_whole: bool) -> Iterator[pa.RecordBatch]:
         """Yield the needed columns of a row group. If `is_whole`, fetch them at once, which takes fewer requests."""
+        # pyarrow takes "a.b" for a path, and returns the struct `a` with only the requested fields.
         columns = [name for name, column in self.columns.items() if name in needed and column.field]
+        has_structs = any(is_nested(field) for field in self.schema if field.name in needed)
 
         def decode(source: pa.NativeFile, pre_buffer: bool = False) -> Iterator[pa.RecordBatch]:
             parquet = pq.ParquetFile(
@@ -251,7 +258,7 @@ class File:
             missing_rows = self.metadata.row_group(group).num_rows
             for batch in decode(source, pre_buffer=is_whole):
                 missing_rows -= len(batch)
-                yield batch
+                yield _flatten(batch) if has_structs and columns else batch
             if missing_rows:
                 raise ValueError(f"row group {group + 1} has another number of rows than the footer states")
 
@@ -421,6 +428,22 @@ def _describe_column_problem(name: str, files: list[File]) -> str | None:
     )
 
 
+def _list_warnings(fields: list[pa.Field], files: list[File]) -> Iterator[str]:
+    """Yield a warning for each column with a problem. Nested fields often vary between files, and share one warning."""
+    nested = []
+    for field in fields:
+        if warning := _describe_column_problem(field.name, files):
+            if is_nested(field):
+                nested.append(warning)
+            else:
+                yield warning
+
+    if len(nested) > 1:
+        yield f"{nested[0]} (in all, {len(nested)} nested fields are missing or unreadable in some files)"
+    else:
+        yield from nested
+
+
 class Table:
     """The files of one input. Each public method answers a request, and open() comes first."""
 
@@ -430,11 +453,10 @@ class Table:
 
         # The table has the columns of all files, except the unnamed index that pandas stores. A column's null field
         # stands in for it in a batch that lacks its values.
-        names = dict.fromkeys(name for file in self._files for name in file.columns)
+        by_name = {field.name: field for file in self._files for field in file.schema}
+        fields = [field for name, field in by_name.items() if not name.startswith("__index_level_")]
         self._null_fields = {
-            name: Field.create(name, pa.null(), WriterType.UNKNOWN)
-            for name in names
-            if not name.startswith("__index_level_")
+            field.name: Field.create(field.with_type(pa.null()), WriterType.UNKNOWN) for field in fields
         }
 
         # A segment is one row group, or several if there are too many. A table without rows has one empty segment.
@@ -446,9 +468,7 @@ class Table:
         yield self._encode(n_rows=0, columns={}, arrays={})
         yield _join(*(file.name for file in self._files))
         yield _join(*_compute_version(self._files), *segment_bytes)
-        for name in self._null_fields:
-            if warning := _describe_column_problem(name, self._files):
-                yield _join(warning)
+        yield from map(_join, _list_warnings(fields, self._files))
 
     def version(self) -> Frames:
         """Look at the files again, so that the program can tell whether they have changed."""

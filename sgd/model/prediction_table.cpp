@@ -9,7 +9,7 @@
 
 #include "sgd/base/decimal.hpp"
 #include "sgd/base/parallel.hpp"
-#include "sgd/table/readers/batch_reader.hpp"
+#include "sgd/table/features/kept_values.hpp"
 #include "sgd/table/recipe/input_schema.hpp"
 
 namespace hogwild::sgd {
@@ -21,26 +21,29 @@ char choose_output_delimiter(TableFormat format, const TableFile& input) {
   return input.decimal_separator == ',' ? ';' : ',';
 }
 
-/// Appends predictions to the records of CSV chunks, as new columns.
+/// Appends predictions to the kept columns of a table, as new columns.
 /// Thread safety: join() may be called concurrently.
 class TableJoiner {
  public:
   /// Creates a joiner that writes the format `table`, with the columns of the batch `first`.
-  TableJoiner(const Predictor& predictor, PredictionFormat format, const RowBatch& first,
-              TableFormat table)
+  TableJoiner(const Predictor& predictor, PredictionFormat format, TopCount top,
+              const RowBatch& first, TableFormat table)
       : predictor_(predictor),
         format_(format),
-        first_file_(first.records->file),
+        top_(top),
+        first_(first.kept),
         has_contributions_(first.term_entries != nullptr),
-        delimiter_(choose_output_delimiter(table, *first_file_)) {}
+        delimiter_(choose_output_delimiter(table, first_->file())) {}
 
-  /// Returns the header line, or nothing if the input has none.
+  /// Returns the header line, or nothing if the output repeats a whole table that has none.
   [[nodiscard]] std::string format_header(const Recipe& recipe) const {
-    if (!first_file_->has_header) return {};
+    if (!first_->is_selection() && !first_->file().has_header) return {};
 
     // Start with the columns of the input. A new column gets underscores until its name is unique.
-    std::vector<std::string> names = first_file_->names;
-    std::ranges::copy(first_file_->header, names.begin());  // Repeated names stay as they were.
+    std::vector<std::string> names = first_->names();
+    if (!first_->is_selection()) {
+      std::ranges::copy(first_->file().header, names.begin());  // Repeated names stay as they were.
+    }
     std::set<std::string> taken(names.begin(), names.end());
     const auto add = [&](std::string name) {
       while (taken.contains(name)) name += '_';
@@ -48,10 +51,18 @@ class TableJoiner {
       names.push_back(std::move(name));
     };
 
-    add("predicted_" + (recipe.label_column.empty() ? "label" : recipe.label_column));
+    const std::string predicted =
+        "predicted_" + (recipe.label_column.empty() ? "label" : recipe.label_column);
+    add(predicted);
     const LinearModel& model = predictor_.model();
     const bool has_scores = format_ == PredictionFormat::kScores;
-    if (format_ != PredictionFormat::kLabels && !model.is_regression()) {
+    if (top_) {
+      add("probability");
+      for (std::size_t rank = 2; rank <= std::min(*top_, model.labels.size()); ++rank) {
+        add(predicted + "_" + std::to_string(rank));
+        add("probability_" + std::to_string(rank));
+      }
+    } else if (format_ != PredictionFormat::kLabels && !model.is_regression()) {
       // Two classes have a single score, which belongs to the first class.
       const std::size_t count = has_scores ? model.output_count() : model.labels.size();
       for (std::size_t i = 0; i < count; ++i) {
@@ -72,47 +83,40 @@ class TableJoiner {
 
   /// Appends the records of `batch` to `out`, each extended by its prediction.
   [[nodiscard]] Result<PredictionStats> join(const RowBatch& batch, std::string& out) const {
-    const TableChunk& chunk = *batch.records;
+    const KeptValues& kept = *batch.kept;
 
-    // Find each output column in this batch's file,
-    // which may order its columns unlike the first file.
-    std::vector<std::size_t> fields;
-    for (const std::string& name : first_file_->names) {
-      fields.push_back(chunk.file->names == first_file_->names ? fields.size()
-                                                               : chunk.file->find_field(name));
+    // Find each output column in this batch, whose file may have other columns than the first.
+    const bool has_same_columns = kept.names() == first_->names();
+    std::vector<std::size_t> columns;
+    for (const std::string& name : first_->names()) {
+      columns.push_back(has_same_columns ? columns.size() : kept.file().find_field(name));
     }
 
-    // Read the records in step with the predictions.
-    // `next` is the current row's place in `records`.
-    const auto reader = make_batch_reader(chunk);
-    RecordBatch records;
-    std::size_t next = 0;
-    std::string text;
-    return predictor_.predict(batch, format_, [&](const RowPrediction& row) {
-      if (next == records.row_count()) {
-        if (!reader->read(fields, records)) return;
-        next = 0;
+    std::size_t row = 0;
+    const auto append_record = [&](const RowPrediction& prediction) {
+      for (const std::size_t column : columns) {
+        append(column == kNoField ? std::string_view() : kept.at(row, column), out);
       }
-
-      for (const ValueArray& column : records.columns) {
-        text.clear();
-        column.append_text(next, chunk.file->decimal_separator, text);
-        append(text, out);
-      }
-      ++next;
-      append_prediction(row, out);
-    });
+      append_prediction(prediction, out);
+      ++row;
+    };
+    return predictor_.predict(batch, format_, append_record, top_);
   }
 
  private:
   /// Appends the new columns of one row, and ends the line.
   void append_prediction(const RowPrediction& row, std::string& out) const {
-    const bool is_regression = row.labels.empty();
-    if (!is_regression) append(escape_formula(predictor_.label_name(row.labels[0])), out);
+    for (const std::uint32_t label : top_ ? row.top : row.labels) {
+      append(escape_formula(predictor_.label_name(label)), out);
+      if (top_) append(format_score(row.probabilities[label]), out);
+    }
 
-    const bool has_scores = format_ == PredictionFormat::kScores || is_regression;
-    for (const double number : has_scores ? row.scores : row.probabilities) {
-      append(format_score(number), out);
+    if (!top_) {
+      const bool is_regression = row.labels.empty();
+      const bool has_scores = format_ == PredictionFormat::kScores || is_regression;
+      for (const double number : has_scores ? row.scores : row.probabilities) {
+        append(format_score(number), out);
+      }
     }
     for (const double number : row.contributions) append(format_score(number), out);
     out.back() = '\n';  // Replaces the last delimiter.
@@ -128,13 +132,14 @@ class TableJoiner {
     const auto rounded = static_cast<float>(number);
     std::string text =
         fits_float_ && std::isnormal(rounded) ? format_number(rounded) : format_number(number);
-    std::ranges::replace(text, '.', first_file_->decimal_separator);
+    std::ranges::replace(text, '.', first_->file().decimal_separator);
     return text;
   }
 
   const Predictor& predictor_;
   PredictionFormat format_;
-  std::shared_ptr<const TableFile> first_file_;
+  TopCount top_;
+  std::shared_ptr<const KeptValues> first_;
   bool has_contributions_;
   char delimiter_;
   bool fits_float_ = predictor_.model().find_label_offset() == 0.0;
@@ -143,14 +148,14 @@ class TableJoiner {
 }  // namespace
 
 Result<std::string> predict_batch(const RowBatch& batch, const Predictor& predictor,
-                                  PredictionFormat format) {
+                                  PredictionFormat format, TopCount top) {
   std::optional<TableJoiner> joiner;
   if (can_predict_table(predictor.model())) {
-    joiner.emplace(predictor, format, batch, TableFormat::kCsv);
+    joiner.emplace(predictor, format, top, batch, TableFormat::kCsv);
   }
   std::string lines = joiner ? joiner->format_header(*predictor.model().recipe) : "";
   const auto stats =
-      joiner ? joiner->join(batch, lines) : predictor.predict_lines(batch, format, lines);
+      joiner ? joiner->join(batch, lines) : predictor.predict_lines(batch, format, lines, top);
   if (!stats) return std::unexpected(stats.error());
   return lines;
 }
@@ -177,11 +182,13 @@ Result<PredictionStats> predict_source(Source& source, const std::string& name,
     // The first batch sets the columns of the output. Files are read one at a time, so that batch
     // is from the first file with columns, whichever thread comes first.
     std::call_once(has_joiner, [&] {
-      if (options.table) joiner.emplace(predictor, options.format, batch, *options.table);
+      if (options.table) {
+        joiner.emplace(predictor, options.format, options.top, batch, *options.table);
+      }
     });
     std::string lines;
-    auto stats =
-        joiner ? joiner->join(batch, lines) : predictor.predict_lines(batch, options.format, lines);
+    auto stats = joiner ? joiner->join(batch, lines)
+                        : predictor.predict_lines(batch, options.format, lines, options.top);
     if (!stats) return std::unexpected(stats.error());
 
     // Wait for all earlier batches, so that the output has the order of the input.

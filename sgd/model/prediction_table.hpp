@@ -21,7 +21,7 @@ enum class TableFormat : std::uint8_t { kCsv, kTsv };
 
 /// The settings of predict_source().
 struct PredictionOptions {
-  /// If set, the output is the input table with more columns: `predicted_` plus the name of the
+  /// If set, the output has the kept columns of the input, `predicted_` plus the name of the
   /// label column, and then any scores, probabilities and contributions. It has the decimal
   /// separator of the first input file.
   /// REQUIRES: can_predict_table(); the source is a table that keeps its records.
@@ -29,6 +29,7 @@ struct PredictionOptions {
   bool is_converted = false;  ///< True if numeric rows are known to come from the model's recipe.
   ReadOptions reading{};
   PredictionFormat format = PredictionFormat::kLabels;
+  TopCount top{};  ///< REQUIRES: `format` is kProbabilities if this is set.
 };
 
 /// Predicts every row of `source`, which is called `name`, and passes exactly one result per row to
@@ -44,8 +45,8 @@ struct PredictionOptions {
                                                      const ByteSink& write);
 
 /// Returns the output of predict_source() for an input of one `batch`, as CSV if
-/// can_predict_table(). REQUIRES: the batch then has its RowBatch::records.
+/// can_predict_table(). REQUIRES: the batch then has its RowBatch::kept.
 [[nodiscard]] Result<std::string> predict_batch(const RowBatch& batch, const Predictor& predictor,
-                                                PredictionFormat format);
+                                                PredictionFormat format, TopCount top);
 
 }  // namespace hogwild::sgd

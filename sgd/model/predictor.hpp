@@ -48,6 +48,9 @@ struct PredictionStats {
 /// kBinaryScores has only RowPrediction::scores and any contributions, as little-endian doubles.
 enum class PredictionFormat : std::uint8_t { kLabels, kScores, kProbabilities, kBinaryScores };
 
+/// The number of likeliest labels to report per row, at least 1. Unset to report all, unranked.
+using TopCount = std::optional<std::size_t>;
+
 /// Checks that `model` can predict probabilities, which needs the logistic loss.
 /// Returns an error message if it cannot.
 [[nodiscard]] std::expected<void, std::string> validate_probability_support(
@@ -65,6 +68,18 @@ struct RowPrediction {
   std::span<const double> probabilities;  ///< One per label; empty unless requested and known.
   /// The result of ModelTerms::split(); empty unless the rows have RowBatch::term_entries.
   std::span<const double> contributions;
+  /// With a TopCount, the likeliest labels, best first. Ties keep the model's order. The predicted
+  /// class always leads, even if a threshold has chosen the less likely of two.
+  std::span<const std::uint32_t> top;
+
+  /// Returns how many of `values`, the scores or the probabilities, are to be reported.
+  [[nodiscard]] std::size_t count_reported(std::span<const double> values) const {
+    return top.empty() ? values.size() : top.size();
+  }
+  /// Returns the label that is reported in the place `rank`.
+  [[nodiscard]] std::size_t find_reported(std::size_t rank) const {
+    return top.empty() ? rank : top[rank];
+  }
 };
 
 /// Applies a LinearModel to rows, and can write one line of text per row.
@@ -76,7 +91,8 @@ struct RowPrediction {
 ///   regression    PREDICTION            PREDICTION
 ///
 /// kProbabilities appends LABEL:PROBABILITY for every label, also with two classes. The pairs are
-/// in the model's label order. The lines of a multilabel model are valid svmlight text.
+/// in the model's label order, in which the lines of a multilabel model are valid svmlight text.
+/// With a TopCount, there are pairs only for RowPrediction::top.
 /// Any contributions follow as TERM:NUMBER, or with several outputs as LABEL:TERM:NUMBER.
 ///
 /// Unknown features are ignored, apart from Decomposition::impute(). A row counts as correct if its
@@ -95,14 +111,15 @@ class Predictor {
 
   /// Predicts `rows` on the calling thread, and compares the results with their labels. Fails if
   /// the rows do not fit the model, or if a weight or a count is invalid. Takes O(nonzeros·outputs)
-  /// time. REQUIRES: validate_probability_support() succeeds if `format` is kProbabilities.
+  /// time. REQUIRES: validate_probability_support() succeeds if `format` is kProbabilities, and
+  /// no other format has a `top`.
   [[nodiscard]] Result<PredictionStats> predict(const RowBatch& rows, PredictionFormat format,
-                                                const Visitor& visit) const;
+                                                const Visitor& visit, TopCount top = {}) const;
   /// Appends a line for each result of predict() to `lines`.
   [[nodiscard]] Result<PredictionStats> predict_lines(const RowBatch& rows, PredictionFormat format,
-                                                      std::string& lines) const;
+                                                      std::string& lines, TopCount top = {}) const;
   /// Predicts `rows`, with probabilities if the model has them. Ignores labels and weights.
-  void for_each_prediction(const RowBatch& rows, const Visitor& visit) const;
+  void for_each_prediction(const RowBatch& rows, const Visitor& visit, TopCount top = {}) const;
 
   [[nodiscard]] const LinearModel& model() const { return model_; }
   /// Returns the text that is written for model().labels[index].

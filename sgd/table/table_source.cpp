@@ -61,16 +61,16 @@ class TableSource final : public Source {
   Result<void> read(std::size_t index, const ReadOptions& options, const BatchSink& sink) override {
     TableStats stats;
     const auto consume = [&](const TableReader::ChunkStream& next, const TextSegment& origin) {
-      return parallel_for_ordered(
-          options.threads, next, [&](TableChunk chunk, OrderedTicket& ticket) {
-            return convert_chunk(std::move(chunk), origin, sink, ticket, stats);
-          });
+      return parallel_for_ordered(options.threads, next,
+                                  [&](TableChunk chunk, OrderedTicket& ticket) {
+                                    return convert_chunk(chunk, origin, sink, ticket, stats);
+                                  });
     };
 
     const std::set<std::string> columns = converter_->list_needed_columns();
-    const TableReader::Request request{.recipe = *recipe_,
-                                       .columns = options_.keeps_records ? nullptr : &columns,
-                                       .options = options};
+    const bool needs_all_columns = options_.keeps_records && options_.kept_columns.empty();
+    const TableReader::Request request{
+        .recipe = *recipe_, .columns = needs_all_columns ? nullptr : &columns, .options = options};
     const Result<void> done = reader_->read(index, request, consume);
 
     const std::lock_guard lock(mutex_);
@@ -149,8 +149,8 @@ class TableSource final : public Source {
 
   /// Converts `chunk`, passes its rows to `sink`, and adds its statistics to `stats`. Several
   /// threads call this at once, and `ticket` lets them merge their results in input order.
-  Result<void> convert_chunk(TableChunk chunk, const TextSegment& origin, const BatchSink& sink,
-                             OrderedTicket& ticket, TableStats& stats) {
+  Result<void> convert_chunk(const TableChunk& chunk, const TextSegment& origin,
+                             const BatchSink& sink, OrderedTicket& ticket, TableStats& stats) {
     if (chunk.file->names.empty()) return {};  // The file has only blank lines.
 
     auto converted = converter_->convert(chunk, names_ ? &*names_ : nullptr, options_.keeps_terms);
@@ -163,10 +163,7 @@ class TableSource final : public Source {
       const Result<void> added = add_rows_as_predicted(chunk, *converted);
       if (!added) return std::unexpected(locate_error(origin, added.error()));
     }
-    // The output of prediction may repeat fields of the original records.
-    if (options_.use == TableUse::kPredict) {
-      converted->rows.records = std::make_shared<const TableChunk>(std::move(chunk));
-    }
+    converted->rows.may_be_empty = options_.use == TableUse::kPredict;
 
     const Result<void> taken = sink(std::move(converted->rows), ticket);
     if (!taken || !ticket.wait()) return taken;
@@ -303,7 +300,9 @@ class TableSource final : public Source {
 
     const ConversionOptions given{.use = options_.is_divided ? TableUse::kTrainShare : options_.use,
                                   .skips_unlabeled = options_.fitting.needs_labels,
-                                  .model_features = options_.model_features};
+                                  .model_features = options_.model_features,
+                                  .keeps_records = options_.keeps_records,
+                                  .kept_columns = options_.kept_columns};
     converter_.emplace(*recipe_, fitter_ ? fitter_->conversion_options() : given);
     if (options_.finds_names) names_.emplace(*recipe_);
   }

@@ -55,7 +55,7 @@ struct SourceOptions {
   /// With a given recipe and no `extension`, only `csv` and `needs_labels` apply.
   RecipeOptions fitting{};
   TableUse use = TableUse::kTrain;  ///< The purpose of the rows. Never kFit.
-  bool keeps_records = false;       ///< If true, RowBatch::records has the unused columns too.
+  bool keeps_records = false;       ///< If true, RowBatch::kept is filled in.
   bool keeps_terms = false;         ///< If true, RowBatch::term_entries is filled in.
   bool finds_names = false;         ///< If true, SourceFindings::names is filled in.
   unsigned threads = 1;             ///< For fitting.
@@ -65,6 +65,7 @@ struct SourceOptions {
   Extension extension = Extension::kNone;  ///< For the training rows of an update.
   /// For the training rows of an update, the recipe that gives RowBatch::rows_as_predicted.
   SharedRecipe initial_recipe{};
+  std::vector<std::string> kept_columns{};  ///< The columns for `keeps_records`, or empty for all.
 };
 
 /// Returns the source of the CSV, Parquet, frame or text files that `path` expands to. Its findings

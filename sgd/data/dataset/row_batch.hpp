@@ -42,7 +42,7 @@ struct ExtraLabel {
 };
 
 struct EntryLists;
-struct TableChunk;
+class KeptValues;
 
 /// Labeled rows in the order of their source, with the source's feature ids and labels.
 ///
@@ -59,8 +59,9 @@ struct RowBatch {
   std::vector<std::uint32_t> skipped_lines{};
   std::uint64_t lines_before = 0;  ///< the lines from `first_byte` to this batch
   std::uint64_t first_byte = 0;    ///< where the rows' segment starts in a text file
-  /// The records of the rows, if they come from a table and are read for prediction.
-  std::shared_ptr<const TableChunk> records{};
+  /// The values that a table of predictions copies from its input. Null unless requested.
+  std::shared_ptr<const KeptValues> kept{};
+  bool may_be_empty = false;  ///< True if an input with only this batch is valid even without rows.
   /// The exposure of each row, if the rows come from a table with exposures
   /// and are read for prediction.
   std::vector<double> exposure{};

@@ -241,6 +241,15 @@ inline std::size_t CsvReader::skip_spaces(std::size_t from) const {
   return from;
 }
 
+/// Returns the value between the quotes at the offsets `opening` and `closing`.
+inline std::string_view CsvReader::unquote(std::size_t opening, std::size_t closing) {
+  const std::string_view field = text_.substr(opening + 1, closing - opening - 1);
+  if (field.contains('"') || (dialect_.quoting == Quoting::kBackslash && field.contains('\\'))) {
+    return unescaped_.emplace_back(unescape_field(field, dialect_.quoting));
+  }
+  return field;
+}
+
 /// Reads the field whose opening quote is at the offset `opening`. On a syntax error, sets status_
 /// and returns false.
 bool CsvReader::read_quoted(std::size_t opening) {
@@ -252,11 +261,8 @@ bool CsvReader::read_quoted(std::size_t opening) {
     return false;
   }
 
-  std::string_view field = text_.substr(opening + 1, closing - opening - 1);
-  next_line_ += count_newlines(field);
-  if (field.contains('"') || (dialect_.quoting == Quoting::kBackslash && field.contains('\\'))) {
-    field = unescaped_.emplace_back(unescape_field(field, dialect_.quoting));
-  }
+  const std::string_view field = unquote(opening, closing);
+  next_line_ += count_newlines(text_.substr(opening, closing - opening));
   fields_.push_back(trim(field));
 
   // Only spaces may stand between the closing quote and the end of the field.
@@ -268,6 +274,18 @@ bool CsvReader::read_quoted(std::size_t opening) {
                      "text after the closing quote; expected a delimiter or the end of the line, "
                      "or --quoting none or backslash");
   return false;
+}
+
+std::string_view CsvReader::read_untrimmed(std::size_t index) {
+  if (index >= starts_.size()) return fields_[index];  // The caller has added this field.
+
+  const std::size_t start = starts_[index];
+  const std::size_t content = skip_spaces(start);
+  if (!text_.substr(content).starts_with('"')) {
+    return text_.substr(start, find_field_end(text_, start, dialect_.delimiter) - start);
+  }
+  if (dialect_.quoting == Quoting::kNone) return fields_[index];
+  return unquote(content, find_closing_quote(text_, content, dialect_.quoting));
 }
 
 TextPosition CsvReader::position(std::size_t index) const {

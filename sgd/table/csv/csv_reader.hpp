@@ -58,6 +58,8 @@ class CsvReader {
 
   /// Returns the fields of the current record. Their text is valid as long as this reader.
   [[nodiscard]] std::vector<std::string_view>& fields() { return fields_; }
+  /// Returns fields()[index] with the blanks that trimming has removed.
+  [[nodiscard]] std::string_view read_untrimmed(std::size_t index);
   /// Returns the text of the current record as it is in the input, without its line ending.
   [[nodiscard]] std::string_view record() const { return record_; }
   /// Returns the line on which the current record starts.
@@ -76,6 +78,7 @@ class CsvReader {
   [[nodiscard]] std::size_t skip_spaces(std::size_t from) const;
   void read_unquoted(std::size_t start, bool starts_with_quote);
   [[nodiscard]] bool read_quoted(std::size_t opening);
+  [[nodiscard]] std::string_view unquote(std::size_t opening, std::size_t closing);
   [[nodiscard]] TextPosition position_at(std::size_t offset) const;
 
   std::string_view text_;

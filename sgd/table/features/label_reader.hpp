@@ -24,6 +24,8 @@ struct ConversionOptions {
   /// For kPredict, the ascending features of the model. If they are given, categories that are
   /// neither among them nor in Recipe::unweighted_features are recorded as novel.
   std::optional<std::span<const std::uint32_t>> model_features{};
+  bool keeps_records = false;  ///< If true, the rows of a TableChunk get RowBatch::kept.
+  std::vector<std::string> kept_columns{};  ///< The columns of RowBatch::kept, or empty for all.
 };
 
 /// The index of each name in Recipe::classes.

@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "sgd/table/features/kept_values.hpp"
+
 namespace hogwild::sgd {
 namespace {
 
@@ -23,16 +25,18 @@ TermWeights make_term_weights(const Recipe& recipe, const ConversionOptions& opt
 class RowConverter::Conversion {
  public:
   Conversion(const RowConverter& converter, BatchReader& reader, const FeatureNames* names,
-             bool keeps_terms)
+             bool keeps_terms, std::shared_ptr<KeptValues> kept = nullptr)
       : converter_(converter),
         reader_(reader),
         names_(names != nullptr ? names->collect_in(out_.names) : NameProposals()),
         term_entries_(keeps_terms ? std::make_shared<std::vector<EntryLists>>(recipe_.term_count())
-                                  : nullptr) {}
+                                  : nullptr),
+        kept_(std::move(kept)) {}
 
   /// Converts all records, which start on `first_line`. Reserves room for `usual_entries` nonzeros.
   Result<ConvertedChunk> run(std::uint64_t first_line, std::size_t usual_entries) && {
     if (auto bound = bind_columns(); !bound) return std::unexpected(bound.error());
+    if (auto bound = bind_kept_columns(); !bound) return std::unexpected(bound.error());
 
     // fields_[0] is the label's field in the file.
     const bool has_labels = is_text() ? file_.has_labeled_lines : fields_[0] != kNoField;
@@ -53,6 +57,7 @@ class RowConverter::Conversion {
     out_.rows.feature_count = block_.feature_count();
     out_.rows.rows = std::move(block_).take_rows();
     out_.rows.term_entries = std::move(term_entries_);
+    out_.rows.kept = std::move(kept_);
     return std::move(out_);
   }
 
@@ -89,6 +94,25 @@ class RowConverter::Conversion {
     out_.stats.numbers.resize(recipe_.columns.size());
     out_.stats.unlisted.resize(recipe_.columns.size());
     if (options_.is_sample) out_.values.resize(recipe_.columns.size());
+    return {};
+  }
+
+  /// Appends the fields of the kept columns to `fields_`. Fails if a selected column is absent.
+  Result<void> bind_kept_columns() {
+    if (!kept_) return {};
+
+    const std::vector<std::string>& names = kept_->names();
+    batch_.columns.resize(fields_.size());
+    for (std::size_t i = 0; i < names.size(); ++i) {
+      // Only a whole table has columns without a name.
+      const std::size_t field = names[i].empty() ? i : file_.find_field(names[i]);
+      if (field == kNoField && kept_->is_selection()) {
+        return missing_column_error(names[i], "which --keep names; the columns are " +
+                                                  format_column_names(file_.names, names[i]));
+      }
+      fields_.push_back(field);
+      batch_.columns.push_back({.is_verbatim = kept_->is_selection()});
+    }
     return {};
   }
 
@@ -140,10 +164,14 @@ class RowConverter::Conversion {
     const std::size_t first_row = out_.rows.label.size();
     count_joined_rows();
     convert_labels(labels);
+    if (kept_) {
+      const auto kept_columns = std::span(batch_.columns).last(kept_->names().size());
+      for (const std::uint32_t row : rows_) kept_->add_row(kept_columns, row);
+    }
 
     // convert_column() encodes batch_.columns[position_] into block_. Position 0 was the label.
     block_.start_batch(std::span(out_.rows.label).subspan(first_row));
-    for (position_ = 1; position_ < fields_.size(); ++position_) convert_column();
+    for (position_ = 1; position_ <= columns_.size(); ++position_) convert_column();
     append_row_properties();
 
     // Two callers need no sparse rows. Fitting a recipe on a sample needs only the values that the
@@ -241,11 +269,12 @@ class RowConverter::Conversion {
   const TableFile& file_ = reader_.file();
   // Fixed after bind_columns().
   std::vector<std::size_t> columns_;           ///< Indices of Recipe::columns.
-  std::vector<std::size_t> fields_{kNoField};  ///< The label, and then those of `columns_`.
+  std::vector<std::size_t> fields_{kNoField};  ///< The label, then `columns_`, then `kept_`.
   // All batches so far.
   ConvertedChunk out_;
   NameProposals names_;
   std::shared_ptr<std::vector<EntryLists>> term_entries_;  ///< Null unless requested.
+  std::shared_ptr<KeptValues> kept_;                       ///< Null unless requested.
   FeatureBlock block_{converter_.layout_.first_hashed, recipe_.hash_bits};
   std::uint64_t next_line_ = 1;
   // The current batch.
@@ -298,7 +327,10 @@ Result<ConvertedChunk> RowConverter::convert(const TableChunk& chunk, const Feat
                                              bool keeps_terms) const {
   constexpr std::size_t kUsualBytesPerEntry = 4;
   const auto reader = make_batch_reader(chunk);
-  return Conversion(*this, *reader, names, keeps_terms)
+  const auto kept = options_.keeps_records
+                        ? std::make_shared<KeptValues>(chunk.file, options_.kept_columns)
+                        : nullptr;
+  return Conversion(*this, *reader, names, keeps_terms, kept)
       .run(chunk.first_line, chunk.text.size() / kUsualBytesPerEntry);
 }
 
@@ -309,6 +341,7 @@ Result<ConvertedChunk> RowConverter::convert(BatchReader& reader, bool keeps_ter
 
 std::set<std::string> RowConverter::list_needed_columns() const {
   std::set<std::string> names{recipe_.label_column};
+  names.insert(options_.kept_columns.begin(), options_.kept_columns.end());
   for (std::size_t i = 0; i < encoders_.size(); ++i) {
     if (encoders_[i]) names.insert(recipe_.columns[i].name);
   }

@@ -30,9 +30,11 @@ class TextBatchReader final : public BatchReader {
         std::min(RecordBatch::choose_row_limit(fields.size()), chunk_.line_count + 1);
     batch.columns.resize(fields.size());
     targets_.clear();
+    verbatim_targets_.clear();
     for (std::size_t i = 0; i < fields.size(); ++i) {
       batch.columns[i].assign_missing(limit);
-      if (fields[i] != kNoField) targets_.emplace_back(fields[i], batch.columns[i].strings.data());
+      auto& targets = batch.columns[i].is_verbatim ? verbatim_targets_ : targets_;
+      if (fields[i] != kNoField) targets.emplace_back(fields[i], batch.columns[i].strings.data());
     }
 
     // Distribute the fields of each record to the columns.
@@ -43,6 +45,9 @@ class TextBatchReader final : public BatchReader {
     for (std::uint32_t row = 0; row < limit && records_.next(); ++row) {
       const std::span<const std::string_view> values = records_.fields();
       for (const auto& [field, strings] : targets_) strings[row] = values[field];
+      for (const auto& [field, strings] : verbatim_targets_) {
+        strings[row] = records_.read_untrimmed(field);
+      }
       if (std::ranges::all_of(values, &std::string_view::empty)) batch.blank_rows.push_back(row);
       if (records_.may_join_rows()) batch.joined_rows.push_back(row);
       lines_.push_back(records_.line());
@@ -68,6 +73,7 @@ class TextBatchReader final : public BatchReader {
   const TableChunk& chunk_;
   RecordCursor records_{chunk_};
   std::vector<std::pair<std::size_t, std::string_view*>> targets_;  ///< Fields and their columns.
+  std::vector<std::pair<std::size_t, std::string_view*>> verbatim_targets_;
   // For each record of the last batch.
   std::vector<std::uint64_t> lines_;
   std::vector<std::string_view> texts_;

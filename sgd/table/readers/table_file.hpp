@@ -117,6 +117,11 @@ class RecordCursor {
 
   /// Returns the fields of the current record. Their text is valid as long as this cursor.
   [[nodiscard]] std::span<const std::string_view> fields() const { return fields_; }
+  /// Returns fields()[index] with the blanks that surround it in the file.
+  [[nodiscard]] std::string_view read_untrimmed(std::size_t index) {
+    const bool is_csv_field = file_.format == InputFormat::kTable && index < file_.width();
+    return is_csv_field ? reader_.read_untrimmed(index) : fields_[index];
+  }
   /// Returns the text of the current record, as a view of the chunk.
   [[nodiscard]] std::string_view record() const { return record_; }
   /// Returns the line on which the current record starts.

@@ -218,7 +218,8 @@ void ArrowBatch::decode_strings(const Column& column, std::size_t first, std::si
 
     const std::uint64_t start = column.read_offset(first + i);
     const std::uint64_t end = column.read_offset(first + i + 1);
-    out.strings[i] = trim({column.values.data() + (start - origin), end - start});
+    const std::string_view text(column.values.data() + (start - origin), end - start);
+    out.strings[i] = out.is_verbatim ? text : trim(text);
     if (replaces_point) {
       std::string& copy = rewritten_.emplace_back(out.strings[i]);
       std::ranges::replace(copy, '.', decimal_separator);

@@ -55,6 +55,8 @@ struct ValueArray {
   std::vector<std::int64_t> integers{};     ///< For kIntegers: `numbers` without rounding.
   std::string_view zone{};                  ///< For kTimestamps: a name, an offset, or empty.
   bool has_infinity = false;
+  /// Set before reading, to ask for values that will be copied: strings then keep their blanks.
+  bool is_verbatim = false;
 
   [[nodiscard]] std::size_t size() const {
     return type == Type::kStrings ? strings.size() : numbers.size();

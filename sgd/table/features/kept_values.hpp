@@ -1,0 +1,50 @@
+#pragma once
+
+#include <cstddef>
+#include <memory>
+#include <span>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "sgd/table/readers/table_file.hpp"
+#include "sgd/table/values/record_batch.hpp"
+
+namespace hogwild::sgd {
+
+/// The text of those columns of a chunk that are copied into a table of predictions.
+class KeptValues {
+ public:
+  /// Creates a table without rows for the columns `selection` of `file`, or for all if it is empty.
+  KeptValues(std::shared_ptr<const TableFile> file, std::vector<std::string> selection)
+      : file_(std::move(file)), selection_(std::move(selection)) {}
+
+  /// Appends the values in `row` of `columns`, which are parallel to names().
+  void add_row(std::span<const ValueArray> columns, std::size_t row) {
+    for (const ValueArray& column : columns) {
+      column.append_text(row, file_->decimal_separator, text_);
+      offsets_.push_back(text_.size());
+    }
+  }
+
+  [[nodiscard]] const TableFile& file() const { return *file_; }
+  /// Returns true if the user has named the columns, and false if they are all columns of file().
+  [[nodiscard]] bool is_selection() const { return !selection_.empty(); }
+  [[nodiscard]] const std::vector<std::string>& names() const {
+    return is_selection() ? selection_ : file_->names;
+  }
+  /// Returns the text in `row` of the column names()[column].
+  [[nodiscard]] std::string_view at(std::size_t row, std::size_t column) const {
+    const std::size_t index = row * names().size() + column;
+    return std::string_view(text_).substr(offsets_[index], offsets_[index + 1] - offsets_[index]);
+  }
+
+ private:
+  std::shared_ptr<const TableFile> file_;
+  std::vector<std::string> selection_;
+  std::string text_;                     ///< All values, row by row.
+  std::vector<std::size_t> offsets_{0};  ///< The bounds of the values in `text_`.
+};
+
+}  // namespace hogwild::sgd
