@@ -33,16 +33,18 @@ void grow_array(std::size_t size, std::size_t used, Array<T>& values) {
 }  // namespace
 
 void EntrySorter::sort_and_sum(std::vector<FeatureEntry>& entries) {
-  constexpr std::size_t kMaxCountingSort = 4096;  // bounds the time if buckets cluster
   if (entries.size() < 2) return;
 
+  const unsigned half_bits = (hash_bits_ + 1) / 2;
   if (entries.size() <= kMaxRankSort) {
     sort_by_rank(entries);
-  } else if (entries.size() > kMaxCountingSort) {
-    std::ranges::stable_sort(entries, {}, &FeatureEntry::feature);
+  } else if (entries.size() >= std::size_t{1} << half_bits) {
+    sort_by_digit(entries, /*shift=*/0, half_bits);
+    sort_by_digit(entries, /*shift=*/half_bits, half_bits);
   } else {
-    sort_by_top_bits(entries);
-    // Hashes are about uniform, so the entries are nearly sorted by now.
+    // With two to four bins per entry, few uniform hashes share a bin and remain out of order.
+    const auto bits = static_cast<unsigned>(std::bit_width(entries.size())) + 1;
+    sort_by_digit(entries, /*shift=*/hash_bits_ - bits, bits);
     insertion_sort(entries);
   }
 
@@ -86,24 +88,20 @@ void EntrySorter::sort_by_rank(std::vector<FeatureEntry>& entries) {
   entries.swap(sorted_);
 }
 
-/// Sorts `entries` by the top bits of their features, with a counting sort. It uses two to four
-/// bins per entry, so few entries share a bin and remain out of order.
-void EntrySorter::sort_by_top_bits(std::vector<FeatureEntry>& entries) {
-  const auto bits = std::min(hash_bits_, static_cast<unsigned>(std::bit_width(entries.size())) + 1);
-  const unsigned shift = hash_bits_ - bits;
-  starts_.assign(std::size_t{1} << bits, 0);
-  for (const FeatureEntry entry : entries) ++starts_[entry.feature >> shift];
+/// Sorts `entries` stably by `bits` bits of their features from `shift` on, with a counting sort.
+void EntrySorter::sort_by_digit(std::vector<FeatureEntry>& entries, unsigned shift, unsigned bits) {
+  const std::uint32_t mask = (1U << bits) - 1;
+  starts_.assign(mask + 1, 0);
+  for (const FeatureEntry entry : entries) ++starts_[entry.feature >> shift & mask];
 
   // Turn the size of each bin into its start.
-  std::uint16_t total = 0;
-  for (std::uint16_t& start : starts_) {
-    const std::uint16_t size = start;
-    start = total;
-    total = static_cast<std::uint16_t>(total + size);
-  }
+  std::uint32_t total = 0;
+  for (std::uint32_t& start : starts_) total += std::exchange(start, total);
 
   sorted_.resize(entries.size());
-  for (const FeatureEntry entry : entries) sorted_[starts_[entry.feature >> shift]++] = entry;
+  for (const FeatureEntry entry : entries) {
+    sorted_[starts_[entry.feature >> shift & mask]++] = entry;
+  }
   entries.swap(sorted_);
 }
 

@@ -46,6 +46,7 @@ struct EntryLists {
 ///
 /// A comparison sort would mispredict a branch per comparison. So short rows are sorted by counting
 /// smaller keys, and longer ones by their top bits, which for uniform hashes leaves little to do.
+/// Whole documents get a radix sort of two passes.
 class EntrySorter {
  public:
   explicit EntrySorter(unsigned hash_bits) : hash_bits_(hash_bits) {}
@@ -54,10 +55,10 @@ class EntrySorter {
 
  private:
   void sort_by_rank(std::vector<FeatureEntry>& entries);
-  void sort_by_top_bits(std::vector<FeatureEntry>& entries);
+  void sort_by_digit(std::vector<FeatureEntry>& entries, unsigned shift, unsigned bits);
 
   unsigned hash_bits_;
-  std::vector<std::uint16_t> starts_;
+  std::vector<std::uint32_t> starts_;
   std::vector<FeatureEntry> sorted_;
 };
 

@@ -2,6 +2,7 @@
 
 #include <utf8proc.h>
 
+#include <array>
 #include <utility>
 
 namespace hogwild::sgd {
@@ -94,6 +95,13 @@ std::uint64_t match_range(std::uint64_t bytes, unsigned first, unsigned last) {
   return at_least_first & ~above_last & ~bytes & (0x80 * kEachByte);
 }
 
+/// Converts `bytes` to lower case. Returns the top bit of each ASCII letter, digit or underscore.
+[[gnu::always_inline]] inline std::uint64_t lower_and_match_letters(std::uint64_t& bytes) {
+  // match_range() gives 0x80 for each capital. Shifted to 0x20, that bit makes it lower case.
+  bytes |= match_range(bytes, 'A', 'Z') >> 2U;
+  return match_range(bytes, 'a', 'z') | match_range(bytes, '0', '9') | match_range(bytes, '_', '_');
+}
+
 /// Consumes the ASCII letters, digits and underscores at the start of `text`, writes their lower
 /// case to `out`, and returns their number. It may write 8 more bytes. Testing 8 bytes at a time
 /// avoids a mispredicted branch in most words.
@@ -108,12 +116,8 @@ std::uint64_t match_range(std::uint64_t bytes, unsigned first, unsigned last) {
       text.copy(reinterpret_cast<char*>(&bytes), 8);
     }
 
-    // match_range() gives 0x80 for each capital. Shifted to 0x20, that bit makes it lower case.
-    bytes |= match_range(bytes, 'A', 'Z') >> 2U;
-
     // Count the bytes before the first byte that is not part of a word.
-    const std::uint64_t letters =
-        match_range(bytes, 'a', 'z') | match_range(bytes, '0', '9') | match_range(bytes, '_', '_');
+    const std::uint64_t letters = lower_and_match_letters(bytes);
     const auto count =
         static_cast<std::size_t>(std::countr_zero(~letters & (0x80 * kEachByte))) / 8;
 
@@ -144,19 +148,67 @@ std::uint64_t match_range(std::uint64_t bytes, unsigned first, unsigned last) {
   return length;
 }
 
+/// The number of bytes that take_ascii_blocks() examines at once, with one bit for each.
+constexpr unsigned kAsciiBlockBytes = 64;
+
+/// Consumes whole words and separators for as long as `text` starts with a block of ASCII, and
+/// writes the words as Tokenizer::split() does. It may write kAsciiBlockBytes more bytes.
+///
+/// Documents have irregular runs of blanks and punctuation, on which a loop over the bytes often
+/// mispredicts. This function finds all words of a block in a bit mask instead.
+[[gnu::always_inline]] inline void take_ascii_blocks(std::string_view& text, char*& out,
+                                                     std::vector<const char*>& starts) {
+  while (text.size() >= kAsciiBlockBytes) {
+    // Bit i of `letters` is set if byte i is part of a word. The product gathers eight top bits.
+    std::array<char, 2 * kAsciiBlockBytes> lower;
+    std::uint64_t letters = 0;
+    for (unsigned at = 0; at < kAsciiBlockBytes; at += 8) {
+      std::uint64_t bytes = 0;
+      std::memcpy(&bytes, text.data() + at, 8);
+      if ((bytes & (0x80 * kEachByte)) != 0) return;
+      letters |= (lower_and_match_letters(bytes) * 0x0002040810204081U >> 56U) << at;
+      std::memcpy(&lower[at], &bytes, 8);
+    }
+
+    // The last word may continue after the block, so leave it. Then drop the single letters.
+    const auto unfinished = static_cast<unsigned>(std::countl_one(letters));
+    if (unfinished == kAsciiBlockBytes) return;
+    letters &= ~std::uint64_t{0} >> unfinished;
+    letters &= letters << 1U | letters >> 1U;
+    text.remove_prefix(kAsciiBlockBytes - unfinished);
+
+    // Each word has one bit in `firsts`, and one in `ends` for the byte that follows it.
+    std::uint64_t ends = ~letters & letters << 1U;
+    for (std::uint64_t firsts = letters & ~(letters << 1U); firsts != 0; firsts &= firsts - 1) {
+      const int first = std::countr_zero(firsts);
+      std::memcpy(out, lower.data() + first, kAsciiBlockBytes);  // A fixed size needs no branch.
+      out += std::countr_zero(ends) - first;
+      *out++ = ' ';
+      starts.push_back(out);
+      ends &= ends - 1;
+    }
+  }
+}
+
 }  // namespace
 
 /// Writes the words of `text` to words_, in lower case and each followed by a space, and records
 /// their positions in starts_.
 void Tokenizer::split(std::string_view text) {
   // In the worst case, a script without spaces, each character is written twice and with a space.
-  // take_ascii_letters() may write 8 bytes more.
-  words_.resize(std::max(words_.size(), 3 * text.size() + 8));
+  // The functions for ASCII may write up to a block more.
+  words_.resize(std::max(words_.size(), 3 * text.size() + kAsciiBlockBytes));
   char* out = words_.data();
   starts_.assign(1, out);
   paired_characters_.clear();
 
+  std::size_t next_attempt = text.size();  // Blocks are tried once only this much text is left.
   while (!text.empty()) {
+    if (text.size() <= next_attempt) {
+      take_ascii_blocks(text, out, starts_);
+      next_attempt = text.size() - std::min<std::size_t>(text.size(), kAsciiBlockBytes);
+    }
+
     // Copy the next word, but discard it if it has fewer than two characters.
     char* const word_start = out;
     const std::size_t length = take_lower_case_word(text, out);

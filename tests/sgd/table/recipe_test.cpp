@@ -485,6 +485,26 @@ BOOST_AUTO_TEST_CASE(recipe_round_trips) {
   BOOST_TEST((plain.classes == Strings{"a", "b c"}));
 }
 
+BOOST_AUTO_TEST_CASE(the_terms_of_a_text_of_any_length_are_sorted_and_counted) {
+  for (const unsigned bits : {1U, 13U, 18U, 24U}) {
+    for (const std::size_t length : {64U, 65U, 127U, 511U, 512U, 70'000U}) {
+      std::vector<FeatureEntry> terms;
+      std::map<std::uint32_t, float> counts;
+      for (std::size_t i = 0; i < length; ++i) {
+        terms.push_back({hash_to_bucket(std::to_string(i * i % 997), bits), 1.0F});
+        ++counts[terms.back().feature];
+      }
+
+      EntrySorter(bits).sort_and_sum(terms);
+      const auto is_same = [](FeatureEntry term, const auto& count) {
+        return term.feature == count.first && term.value == count.second;
+      };
+      BOOST_TEST(std::ranges::equal(terms, counts, is_same),
+                 length << " terms of " << bits << " bits");
+    }
+  }
+}
+
 BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace hogwild::sgd

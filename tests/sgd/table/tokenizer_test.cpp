@@ -31,6 +31,16 @@ BOOST_AUTO_TEST_CASE(hash_is_murmur3) {
   BOOST_TEST(hash_to_bucket("Hello, world!", 10) == 1070186941U % 1024U);
 }
 
+BOOST_AUTO_TEST_CASE(words_do_not_depend_on_their_place_in_a_long_text) {
+  const std::string long_word(130, 'x');
+  const std::string text = "A cat_2  isn't " + long_word + " Café a猫 I, SAY";
+  for (std::size_t blanks = 0; blanks < 140; ++blanks) {
+    const std::string padding(blanks, ' ');
+    BOOST_TEST(list_terms(padding + text + padding) == "cat_2|isn|" + long_word + "|café|猫|say|");
+    BOOST_TEST(list_terms(padding + "Café" + padding) == "café|");
+  }
+}
+
 BOOST_AUTO_TEST_CASE(words_are_runs_of_two_or_more_letters_digits_or_underscores) {
   BOOST_TEST(list_terms("") == "");
   BOOST_TEST(list_terms("A cat_2 isn't 42, I say!") == "cat_2|isn|42|say|");
