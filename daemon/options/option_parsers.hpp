@@ -52,8 +52,10 @@ template <>
 inline constexpr std::array<std::string_view, 2> kEnumNames<OnFinish>{"exit", "serve"};
 template <>
 inline constexpr std::array<std::string_view, 2> kEnumNames<LogFormat>{"text", "json"};
+/// The last name is an alias: CSV and JSON Lines are both tables, and their first line tells which.
 template <>
-inline constexpr std::array kEnumNames<sgd::InputFormat> = sgd::kInputFormatNames;
+inline constexpr std::array<std::string_view, 3> kEnumNames<sgd::InputFormat>{"text", "csv",
+                                                                              "jsonl"};
 template <>
 inline constexpr std::array kEnumNames<sgd::Quoting> = sgd::kQuotingNames;
 template <>
@@ -147,6 +149,9 @@ ParseResult<T> parse_value(const OptionSpec& option, std::string_view text) {
     const auto loss = sgd::parse_loss(text);
     return loss ? ParseResult<T>(*loss) : std::unexpected("expected " + format_choices(option));
   } else if constexpr (std::is_enum_v<T>) {
+    if constexpr (std::same_as<T, sgd::InputFormat>) {
+      if (text == "jsonl" || text == "json") return sgd::InputFormat::kTable;
+    }
     const auto found = std::ranges::find(kEnumNames<T>, text);
     if (found != kEnumNames<T>.end()) return static_cast<T>(found - kEnumNames<T>.begin());
     return std::unexpected("expected " + format_choices(option));

@@ -60,20 +60,21 @@ constexpr OptionSpec kOptions[] = {
      "never trained on. Every node holds out the same rows. 0.1 means 10%, unless a file has that name.",
      test_target()},
     {"from", "FORMAT", kRecipeFitting | kPredictCommand,
-     {}, "csv for .csv and .tsv files, otherwise svmlight",
-     "Read csv or text, whatever the file's name. Text has `LABEL<TAB>TEXT` or `TEXT` on each line.",
+     {}, "csv for .csv and .tsv, jsonl for .jsonl, .ndjson and .json, otherwise svmlight",
+     "Read csv, jsonl or text, whatever the file's name. Text has `LABEL<TAB>TEXT` or `TEXT` on each line.",
      member_target<&Options::learn, &LearnOptions::job, &JobOptions::table, &TableOptions::format>()},
     {"label", "COLUMN", kRecipeFitting | kPredictCommand,
      {}, "from the model or recipe, otherwise label",
-     "CSV column to predict: its name, or last. It may contain numbers or class names.",
+     "Column to predict: its name, a nested field such as meta.topic, or last. It may contain numbers or class names.",
      job_target<&JobOptions::table, &TableOptions::label>()},
     {"columns", "NAME=KIND", kRecipeFitting, {}, "inferred from the values",
-     "Set the type of columns, as in id=ignored,a=text. KIND is numeric, date, categorical, text, ignored, "
+     "Set the type of columns, as in id=ignored,a=text. KIND is numeric, date, categorical, text, "
+     "embedding (lists of numbers), ignored, "
      "weight (the sample weight of each row), exposure (the time or size that a count of --loss "
      "poisson covers), or group (such as a patient, whose rows then stay together in --test N%, in "
      "--cv and in the choice of lambda). date:dmy:1930 also sets the order of a date (mdy, dmy or ymd) and, optionally, "
      "the earliest two-digit year. date@Europe/Rome sets the time zone of its hours and weekdays. A "
-     "name may contain commas.",
+     "name may contain commas. A nested field, such as meta.site, gives features only if it is named.",
      columns_target()},
     {"auto-features", {}, kRecipeFitting, {}, "off",
      "Find curves, pairs of columns and pieces of words. It turns on --splines, --char-ngrams and "

@@ -1,7 +1,7 @@
 #pragma once
 
 // Converts the rows of a JSON request to features. JSON has no feature extraction of its own: the
-// rows become a batch of columns for the converter that training used, or else svmlight text. So
+// rows go through the reader of JSON Lines, or else become svmlight text. So
 // a row gives the same prediction in JSON as in a file.
 
 #include <expected>
@@ -10,15 +10,12 @@
 #include <string_view>
 #include <vector>
 
-#include "daemon/serving/json_rows.hpp"
 #include "sgd/data/dataset/row_batch.hpp"
 #include "sgd/table/features/row_converter.hpp"
+#include "sgd/table/json/json_rows.hpp"
 #include "sgd/table/recipe/input_schema.hpp"
 
 namespace hogwild::daemon {
-
-/// The key that holds the text in a row for a model that was trained on lines of text.
-inline constexpr std::string_view kTextKey = "text";
 
 /// The features of the rows of a JSON request, in the same order.
 struct JsonInput {
@@ -35,13 +32,13 @@ struct JsonInput {
 /// there are keys and the model knows none of them. `keeps_terms` is that of
 /// RowConverter::convert().
 [[nodiscard]] std::expected<JsonInput, std::string> convert_json_records(
-    std::span<const JsonRow> rows, const sgd::RowConverter& converter, bool keeps_terms = false);
+    sgd::JsonRows rows, const sgd::RowConverter& converter, bool keeps_terms = false);
 
 /// Converts `rows` for a model that was trained on numeric features with the schema `trained`.
 ///
 /// A row is an object keyed by one-based feature id, or an array with a value for every id. Null
 /// and an absent key are 0. Keys that are not ids are treated as in convert_json_records().
 [[nodiscard]] std::expected<JsonInput, std::string> convert_json_features(
-    std::span<const JsonRow> rows, const sgd::InputSchema& trained);
+    const sgd::JsonRows& rows, const sgd::InputSchema& trained);
 
 }  // namespace hogwild::daemon

@@ -11,12 +11,12 @@
 
 #include "daemon/serving/json_input.hpp"
 #include "daemon/serving/json_output.hpp"
-#include "daemon/serving/json_rows.hpp"
 #include "http/util/strings.hpp"
 #include "sgd/data/io/line_reader.hpp"
 #include "sgd/input/formats/svmlight.hpp"
 #include "sgd/model/feature_importance.hpp"
 #include "sgd/model/prediction_table.hpp"
+#include "sgd/table/features/key_checks.hpp"
 #include "sgd/table/values/parse_values.hpp"
 
 namespace hogwild::daemon {
@@ -32,7 +32,7 @@ constexpr std::size_t kMaxRankedScoresPerRequest = 16 * kMaxScoresPerRequest;
 
 /// Describes the columns that a request should have, for GET /v1/model.
 std::vector<http::InputColumn> list_input_columns(const sgd::Recipe& recipe) {
-  if (recipe.format == sgd::InputFormat::kText) return {{std::string(kTextKey), "text", {}}};
+  if (recipe.format == sgd::InputFormat::kText) return {{std::string(sgd::kTextKey), "text", {}}};
 
   std::vector<http::InputColumn> columns;
   for (const sgd::Column& column : recipe.columns) {
@@ -205,19 +205,20 @@ http::ExportResult ServedModel::weight_table() const {
 // Answers a request whose body is JSON.
 ServedModel::Answer ServedModel::predict_json(const http::PredictionQuery& query,
                                               InputCounters& counters) const {
-  const auto rows = parse_json_rows(query.rows);
+  auto rows = sgd::parse_json_request(query.rows);
   if (!rows) {
     // A colon after a quote ends a key, so such a body was meant as JSON.
     const bool may_be_csv = !query.from && model_.recipe && !query.rows.contains("\":");
     return std::unexpected(rows.error() +
                            (may_be_csv ? "; if the body is CSV, add ?from=csv" : ""));
   }
-  if (const auto valid = validate_row_count(rows->size(), query); !valid) {
+  if (const auto valid = validate_row_count(rows->rows.size(), query); !valid) {
     return std::unexpected(valid.error());
   }
 
-  auto input = model_.recipe ? convert_json_records(*rows, *converter_, query.with_contributions)
-                             : convert_json_features(*rows, model_.input());
+  auto input = model_.recipe
+                   ? convert_json_records(std::move(*rows), *converter_, query.with_contributions)
+                   : convert_json_features(*rows, model_.input());
   if (!input) return std::unexpected(input.error());
   if (sgd::has_shifted_probabilities(model_)) {
     input->warnings.emplace_back(sgd::kShiftedProbabilitiesWarning);

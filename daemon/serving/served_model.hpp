@@ -3,7 +3,6 @@
 // daemon/serving/ answers POST /v1/predict, for `hogwild serve` and for nodes.
 //
 //   ServedModel    a model with the tables that predictions need; turns a request into a response
-//   json_rows      parses the body of a JSON request
 //   json_input     passes these rows to the reader of the model's own input format
 //   json_output    writes the JSON response
 //   InputCounters  counts the predicted rows and their unknown values, for /metrics

@@ -236,7 +236,7 @@ HandlerResult get_events(const ApiCall&) { return EventStream{}; }
 /// is invalid, or if the request names no format.
 std::optional<RowFormat> select_row_format(const ApiCall& call) {
   if (const auto from = call.target.find("from")) {
-    if (*from == "json") return RowFormat::kJson;
+    if (*from == "json" || *from == "jsonl") return RowFormat::kJson;
     if (*from == "csv") return RowFormat::kCsv;
     if (*from == "text") return RowFormat::kText;
     if (*from == "svmlight") return RowFormat::kSvmlight;

@@ -355,7 +355,7 @@ BOOST_DESCRIBE_STRUCT(History, (), (points))
 /// A column that a model reads: an entry of `columns` in `GET /v1/model`.
 struct InputColumn {
   std::string name;
-  std::string kind;            ///< "numeric", "categorical", "text", "date" or "exposure".
+  std::string kind;            ///< A kind of --columns, such as "numeric" or "text".
   std::optional<double> mean;  ///< The mean of a numeric column in the training data.
   std::string example{};       ///< A category or a time for the server's greeting; not in JSON.
   std::vector<std::string> categories{};  ///< The values that have weights of their own.

@@ -36,6 +36,7 @@ function createField({ name, kind, mean, categories }, index) {
     numeric: isKnown(mean) ? `mean ${Number(mean.toPrecision(4))}` : "number",
     date: "YYYY-MM-DD",
     categorical: "category",
+    embedding: "[0.1, -0.3, …]",
   };
   const input = kind === "text"
     ? element("textarea", { rows: 2, placeholder: "Type a sentence" })

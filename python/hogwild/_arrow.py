@@ -109,7 +109,7 @@ def find_writer_type(type_: pa.DataType, may_be_id: bool = False) -> WriterType 
     With `may_be_id`, as for a Parquet file, the program decides whether numbers are quantities or identifiers.
     """
     if types.is_dictionary(type_):
-        return None if find_writer_type(type_.value_type) is None else WriterType.CATEGORY
+        return None if find_writer_type(type_.value_type) in (None, WriterType.LIST) else WriterType.CATEGORY
     if _is_list(type_):
         return WriterType.LIST
     if _is_number(type_) or types.is_boolean(type_):

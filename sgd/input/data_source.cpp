@@ -88,14 +88,8 @@ std::expected<void, std::string> parse_settings(std::string_view text, DataSourc
   return {};
 }
 
-/// Returns true if `file` ends in .csv or .tsv, apart from the suffix of a compression format.
-bool has_csv_ending(const std::string& file) {
-  const std::string lower = to_lower(file);
-  std::string_view name = lower;
-  for (const std::string_view suffix : {".gz", ".bz2", ".xz", ".zst", ".zstd"}) {
-    if (name.ends_with(suffix)) name.remove_suffix(suffix.size());
-  }
-  return name.ends_with(".csv") || name.ends_with(".tsv");
+bool has_table_ending(const std::string& file) {
+  return has_csv_ending(file) || has_json_ending(file);
 }
 
 /// Detects the kind of the files at `path` from their names and first bytes. `format` is the format
@@ -108,7 +102,7 @@ DataSource file_source(const std::string& path, std::optional<InputFormat> forma
   // The first file decides for a whole directory or pattern.
   const std::string first = list_files(path).front();
   if (is_parquet(first)) format = InputFormat::kTable;
-  if (!format && has_csv_ending(first)) format = InputFormat::kTable;
+  if (!format && has_table_ending(first)) format = InputFormat::kTable;
 
   const std::string prefix = read_file_prefix(path, 4);
   const bool is_row_file =
@@ -164,7 +158,7 @@ bool is_table_by_name(const std::string& text, std::optional<InputFormat> format
   if (text.empty() || may_be_arrays || is_built_in) return false;
 
   const std::string first = list_files(text).front();
-  return format || has_csv_ending(first) || first.ends_with(".parquet");
+  return format || has_table_ending(first) || first.ends_with(".parquet");
 }
 
 std::vector<std::string> list_source_files(const std::string& text) {

@@ -65,9 +65,9 @@ struct DataSource {
 /// message says what was expected.
 ///
 /// Files are read as `format` if it is given. Otherwise, names that end in `.csv` or `.tsv`
-/// (optionally followed by an ending such as `.gz` or `.zst`) are CSV; the first of several files
-/// decides. Row files are recognized by their magic number or by `.hwd`. All
-/// other files are svmlight text. Parquet has the format of all tables, InputFormat::kTable.
+/// (optionally followed by an ending such as `.gz` or `.zst`) are CSV, and likewise for JSON Lines;
+/// the first of several files decides. Row files are recognized by their magic number or by `.hwd`.
+/// All other files are svmlight text. Parquet has the format of all tables, InputFormat::kTable.
 /// `default_split` applies if the argument has no `part=`.
 [[nodiscard]] std::expected<DataSource, std::string> parse_data_source(
     std::string_view text, std::optional<InputFormat> format = {},

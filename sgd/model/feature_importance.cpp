@@ -222,6 +222,7 @@ std::vector<FeatureImportance> list_largest_effects(const LinearModel& model,
     found.reserve(info.features.size());
     for (std::size_t i = 0; i < info.features.size(); ++i) {
       if (role && info.features[i].role != role) continue;
+      if (info.features[i].role == FeatureRole::kDimension) continue;
       // A low number can favour a class too. With a single output, that would only repeat the high
       // number in the list of the other label.
       const bool counts_both_ways = outputs > 1 && all.find_number_column(i) != nullptr;
@@ -278,8 +279,8 @@ class WeightsCsvFormatter {
     std::optional<std::uint32_t> id{};  ///< One-based. Unset for a derived score.
     const double* weights = nullptr;    ///< One per output.
     std::string_view name{};
-    const double* effects = nullptr;  ///< One per output, or null if unknown.
-    const Column* number = nullptr;   ///< Set if the feature is this column's standardized value.
+    const double* effects = nullptr;      ///< One per output, or null if unknown.
+    std::optional<FeatureScale> scale{};  ///< Set if the feature is a standardized number.
   };
 
   /// Returns a generous estimate of the size of the text. Untouched pages cost no memory.
@@ -304,7 +305,7 @@ class WeightsCsvFormatter {
 
   /// Appends the lines of `entry`. Only number columns and derived scores list weights of 0.
   void append(const Entry& entry) {
-    const bool omits_zeros = entry.id && entry.number == nullptr;
+    const bool omits_zeros = entry.id && !entry.scale;
     for (std::size_t c = 0; c < outputs_; ++c) {
       if (omits_zeros && entry.weights[c] == 0.0) continue;
 
@@ -328,9 +329,9 @@ class WeightsCsvFormatter {
     out_ += ',';
     if (entry.effects != nullptr) append_number(entry.effects[output], out_);
     out_ += ',';
-    if (entry.number != nullptr) append_number(entry.number->scale()->mean, out_);
+    if (entry.scale) append_number(entry.scale->mean, out_);
     out_ += ',';
-    if (entry.number != nullptr) append_number(entry.number->scale()->divisor(), out_);
+    if (entry.scale) append_number(entry.scale->divisor, out_);
   }
 
   void append_features_by_id() {
@@ -358,8 +359,21 @@ class WeightsCsvFormatter {
               .weights = &model_.weight[i * outputs_],
               .name = info_.features[i].name,
               .effects = effects.has_effect(i) ? effects.row(i).data() : nullptr,
-              .number = effects.find_number_column(i)});
+              .scale = find_feature_scale(i, effects)});
     }
+  }
+
+  /// Returns how the model's feature number `i` is standardized, if it is.
+  [[nodiscard]] std::optional<FeatureScale> find_feature_scale(std::size_t i,
+                                                               const EffectMatrix& effects) const {
+    if (const Column* number = effects.find_number_column(i)) {
+      return number->scale()->to_feature_scale();
+    }
+    if (info_.features[i].role != FeatureRole::kDimension) return std::nullopt;
+
+    const std::uint32_t column = *info_.features[i].term;
+    const std::uint32_t first = FeatureLayout(*model_.recipe).columns[column].listed;
+    return model_.recipe->columns[column].find_dimension_scale(model_.feature[i] - first);
   }
 
   /// Appends the number columns without a weight. Crosses and curves need their mean and deviation.
@@ -372,7 +386,7 @@ class WeightsCsvFormatter {
               .weights = zeros.data(),
               .name = numbers[feature]->name,
               .effects = info_.spread.empty() ? nullptr : zeros.data(),
-              .number = numbers[feature]});
+              .scale = numbers[feature]->scale()->to_feature_scale()});
     }
   }
 

@@ -146,7 +146,7 @@ FeatureOrigin TermLayout::locate(std::uint32_t feature) const {
   }
 
   FeatureOrigin origin = search(&ColumnFeatures::listed, Kind::kIndicator);
-  if (recipe_.columns[origin.term].traits().is_quantity) origin.kind = Kind::kCurve;
+  if (!recipe_.columns[origin.term].traits().lists_values) origin.kind = Kind::kPart;
   return origin;
 }
 

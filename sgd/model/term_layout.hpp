@@ -95,7 +95,8 @@ struct CrossTable {
 
 /// Says what a feature tells about a row.
 struct FeatureOrigin {
-  enum class Kind : std::uint8_t { kNumber, kMissing, kIndicator, kCurve, kCell, kHashed };
+  /// kPart is a feature of a curve or of an embedding, which no cross reads.
+  enum class Kind : std::uint8_t { kNumber, kMissing, kIndicator, kPart, kCell, kHashed };
 
   Kind kind = Kind::kHashed;
   std::uint8_t lane = 0;
@@ -164,7 +165,7 @@ class DecodedRow {
       case FeatureOrigin::Kind::kHashed:
         may_have_hashed_category_ |= value > kMinHashedCategoryValue;
         break;
-      case FeatureOrigin::Kind::kCurve:
+      case FeatureOrigin::Kind::kPart:
         break;
     }
   }

@@ -4,13 +4,16 @@
 
 #include <algorithm>
 #include <cassert>
+#include <map>
 #include <mutex>
 #include <optional>
 #include <set>
 #include <utility>
 #include <vector>
 
+#include "sgd/base/strings.hpp"
 #include "sgd/data/io/file_type.hpp"
+#include "sgd/table/features/key_checks.hpp"
 #include "sgd/table/features/table_notes.hpp"
 #include "sgd/table/fitting/recipe_fitter.hpp"
 #include "sgd/table/fitting/undecided_columns.hpp"
@@ -59,15 +62,17 @@ class TableSource final : public Source {
   }
 
   Result<void> read(std::size_t index, const ReadOptions& options, const BatchSink& sink) override {
+    const std::set<std::string> columns = converter_->list_needed_columns();
     TableStats stats;
+    JsonKeys keys(columns);
     const auto consume = [&](const TableReader::ChunkStream& next, const TextSegment& origin) {
-      return parallel_for_ordered(options.threads, next,
-                                  [&](TableChunk chunk, OrderedTicket& ticket) {
-                                    return convert_chunk(chunk, origin, sink, ticket, stats);
-                                  });
+      const auto convert = [&](TableChunk chunk, OrderedTicket& ticket) {
+        return convert_chunk(chunk, origin, sink, ticket, stats, keys);
+      };
+      const Result<void> done = parallel_for_ordered(options.threads, next, convert);
+      return done ? check_file_keys(origin, keys) : done;
     };
 
-    const std::set<std::string> columns = converter_->list_needed_columns();
     const bool needs_all_columns = options_.keeps_records && options_.kept_columns.empty();
     const TableReader::Request request{
         .recipe = *recipe_, .columns = needs_all_columns ? nullptr : &columns, .options = options};
@@ -75,6 +80,7 @@ class TableSource final : public Source {
 
     const std::lock_guard lock(mutex_);
     segment_stats_[index] = std::move(stats);
+    keys_.add(keys.list());
     return done;
   }
 
@@ -83,6 +89,10 @@ class TableSource final : public Source {
   Result<bool> confirm() override {
     // Resume a correction that an error has interrupted.
     if (is_revising_) return revise_recipe();
+    if (fitter_ && !has_sought_late_keys_ && !list_late_keys(*recipe_, keys_).empty()) {
+      return refit_with_late_keys();
+    }
+    if (auto valid = validate_all_keys(); !valid) return std::unexpected(valid.error());
 
     TableStats stats;
     for (TableStats& segment : segment_stats_) stats.merge(std::exchange(segment, {}));
@@ -101,6 +111,7 @@ class TableSource final : public Source {
     // Publish the readable names of the hashed features, if they were collected, and the warnings.
     if (names_) findings().names = names_->list();
     add_warnings("", reader_->list_guesses());
+    warn_of_keys();
     warn_of_values(stats);
     return true;
   }
@@ -137,7 +148,7 @@ class TableSource final : public Source {
         if (auto copied = input_.make_seekable(options_.create_file); !copied) return copied;
       }
       reader_ = make_text_reader(input_, {hints.format, hints.csv, options_.recipe.get()},
-                                 options_.is_divided);
+                                 options_.is_divided, options_.threads);
     }
 
     const auto sizes = reader_->open(findings());
@@ -147,10 +158,11 @@ class TableSource final : public Source {
     return {};
   }
 
-  /// Converts `chunk`, passes its rows to `sink`, and adds its statistics to `stats`. Several
+  /// Converts `chunk`, passes its rows to `sink`, and adds to `stats` and `keys`. Several
   /// threads call this at once, and `ticket` lets them merge their results in input order.
   Result<void> convert_chunk(const TableChunk& chunk, const TextSegment& origin,
-                             const BatchSink& sink, OrderedTicket& ticket, TableStats& stats) {
+                             const BatchSink& sink, OrderedTicket& ticket, TableStats& stats,
+                             JsonKeys& keys) {
     if (chunk.file->names.empty()) return {};  // The file has only blank lines.
 
     auto converted = converter_->convert(chunk, names_ ? &*names_ : nullptr, options_.keeps_terms);
@@ -169,7 +181,9 @@ class TableSource final : public Source {
     if (!taken || !ticket.wait()) return taken;
 
     stats.merge(std::move(converted->stats));
+    keys.add(converted->json_keys);
     const std::lock_guard lock(mutex_);
+    if (!first_file_) first_file_ = chunk.file;
     if (names_) names_->add(converted->names);
     return {};
   }
@@ -304,6 +318,7 @@ class TableSource final : public Source {
                                   .keeps_records = options_.keeps_records,
                                   .kept_columns = options_.kept_columns};
     converter_.emplace(*recipe_, fitter_ ? fitter_->conversion_options() : given);
+    keys_ = JsonKeys(converter_->list_needed_columns());
     if (options_.finds_names) names_.emplace(*recipe_);
   }
 
@@ -382,6 +397,86 @@ class TableSource final : public Source {
     return validate_column_kinds(*recipe_, stats, options_.fitting);
   }
 
+  // ── The keys of JSON Lines ──
+
+  /// Fits a new recipe, on a sample that also has the keys which the first sample has missed.
+  /// Returns false, which tells the caller of confirm() to read the rows again.
+  Result<bool> refit_with_late_keys() {
+    options_.fitting.late_keys = list_late_keys(*recipe_, keys_);
+    if (auto fitted = fit_recipe(); !fitted) return std::unexpected(fitted.error());
+    has_sought_late_keys_ = true;
+    return false;
+  }
+
+  /// Records which of the columns of a given recipe and of --keep the `keys` of `origin` lack.
+  /// Fails if they seem to have other names for all inputs. A mere part of a file proves nothing.
+  Result<void> check_file_keys(const TextSegment& origin, const JsonKeys& keys) {
+    if (!options_.recipe || !origin.is_whole || keys.list().empty()) return {};
+    const auto valid = validate_keys(*recipe_, keys);
+    if (!valid && !list_late_keys(*recipe_, keys).empty()) {
+      return file_error(origin.file, valid.error());
+    }
+
+    const std::lock_guard lock(mutex_);
+    for (const auto& names : {list_input_keys(*recipe_), options_.kept_columns}) {
+      for (const std::string& name : names) {
+        if (!keys.has_column(name)) files_without_key_[name].insert(origin.file);
+      }
+    }
+    return {};
+  }
+
+  /// Fails if no row has an input of a given recipe, or if none has one of the keys of --keep. Only
+  /// the end of the input can show that.
+  [[nodiscard]] Result<void> validate_all_keys() const {
+    if (const auto valid = validate_keys(*recipe_, keys_); !valid && options_.recipe) {
+      return file_error(input_.name, valid.error());
+    }
+
+    for (const std::string& name : options_.kept_columns) {
+      if (keys_.list().empty() || keys_.has_column(name)) continue;
+      return file_error(input_.name,
+                        fmt::format(R"(no column "{}", which --keep names; the rows have {})", name,
+                                    format_keys(find_similar_names(name, keys_.list_columns(),
+                                                                   JsonKeys::kMaxKeys))));
+    }
+    return {};
+  }
+
+  /// Warns of columns that no row has, and of keys that came too late for the recipe or the output.
+  void warn_of_keys() {
+    if (keys_.list().empty()) return;
+    const std::string prefix = input_.name + ": ";
+
+    if (options_.recipe) {
+      if (const auto absent = describe_absent_keys(*recipe_, keys_)) {
+        add_warnings(options_.is_divided ? "in this node's share, " : prefix, {*absent});
+      }
+    } else if (const auto late = list_late_keys(*recipe_, keys_); !late.empty()) {
+      add_warnings(prefix, {fmt::format("these keys are ignored, because a sample of the rows "
+                                        "lacks them: {}; use --columns '{}=KIND' to learn from one",
+                                        format_keys(late), late.front())});
+    }
+
+    for (const auto& [name, files] : files_without_key_) {
+      if (!keys_.has_column(name)) continue;  // That was reported above.
+      add_warnings(
+          "",
+          {fmt::format(
+              R"(column "{}" is not in {} of {} files, such as {}; its values count as missing there)",
+              name, files.size(), input_.files.size(), *files.begin())});
+    }
+
+    if (!options_.keeps_records || !options_.kept_columns.empty()) return;
+    std::vector<std::string> uncopied = keys_.list_columns();
+    std::erase_if(uncopied,
+                  [&](const std::string& name) { return first_file_->fields.contains(name); });
+    if (uncopied.empty()) return;
+    add_warnings(prefix, {fmt::format("the output lacks these keys, because the first rows do not "
+                                      "have them: {}; use --keep to choose the columns",
+                                      format_keys(uncopied))});
+  }
+
   // ── Warnings ──
 
   void add_warnings(const std::string& prefix, const std::vector<std::string>& lines) {
@@ -425,13 +520,17 @@ class TableSource final : public Source {
   std::optional<RecipeFitter> fitter_;  ///< Set while the rows may still correct the recipe.
   int passes_ = 0;
   bool is_revising_ = false;  ///< True while a correction of the recipe awaits the sample.
-  SharedRecipe recipe_;       ///< The recipe of `converter_`.
+  bool has_sought_late_keys_ = false;
+  SharedRecipe recipe_;  ///< The recipe of `converter_`.
   std::optional<RowConverter> converter_;
   std::optional<RowConverter> init_model_converter_;  ///< Applies SourceOptions::initial_recipe.
 
   std::mutex mutex_;  ///< Guards the changes that read() makes to the members below.
   std::vector<TableStats> segment_stats_;  ///< From the last read() of each.
   std::optional<FeatureNames> names_;
+  JsonKeys keys_;  ///< Of all rows that were read with `recipe_`.
+  std::map<std::string, std::set<std::string>> files_without_key_;
+  std::shared_ptr<const TableFile> first_file_;  ///< Gives a table of predictions its columns.
 };
 
 }  // namespace
@@ -444,6 +543,7 @@ Result<std::unique_ptr<Source>> open_table(const std::string& path, InputFormat 
     }
   }
   options.fitting.format = format;
+  options.fitting.is_shard = options.shard.has_value();
   auto source = std::make_unique<TableSource>(path, std::move(options));
   if (const auto opened = source->open(); !opened) return std::unexpected(opened.error());
   return source;

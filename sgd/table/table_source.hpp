@@ -5,10 +5,12 @@
 //
 //   values/     typed batches of values, and the parsers of numbers, dates and words
 //   csv/        the syntax of CSV
+//   json/       the flattening of JSON
+//   stats/      the statistics that the columns collect
 //   columns/    one class for each kind of column, with its features
 //   crosses/    the products and bins of columns
 //   recipe/     Recipe, the fitted description of the whole conversion
-//   readers/    the readers of CSV, text and frame files
+//   readers/    the readers of CSV, JSON Lines, text and frame files
 //   parquet/    the reader of Parquet files
 //   features/   RowConverter, which applies a recipe
 //   search/     the search for the crosses of --auto-features

@@ -4,6 +4,7 @@
 #include <tuple>
 
 #include "sgd/base/decimal.hpp"
+#include "sgd/base/strings.hpp"
 #include "sgd/base/text_buffer.hpp"
 
 namespace hogwild::sgd {
@@ -11,17 +12,19 @@ namespace {
 
 /// Skips white space. If `token` follows, consumes it and returns true.
 bool take_token(std::string_view& text, char token) {
-  text.remove_prefix(std::min(text.size(), text.find_first_not_of(" \r\n")));
+  text.remove_prefix(std::min(text.size(), text.find_first_not_of(" \t\r\n")));
   if (!text.starts_with(token)) return false;
   text.remove_prefix(1);
   return true;
 }
 
-/// Returns true if `text` starts with an object and its first key, as in `{"name":`.
-bool starts_with_json_object(std::string_view text) {
-  if (!take_token(text, '{') || !take_token(text, '"')) return false;
-  std::ignore = take_until(text, '"');
-  return take_token(text, ':');
+/// Returns `path` in lower case, and without the ending of a compression format.
+std::string strip_compression_ending(std::string_view path) {
+  std::string name = to_lower(path);
+  for (const std::string_view ending : {".gz", ".bz2", ".xz", ".zst", ".zstd"}) {
+    if (name.ends_with(ending)) name.resize(name.size() - ending.size());
+  }
+  return name;
 }
 
 /// Returns true for a line such as `1 0.5 'tag|words good:2 film`: a label, optionally a weight, a
@@ -41,13 +44,34 @@ bool is_vowpal_wabbit_line(std::string_view line) {
 
 }  // namespace
 
+bool has_csv_ending(std::string_view path) {
+  const std::string name = strip_compression_ending(path);
+  return name.ends_with(".csv") || name.ends_with(".tsv");
+}
+
+bool has_json_ending(std::string_view path) {
+  const std::string name = strip_compression_ending(path);
+  return name.ends_with(".jsonl") || name.ends_with(".ndjson") || name.ends_with(".json");
+}
+
+bool starts_like_json_object(std::string_view text) {
+  if (!take_token(text, '{')) return false;
+  if (!take_token(text, '"')) return take_token(text, '}');
+  std::ignore = take_until(text, '"');
+  return take_token(text, ':');
+}
+
+bool starts_like_json_array(std::string_view text) {
+  return take_token(text, '[') && starts_like_json_object(text);
+}
+
 std::optional<std::string> describe_foreign_format(std::string_view text) {
-  std::string_view rest = text;
-  const bool is_array = take_token(rest, '[');
-  if (starts_with_json_object(rest)) {
-    return std::string("the file looks like ") + (is_array ? "JSON" : "JSON Lines") +
-           ", which is not read; convert it to CSV or Parquet, as with pandas.read_json(FILE" +
-           (is_array ? "" : ", lines=True") + ").to_parquet(NEW)";
+  if (starts_like_json_array(text)) {
+    return "the file is one JSON array; expected one object on each line, so convert it: jq -c "
+           "'.[]' OLD.json >NEW.jsonl";
+  }
+  if (starts_like_json_object(text)) {
+    return "the file looks like JSON Lines; add --from jsonl, or give it the ending .jsonl";
   }
 
   if (!is_vowpal_wabbit_line(take_line(text))) return std::nullopt;

@@ -24,8 +24,18 @@ inline constexpr std::string_view kParquetMagic = "PAR1\x15";
 /// The first bytes of a frame file, in which the Python package passes a table.
 inline constexpr std::string_view kFrameFileMagic = "\x89HWT\r\n\x1a\n";
 
-/// Returns a message for the user if `text` starts like a well-known format that is not read: JSON,
-/// JSON Lines, or that of Vowpal Wabbit. The message names the format, and says how to convert it.
+/// Returns true if `path` ends in .csv or .tsv, apart from the ending of a compression format.
+[[nodiscard]] bool has_csv_ending(std::string_view path);
+/// Returns true if `path` likewise ends in .jsonl, .ndjson or .json.
+[[nodiscard]] bool has_json_ending(std::string_view path);
+
+/// Returns true if `text` starts with `{}`, or with an object and its first key, as in `{"name":`.
+[[nodiscard]] bool starts_like_json_object(std::string_view text);
+/// Returns true if `text` starts with an array of such objects.
+[[nodiscard]] bool starts_like_json_array(std::string_view text);
+
+/// Returns a message for the user if `text`, which its reader has rejected, starts like JSON, JSON
+/// Lines, or the format of Vowpal Wabbit. The message names the format, and says what to do.
 [[nodiscard]] std::optional<std::string> describe_foreign_format(std::string_view text);
 
 }  // namespace hogwild::sgd

@@ -313,7 +313,7 @@ RunRowDecoder::RunRowDecoder(const RunConstants& constants, const TermLayout& la
   origins_.reserve(uses_.size());
   for (std::uint32_t index = 0; index < uses_.size(); ++index) {
     origins_.push_back(layout.locate(constants.feature_ids[index]));
-    if (origins_.back().kind == FeatureOrigin::Kind::kCurve) uses_[index] = Use::kIgnored;
+    if (origins_.back().kind == FeatureOrigin::Kind::kPart) uses_[index] = Use::kIgnored;
     if (uses_[index] == Use::kIgnored || constants.subtracted_mean(index) == 0.0) continue;
     uses_[index] = Use::kCentred;
     centred_.push_back(index);

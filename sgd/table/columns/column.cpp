@@ -116,6 +116,10 @@ FeatureCounts Column::count_features() const {
   return HOGWILD_CALL_IF_PRESENT(FeatureCounts, count_features);
 }
 
+FeatureScale Column::find_dimension_scale(std::uint32_t dimension) const {
+  return HOGWILD_CALL_IF_PRESENT(FeatureScale, find_dimension_scale, dimension);
+}
+
 std::optional<FeatureRole> Column::find_hashed_role() const {
   return HOGWILD_CALL_IF_PRESENT(std::optional<FeatureRole>, find_hashed_role);
 }

@@ -26,6 +26,7 @@
 
 #include "sgd/table/columns/categorical_column.hpp"
 #include "sgd/table/columns/date_column.hpp"
+#include "sgd/table/columns/embedding_column.hpp"
 #include "sgd/table/columns/exposure_column.hpp"
 #include "sgd/table/columns/group_column.hpp"
 #include "sgd/table/columns/ignored_column.hpp"
@@ -36,14 +37,16 @@
 namespace hogwild::sgd {
 
 /// One of the kinds of columns, with its parameters.
-using ColumnReading = std::variant<NumericColumn, DateColumn, CategoricalColumn, TextColumn,
-                                   IgnoredColumn, WeightColumn, ExposureColumn, GroupColumn>;
+using ColumnReading =
+    std::variant<NumericColumn, DateColumn, CategoricalColumn, TextColumn, EmbeddingColumn,
+                 IgnoredColumn, WeightColumn, ExposureColumn, GroupColumn>;
 /// Names an alternative of ColumnReading.
 enum class ColumnKind : std::uint8_t {
   kNumeric,
   kDate,
   kCategorical,
   kText,
+  kEmbedding,
   kIgnored,
   kWeight,
   kExposure,
@@ -117,6 +120,8 @@ struct Column {
   // ── Describing ──
 
   [[nodiscard]] FeatureCounts count_features() const;
+  /// Returns how a feature with the role kDimension, counted from the column's first, is scaled.
+  [[nodiscard]] FeatureScale find_dimension_scale(std::uint32_t dimension) const;
   /// Returns the role of the column's hashed features, or nullopt if it has none.
   [[nodiscard]] std::optional<FeatureRole> find_hashed_role() const;
   /// Sets the names and roles of the column's unhashed features, which start at `first`.

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "sgd/base/error.hpp"
-#include "sgd/table/columns/table_stats.hpp"
+#include "sgd/table/stats/table_stats.hpp"
 #include "sgd/table/values/record_batch.hpp"
 
 namespace hogwild::sgd {

@@ -13,8 +13,8 @@
 #include <vector>
 
 #include "sgd/table/columns/column_input.hpp"
-#include "sgd/table/columns/column_sample.hpp"
 #include "sgd/table/columns/feature_block.hpp"
+#include "sgd/table/stats/column_sample.hpp"
 
 namespace hogwild::sgd {
 
@@ -36,6 +36,7 @@ struct ColumnTraits {
   bool is_quantity = false;      ///< True if it may get a curve, or a level for each number.
   bool has_numbers = false;      ///< True if its values show the decimal separator of a file.
   bool lists_values = false;     ///< True if the recipe has its values, which shards thus share.
+  bool reads_lists = false;      ///< True if its values may be lists.
   bool is_weight = false;        ///< True if it multiplies the sample weight of a row.
   bool is_group = false;         ///< True if it says which rows belong together.
   bool needs_counts = false;     ///< True if it suits only a loss for counts.
@@ -50,7 +51,7 @@ struct ColumnTraits {
 /// The numbers of unhashed features that a column has, besides the two of a NumberScale.
 struct FeatureCounts {
   std::uint32_t calendar = 0;
-  std::uint32_t listed = 0;  ///< Categories, or basis functions.
+  std::uint32_t listed = 0;  ///< Categories, basis functions, or the parts of an embedding.
 };
 
 /// The first feature of each sort that belongs to one column; see FeatureLayout.
@@ -67,9 +68,16 @@ enum class FeatureRole : std::uint8_t {
   kValue,      ///< The standardized value of a number or a date.
   kTrend,      ///< The linear part of a curve, whose sign alone shows no direction.
   kCurve,      ///< A basis function of a curve.
+  kDimension,  ///< One number of an embedding, which alone means nothing to a reader.
   kIndicator,  ///< A missing value, an hour, a weekday or a month.
   kCategory,
   kProduct,  ///< A feature of a cross.
+};
+
+/// Says that a feature is (x − mean)/divisor, for a number x of the input.
+struct FeatureScale {
+  double mean = 0.0;
+  double divisor = 1.0;
 };
 
 /// The name and the origin of one feature.

@@ -27,6 +27,7 @@ struct NumberScale {
 
   /// Returns the number that divides each value. A constant column may vary in further training.
   [[nodiscard]] double divisor() const { return deviation > 0.0 ? deviation : 1.0; }
+  [[nodiscard]] FeatureScale to_feature_scale() const { return {mean, divisor()}; }
   [[nodiscard]] double standardize(double number) const { return (number - mean) / divisor(); }
   /// Returns the point of `number`, or of a missing value, in a column that starts at `first`.
   [[nodiscard]] ColumnPoint make_point(const ColumnFeatures& first,

@@ -58,6 +58,7 @@ class RowConverter::Conversion {
     out_.rows.rows = std::move(block_).take_rows();
     out_.rows.term_entries = std::move(term_entries_);
     out_.rows.kept = std::move(kept_);
+    out_.json_keys.assign(reader_.json_keys().begin(), reader_.json_keys().end());
     return std::move(out_);
   }
 
@@ -67,6 +68,7 @@ class RowConverter::Conversion {
 
   /// Finds the field of the file for the label and for each column that has an encoder. Fails if a
   /// required column is absent. In a line of text, field 0 is the label and field 1 is the text.
+  /// A chunk of JSON may lack any key; key_checks.hpp looks at all chunks together.
   Result<void> bind_columns() {
     // Columns with sample weights come first, because the statistics of the other columns leave out
     // the rows whose sample weight is 0.
@@ -76,7 +78,7 @@ class RowConverter::Conversion {
         if (column.traits().is_weight != is_weight || !converter_.encoders_[i]) continue;
 
         const std::size_t field = is_text() ? 1 : file_.find_field(column.name);
-        if (field != kNoField) {
+        if (field != kNoField || (file_.is_json && is_required(column.traits()))) {
           columns_.push_back(i);
           fields_.push_back(field);
         } else if (is_required(column.traits())) {
@@ -87,7 +89,7 @@ class RowConverter::Conversion {
 
     // The first element was reserved for the label, so columns_[i] has the field fields_[i + 1].
     fields_[0] = is_text() ? 0 : file_.find_field(recipe_.label_column);
-    if (is_fitting() && !recipe_.label_column.empty() && fields_[0] == kNoField) {
+    if (is_fitting() && !recipe_.label_column.empty() && fields_[0] == kNoField && !file_.is_json) {
       return missing_column_error(recipe_.label_column, {});
     }
 
@@ -105,8 +107,8 @@ class RowConverter::Conversion {
     batch_.columns.resize(fields_.size());
     for (std::size_t i = 0; i < names.size(); ++i) {
       // Only a whole table has columns without a name.
-      const std::size_t field = names[i].empty() ? i : file_.find_field(names[i]);
-      if (field == kNoField && kept_->is_selection()) {
+      const std::size_t field = names[i].empty() && !file_.is_json ? i : file_.find_field(names[i]);
+      if (field == kNoField && kept_->is_selection() && !file_.is_json) {
         return missing_column_error(names[i], "which --keep names; the columns are " +
                                                   format_column_names(file_.names, names[i]));
       }
@@ -164,10 +166,7 @@ class RowConverter::Conversion {
     const std::size_t first_row = out_.rows.label.size();
     count_joined_rows();
     convert_labels(labels);
-    if (kept_) {
-      const auto kept_columns = std::span(batch_.columns).last(kept_->names().size());
-      for (const std::uint32_t row : rows_) kept_->add_row(kept_columns, row);
-    }
+    if (kept_) copy_kept_values();
 
     // convert_column() encodes batch_.columns[position_] into block_. Position 0 was the label.
     block_.start_batch(std::span(out_.rows.label).subspan(first_row));
@@ -191,6 +190,19 @@ class RowConverter::Conversion {
     block_.finish_batch();
   }
 
+  /// Appends the kept columns of the batch to `kept_`. REQUIRES: each record gives a row.
+  void copy_kept_values() {
+    const auto columns = std::span(batch_.columns).last(kept_->names().size());
+    for (const std::uint32_t row : rows_) kept_->add_row(columns, row);
+
+    for (std::size_t i = 0; i < columns.size() && kept_->is_selection(); ++i) {
+      if (columns[i].object_rows.empty()) continue;
+      input_.fail(columns[i].object_rows.front(),
+                  fmt::format(R"(--keep: "{0}" is an object; name its fields, as in {0}.NAME)",
+                              kept_->names()[i]));
+    }
+  }
+
   /// Counts the records of the batch in which stray quotes may have joined several rows.
   void count_joined_rows() {
     for (const std::uint32_t row : batch_.joined_rows) {
@@ -205,6 +217,13 @@ class RowConverter::Conversion {
     const std::size_t first_row = out_.rows.label.size();
     position_ = 0;
     input_.select(0, batch_.columns[0], /*sample_weights=*/{});
+    for (const auto* nested : {&batch_.columns[0].list_rows, &batch_.columns[0].object_rows}) {
+      if (nested->empty()) continue;
+      input_.fail(nested->front(),
+                  fmt::format(R"(the label "{}" is a list or an object; expected one class or )"
+                              "number, since several labels per row need svmlight text",
+                              recipe_.label_column));
+    }
     labels.read(batch_, input_, rows_, out_.rows.label);
 
     // Record the lines that start no row, so that messages can name the line of any row.
@@ -246,6 +265,7 @@ class RowConverter::Conversion {
     if (rows_.size() < batch_.row_count()) values.keep_rows(rows_);
     const std::size_t index = columns_[position_ - 1];
     input_.select(index, values, block_.sample_weights());
+    reject_nested_values(values, recipe_.columns[index]);
 
     const ColumnEncoder& encoder = *converter_.encoders_[index];
     if (options_.is_sample) {
@@ -254,6 +274,26 @@ class RowConverter::Conversion {
       encoder.encode(input_, block_, names_);
     }
     finish_term(index);
+  }
+
+  /// Reports a list or an object among `values` as an error, unless `column` can read it.
+  void reject_nested_values(const ValueArray& values, const Column& column) {
+    const ColumnTraits& traits = column.traits();
+    if (traits.presence == ColumnTraits::Presence::kNever) return;
+
+    const auto reject = [&](std::span<const std::uint32_t> rows, std::string_view found) {
+      if (rows.empty()) return;
+      const char* const expected =
+          traits.reads_lists ? "a list of numbers" : "a string, a number, a boolean";
+      const std::string advice =
+          fmt::format("; use --columns '{}=ignored' to leave the column out", column.name);
+      input_.fail(rows.front(),
+                  fmt::format(R"(found {} in the {} column "{}"; expected {} or null{})", found,
+                              traits.name, is_text() ? "text" : column.name, expected,
+                              is_fitting() ? advice : ""));
+    };
+    reject(values.object_rows, "an object");
+    if (!traits.reads_lists) reject(values.list_rows, "a list");
   }
 
   /// Attributes the features that were just added to the column or cross `term`, if requested.

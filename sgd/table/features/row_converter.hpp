@@ -34,6 +34,7 @@ struct ConvertedChunk {
   std::vector<ColumnValues> values{};  ///< For a sample, parallel to Recipe::columns.
   /// For each column, its lanes with the CrossValue::position of each row.
   std::vector<std::vector<std::vector<double>>> positions{};
+  std::vector<JsonKey> json_keys{};  ///< See BatchReader::json_keys().
 };
 
 /// Applies a Recipe to batches of records. Create it once per recipe: it precomputes tables.

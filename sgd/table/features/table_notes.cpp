@@ -172,7 +172,7 @@ std::vector<std::string> describe_novel_values(const Recipe& recipe, const Table
       notes.push_back(fmt::format(
           "{}; the model has learnt nothing about missing values there, so they count as {}",
           describe_values(column.name, values.novel_missing, stats.rows, "are missing"),
-          column.format_number(column.scale()->mean)));
+          column.scale() ? column.format_number(column.scale()->mean) : "an average value"));
     }
   }
 

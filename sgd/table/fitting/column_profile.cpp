@@ -357,6 +357,7 @@ void ColumnProfile::merge(const ColumnProfile& other) {
     if (types[i].file.empty()) types[i].file = other.types[i].file;
   }
 
+  nesting.merge(other.nesting);
   rows += other.rows;
   filled_rows += other.filled_rows;
   values += other.values;
@@ -409,6 +410,7 @@ void code(Codec& codec, ColumnProfile& profile) {
   codec.strings(spellings, MissingSpellings::kMaxCount, MissingSpellings::kMaxBytes);
   if (codec.is_reading()) profile.missing.texts.insert(spellings.begin(), spellings.end());
 
+  code(codec, profile.nesting);
   code(codec, profile.distinct);
   code_numbers(codec, profile.numbers);
   for (DateProfile& dates : profile.dates) code_dates(codec, dates);

@@ -7,8 +7,9 @@
 #include <string>
 #include <string_view>
 
-#include "sgd/table/columns/table_stats.hpp"
 #include "sgd/table/fitting/distinct_values.hpp"
+#include "sgd/table/fitting/nested_values.hpp"
+#include "sgd/table/stats/table_stats.hpp"
 #include "sgd/table/values/parse_values.hpp"
 #include "sgd/table/values/record_batch.hpp"
 
@@ -85,6 +86,7 @@ struct ColumnProfile {
   static constexpr std::uint64_t kMaxCategoryWords = 3;
 
   std::array<TypeCounts, kWriterTypes> types{};
+  NestingProfile nesting{};  ///< The other members do not count lists and objects.
   double rows = 0.0;         ///< The rows that the profile stands for.
   double filled_rows = 0.0;  ///< The number of these rows that have a value.
   std::uint64_t values = 0;  ///< The sampled values that are not missing.

@@ -117,6 +117,7 @@ class ColumnFitter {
   [[nodiscard]] FittedColumn follow(const DeclaredColumn& declared) const {
     if (declared.kind == ColumnKind::kDate) return make_lenient(fit_dates(declared));
     if (declared.kind == ColumnKind::kNumeric) return make_lenient(fit_numbers());
+    if (declared.kind == ColumnKind::kEmbedding) return fit_embedding();
     return make_lenient(make_result(make_reading(declared.kind)));
   }
 
@@ -144,6 +145,8 @@ class ColumnFitter {
 
   /// Infers the kind of the column, by the rules that the comment of fit_column() lists.
   [[nodiscard]] FittedColumn infer() const {
+    if (profile_.nesting.is_embedding()) return fit_embedding();
+    if (profile_.nesting.is_mostly_nested()) return ignore_nested_values();
     if (auto typed = infer_from_stored_type()) return std::move(*typed);
     if (has_durations()) return fit_numbers();
     if (profile_.values == 0) return make_result(IgnoredColumn{.is_empty = true});
@@ -168,6 +171,8 @@ class ColumnFitter {
         return "durations";
       case WriterType::kTime:
         return "times";
+      case WriterType::kList:
+        return "lists";
       case WriterType::kString:
         // One file may store dates as strings, and another as times.
         if (has_values(WriterType::kTime) && is_mostly_valid(dates_.valid)) return "times";
@@ -450,6 +455,26 @@ class ColumnFitter {
         has_short_year ? fmt::format(" and the earliest year (now {})", column.first_year) : "");
   }
 
+  // ── Lists ──
+
+  /// REQUIRES: the column has a list of numbers.
+  [[nodiscard]] FittedColumn fit_embedding() const {
+    return make_result(EmbeddingColumn{.length = *profile_.nesting.find_usual_length()});
+  }
+
+  [[nodiscard]] FittedColumn ignore_nested_values() const {
+    const auto& lengths = profile_.nesting.lengths;
+    const std::string reason =
+        lengths.size() > 1 ? fmt::format("its lists have different lengths, such as {} and {}",
+                                         lengths.begin()->first, lengths.rbegin()->first)
+                           : "it has lists or objects";
+    return make_result(
+        IgnoredColumn(),
+        fmt::format(
+            "is ignored, because {}; only lists of equally many numbers are read, as an embedding",
+            reason));
+  }
+
   // ── Results ──
 
   /// Returns an ignored column that remembers some hashes, so that an update can notice repeats.
@@ -532,6 +557,13 @@ class ColumnFitter {
 
 std::expected<FittedColumn, std::string> fit_column(std::string name, const ColumnProfile& profile,
                                                     const DeclaredColumn* declared) {
+  const bool needs_lists = declared != nullptr && declared->kind == ColumnKind::kEmbedding;
+  if (needs_lists && !profile.nesting.find_usual_length()) {
+    return std::unexpected(fmt::format(
+        R"(column "{}" is no embedding; expected lists of 1 to {} numbers, such as [0.5, 1])", name,
+        kMaxEmbeddingLength));
+  }
+
   const ColumnFitter fitter(std::move(name), profile);
   if (declared != nullptr) return fitter.follow(*declared);
   if (auto disagreement = fitter.find_disagreement()) {

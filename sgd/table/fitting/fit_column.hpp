@@ -22,6 +22,7 @@ struct FittedColumn {
 /// If the user has `declared` the kind, only the format is inferred. Otherwise the types of its
 /// writer decide, if it has any and they leave no doubt. Then the first rule that applies decides:
 ///
+///   embedding    it has lists of numbers of one length; other lists are ignored
 ///   ignored      it has no values, or numbers the rows
 ///   categorical  it has codes of equal length with leading zeros, such as 02134, or repeating
 ///                integers and a name such as user_id

@@ -468,7 +468,7 @@ std::vector<std::string> RecipeFitter::summary() const {
 }
 
 std::vector<std::string> RecipeFitter::warnings() const {
-  std::vector<std::string> notes;
+  std::vector<std::string> notes = profile_.notes;
   for (const FittedColumn& decision : decisions_) {
     if (!decision.note.empty()) notes.push_back(decision.note);
   }

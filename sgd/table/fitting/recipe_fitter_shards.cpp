@@ -19,9 +19,11 @@ ShardStatistics RecipeFitter::share_profile() const {
     const bool is_declared = options_.find_declaration(profile.names[i]) != nullptr;
 
     // Reveal only what the decision needs. If the user has declared the kind, only numbers and
-    // dates (the columns with a scale) still have a format to infer. The `smallest` hashes of
-    // values and words are needed only if the kind depends on how often values repeat.
-    if (is_declared && !recipe_.columns[i].scale()) column = {};
+    // dates (the columns with a scale) still have a format to infer, and embeddings a length. The
+    // `smallest` hashes of values and words are needed only if the kind depends on how often values
+    // repeat.
+    const Column& own = recipe_.columns[i];
+    if (is_declared && !own.scale() && !own.traits().reads_lists) column = {};
     if (!decisions_[i].needs_hashes) {
       column.distinct.smallest.clear();
       column.words.distinct_terms.smallest.clear();
@@ -42,15 +44,30 @@ Result<RecipeFitter> RecipeFitter::adopt(const ShardStatistics& all) const {
   common.is_sample_spread_ = is_sample_spread_;
   common.profile_ = all.profile;
   common.profile_.unnamed = profile_.unnamed;
+  common.profile_.notes = profile_.notes;
 
   // The merged profile has no examples for messages, so take them from this shard.
   const auto mismatch_error = [this] {
     return file_error(name_, "the shards' statistics do not fit it");
   };
   const std::vector<std::string>& names = all.profile.names;
-  if (!std::ranges::is_permutation(names, profile_.names)) return mismatch_error();
-  for (std::size_t i = 0; i < names.size(); ++i) {
-    common.profile_.columns[i].copy_examples(profile_.columns[find_column(names[i])]);
+  if (names.size() != profile_.names.size() && !profile_.has_optional_columns) {
+    return mismatch_error();
+  }
+  for (std::size_t i = 0; i < profile_.names.size(); ++i) {
+    const auto index =
+        static_cast<std::size_t>(std::ranges::find(names, profile_.names[i]) - names.begin());
+    if (index == names.size()) return mismatch_error();
+    common.profile_.columns[index].copy_examples(profile_.columns[i]);
+  }
+
+  for (const DeclaredColumn& declared : options_.columns) {
+    const bool is_known =
+        std::ranges::count(names, declared.name) > 0 || declared.name == profile_.label_column;
+    if (is_known || declared.kind == ColumnKind::kIgnored || !profile_.has_optional_columns) {
+      continue;
+    }
+    return file_error(name_, "--columns: no shard has a column " + quote_value(declared.name));
   }
 
   // Rounds 2 and 3: decide the kinds of the columns, and the classes.
@@ -114,6 +131,7 @@ Result<SampleSummary> RecipeFitter::share_sample(const RecipeFitter& common,
     // If round 1 has read the column in the format that the shards then agreed on, its statistics
     // of all rows are valid. Otherwise only those of the sample are available.
     const std::size_t own_index = find_column(recipe.columns[i].name);
+    if (own_index == decisions_.size()) continue;  // Only other shards have this key.
     if (decisions_[own_index].column == common.decisions_[i].column) {
       summary->stats.numbers[i] = stats_.numbers[own_index];
       summary->stats.unexpected[i] = stats_.column(own_index).unexpected;

@@ -63,13 +63,6 @@ DocumentFrequencies add_frequencies(const DocumentFrequencies& a, const Document
   return sums;
 }
 
-void code_numbers(Codec& codec, NumberStats& numbers) {
-  codec.counter(numbers.count, numbers.zeros);
-  if (numbers.count == 0) return;
-  codec.fixed(numbers.mean, numbers.squares, numbers.range.min, numbers.range.max,
-              numbers.calendar);
-}
-
 /// Encodes or decodes how many values of `column` did not fit its kind, but none of the values.
 void code_misfits(Codec& codec, std::size_t column, TableStats& stats) {
   const UnexpectedValues& known = stats.column(column).unexpected;
@@ -213,7 +206,7 @@ void code(Codec& codec, SampleSummary& summary) {
   }
   codec.check([&] { return summary.stats.numbers.size() == summary.columns.size(); });
   for (std::size_t i = 0; i < summary.columns.size() && codec.ok(); ++i) {
-    code_numbers(codec, summary.stats.numbers[i]);
+    code(codec, summary.stats.numbers[i]);
     code_misfits(codec, i, summary.stats);
   }
 

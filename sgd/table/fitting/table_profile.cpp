@@ -36,6 +36,7 @@ class ChunkSample {
   struct Column {
     std::vector<SampledValue> values{};
     std::array<TypeCounts, kWriterTypes> types{};
+    NestingProfile nesting{};
   };
 
   /// Samples the columns `names` from `chunk`, which must outlive this object. The earlier chunks
@@ -44,7 +45,7 @@ class ChunkSample {
             double rate) {
     reader_ = make_batch_reader(chunk);
     std::vector<std::size_t> fields;
-    for (const std::string& name : names) fields.push_back(chunk.file->find_field(name));
+    for (const std::string& name : names) fields.push_back(reader_->file().find_field(name));
     columns.resize(names.size());
 
     std::uint64_t first_record = lines_before;
@@ -54,6 +55,8 @@ class ChunkSample {
       first_record += batch.row_count();
       rows += picked.size();
       for (std::size_t i = 0; i < columns.size(); ++i) {
+        columns[i].nesting.add(batch.columns[i]);
+        if (batch.columns[i].writer_type == WriterType::kList) continue;
         count_types(batch.columns[i], chunk.file->name, columns[i]);
         add_values(batch, i, picked, chunk);
       }
@@ -114,6 +117,7 @@ class ChunkSample {
     const auto add = [&](std::size_t row) {
       const bool is_string = array.type == ValueArray::Type::kStrings;
       if (is_string ? array.strings[row].empty() : std::isnan(array.numbers[row])) return;
+      if (std::ranges::binary_search(array.list_rows, row)) return;
       if (!is_string) array.append_text(row, separator, formatted_.emplace_back());
       values.push_back({is_string ? array.strings[row] : formatted_.back(), separator,
                         chunk.has_true_lines ? batch.lines[row] : 0});
@@ -152,14 +156,15 @@ class ChunkSample {
   std::deque<std::string> formatted_;
 };
 
-/// Records from all over a sample, arranged by the columns of the first file.
+/// Records from all over a sample, arranged by column.
 class SampledTable {
  public:
-  /// Picks the records from `sample`, which must outlive this object.
-  SampledTable(const TableSample& sample, unsigned threads)
-      : file_(*sample.chunks.front().file), chunks_(sample.chunks.size()) {
+  /// Picks the records from `sample`, with the columns of `file`. Both must outlive this object.
+  SampledTable(const TableSample& sample, const TableFile& file, unsigned threads)
+      : file_(file), chunks_(sample.chunks.size()) {
     const std::size_t rows =
-        std::clamp(kMaxProfiledValues / file_.names.size(), kMinProfiledRows, kMaxProfiledRows);
+        std::clamp(kMaxProfiledValues / std::max<std::size_t>(1, file_.names.size()),
+                   kMinProfiledRows, kMaxProfiledRows);
     std::vector<std::uint64_t> lines{0};
     for (const TableChunk& chunk : sample.chunks) lines.push_back(lines.back() + chunk.line_count);
     const double rate =
@@ -188,7 +193,10 @@ class SampledTable {
     for (const ChunkSample& chunk : chunks_) rows += static_cast<double>(chunk.rows);
     ColumnProfile profile = ColumnProfile::from_values(
         list_values(column), rows, declared != nullptr ? declared->date_order : std::nullopt);
-    for (const ChunkSample& chunk : chunks_) profile.merge({.types = chunk.columns[column].types});
+    for (const ChunkSample& chunk : chunks_) {
+      const ChunkSample::Column& part = chunk.columns[column];
+      profile.merge({.types = part.types, .nesting = part.nesting});
+    }
     return profile;
   }
 
@@ -240,6 +248,9 @@ class SampledTable {
 /// Returns the error for an option that names a column which `file` lacks.
 std::unexpected<DataError> unknown_column_error(const TableFile& file, const std::string& name) {
   const std::string names = format_column_names(file.names, name);
+  if (file.is_json) {
+    return file_error(file.name, fmt::format(R"(no column "{}"; the rows have {})", name, names));
+  }
   return error_at(file.name, {}, fmt::format(R"(no column "{}"; the header has {})", name, names));
 }
 
@@ -247,7 +258,9 @@ std::unexpected<DataError> unknown_column_error(const TableFile& file, const std
 Result<std::string> find_label(const TableFile& file, const RecipeOptions& options) {
   const std::string& given = options.label_column;
   std::string wanted = given.empty() ? "label" : given;
-  if (wanted == "last" && file.find_field(wanted) == kNoField) {
+  const bool has_column_order =
+      !file.is_json && !file.nested_names.contains(file.names[file.width() - 1]);
+  if (wanted == "last" && file.find_field(wanted) == kNoField && has_column_order) {
     wanted = file.names[file.width() - 1];
   }
   if (file.find_field(wanted) != kNoField) return wanted;
@@ -276,7 +289,14 @@ Result<void> validate_declarations(const TableFile& file, const RecipeOptions& o
                                     "a name such as Europe/Rome, which needs the package tzdata",
                                     quote_value(*declared.zone)));
     }
-    if (file.find_field(declared.name) == kNoField) {
+
+    // Another shard may have this key. RecipeFitter::adopt() checks that one of them does.
+    if (options.is_shard && file.is_json && declared.kind != ColumnKind::kIgnored) continue;
+    const auto is_within = [&](const std::string& field) {
+      return ignores_object_of(declared, field);
+    };
+    if (file.find_field(declared.name) == kNoField &&
+        std::ranges::none_of(file.nested_names, is_within)) {
       return unknown_column_error(file, declared.name);
     }
   }
@@ -316,7 +336,7 @@ Result<void> validate_table_header(const TableChunk& first_chunk, const SampledT
   const TableFile& file = *first_chunk.file;
   const bool is_label_named =
       label && !label->empty() && options.label_column != "last" && !parse_formatted_number(*label);
-  if (is_label_named || file.is_binary) return {};
+  if (is_label_named || file.is_binary || file.is_json) return {};
 
   const auto foreign = describe_foreign_format(first_chunk.text.view());
   if (foreign && !label) return file_error(file.name, *foreign);
@@ -336,7 +356,7 @@ Result<void> validate_table_header(const TableChunk& first_chunk, const SampledT
 Result<std::vector<ColumnProfile>> profile_columns(const TableSample& sample,
                                                    std::span<const std::string> names,
                                                    const RecipeOptions& options, unsigned threads) {
-  const SampledTable table(sample, threads);
+  const SampledTable table(sample, *sample.chunks.front().file, threads);
   if (const auto read = table.status(); !read) return std::unexpected(read.error());
 
   std::vector<ColumnProfile> profiles(names.size());
@@ -353,24 +373,28 @@ Result<TableProfile> profile_table(const TableSample& sample, const RecipeOption
                        .is_regression = is_regression(options.label_kind)};
   if (options.format == InputFormat::kText) return profile;
 
-  const TableFile& file = *sample.chunks.front().file;
+  const TableFile& whole_file = *sample.chunks.front().file;
+  const Result<TableFile> used_part = drop_unnamed_fields(whole_file, options, profile.notes);
+  if (!used_part) return std::unexpected(used_part.error());
+  const TableFile& file = *used_part;
+  profile.has_optional_columns = file.is_json;
   profile.delimiter = file.dialect.delimiter;
   profile.decimal_separator = file.decimal_separator;
   profile.has_header = file.has_header;
 
-  const SampledTable table(sample, threads);
+  const SampledTable table(sample, file, threads);
   std::vector<ColumnProfile> columns(file.names.size());
   parallel_for(columns.size(), threads, [&](std::size_t i) {
     columns[i] = table.profile(i, options.find_declaration(file.names[i]));
   });
 
   // Report a wrong header first, because it would also cause the other errors.
-  const Result<std::string> label = find_label(file, options);
+  const Result<std::string> label = find_label(whole_file, options);
   const auto header = validate_table_header(sample.chunks.front(), table, columns, label, options);
   if (!header) return std::unexpected(header.error());
   if (!label) return std::unexpected(label.error());
   if (const auto read = table.status(); !read) return std::unexpected(read.error());
-  if (const auto valid = validate_declarations(file, options, name); !valid) {
+  if (const auto valid = validate_declarations(whole_file, options, name); !valid) {
     return std::unexpected(valid.error());
   }
 
@@ -404,11 +428,16 @@ std::expected<TableProfile, std::string> merge_profiles(
         part->options_hash == all.options_hash && part->label_column == all.label_column;
     const bool has_same_columns =
         part->names.size() == all.names.size() && std::ranges::all_of(part->names, is_known);
-    if (!has_same_options || !has_same_columns) {
+    all.has_optional_columns &= part->has_optional_columns;
+    if (!has_same_options || !(has_same_columns || all.has_optional_columns)) {
       return std::unexpected("the shards differ in their columns, or in options such as --label");
     }
 
     for (std::size_t i = 0; i < part->names.size(); ++i) {
+      if (indices.emplace(part->names[i], indices.size()).second) {
+        all.names.push_back(part->names[i]);
+        all.columns.emplace_back();
+      }
       all.columns[indices.at(part->names[i])].merge(part->columns[i]);
     }
     // A part without fractions reports the default point, so a decimal comma in any part wins.
@@ -437,7 +466,7 @@ std::expected<TableProfile, std::string> merge_profiles(
 
 void code(Codec& codec, TableProfile& profile) {
   codec.fixed(profile.options_hash, profile.delimiter, profile.decimal_separator);
-  codec.flags(profile.has_header, profile.is_regression);
+  codec.flags(profile.has_header, profile.is_regression, profile.has_optional_columns);
   codec.array(profile.label_column, Codec::kAnySize);
   codec.array(profile.label_unit, Codec::kAnySize);
   codec.strings(profile.names, kMaxFeatures, Codec::kAnySize);

@@ -26,6 +26,8 @@ struct TableProfile {
   std::vector<std::string> names{};      ///< All named columns except the label.
   std::vector<ColumnProfile> columns{};  ///< Parallel to `names`.
   std::vector<std::string> unnamed{};    ///< The numbers of the other columns; not encoded.
+  std::vector<std::string> notes{};      ///< Lines on the nested fields left out; not encoded.
+  bool has_optional_columns = false;     ///< True for JSON, where other rows may have other keys.
 
   std::string label_unit{};    ///< Recipe::label_unit, in case the labels are numbers to predict.
   bool is_regression = false;  ///< True if the labels are targets. `labels` is then empty.

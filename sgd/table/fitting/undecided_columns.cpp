@@ -40,7 +40,8 @@ std::expected<FittedColumn, std::string> decide_again(Column column, ColumnProfi
     // The decision is final, so a few stray values must not make it. In a small file, it is enough
     // that half of the rows have a value.
     const bool has_evidence = profile.values >= ColumnProfile::kMinValuesForPatterns ||
-                              2 * profile.filled_rows >= profile.rows;
+                              2 * profile.filled_rows >= profile.rows ||
+                              profile.nesting.nested >= ColumnProfile::kMinValuesForPatterns;
     if (!has_evidence) return FittedColumn{std::move(column)};
     return fit_column(column.name, profile);
   }
@@ -93,7 +94,7 @@ Result<void> fit_newly_used_columns(const std::vector<std::size_t>& newly_used,
 std::expected<bool, std::string> take_up_column(Column& column, const ColumnProfile& profile,
                                                 const DeclaredColumn* declared, bool is_shard,
                                                 std::vector<std::string>& notes) {
-  if (declared == nullptr && profile.values == 0) return false;
+  if (declared == nullptr && profile.values + profile.nesting.nested == 0) return false;
 
   // With --shard, nodes have different rows but need the same recipe. So a shard applies only a
   // declared kind, without looking at its values. A kind that it infers only leads to advice.

@@ -142,7 +142,7 @@ Result<std::vector<std::uint64_t>> ParquetTable::open(SourceFindings& findings) 
   // for each chunk and completes with the name of the chunk's file.
   const auto header = ArrowBatch::parse(reader_.header);
   if (!header) return file_error(input_.name, header.error());
-  columns_ = describe_binary_table(/*name=*/{}, header->list_names(), /*hints=*/{});
+  columns_ = describe_binary_table(/*name=*/{}, *header, /*hints=*/{});
   if (columns_.names.empty()) {
     return std::unexpected(
         empty_table_error(input_.name, InputFormat::kTable, /*has_header=*/false));
@@ -165,6 +165,7 @@ Result<InputVersion> ParquetTable::fetch_version() const {
 
 Result<TableSample> ParquetTable::sample(const RecipeOptions& options) {
   const auto is_needed = [&](const std::string& name) {
+    if (columns_.nested_names.contains(name) && !options.names_column(name)) return false;
     const DeclaredColumn* const declared = options.find_declaration(name);
     return declared == nullptr || declared->kind != ColumnKind::kIgnored;
   };

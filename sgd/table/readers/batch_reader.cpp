@@ -4,6 +4,7 @@
 #include <numeric>
 #include <utility>
 
+#include "sgd/table/readers/json_table.hpp"
 #include "sgd/table/values/arrow_batch.hpp"
 
 namespace hogwild::sgd {
@@ -142,6 +143,7 @@ class ArrowBatchReader final : public BatchReader {
 
 std::unique_ptr<BatchReader> make_batch_reader(const TableChunk& chunk) {
   if (chunk.file->is_binary) return std::make_unique<ArrowBatchReader>(chunk);
+  if (chunk.file->is_json) return std::make_unique<JsonBatchReader>(chunk);
   return std::make_unique<TextBatchReader>(chunk);
 }
 

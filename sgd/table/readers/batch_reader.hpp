@@ -5,6 +5,7 @@
 #include <span>
 
 #include "sgd/base/error.hpp"
+#include "sgd/table/json/json_rows.hpp"
 #include "sgd/table/readers/table_file.hpp"
 #include "sgd/table/values/record_batch.hpp"
 
@@ -16,7 +17,7 @@ class BatchReader {
  public:
   virtual ~BatchReader() = default;
 
-  /// Returns the description of the file.
+  /// Returns the description of the file, whose fields read() takes.
   [[nodiscard]] virtual const TableFile& file() const = 0;
   /// Replaces `batch` by the next records. It gets one column for each of `fields`, in which
   /// kNoField has only missing values. Its strings are valid as long as this reader. Returns false
@@ -26,6 +27,8 @@ class BatchReader {
   [[nodiscard]] virtual Result<void> status() const { return {}; }
   /// Returns the place of `field` in the record `row` of the last batch, with the count 0.
   [[nodiscard]] virtual Occurrences locate(std::size_t row, std::size_t field) const = 0;
+  /// Returns the keys of all records if they are JSON, and otherwise nothing.
+  [[nodiscard]] virtual std::span<const JsonKey> json_keys() const { return {}; }
 };
 
 /// Returns the reader of `chunk`, which must outlive it.

@@ -29,7 +29,7 @@ class FrameFile final : public TableReader {
     const auto batch = ArrowBatch::parse(first->text.view());
     if (!batch) return file_error(path_, batch.error());
 
-    file_ = std::make_shared<TableFile>(describe_binary_table(path_, batch->list_names(), hints_));
+    file_ = std::make_shared<TableFile>(describe_binary_table(path_, *batch, hints_));
     if (file_->names.empty() || (hints_.format == InputFormat::kText && file_->names.size() != 2)) {
       return file_error(path_, "the table has the wrong number of columns");
     }

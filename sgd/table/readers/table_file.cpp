@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "sgd/base/strings.hpp"
+#include "sgd/table/values/arrow_batch.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -343,15 +344,16 @@ Result<void> name_file_columns(CsvReader& reader, const TableHints& hints, const
 
 }  // namespace
 
-TableFile describe_binary_table(std::string name, std::vector<std::string> header,
+TableFile describe_binary_table(std::string name, const ArrowBatch& first,
                                 const TableHints& hints) {
   TableFile file{.name = std::move(name),
                  .format = hints.format,
                  .is_binary = true,
                  .decimal_separator = hints.csv.decimal_separator == ',' ? ',' : '.',
                  .has_header = true,
-                 .header = header,
-                 .names = std::move(header)};
+                 .header = first.list_names(),
+                 .names = first.list_names(),
+                 .nested_names = first.list_nested_names()};
   index_names(file);
   return file;
 }
@@ -440,7 +442,7 @@ void detect_decimal_separator(std::span<const TableChunk> chunks, const TableHin
     file.decimal_separator = hints.csv.decimal_separator;
     return;
   }
-  if (file.format != InputFormat::kTable) return;
+  if (file.format != InputFormat::kTable || file.is_json) return;
 
   // Each column votes +1 for a comma, −1 for a point, or 0. A tie is broken with the ambiguous
   // values, such as 2,125: `comma_advantage` is positive if a decimal comma brings them closer to

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -17,6 +18,8 @@
 
 namespace hogwild::sgd {
 
+class ArrowBatch;
+
 /// The field index that means "no such column".
 inline constexpr std::size_t kNoField = static_cast<std::size_t>(-1);
 
@@ -27,6 +30,7 @@ struct TableFile {
   bool is_one_of_several = false;
   InputFormat format = InputFormat::kTable;
   bool is_binary = false;  ///< True if each chunk is an ArrowBatch, and not text.
+  bool is_json = false;  ///< True for JSON Lines, where a chunk may have other columns than these.
   CsvDialect dialect{};
   bool is_quoting_pending = false;  ///< True until a quote shows how the file uses quotes.
   char decimal_separator = '.';
@@ -35,6 +39,7 @@ struct TableFile {
   std::vector<std::string> header{};  ///< The header's fields as they are written.
   std::vector<std::string> names{};   ///< One per column: unique, or empty if it has no name.
   std::unordered_map<std::string, std::size_t> fields{};  ///< The inverse of `names`.
+  std::set<std::string> nested_names{};  ///< The `names` that are fields of objects, such as a.b.
   bool has_bare_quotes = false;      ///< True if unquoted fields contain quotes, as in `5" pipe`.
   bool has_labeled_lines = false;    ///< Text only: true if the first lines have a label.
   std::vector<std::string> notes{};  ///< The guesses that the user should know about.
@@ -66,8 +71,8 @@ struct TableHints {
                                               bool is_whole, const TableHints& hints,
                                               const TableFile* first = nullptr);
 
-/// Returns the description of the binary file `name`, whose batches have the columns `header`.
-[[nodiscard]] TableFile describe_binary_table(std::string name, std::vector<std::string> header,
+/// Returns the description of the binary file `name`, whose batches have the columns of `first`.
+[[nodiscard]] TableFile describe_binary_table(std::string name, const ArrowBatch& first,
                                               const TableHints& hints);
 
 /// Adds a column for each directory `NAME=VALUE` in the name of `file`, as Hive and Spark write

@@ -8,8 +8,9 @@
 //   BatchReader   parses one chunk into batches of typed columns
 //
 // Cutting a segment into chunks is sequential but cheap, and the chunks are parsed in parallel.
-// There are three readers: for CSV and text (text_table.hpp, built on table_stream.hpp), for the
-// frame files of the Python package (frame_file.hpp), and for Parquet (sgd/table/parquet/).
+// There are three readers: for CSV, JSON Lines and text (text_table.hpp, built on
+// table_stream.hpp), for the frame files of the Python package (frame_file.hpp), and for Parquet
+// (sgd/table/parquet/).
 
 #include <cstddef>
 #include <cstdint>

@@ -9,6 +9,10 @@
 #include <system_error>
 #include <utility>
 
+#include "sgd/base/parallel.hpp"
+#include "sgd/data/io/file_type.hpp"
+#include "sgd/table/readers/json_table.hpp"
+
 namespace hogwild::sgd {
 namespace {
 
@@ -151,58 +155,64 @@ class SpacedChunks {
   std::vector<TableChunk> chunks_;
 };
 
-/// Appends to `sample` a chunk of the compressed file at `path` for each of `offsets`. An offset at
-/// a third of the file stands for a third of its text. Decompresses about `max_bytes` at most, and
-/// spreads the chunks over that part if the text is longer. REQUIRES: the offsets ascend from 0.
-Result<void> sample_compressed_file(const std::string& path,
-                                    const std::shared_ptr<const TableFile>& file,
-                                    const std::vector<std::uint64_t>& offsets,
-                                    std::uint64_t max_bytes, TableSample& sample) {
-  // The file cannot seek, and only its end reveals the length of its text. With two candidates per
-  // offset, one pass is enough to have a chunk near each.
-  SpacedChunks spaced(2 * offsets.size());
-  TableFileReader reader(file, {.file = path, .is_whole = true}, kBytesPerPlace);
+/// One file with some of the places of a sample, and the chunks that were read there.
+struct SampledFile {
+  std::string path;
+  std::uint64_t bytes;
+  bool is_compressed;
+  std::shared_ptr<const TableFile> syntax;
+  std::vector<std::uint64_t> offsets;  ///< Ascending, and not empty.
+
+  std::vector<TableChunk> chunks{};
+  bool is_cut_short = false;  ///< True if the chunks come only from a first part of the text.
+  Result<void> status{};
+};
+
+/// Reads a chunk of the compressed `file` for each of its offsets. An offset at a third of the file
+/// stands for a third of its text. Decompresses about `max_bytes` at most, and spreads the chunks
+/// over that part if the text is longer.
+Result<void> sample_compressed_file(std::uint64_t max_bytes, SampledFile& file) {
+  // The file cannot seek, and only its end reveals the length of its text. With several candidates
+  // per offset, one pass is enough to have a chunk near each.
+  constexpr std::size_t kMinCandidates = 16;
+  SpacedChunks spaced(std::max(kMinCandidates, 2 * file.offsets.size()));
+  TableFileReader reader(file.syntax, {.file = file.path, .is_whole = true}, kBytesPerPlace);
   std::uint64_t bytes = 0;
   while (auto chunk = reader.next()) {
-    if (bytes > max_bytes) {
-      sample.is_spread = false;
-      break;
-    }
+    file.is_cut_short = bytes > max_bytes;
+    if (file.is_cut_short) break;
     bytes += chunk->text.size();
     spaced.add(std::move(*chunk));
-    if (offsets.size() == 1) break;  // Only the start is wanted.
   }
   std::vector<TableChunk> candidates = std::move(spaced).take();
 
-  const std::uint64_t last_offset = std::max<std::uint64_t>(regular_file_size(path), 2) - 1;
   std::size_t first_unused = 0;
-  for (const std::uint64_t offset : offsets) {
+  for (const std::uint64_t offset : file.offsets) {
     const std::size_t index =
-        std::max(first_unused, (candidates.size() - 1) * offset / last_offset);
+        std::max(first_unused, candidates.size() * offset / std::max<std::uint64_t>(1, file.bytes));
     if (index >= candidates.size()) break;
-    sample.chunks.push_back(std::move(candidates[index]));
+    file.chunks.push_back(std::move(candidates[index]));
     first_unused = index + 1;
   }
   return reader.status();
 }
 
-/// Appends to `sample` a chunk of the uncompressed file at `path` near each of `offsets`.
-Result<void> sample_plain_file(const std::string& path,
-                               const std::shared_ptr<const TableFile>& file,
-                               const std::vector<std::uint64_t>& offsets, TableSample& sample) {
-  const std::uint64_t size = regular_file_size(path);
-  for (const std::uint64_t offset : offsets) {
-    const Result<TextSegment> segment = align_to_records({path, offset, size - offset}, *file);
+/// Reads a chunk of the uncompressed `file` near each of its offsets.
+Result<void> sample_plain_file(SampledFile& file) {
+  const std::uint64_t last_offset =
+      file.bytes - std::min<std::uint64_t>(file.bytes, kBytesPerPlace);
+  for (const std::uint64_t place : file.offsets) {
+    const std::uint64_t offset = std::min(place, last_offset);
+    const auto segment = align_to_records({file.path, offset, file.bytes - offset}, *file.syntax);
     if (!segment) return std::unexpected(segment.error());
-    TableFileReader reader(file, *segment, kBytesPerPlace);
-    if (auto chunk = reader.next()) sample.chunks.push_back(std::move(*chunk));
+    TableFileReader reader(file.syntax, *segment, kBytesPerPlace);
+    if (auto chunk = reader.next()) file.chunks.push_back(std::move(*chunk));
     const Result<void>& done = reader.status();
-    if (done) continue;
 
     // Malformed text in the middle of a file is left to the pass over all rows, which knows the
     // line numbers.
-    const bool is_reported_later = offset > 0 && done.error().cause == DataError::Cause::kOther;
-    if (!is_reported_later) return done;
+    if (!done && (offset == 0 || done.error().cause != DataError::Cause::kOther)) return done;
+    if (offset == last_offset) break;
   }
   return {};
 }
@@ -243,43 +253,62 @@ std::uint64_t locate_place(std::size_t place, std::uint64_t total, bool is_compr
   return (span - 1) / (kSamplePlaces - 1) * place;
 }
 
-/// Fills `sample` from evenly spaced places of the concatenated files, which have `total` bytes.
-Result<void> sample_places(const TableInput& input, const TableHints& hints, std::uint64_t total,
-                           std::uint64_t max_decompressed_bytes, TableSample& sample) {
+/// Returns the files with evenly spaced places of the concatenated files, which have `total` bytes.
+Result<std::vector<SampledFile>> choose_places(const TableInput& input, const TableHints& hints,
+                                               std::uint64_t total) {
   // Small files get here only if decompression has made them large.
   const bool is_compressed =
       total <= kMaxCompleteBytes || is_compressed_file(input.files.back().path);
 
   std::shared_ptr<const TableFile> first;
+  std::vector<SampledFile> chosen;
   std::uint64_t file_start = 0;
   std::size_t place = 0;
   for (const TableInput::File& file : input.files) {
-    // Collect the places that fall into this file. The first of them moves to the file's start.
+    // Collect the places that fall into this file.
     const std::uint64_t size = regular_file_size(file.path);
     std::vector<std::uint64_t> offsets;
     for (; place < kSamplePlaces; ++place) {
       const std::uint64_t offset = locate_place(place, total, is_compressed);
       if (offset >= file_start + size) break;
-      offsets.push_back(offsets.empty() ? 0 : offset - file_start);
+      offsets.push_back(offset - file_start);
     }
     file_start += size;
 
-    // The first file with columns is always sampled, because it names the columns of the table.
+    // The first file with columns is sampled from its start, which names the columns.
     if (offsets.empty() && !first) offsets.push_back(0);
+    if (!first) offsets.front() = 0;
     if (offsets.empty()) continue;
 
     const TableFileReader head(file, hints, first.get(),
                                /*is_one_of_several=*/input.files.size() > 1);
-    if (!head.status()) return head.status();
+    if (!head.status()) return std::unexpected(head.status().error());
     if (head.file()->names.empty()) continue;  // The file has only blank lines.
     if (!first) first = head.file();
+    chosen.push_back({file.path, size, is_compressed_file(file.path), head.file(), offsets});
+  }
+  return chosen;
+}
 
-    const std::uint64_t max_bytes = max_decompressed_bytes / kSamplePlaces * offsets.size();
-    const Result<void> sampled =
-        is_compressed_file(file.path)
-            ? sample_compressed_file(file.path, head.file(), offsets, max_bytes, sample)
-            : sample_plain_file(file.path, head.file(), offsets, sample);
-    if (!sampled) return sampled;
+/// Fills `sample` from evenly spaced places of the concatenated files, which have `total` bytes.
+Result<void> sample_places(const TableInput& input, const TableHints& hints, std::uint64_t total,
+                           const SampleLimits& limits, TableSample& sample) {
+  auto files = choose_places(input, hints, total);
+  if (!files) return std::unexpected(files.error());
+
+  const std::uint64_t bytes_per_place = limits.max_decompressed_bytes / kSamplePlaces;
+  parallel_for(files->size(), limits.threads, [&](std::size_t i) {
+    SampledFile& file = (*files)[i];
+    if (!file.is_compressed) return;
+    file.status = sample_compressed_file(bytes_per_place * file.offsets.size(), file);
+  });
+
+  for (SampledFile& file : *files) {
+    if (!file.is_compressed) file.status = sample_plain_file(file);
+    if (!file.status) return file.status;
+    std::ranges::move(file.chunks, std::back_inserter(sample.chunks));
+    // If each file has only one place, the places are still spread over the input.
+    if (file.is_cut_short && file.offsets.size() > 1) sample.is_spread = false;
   }
 
   if (sample.chunks.empty()) return file_error(input.name, "no rows");
@@ -346,7 +375,10 @@ TableFileReader::TableFileReader(const TableInput::File& file, const TableHints&
   // Detect the syntax and the column names from the start of the file.
   // read_more() fills pending_. It also returns false for an empty file, which is no error here.
   if (!read_more() && !status_) return;
-  auto inspected = inspect_table(name_, pending_.view(), lines_.is_at_end(), hints, first);
+  const bool is_json = hints.format == InputFormat::kTable &&
+                       (has_json_ending(name_) || starts_like_json_object(pending_.view()));
+  const auto inspect = is_json ? inspect_json_lines : inspect_table;
+  auto inspected = inspect(name_, pending_.view(), lines_.is_at_end(), hints, first);
   if (!inspected) {
     status_ = std::unexpected(inspected.error());
     return;
@@ -464,7 +496,7 @@ Result<TextSegment> align_to_records(const TextSegment& segment, const TableFile
 }
 
 Result<TableSample> sample_table(const TableInput& input, const TableHints& hints,
-                                 std::uint64_t max_decompressed_bytes) {
+                                 const SampleLimits& limits) {
   std::uint64_t total = 0;
   for (const TableInput::File& file : input.files) total += regular_file_size(file.path);
 
@@ -473,7 +505,7 @@ Result<TableSample> sample_table(const TableInput& input, const TableHints& hint
   if (total <= kMaxCompleteBytes) done = sample_everything(input, hints, sample);
   if (done && !sample.is_complete) {
     sample.chunks.clear();
-    done = sample_places(input, hints, total, max_decompressed_bytes, sample);
+    done = sample_places(input, hints, total, limits, sample);
   }
   if (!done) return std::unexpected(done.error());
 

@@ -88,16 +88,19 @@ class TableFileReader {
 [[nodiscard]] Result<TextSegment> align_to_records(const TextSegment& segment,
                                                    const TableFile& file);
 
-/// The most text that is decompressed for a sample: about 3 seconds of zstd, or 10 of gzip.
-inline constexpr std::uint64_t kMaxDecompressedSampleBytes = std::uint64_t{2} << 30U;
+/// The resources for sample_table().
+struct SampleLimits {
+  unsigned threads = 1;
+  /// The default takes about 3 CPU seconds with zstd, or 10 with gzip.
+  std::uint64_t max_decompressed_bytes = std::uint64_t{2} << 30U;
+};
 
 /// Reads a sample that depends only on the files: all of a small input, or else about 8 MiB from 64
-/// evenly spaced places, including the start and the end. Compressed files with several places are
-/// read to their end, or else to their share of `max_decompressed_bytes`, in which case the sample
-/// is not spread. Fails if a sampled file is unreadable, or if there is no text at all.
-/// REQUIRES: all files of `input` are regular files.
-[[nodiscard]] Result<TableSample> sample_table(
-    const TableInput& input, const TableHints& hints,
-    std::uint64_t max_decompressed_bytes = kMaxDecompressedSampleBytes);
+/// evenly spaced places, including the start and the end. Compressed files are read to their end,
+/// or else to their share of the `limits`, in which case the sample may not be spread. Fails if a
+/// sampled file is unreadable, or if there is no text at all. REQUIRES: all files of `input` are
+/// regular files.
+[[nodiscard]] Result<TableSample> sample_table(const TableInput& input, const TableHints& hints,
+                                               const SampleLimits& limits = {});
 
 }  // namespace hogwild::sgd

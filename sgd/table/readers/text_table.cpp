@@ -5,14 +5,17 @@
 #include <mutex>
 #include <utility>
 
+#include "sgd/table/readers/json_sample.hpp"
+
 namespace hogwild::sgd {
 namespace {
 
-/// The reader of CSV and text files. A segment is a whole file, or a range of bytes of one.
+/// The reader of CSV, JSON Lines and text. A segment is a whole file, or a range of bytes of one.
 class TextTable final : public TableReader {
  public:
-  TextTable(const TableInput& input, const TableHints& hints, bool is_divided)
-      : input_(input), hints_(hints), is_divided_(is_divided) {}
+  TextTable(const TableInput& input, const TableHints& hints, bool is_divided,
+            unsigned sample_threads)
+      : input_(input), hints_(hints), is_divided_(is_divided), sample_threads_(sample_threads) {}
 
   Result<std::vector<std::uint64_t>> open(SourceFindings& /*findings*/) override {
     std::vector<std::string> paths;
@@ -28,8 +31,13 @@ class TextTable final : public TableReader {
     return sizes;
   }
 
-  Result<TableSample> sample(const RecipeOptions& /*options*/) override {
-    return sample_table(input_, hints_);
+  Result<TableSample> sample(const RecipeOptions& options) override {
+    Result<TableSample> sample = sample_table(input_, hints_, {.threads = sample_threads_});
+    if (!sample || !sample->chunks.front().file->is_json) return sample;
+
+    const Result<void> completed = complete_json_sample(input_, hints_, options, *sample);
+    if (!completed) return std::unexpected(completed.error());
+    return sample;
   }
 
   Result<void> read(std::size_t index, const Request& request, const Consumer& consume) override {
@@ -127,6 +135,7 @@ class TextTable final : public TableReader {
   const TableInput& input_;
   const TableHints hints_;
   const bool is_divided_;
+  const unsigned sample_threads_;
 
   std::mutex mutex_;  ///< Guards the changes that read() makes to the members below.
   std::vector<Segment> segments_;
@@ -136,8 +145,8 @@ class TextTable final : public TableReader {
 }  // namespace
 
 std::unique_ptr<TableReader> make_text_reader(const TableInput& input, const TableHints& hints,
-                                              bool is_divided) {
-  return std::make_unique<TextTable>(input, hints, is_divided);
+                                              bool is_divided, unsigned sample_threads) {
+  return std::make_unique<TextTable>(input, hints, is_divided, sample_threads);
 }
 
 }  // namespace hogwild::sgd

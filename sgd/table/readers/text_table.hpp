@@ -7,10 +7,11 @@
 
 namespace hogwild::sgd {
 
-/// Returns the reader of the CSV or text files of `input`, which must outlive it. If `is_divided`,
-/// large files have several segments.
+/// Returns the reader of the CSV, JSON Lines or text files of `input`, which must outlive it. If
+/// `is_divided`, large files have several segments.
 [[nodiscard]] std::unique_ptr<TableReader> make_text_reader(const TableInput& input,
                                                             const TableHints& hints,
-                                                            bool is_divided);
+                                                            bool is_divided,
+                                                            unsigned sample_threads);
 
 }  // namespace hogwild::sgd

@@ -6,7 +6,7 @@ namespace hogwild::sgd {
 namespace {
 
 std::string format_schema(const InputSchema& schema) {
-  if (schema.format == InputFormat::kTable) return "a CSV table with named columns";
+  if (schema.format == InputFormat::kTable) return "a table with named columns";
   if (schema.format == InputFormat::kText) return "lines of text";
   if (schema.array_columns > 0) return fmt::format("an array of {} columns", schema.array_columns);
   if (schema.feature_count == 0) return "sparse rows";

@@ -123,6 +123,16 @@ const DeclaredColumn* RecipeOptions::find_declaration(std::string_view name) con
   return found == columns.end() ? nullptr : &*found;
 }
 
+bool RecipeOptions::names_column(const std::string& name) const {
+  // A cross has the form A[@VIEW][:B[@VIEW]].
+  const auto has_factor = [&name](const std::string& cross) {
+    const std::string enclosed = ':' + cross + ':';
+    return enclosed.contains(':' + name + ':') || enclosed.contains(':' + name + '@');
+  };
+  return name == label_column || find_declaration(name) != nullptr ||
+         std::ranges::any_of(crosses, has_factor);
+}
+
 FeatureLayout::FeatureLayout(const Recipe& recipe) : columns(recipe.columns.size()) {
   // Gives each column the next count(column) features,
   // and stores their start in the member `first`.

@@ -84,9 +84,13 @@ struct RecipeOptions {
   bool has_auto_features = false;         ///< If true, search_crosses() adds to `crosses`.
   std::optional<Loss> loss{};             ///< The loss for search_crosses(), if it was given.
   bool may_omit_curves = false;  ///< True if only `has_auto_features` has set `has_splines`.
+  bool is_shard = false;  ///< True if other nodes have further rows, which may have further keys.
+  std::vector<std::string> late_keys{};  ///< Keys of JSON Lines that an earlier sample has missed.
 
   /// Returns the statement about the column `name`, or null.
   [[nodiscard]] const DeclaredColumn* find_declaration(std::string_view name) const;
+  /// Returns true if the column `name` is the label, is declared, or is a factor of a cross.
+  [[nodiscard]] bool names_column(const std::string& name) const;
 };
 
 /// A fitted description of how a table or text is converted into rows.
@@ -145,9 +149,9 @@ using SharedRecipe = std::shared_ptr<const Recipe>;
 
 /// Assigns the zero-based features of a recipe. With k columns that have a NumberScale, the first k
 /// features are their values, and the next k their indicators of a missing value. The calendar
-/// indicators follow, and then the listed categories and the basis functions of curves, each in the
-/// order of their columns. Next are the cells of the crosses,
-/// and last the 2^hash_bits hashed features.
+/// indicators follow, and then the listed categories, the basis functions of curves and the
+/// embeddings, in the order of their columns. Next are the cells of the crosses, and last
+/// the 2^hash_bits hashed features.
 struct FeatureLayout {
   explicit FeatureLayout(const Recipe& recipe);
 

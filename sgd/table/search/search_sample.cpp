@@ -281,9 +281,12 @@ Result<void> add_leading_chunks(const SearchInput& input, const RowConverter& co
 Result<SearchSample> draw_search_sample(const SearchInput& input, Recipe recipe,
                                         ConversionOptions options,
                                         const std::optional<Holdout>& holdout, unsigned threads) {
-  // The search needs no features of texts or curves. Fitting to an empty sample removes the knots.
+  // The search needs no features of texts, embeddings or curves. Fitting to an empty sample removes
+  // the knots.
   for (Column& column : recipe.columns) {
-    if (column.find_hashed_role() == FeatureRole::kWord) column.reading = IgnoredColumn();
+    if (column.traits().has_features() && !column.traits().can_cross) {
+      column.reading = IgnoredColumn();
+    }
     if (column.traits().is_quantity) column.fit({}, recipe.document_count);
   }
   options.lists_positions = true;  // Gives raw numbers and category indices, not sparse rows.

@@ -16,6 +16,9 @@ namespace {
 
 using ArrayType = ValueArray::Type;
 
+/// Marks the writer type of a field of a struct.
+constexpr std::uint64_t kNestedFlag = 256;
+
 /// Returns the element `index` of the unaligned array of T in `bytes`.
 template <typename T>
 T load_element(std::string_view bytes, std::size_t index) {
@@ -86,6 +89,9 @@ struct ArrowBatch::Format {
   std::size_t bits;  ///< Per value, or per offset for strings. It is 0 for Arrow's null type.
   void (*load)(std::string_view bytes, std::size_t first, ValueArray& out) = nullptr;
   double units_per_second = 1.0;
+  // For lists. The elements of a string are its bytes.
+  ArrayType element_type = ArrayType::kStrings;
+  std::size_t element_bytes = 1;
 };
 
 /// Looks up a format string of Arrow's C data interface. Returns null if it is not supported.
@@ -95,10 +101,13 @@ const ArrowBatch::Format* ArrowBatch::find_format(std::string_view text) {
   constexpr auto kLoad64 = load_numbers<std::int64_t>;
 
   // Each row has the format string, the type, the bits per value or string offset, the function
-  // that loads the values, and for times the units per second.
+  // that loads the values, for times the units per second, and for lists their elements.
   static constexpr Format kFormats[] = {{"n", kStrings, 0},
                                         {"u", kStrings, 32},
                                         {"U", kStrings, 64},
+                                        {"+Lf", kLists, 64, nullptr, 1.0, kFloats, 4},
+                                        {"+Lg", kLists, 64, nullptr, 1.0, kDoubles, 8},
+                                        {"+Ll", kLists, 64, nullptr, 1.0, kIntegers, 8},
                                         {"b", kBooleans, 1, load_booleans},
                                         {"c", kIntegers, 8, load_numbers<std::int8_t>},
                                         {"C", kIntegers, 8, load_numbers<std::uint8_t>},
@@ -141,14 +150,15 @@ bool ArrowBatch::Column::has_rows(std::size_t rows) const {
   const std::size_t end = offset + rows;
   if (rows == 0 || format->bits == 0) return true;
   if (!validity.empty() && 8 * validity.size() < end) return false;
-  if (format->type != ArrayType::kStrings) return 8 * values.size() >= end * format->bits;
+  const bool has_offsets = format->type == ArrayType::kStrings || format->type == ArrayType::kLists;
+  if (!has_offsets) return 8 * values.size() >= end * format->bits;
 
-  // Strings need one offset more than rows. The offsets must ascend, and stay within `values`.
+  // There is one offset more than rows. The offsets must ascend, and stay within `values`.
   if (8 * offsets.size() < (end + 1) * format->bits) return false;
   for (std::size_t i = 0; i < end; ++i) {
     if (read_offset(i + 1) < read_offset(i)) return false;
   }
-  return read_offset(end) - read_offset(0) <= values.size();
+  return read_offset(end) - read_offset(0) <= values.size() / format->element_bytes;
 }
 
 std::expected<ArrowBatch, std::string> ArrowBatch::parse(std::string_view bytes) {
@@ -168,7 +178,9 @@ std::expected<ArrowBatch, std::string> ArrowBatch::parse(std::string_view bytes)
     // Read the fields of the column, in the order that arrow_batch.hpp specifies.
     Column column{.name = trim(parts.take_bytes())};
     const std::string_view format = parts.take_bytes();
-    const std::uint64_t writer_type = parts.take_number();
+    const std::uint64_t flagged_type = parts.take_number();
+    const std::uint64_t writer_type = flagged_type & ~kNestedFlag;
+    column.is_nested = flagged_type != writer_type;
     column.offset = parts.take_number();
     column.validity = parts.take_bytes();
     column.offsets = parts.take_bytes();
@@ -199,6 +211,33 @@ std::vector<std::string> ArrowBatch::list_names() const {
   return names;
 }
 
+std::set<std::string> ArrowBatch::list_nested_names() const {
+  std::set<std::string> names;
+  for (const Column& column : columns_) {
+    if (column.is_nested) names.emplace(column.name);
+  }
+  return names;
+}
+
+/// Implements decode() for a column of lists of numbers.
+void ArrowBatch::decode_lists(const Column& column, std::size_t first, std::size_t count,
+                              ValueArray& out) {
+  out.element_type = column.format->element_type;
+  out.strings.assign(count, {});
+  out.numbers.assign(count, std::numeric_limits<double>::quiet_NaN());
+
+  const std::size_t bytes = column.format->element_bytes;
+  for (std::uint32_t i = 0; i < count; ++i) {
+    if (!column.validity.empty() && !load_bit(column.validity, first + i)) continue;
+
+    const std::uint64_t start = column.read_offset(first + i);
+    const std::uint64_t length = column.read_offset(first + i + 1) - start;
+    out.strings[i] = column.values.substr((start - column.read_offset(0)) * bytes, length * bytes);
+    out.numbers[i] = static_cast<double>(length);
+    out.list_rows.push_back(i);
+  }
+}
+
 /// Implements decode() for a column of strings. Missing values become empty strings.
 void ArrowBatch::decode_strings(const Column& column, std::size_t first, std::size_t count,
                                 char decimal_separator, ValueArray& out) {
@@ -215,6 +254,9 @@ void ArrowBatch::decode_strings(const Column& column, std::size_t first, std::si
   for (std::size_t i = 0; i < count; ++i) {
     const bool is_null = !column.validity.empty() && !load_bit(column.validity, first + i);
     if (is_null) continue;
+    if (column.writer_type == WriterType::kList) {
+      out.list_rows.push_back(static_cast<std::uint32_t>(i));
+    }
 
     const std::uint64_t start = column.read_offset(first + i);
     const std::uint64_t end = column.read_offset(first + i + 1);
@@ -238,6 +280,11 @@ void ArrowBatch::decode(std::size_t index, std::size_t first, std::size_t count,
   out.writer_type = column.writer_type;
   out.zone = column.zone;
   out.has_infinity = false;
+  out.list_rows.clear();
+  if (format.type == ArrayType::kLists) {
+    decode_lists(column, first, count, out);
+    return;
+  }
   if (format.type == ArrayType::kStrings) {
     decode_strings(column, first, count, decimal_separator, out);
     return;

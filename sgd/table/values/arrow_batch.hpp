@@ -9,11 +9,16 @@
 // `format`, OFFSET and the three buffers are those of Arrow's C data interface, except that
 // `values` starts at the first of `offsets`. All numbers are little-endian. Arrow's own streams
 // wrap the same buffers in FlatBuffers, for which the program would need one more library.
+//
+// A field of a struct is a column of its own, and has 256 added to its WRITER_TYPE. The formats
+// +Lf, +Lg and +Ll are lists of floats, doubles and integers. They have the layout of large
+// strings, except that their offsets count elements.
 
 #include <cstddef>
 #include <cstdint>
 #include <deque>
 #include <expected>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -36,6 +41,8 @@ class ArrowBatch {
   [[nodiscard]] std::size_t row_count() const { return rows_; }
   /// Returns the trimmed names of the columns.
   [[nodiscard]] std::vector<std::string> list_names() const;
+  /// Returns those of the names that are fields of structs.
+  [[nodiscard]] std::set<std::string> list_nested_names() const;
   /// Reads `count` rows of `column` from `first` on into `out`. Numbers that are stored as strings
   /// get the `decimal_separator`. The strings are valid as long as this object.
   /// REQUIRES: the column and the rows exist, and count > 0.
@@ -49,6 +56,7 @@ class ArrowBatch {
     const Format* format = nullptr;
     std::string_view zone{};
     WriterType writer_type = WriterType::kUnknown;
+    bool is_nested = false;
     std::size_t offset = 0;
     std::string_view validity{};  ///< Empty if no value is missing.
     std::string_view offsets{};
@@ -59,6 +67,8 @@ class ArrowBatch {
   };
 
   [[nodiscard]] static const Format* find_format(std::string_view text);
+  static void decode_lists(const Column& column, std::size_t first, std::size_t count,
+                           ValueArray& out);
   void decode_strings(const Column& column, std::size_t first, std::size_t count,
                       char decimal_separator, ValueArray& out);
 

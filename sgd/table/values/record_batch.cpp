@@ -4,8 +4,12 @@
 
 #include <algorithm>
 #include <cmath>
+#include <cstring>
+#include <limits>
 
 #include "sgd/base/decimal.hpp"
+#include "sgd/base/strings.hpp"
+#include "sgd/base/text_buffer.hpp"
 #include "sgd/table/values/parse_values.hpp"
 
 namespace hogwild::sgd {
@@ -52,6 +56,47 @@ void append_time(double seconds, bool has_date, bool has_clock, std::string& out
   }
 }
 
+/// Calls visit(element) for each element of the binary list in `row` of `lists`.
+void visit_list_elements(const ValueArray& lists, std::size_t row, const auto& visit) {
+  const auto visit_as = [&, bytes = lists.strings[row]](auto element) {
+    for (std::size_t at = 0; at < bytes.size(); at += sizeof element) {
+      std::memcpy(&element, bytes.data() + at, sizeof element);
+      visit(element);
+    }
+  };
+
+  if (lists.element_type == ValueArray::Type::kFloats) {
+    visit_as(float{});
+  } else if (lists.element_type == ValueArray::Type::kDoubles) {
+    visit_as(double{});
+  } else {
+    visit_as(std::int64_t{});
+  }
+}
+
+/// Appends the binary list in `row` of `lists` as JSON.
+void append_list(const ValueArray& lists, std::size_t row, std::string& out) {
+  out += '[';
+  visit_list_elements(lists, row, [&out](auto element) {
+    if (out.back() != '[') out += ',';
+    out += std::isnan(element) ? "null" : format_number(element);
+  });
+  out += ']';
+}
+
+/// Appends the numbers of a `text` such as "[0.5, 1]" to `list`. Returns false for other texts.
+bool parse_number_list(std::string_view text, std::vector<double>& list) {
+  if (!text.starts_with('[') || !text.ends_with(']')) return false;
+
+  for (text = trim(text.substr(1, text.size() - 2)); !text.empty();) {
+    const std::string_view element = trim(take_until(text, ','));
+    const std::optional<double> number = parse_number<double>(element);
+    if (!number && element != "null") return false;
+    list.push_back(number.value_or(std::numeric_limits<double>::quiet_NaN()));
+  }
+  return true;
+}
+
 /// Keeps only the elements of `values` at the ascending positions `rows`.
 template <typename Value>
 void gather_rows(std::span<const std::uint32_t> rows, std::vector<Value>& values) {
@@ -60,6 +105,16 @@ void gather_rows(std::span<const std::uint32_t> rows, std::vector<Value>& values
 }
 
 }  // namespace
+
+bool ValueArray::read_numbers(std::size_t row, std::vector<double>& list) const {
+  list.clear();
+  if (type == Type::kStrings) return parse_number_list(strings[row], list);
+  if (!has_lists() || std::isnan(numbers[row])) return false;
+
+  visit_list_elements(*this, row,
+                      [&](auto number) { list.push_back(static_cast<double>(number)); });
+  return true;
+}
 
 void ValueArray::append_text(std::size_t row, char decimal_separator, std::string& out) const {
   if (type == Type::kStrings) {
@@ -72,6 +127,9 @@ void ValueArray::append_text(std::size_t row, char decimal_separator, std::strin
 
   switch (type) {
     case Type::kStrings:  // Handled above.
+      break;
+    case Type::kLists:
+      append_list(*this, row, out);
       break;
     case Type::kBooleans:
       out += number != 0.0 ? "true" : "false";
@@ -108,15 +166,21 @@ void ValueArray::assign_missing(std::size_t rows) {
   type = Type::kStrings;
   writer_type = WriterType::kUnknown;
   strings.assign(rows, {});
+  list_rows.clear();
+  object_rows.clear();
 }
 
 void ValueArray::keep_rows(std::span<const std::uint32_t> rows) {
-  if (type == Type::kStrings) {
-    gather_rows(rows, strings);
-  } else {
-    gather_rows(rows, numbers);
-  }
+  if (type == Type::kStrings || has_lists()) gather_rows(rows, strings);
+  if (type != Type::kStrings) gather_rows(rows, numbers);
   if (type == Type::kIntegers) gather_rows(rows, integers);
+
+  for (std::vector<std::uint32_t>* marked : {&list_rows, &object_rows}) {
+    std::erase_if(*marked, [&](auto row) { return !std::ranges::binary_search(rows, row); });
+    for (std::uint32_t& row : *marked) {
+      row = static_cast<std::uint32_t>(std::ranges::lower_bound(rows, row) - rows.begin());
+    }
+  }
 }
 
 std::span<const std::string_view> TextFormatter::format(const ValueArray& values,

@@ -29,15 +29,17 @@ enum class WriterType : std::uint8_t {
   kNumber,      ///< Numbers that a program has passed as features.
   kDuration,
   kTime,
+  kList,  ///< Lists of numbers, or other lists as JSON text.
 };
 /// The number of WriterType values.
-inline constexpr std::size_t kWriterTypes = 7;
+inline constexpr std::size_t kWriterTypes = 8;
 
 /// The values of one column in a RecordBatch.
 struct ValueArray {
   /// How the values are stored.
   enum class Type : std::uint8_t {
     kStrings,
+    kLists,  ///< `strings` has the binary elements of each list, and `numbers` their count.
     kBooleans,
     kIntegers,
     kFloats,
@@ -55,6 +57,10 @@ struct ValueArray {
   std::vector<std::int64_t> integers{};     ///< For kIntegers: `numbers` without rounding.
   std::string_view zone{};                  ///< For kTimestamps: a name, an offset, or empty.
   bool has_infinity = false;
+  Type element_type = Type::kFloats;  ///< For kLists: kIntegers (64 bits), kFloats or kDoubles.
+  /// The ascending rows that have a list: of the type kLists, or as JSON text.
+  std::vector<std::uint32_t> list_rows{};
+  std::vector<std::uint32_t> object_rows{};  ///< Likewise for JSON objects, whose string is empty.
   /// Set before reading, to ask for values that will be copied: strings then keep their blanks.
   bool is_verbatim = false;
 
@@ -65,6 +71,10 @@ struct ValueArray {
   [[nodiscard]] bool has_plain_numbers() const {
     return type >= Type::kBooleans && type <= Type::kDoubles && !has_infinity;
   }
+  [[nodiscard]] bool has_lists() const { return type == Type::kLists; }
+  /// Replaces `list` by the numbers in `row`, which has a list of numbers or a string such as
+  /// "[0.5, 1]". A null among them gives NaN. Returns false for any other value.
+  [[nodiscard]] bool read_numbers(std::size_t row, std::vector<double>& list) const;
   /// Appends the value of `row` to `out` as it would be in a CSV file, where it has the same
   /// meaning. Whole numbers have no fraction, because pandas turns a column of integers into floats
   /// if one of them is missing.

@@ -12,7 +12,7 @@ DESCRIPTIONS = {
     "4.npy,y.npy": "an array of 4 columns",
     "5.npy,y.npy": "an array of 5 columns",
     "5.svm": "sparse rows with ids up to 5",
-    "3.csv": "a CSV table with named columns",
+    "3.csv": "a table with named columns",
 }
 
 
@@ -98,5 +98,5 @@ def test_the_server_of_a_table_refuses_sparse_rows(swarm):
     hogwild("train", "3.csv", "--model", "model.bin")
     node = swarm.serve(swarm.directory / "model.bin")
     error = node.text("/v1/predict?from=svmlight", "POST", "1 1:1\n", status=400)
-    assert "found sparse rows, but the model is for a CSV table" in error
+    assert "found sparse rows, but the model is for a table" in error
     assert "column" in node.text("/v1/predict", "POST", "1 1:1\n", status=400)

@@ -90,14 +90,81 @@ def test_values_of_every_type_arrive_exactly():
         "wait": (datetime.timedelta(seconds=90), pa.duration("ms"), "PT90S"),
         "nan": (float("nan"), pa.float32(), ""),
         "null": (None, pa.null(), ""),
-        "list": ([1], pa.list_(pa.int8()), ""),
+        "list": ([1], pa.list_(pa.int8()), "[1]"),
+        "ids": ([2**63 + 1, 2], pa.list_(pa.uint64()), f"[{2**63 + 1},2]"),
+        "tags": (['é"', None], pa.list_(pa.string()), '["é\\"",null]'),
+        "spans": ([{"at": noon.date(), "ok": True}], None, '[{"at":"2026-07-01","ok":true}]'),
+        "map": ([(1, [0.1])], pa.map_(pa.int8(), pa.list_(pa.float32())), '{"1":[0.1]}'),
     }
     columns = {name: pa.array([value, None] * 50, type_) for name, (value, type_, _) in cases.items()}
     write("a.parquet", columns | {"label": [1, 0] * 50})
-    assert 'column "list" is not read' in hogwild("train", "a.parquet", "--model", "a.model").stdout
+    assert '"tags"' in hogwild("train", "a.parquet", "--model", "a.model").stdout
     present, missing = predict_table("a.model", "a.parquet")[:2]
     assert {name: present[name] for name in cases} == {name: text for name, (_, _, text) in cases.items()}
     assert {missing[name] for name in cases} == {""}
+
+
+VECTORS = [[i % 7, i % 11, i % 5] for i in range(300)]
+LABELS = [a - 2 * b + i % 4 / 3 for i, (a, b, _) in enumerate(VECTORS)]
+
+
+def test_every_type_of_list_gives_the_same_embedding():
+    write("a.parquet", {"v": VECTORS, "label": LABELS})
+    assert trained("a.parquet", "--test", "a.parquet", "--model", "a.model")["result"]["test_rmse"] < 0.5
+
+    floats = pa.array(VECTORS, pa.list_(pa.float32(), 3))
+    arrays = [
+        floats,
+        floats.cast(pa.list_(pa.float16(), 3)),
+        pa.fixed_shape_tensor(pa.float32(), [3]).wrap_array(floats),
+        *(pa.array(VECTORS, pa.large_list(type_)) for type_ in [pa.float64(), pa.uint8(), pa.decimal128(5, 2)]),
+        pa.array(map(str, VECTORS)),
+    ]
+    for number, array in enumerate(arrays):
+        write(f"types/{number}.parquet", {"v": array}, row_group_size=70)
+    expected = hogwild("predict", "a.model", "a.parquet").stdout.split()
+    assert hogwild("predict", "a.model", "types").stdout.split() == expected * len(arrays)
+
+
+@pytest.mark.parametrize("stray", [[1, 2], [1, None, 3]], ids=["short", "null"])
+def test_a_damaged_embedding_is_an_error_with_its_row(stray):
+    write("a.parquet", {"v": [None, *VECTORS[1:]], "label": LABELS})
+    write("b.parquet", {"v": [*VECTORS[:122], stray, *VECTORS[123:]], "label": LABELS}, row_group_size=70)
+    hogwild("train", "a.parquet", "--model", "a.model")
+    for command in ["train"], ["predict", "a.model"]:
+        error = hogwild(*command, "b.parquet", code=3).stderr
+        assert all(part in error for part in ["b.parquet", "123", '"v"'])
+
+
+def test_a_nested_field_can_be_the_label_or_be_kept_but_is_a_feature_only_if_named():
+    meta = [{"y": y, "source": {"leak": y, "id": 2**60 + i} if i else None} for i, y in enumerate(LABELS)]
+    write("a.parquet", {"x": [a for a, _, _ in VECTORS], "meta": meta})
+    job = ["a.parquet", "--label", "meta.y", "--test", "a.parquet"]
+    assert trained(*job, "--model", "a.model")["result"]["test_rmse"] > 5
+    assert trained(*job, "--columns", "meta.source.leak=numeric")["result"]["test_rmse"] < 1
+
+    hogwild("predict", "a.model", "a.parquet", "--keep", "meta.source.id", "--output", "kept.csv")
+    lines = pathlib.Path("kept.csv").read_text().splitlines()
+    assert [line.split(",")[0] for line in lines[:3]] == ["meta.source.id", "", str(2**60 + 1)]
+
+
+def test_structs_that_differ_between_files_give_one_warning():
+    for day in range(5):
+        write(f"days/{day}.parquet", {"v": VECTORS, "meta": [{f"key{day}": 1}] * 300, "label": LABELS})
+    assert sum("is not in" in warning for warning in trained("days")["train"]["data_warnings"]) == 1
+
+
+def test_a_nested_field_cannot_have_the_name_of_another_column():
+    write("a.parquet", {"a": [{"b": 1}] * 300, "a.b": LABELS, "label": LABELS})
+    assert '"a.b" names both a nested field and another column' in hogwild("train", "a.parquet", code=3).stderr
+
+
+def test_the_sparse_vectors_of_spark_are_not_taken_for_embeddings():
+    vectors = [{"type": 0, "size": 20, "indices": [a, 7 + b], "values": [1.0 + a, 1.0 + b]} for a, b, _ in VECTORS]
+    write("a.parquet", {"x": [a for a, _, _ in VECTORS], "features": vectors, "label": LABELS})
+    report = trained("a.parquet", "--test", "a.parquet")
+    assert report["result"]["test_rmse"] > 5
+    assert "vectors with indices and values" in " ".join(report["train"]["data_warnings"])
 
 
 def test_numbers_give_the_scores_and_the_warnings_of_their_text():

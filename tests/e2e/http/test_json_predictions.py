@@ -75,6 +75,7 @@ def test_every_kind_of_value_gives_the_score_of_the_same_row_in_csv(swarm, model
     assert_scores(answer, expected)
     assert "warnings" not in answer
     assert_scores(server.predict(rows[0]), expected[:1])
+    assert_scores(server.predict("\n".join(map(json.dumps, rows))), expected)
     without_nulls = [{key: value for key, value in reversed(row.items()) if value is not None} for row in rows]
     assert_scores(server.predict(without_nulls), expected)
     as_strings = [{key: str(value) for key, value in row.items()} for row in without_nulls]
@@ -105,21 +106,21 @@ def test_doubtful_rows_get_warnings_and_invalid_rows_get_errors(swarm, model):
     server = serve_customers(swarm, model)
     row = next(make_customers(1)) | {"note": "a\nb\nc"}
     misspelled = {key.replace("amount", "amuont"): value for key, value in row.items()}
-    unknown, absent = server.predict([misspelled | {"extra": {"a": [1]}}])["warnings"]
+    unknown, absent = server.predict([misspelled | {"extra": [1], "meta": {"a": 1}}])["warnings"]
     assert re.search("ignores them: .amuont., .extra.$", unknown)
     assert re.search("count as missing: .amount.$", absent)
     (novel,) = server.predict([row, row, row | {"city": "Atlantis"}])["warnings"]
     assert re.search("did not occur in training, such as .Atlantis. in row 3", novel)
     for body, message in [
         ([row, row | {"amount": "much"}], 'row 2: found .much. in the numeric column "amount"'),
-        ([row | {"amount": [1]}], "row 1: .amount. is an array"),
+        ([row | {"amount": [1]}], "row 1: found a list in the numeric column .amount."),
         ('[{"amount": 1e999}]', "row 1: found .1e999."),
         ([row, [1, 2]], "row 2: expected an object"),
         ({"instances": [row]}, "knows none of the keys .instances."),
         ([], "no rows"),
         ("", "not valid JSON"),
-        ('[{"amount": NaN}]', "send null"),
-        ('{"amount": 1}\n{"amount": 2}\n', "one array"),
+        ('[{"amount": NaN}]', "use null"),
+        ('[{"amount": 1}]\n[{"amount": 2}]\n', "one array"),
         ("[" * 1000, "not valid JSON"),
     ]:
         assert re.search(message, server.predict(body, status=400)["detail"])

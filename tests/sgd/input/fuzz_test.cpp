@@ -450,6 +450,47 @@ BOOST_AUTO_TEST_CASE(segments_of_valid_csv_cover_each_record_once_or_fail) {
   });
 }
 
+/// Returns `KEY=TEXT` for each field of `rows`.
+Strings list_values(const JsonRows& rows) {
+  Strings values;
+  for (const JsonRow& row : rows.rows) {
+    for (const JsonField& field : rows.list_fields(row)) {
+      values.push_back(fmt::format("{}={}", rows.keys[field.key].name, rows.text(field)));
+    }
+  }
+  return values;
+}
+
+BOOST_FIXTURE_TEST_CASE(mutated_json_lines_are_rejected_or_give_valid_rows, Tables) {
+  fuzz(3000, [this](FuzzRandom& random) -> std::string {
+    std::string text =
+        R"({"label":"a","x":1.5,"v":[0.5,2,-1e3],"m":{"u":"b\n","o":{}},"t":["c",{"d":[]}]})"
+        "\n"
+        R"({"v":[1,2.5,3],"label":"b","s":"\ud83d\ude00 \ud83d","m":null,"x":true})"
+        "\n\n{}\n";
+    mutate(random,
+           {"{", "}", "[", "]", ",", "\"", "\\", "\n", "null", "1e99", "\\udc00", R"("":0,)",
+            R"("x":{"y":1},)", R"("v":[],)", R"("m.u":[1],)", R"("label":null,)"},
+           text);
+
+    // A request must have the same values as a file.
+    JsonRows lines;
+    const bool is_valid = parse_json_lines(text, "f", 1, lines).has_value();
+    const auto request = parse_json_request(text);
+    if (is_valid && request && list_values(lines) != list_values(*request)) {
+      return "a file and a request differ";
+    }
+
+    RecipeOptions options{.format = InputFormat::kTable, .hash_bits = 3};
+    if (random.one_in(2)) options.columns = {{"m.u", ColumnKind::kText}};
+    const auto table = load_table(write_file("f.jsonl", text), {.fitting = options});
+    if (!table) return find_violation(table.error(), text);
+    if (!parse_recipe(format_recipe(table->recipe), "r")) return "the recipe cannot be read back";
+    if (is_valid && table->dataset.row_count() != lines.rows.size()) return "rows were lost";
+    return find_violation(table->dataset);
+  });
+}
+
 BOOST_FIXTURE_TEST_CASE(mutated_recipes_are_rejected_or_safe_to_use, Tables) {
   Recipe original =
       fit_csv(kValidTable, {.hash_bits = 3, .crosses = {"a:c", "d:a", "d@2:a@values"}}).recipe;

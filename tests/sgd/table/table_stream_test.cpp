@@ -205,7 +205,8 @@ BOOST_AUTO_TEST_CASE(sample_of_compressed_files_is_spread_as_far_as_the_limit_al
     BOOST_TEST(find_end(sample) == kRows - 1);
   }
 
-  const TableSample half = valid(sample_table(TableInput(temp_path("whole")), {}, 20'000'000));
+  const TableSample half = valid(
+      sample_table(TableInput(temp_path("whole")), {}, {.max_decompressed_bytes = 20'000'000}));
   BOOST_TEST(!half.is_spread);
   BOOST_TEST(std::abs(find_end(half) - kRows / 2) < 20);
 }

@@ -1,5 +1,9 @@
 #pragma once
 
+// sgd/table/stats/ holds what the columns of a table report about their values. TableStats covers
+// every converted row, and leads to corrections and warnings. ColumnSample covers only the sample,
+// and gives a column its parameters. Both can be merged across chunks and shards.
+
 #include <algorithm>
 #include <cmath>
 #include <cstddef>
@@ -16,6 +20,8 @@
 #include "sgd/data/dataset/labels.hpp"
 
 namespace hogwild::sgd {
+
+class Codec;
 
 /// Counts the values of some kind in a table, and remembers the first one for a message.
 struct Occurrences {
@@ -80,6 +86,11 @@ struct NumberStats {
     return count == 0 ? 0.0 : std::sqrt(squares / static_cast<double>(count));
   }
 };
+
+/// Merges each of `later` into the element of `all` with the same index, which is added if needed.
+void merge_each(std::span<const NumberStats> later, std::vector<NumberStats>& all);
+/// Encodes or decodes `numbers`, depending on the direction of `codec`.
+void code(Codec& codec, NumberStats& numbers);
 
 /// The distinct ways in which a column spells a missing value, such as "NA" and "?".
 struct MissingSpellings {

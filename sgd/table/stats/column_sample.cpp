@@ -1,4 +1,4 @@
-#include "sgd/table/columns/column_sample.hpp"
+#include "sgd/table/stats/column_sample.hpp"
 
 #include <algorithm>
 #include <array>
@@ -194,6 +194,7 @@ ColumnSample ColumnSample::from_values(std::span<const ColumnValues* const> chun
     for (const auto& [key, rows] : chunk->categories.counts()) categories.add(key, rows);
   }
   ColumnSample sample{.categories = choose_categories(categories)};
+  for (const ColumnValues* chunk : chunks) merge_each(chunk->dimensions, sample.dimensions);
 
   const ValueSketch numbers = count_numbers(chunks);
   if (uses.has_knots) sample.quantiles = choose_quantiles(numbers);
@@ -211,6 +212,7 @@ ColumnSample ColumnSample::merge(std::span<const ColumnSample* const> parts) {
     }
     for (const auto& [key, rows] : part->categories) categories.add(key, rows);
     all.terms += part->terms;
+    merge_each(part->dimensions, all.dimensions);
   }
 
   // Reduce the concatenated parts to the size of a single sample.
@@ -227,6 +229,10 @@ void ColumnSample::scale(double factor) {
     for (WeightedValue& each : this->*sketch) each.weight *= factor;
   }
   for (CategoryCount& category : categories) category.rows *= factor;
+  for (NumberStats& numbers : dimensions) {
+    numbers.count = static_cast<std::uint64_t>(static_cast<double>(numbers.count) * factor);
+    numbers.squares *= factor;
+  }
 }
 
 // This function is static, because Codec would not find it in an unnamed namespace.
@@ -242,6 +248,7 @@ void code(Codec& codec, ColumnSample& sample) {
   codec.array(sample.frequent_values, kMaxCategories);
   codec.list(sample.categories, kMaxCategories);
   codec.fixed(sample.terms);
+  codec.list(sample.dimensions, kMaxEmbeddingLength);
 
   codec.check([&] {
     const auto is_valid = [](WeightedValue quantile) {
@@ -251,7 +258,9 @@ void code(Codec& codec, ColumnSample& sample) {
     const auto is_valid_sketch = [&](auto sketch) {
       return std::ranges::all_of(sample.*sketch, is_valid);
     };
-    return is_row_count(sample.terms) && std::ranges::all_of(kSketches, is_valid_sketch);
+    const auto has_spread = [](const NumberStats& numbers) { return numbers.squares >= 0.0; };
+    return is_row_count(sample.terms) && std::ranges::all_of(sample.dimensions, has_spread) &&
+           std::ranges::all_of(kSketches, is_valid_sketch);
   });
 }
 

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "sgd/data/training/value_sketch.hpp"
+#include "sgd/table/stats/table_stats.hpp"
 
 namespace hogwild::sgd {
 
@@ -15,6 +16,9 @@ class Codec;
 
 /// A fitted recipe lists at most this many values of one categorical column.
 inline constexpr std::size_t kMaxCategories = 10'000;
+
+/// An embedding has at most this many numbers.
+inline constexpr std::uint32_t kMaxEmbeddingLength = 65'536;
 
 /// A column can be cut into at most this many bins.
 inline constexpr unsigned kMaxBins = 256;
@@ -56,6 +60,7 @@ struct ColumnValues {
   CategoryCounter categories{};
   std::vector<std::uint32_t> terms{};      ///< The hash buckets of all texts, with repeats.
   std::vector<std::uint32_t> term_ends{};  ///< For each row, the end of its terms.
+  std::vector<NumberStats> dimensions{};   ///< For each position in an embedding.
 };
 
 /// The statistics of a sample from which a column takes its parameters, besides its NumberStats.
@@ -68,6 +73,7 @@ struct ColumnSample {
   /// Up to kMaxBins ascending bins, each given by its lowest number and its number of rows.
   ValueSketch histogram{};
   ValueSketch frequent_values{};  ///< Up to kMaxCategories ascending numbers, with their rows.
+  std::vector<NumberStats> dimensions{};  ///< For each position in an embedding.
 
   /// Returns the statistics of the `chunks` of one column, except for its terms.
   [[nodiscard]] static ColumnSample from_values(std::span<const ColumnValues* const> chunks,

@@ -1,8 +1,9 @@
-#include "sgd/table/columns/table_stats.hpp"
+#include "sgd/table/stats/table_stats.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "sgd/base/codec.hpp"
 #include "sgd/base/text_buffer.hpp"
 #include "sgd/table/values/parse_values.hpp"
 
@@ -62,6 +63,18 @@ void NumberStats::merge(const NumberStats& other) {
   calendar |= other.calendar;
 }
 
+void merge_each(std::span<const NumberStats> later, std::vector<NumberStats>& all) {
+  all.resize(std::max(all.size(), later.size()));
+  for (std::size_t i = 0; i < later.size(); ++i) all[i].merge(later[i]);
+}
+
+void code(Codec& codec, NumberStats& numbers) {
+  codec.counter(numbers.count, numbers.zeros);
+  if (numbers.count == 0) return;
+  codec.fixed(numbers.mean, numbers.squares, numbers.range.min, numbers.range.max,
+              numbers.calendar);
+}
+
 void MissingSpellings::add(std::string_view text) {
   if (!text.empty() && text.size() <= kMaxBytes && texts.size() < kMaxCount &&
       !texts.contains(text)) {
@@ -100,8 +113,7 @@ ColumnStats TableStats::column(std::size_t index) const {
 void TableStats::merge(TableStats later) {
   rows += later.rows;
 
-  numbers.resize(std::max(numbers.size(), later.numbers.size()));
-  for (std::size_t i = 0; i < later.numbers.size(); ++i) numbers[i].merge(later.numbers[i]);
+  merge_each(later.numbers, numbers);
   unlisted.resize(numbers.size());
   for (std::size_t i = 0; i < later.unlisted.size(); ++i) unlisted[i] += later.unlisted[i];
   for (auto& [column, values] : later.unexpected) unexpected[column].merge(std::move(values));

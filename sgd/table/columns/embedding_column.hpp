@@ -1,0 +1,46 @@
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "sgd/table/columns/column_parts.hpp"
+
+namespace hogwild::sgd {
+
+/// A column of lists that all have `length` numbers. It has the feature (x − mean)/divisor for each
+/// of these *dimensions*, and then an indicator for a missing list.
+///
+/// A divisor is about √length standard deviations. So the whole list has a norm of about 1, like a
+/// text or a single number, and its hundreds of features do not drown the other columns.
+///
+/// Column describes the members.
+struct EmbeddingColumn {
+  static constexpr ColumnTraits kTraits{.name = "embedding", .reads_lists = true};
+
+  std::uint32_t length = 0;  ///< 1 to kMaxEmbeddingLength.
+  // One element per dimension, after fit().
+  std::vector<double> means{};
+  std::vector<double> divisors{};
+  bool is_centred = true;  ///< False for a model without an intercept, which ignores `means`.
+
+  [[nodiscard]] std::unique_ptr<ColumnEncoder> make_encoder(const EncoderSetup& setup) const;
+  void fit(const ColumnSample& sample, std::uint64_t documents);
+  void fit_scale(const NumberStats& /*numbers*/, bool has_intercept) { is_centred = has_intercept; }
+  void archive(Archive& archive);
+
+  [[nodiscard]] FeatureCounts count_features() const { return {.listed = length + 1}; }
+  [[nodiscard]] FeatureScale find_dimension_scale(std::uint32_t dimension) const {
+    return {is_centred ? means[dimension] : 0.0, divisors[dimension]};
+  }
+  void describe_features(const std::string& name, const ColumnFeatures& first,
+                         std::span<FeatureDescription> features) const;
+  [[nodiscard]] static std::string describe_novel(const std::string& name,
+                                                  const ColumnStats& stats);
+
+  friend bool operator==(const EmbeddingColumn&, const EmbeddingColumn&) = default;
+};
+
+}  // namespace hogwild::sgd

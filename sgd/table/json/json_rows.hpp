@@ -1,0 +1,94 @@
+#pragma once
+
+// sgd/table/json/ flattens JSON into rows of named values, for files and for HTTP requests alike.
+//
+//   {"id": 7, "meta": {"url": "a.org"}, "vector": [0.5, 1]}
+//
+//   key        type      text
+//   id         kNumber   7
+//   meta       kObject
+//   meta.url   kString   a.org
+//   vector     kList     [0.5,1]
+//
+// Boost.JSON checks the syntax and decodes the strings. Numbers stay text, so that they are rounded
+// exactly as in a CSV file, and an id of 64 bits or a code such as 1.10 keeps all of its digits.
+// Web text is often damaged: invalid UTF-8 is passed on, and a lone surrogate becomes U+FFFD.
+
+#include <cstddef>
+#include <cstdint>
+#include <expected>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "sgd/base/error.hpp"
+
+namespace hogwild::sgd {
+
+/// A distinct key of some rows, and the types of value that it has had.
+struct JsonKey {
+  std::string name{};      ///< The keys from the row down to the value, joined by dots.
+  bool is_nested = false;  ///< True for a field of an object within a row.
+  bool has_value = false;  ///< True if it has had a boolean, a number, a string or a list.
+  bool has_object = false;
+
+  /// Returns false if the key merely holds an object, whose fields are the columns.
+  [[nodiscard]] bool is_column() const { return !name.empty() && (has_value || !has_object); }
+  /// Adds the types that the same key has had in other rows.
+  void merge(const JsonKey& other) {
+    is_nested |= other.is_nested;
+    has_value |= other.has_value;
+    has_object |= other.has_object;
+  }
+};
+
+/// One value of a row.
+struct JsonField {
+  enum class Type : std::uint8_t { kNull, kBoolean, kNumber, kString, kList, kObject };
+
+  std::uint32_t key = 0;  ///< An index of JsonRows::keys. Its name is empty outside of objects.
+  Type type = Type::kNull;
+  // A range of JsonRows::texts.
+  std::size_t begin = 0;
+  std::size_t end = 0;
+};
+
+/// One row. A scalar row has exactly one field, and an array has a field for each element.
+struct JsonRow {
+  enum class Shape : std::uint8_t { kObject, kArray, kScalar };
+
+  Shape shape = Shape::kObject;
+  std::uint64_t line = 0;  ///< In a request, the number of the row, from 1.
+  // A range of JsonRows::fields.
+  std::size_t begin = 0;
+  std::size_t end = 0;
+};
+
+/// The rows of a request or of a chunk of JSON Lines.
+struct JsonRows {
+  std::vector<JsonRow> rows{};
+  std::vector<JsonField> fields{};
+  std::vector<JsonKey> keys{};  ///< In the order of their first appearance.
+  std::string texts{};
+
+  [[nodiscard]] std::span<const JsonField> list_fields(const JsonRow& row) const {
+    return std::span(fields).subspan(row.begin, row.end - row.begin);
+  }
+  /// Returns the content of a string, a number or a boolean as it is written, or a list as compact
+  /// JSON. It is empty for null and for an object.
+  [[nodiscard]] std::string_view text(const JsonField& field) const {
+    return std::string_view(texts).substr(field.begin, field.end - field.begin);
+  }
+};
+
+/// Parses the untrusted `text`, in which each line is an object or is blank, into the empty `rows`.
+/// The text starts on `first_line` of `file`. After an error, `rows` has the lines before it.
+[[nodiscard]] Result<void> parse_json_lines(std::string_view text, const std::string& file,
+                                            std::uint64_t first_line, JsonRows& rows);
+
+/// Parses the untrusted `body` of a request: an array with one element per row, or a sequence of
+/// objects such as JSON Lines. Returns a message if it is malformed or has no rows.
+[[nodiscard]] std::expected<JsonRows, std::string> parse_json_request(std::string_view body);
+
+}  // namespace hogwild::sgd

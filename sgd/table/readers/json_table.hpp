@@ -1,0 +1,94 @@
+#pragma once
+
+// Presents JSON rows as a table. JSON Lines are cut into chunks and segments like CSV without
+// quotes, but they have no header: any line may bring a new key. So each chunk has the columns that
+// its own lines have, and a column that it lacks counts as missing. JsonKeys adds them up.
+
+#include <cstddef>
+#include <deque>
+#include <memory>
+#include <set>
+#include <span>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+#include <vector>
+
+#include "sgd/table/json/json_rows.hpp"
+#include "sgd/table/readers/batch_reader.hpp"
+
+namespace hogwild::sgd {
+
+/// Collects the distinct keys of many chunks, in bounded memory. Thread safety: not thread-safe.
+class JsonKeys {
+ public:
+  /// The limit on the keys of the rows themselves, and also on the fields of nested objects. More
+  /// keys are data and not columns, as in an object that maps words to their counts.
+  static constexpr std::size_t kMaxKeys = 20'000;
+
+  /// Creates an empty set, in which the keys `wanted` have room beyond the limit.
+  explicit JsonKeys(std::set<std::string> wanted = {}) : wanted_(std::move(wanted)) {}
+
+  void add(std::span<const JsonKey> keys);
+  /// Returns the key `name`, or null. The pointer is valid until the next add().
+  [[nodiscard]] const JsonKey* find(const std::string& name) const;
+  /// Returns true if some row has the column `name`, if only with the value null.
+  [[nodiscard]] bool has_column(const std::string& name) const;
+  /// Returns the keys in the order of their first appearance.
+  [[nodiscard]] std::span<const JsonKey> list() const { return keys_; }
+  /// Returns the names of the keys that are columns, in the same order.
+  [[nodiscard]] std::vector<std::string> list_columns() const;
+  /// Returns true if the keys that are not nested have reached the limit.
+  [[nodiscard]] bool is_full() const { return flat_count_ >= kMaxKeys; }
+
+ private:
+  std::set<std::string> wanted_;
+  std::vector<JsonKey> keys_;
+  std::unordered_map<std::string, std::size_t> indices_;
+  std::size_t flat_count_ = 0;
+  std::size_t nested_count_ = 0;
+};
+
+/// Arranges JSON rows by column. Values stay text, and so mean the same as in CSV. If a row repeats
+/// a key, its last value counts, as in Python and jq.
+class JsonBatchReader final : public BatchReader {
+ public:
+  /// Parses `chunk`, which has JSON Lines. file() has a field for each key of the chunk.
+  explicit JsonBatchReader(const TableChunk& chunk);
+  /// Reads the `rows` of a request into the fields of `file`, and ignores all other keys.
+  JsonBatchReader(JsonRows rows, TableFile file);
+
+  [[nodiscard]] const TableFile& file() const override { return file_; }
+  [[nodiscard]] bool read(std::span<const std::size_t> fields, RecordBatch& batch) override;
+  [[nodiscard]] Result<void> status() const override { return status_; }
+  [[nodiscard]] Occurrences locate(std::size_t row, std::size_t field) const override;
+  [[nodiscard]] std::span<const JsonKey> json_keys() const override { return rows_.keys; }
+
+ private:
+  void map_keys_to_fields();
+  void store(const JsonField& value, std::uint32_t row, ValueArray& column);
+
+  JsonRows rows_;
+  TableFile file_;
+  TableFile path_;  ///< Has only the columns that come from the directories of the file.
+  bool is_request_ = false;
+  bool has_true_lines_ = true;
+  Result<void> status_;
+  std::vector<std::size_t> field_of_key_;  ///< For each of JsonRows::keys, a field or kNoField.
+  std::deque<std::string> rewritten_;      ///< Owns the numbers that have got a decimal comma.
+  // The last batch.
+  std::vector<std::vector<ValueArray*>> columns_of_field_;
+  std::size_t first_ = 0;
+  std::size_t end_ = 0;
+};
+
+/// Returns the description of the JSON Lines `name`, like inspect_table(). The columns are those of
+/// `first`, or else those of the lines in `head`. Fails if the file is one JSON array.
+[[nodiscard]] Result<TableFile> inspect_json_lines(std::string name, std::string_view head,
+                                                   bool is_whole, const TableHints& hints,
+                                                   const TableFile* first);
+
+/// Returns a description of `file` whose columns are `keys`, and those that come from its path.
+[[nodiscard]] TableFile describe_json_columns(const TableFile& file, std::span<const JsonKey> keys);
+
+}  // namespace hogwild::sgd
