@@ -5,7 +5,7 @@
 """
 
 import os
-from collections import Counter, defaultdict
+from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass
 from importlib.util import find_spec
@@ -20,7 +20,7 @@ from sklearn.utils.validation import check_is_fitted
 from . import _options, _validation
 from ._cluster.dispatch import is_dask, reject_distributed
 from ._data import Rows, open_rows
-from ._frames import make_unique_name, name_positions
+from ._frames import list_parents, make_unique_name, name_positions, to_name
 from ._messages import warn
 from ._model import Model
 from ._model_files import export_feature_names, load_model, read_feature_names, save_model
@@ -219,14 +219,17 @@ class LinearModel(BaseEstimator):
     @property
     def feature_importances_(self) -> np.ndarray:
         """The share of each column of X in what the model explains. The two columns of a pair split its share."""
-        shares: dict[str, float] = defaultdict(float)
-        for term, share in self._compute_importances().items():
-            for column in term.columns:
-                shares[column] += share / len(term.columns)
+        importances = self._compute_importances()
 
         # Prefer the columns of X to the recipe's inputs, which omit group columns. The recipe's names are trimmed.
         names = getattr(self, "feature_names_in_", [column.name for column in self._model.recipe.input_columns])
-        return np.array([shares[name.strip()] for name in names])
+        shares = dict.fromkeys(map(to_name, names), 0.0)
+        for term, share in importances.items():
+            for column in term.columns:
+                # A struct gets the shares of its fields.
+                owners = [name for name in (to_name(column), *list_parents(column)) if name in shares]
+                shares[owners[0]] += share / len(term.columns)
+        return np.array([shares[to_name(name)] for name in names])
 
     @property
     def report_(self) -> Report:

@@ -79,7 +79,8 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
         Seconds for which a fit on Dask waits for the task of a lost worker, before it raises a TimeoutError.
     column_kinds : dict, default=None
         Kinds of columns of a table that override those of their types, as ``{column: kind}``. A kind is "numeric",
-        "date", "categorical", "text", "ignored" or "group", which works like the argument `groups` of `fit`.
+        "date", "categorical", "text", "embedding", "ignored" or "group", which works like the argument `groups` of
+        `fit`. A field of a struct or dict, such as "meta.lang", is used only if it is named here or in `crosses`.
         "date:dmy:1930" also sets the order and the earliest two-digit year.
         "date@Europe/Rome" sets the time zone.
     auto_features : bool, default=False

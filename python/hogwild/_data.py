@@ -15,7 +15,7 @@ import numpy as np
 from scipy import sparse
 from sklearn.utils import assert_all_finite
 
-from ._frames import escape_commas, import_pyarrow, make_unique_name, select_columns
+from ._frames import build_table, escape_commas, import_pyarrow, list_parents, make_unique_name, select_columns
 from ._npy import stream_npy, write_npy
 from ._program import create_memory_file, get_path
 from ._recipe import Recipe
@@ -246,7 +246,13 @@ class _Layout(NamedTuple):
 
 def _plan_recipe(rows: Rows, column_kinds: Mapping[str, str]) -> _Layout:
     """Return the layout from which the program fits a new recipe."""
-    kinds = {name: "group" if name == rows.group_column else column_kinds.get(name) for name in rows.X.column_names}
+    from ._arrow import is_nested
+
+    def is_in_ignored_struct(field: Any) -> bool:
+        return is_nested(field) and "ignored" in map(column_kinds.get, list_parents(field.name))
+
+    names = [field.name for field in rows.X.schema if field.name in column_kinds or not is_in_ignored_struct(field)]
+    kinds = {name: "group" if name == rows.group_column else column_kinds.get(name) for name in names}
     label = make_unique_name(rows.label_name, list(kinds))
     weight_column = None if rows.sample_weights is None else make_unique_name("sample_weight", [*kinds, label])
 
@@ -280,26 +286,45 @@ def _has_infinity(column: Any) -> bool:
     return bool(compute.any(compute.is_inf(column.cast("float32") if column.type == "halffloat" else column)).as_py())
 
 
+def _validate_column(name: str, kind: str | None, column: Any) -> None:
+    """Raise an error if the program cannot read this column of X."""
+    from ._arrow import find_writer_type
+
+    if getattr(column.type, "vendor_name", None) == "Python":  # see _frames._convert_objects()
+        raise TypeError(
+            f"column {name!r} has objects of the types {column.type.type_name}; "
+            "expected only single values, only lists and dense arrays, or only dicts"
+        )
+    if find_writer_type(column.type) is None:
+        raise TypeError(
+            f"column {name!r} has the type {column.type}; "
+            "expected numbers, booleans, categories, strings, dates, lists or structs"
+        )
+    if kind != "categorical" and _has_infinity(column):
+        raise ValueError(f"column {name!r} of X contains infinity; replace it with a number or with NaN")
+
+
 def _arrange_columns(rows: Rows, layout: _Layout) -> Any:
     """Return the table that `layout` describes. Raise an error if the program cannot read a column of X."""
     pyarrow = import_pyarrow()
-    from ._arrow import find_writer_type
+    from ._arrow import find_writer_type, is_nested
 
+    X = select_columns(rows.X, list(layout.kinds))
+    nested = {field.name: field for field in X.schema if is_nested(field)}
     absent = pyarrow.nulls(len(rows.X))
     columns = {}
-    for (name, kind), column in zip(layout.kinds.items(), select_columns(rows.X, list(layout.kinds)).columns):
-        if kind != "ignored" and find_writer_type(column.type) is None:
-            raise TypeError(
-                f"column {name!r} has the type {column.type}; expected numbers, booleans, categories, strings or dates"
-            )
-        if kind not in ("categorical", "ignored") and _has_infinity(column):
-            raise ValueError(f"column {name!r} of X contains infinity; replace it with a number or with NaN")
-        columns[name] = absent if kind == "ignored" else column
+    for (name, kind), column in zip(layout.kinds.items(), X.columns):
+        # The program leaves out a nested field that nobody has named, so its values must not cause an error.
+        may_be_unused = kind == "ignored" or (kind is None and name in nested)
+        if not may_be_unused:
+            _validate_column(name, kind, column)
+        columns[name] = absent if kind == "ignored" or find_writer_type(column.type) is None else column
 
     if layout.weight_column:
         columns[layout.weight_column] = pyarrow.array(rows.sample_weights)
     label = {layout.label: absent if rows.labels is None else pyarrow.array(rows.labels)}
-    return pyarrow.table(label | columns if layout.is_label_first else columns | label)
+    table = pyarrow.table(label | columns if layout.is_label_first else columns | label)
+    return build_table((nested.get(field.name, field) for field in table.schema), table.columns)
 
 
 def _write_frame_file(file: BinaryIO, parts: Iterable[Rows], layout: _Layout) -> None:

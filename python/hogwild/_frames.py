@@ -1,12 +1,13 @@
 """Gives pandas, Polars and Arrow tables one interface.
 
 A frame is a pandas DataFrame or an Arrow table; other tables are converted to Arrow. Matrices work without pyarrow,
-so this module imports it on demand.
+so this module imports it on demand. In the tables that it returns, the field `b` of a struct `a` is the column `a.b`.
 """
 
 import sys
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
 from typing import Any, TypeAlias
 
 import numpy as np
@@ -83,6 +84,44 @@ def select_columns(frame: Frame, names: Sequence[str]) -> Frame:
     return frame.iloc[:, selected] if _is_pandas(frame) else frame.select(selected)
 
 
+def list_parents(name: str) -> list[str]:
+    """Return the names of the structs that may hold the column `name`, such as "a" and "a.b" for "a.b.c"."""
+    return [name[:position] for position, character in enumerate(name) if character == "."]
+
+
+def find_sources(names: Iterable[str], present: Iterable[str]) -> list[str]:
+    """Replace each of `names` by the `present` columns that have that name or may hold it as a field, if any do."""
+    available, sources = set(present), []
+    for name in names:
+        sources += [source for source in (name, *list_parents(name)) if source in available] or [name]
+    return list(dict.fromkeys(sources))
+
+
+def extract_columns(frame: Frame, names: Sequence[str], optional: Sequence[str] = ()) -> Any:
+    """Return a ``pyarrow.Table`` with the columns or nested fields `names`, and with those of `optional` that exist.
+
+    A field that its struct lacks has missing values, like an absent key in JSON. Any other absence is a ValueError.
+    """
+    present = get_names(frame)
+    optional_sources = [source for source in find_sources(optional, present) if source in present]
+    table = to_arrow(select_columns(frame, find_sources([*names, *optional_sources], present)))
+
+    found = set(table.column_names)
+    for name in names:
+        # A parent that is still a column, and has values, is not a struct.
+        parents = (table[parent] for parent in list_parents(name) if parent in found)
+        if name not in found and all(parent.null_count == len(frame) for parent in parents):
+            table = table.append_column(name, import_pyarrow().nulls(len(frame)))
+    return select_columns(table, [*names, *(name for name in optional if name in found)])
+
+
+def build_table(fields: Iterable[Any], columns: Sequence[Any]) -> Any:
+    """Return a ``pyarrow.Table`` of `columns`. The Arrow `fields` name them, and mark the nested ones."""
+    pyarrow = import_pyarrow()
+    typed = (pyarrow.field(f.name, column.type, metadata=f.metadata) for f, column in zip(fields, columns, strict=True))
+    return pyarrow.table(list(columns), schema=pyarrow.schema(typed))
+
+
 def name_positions(n_columns: int) -> list[str]:
     """Return the names of the columns of a matrix."""
     return [f"x{position}" for position in range(n_columns)]
@@ -110,12 +149,22 @@ def is_sparse_frame(X: object) -> bool:
 
 
 def to_arrow(table: Any) -> Any:
-    """Convert a table to a ``pyarrow.Table`` whose columns have the program's names. A pandas index is dropped."""
+    """Convert a table to a flat ``pyarrow.Table`` with the program's column names. A pandas index is dropped."""
     frame = as_frame(table)
     names = get_names(frame)
     if _is_pandas(frame):
-        return _cast_views(import_pyarrow().table([_convert_series(series) for _, series in frame.items()], names))
-    return _cast_views(frame.rename_columns(names))
+        frame = import_pyarrow().table([_convert_series(series) for _, series in frame.items()], names)
+    return _cast_views(_flatten(frame.rename_columns(names)))
+
+
+def _flatten(table: Any) -> Any:
+    """Replace the structs of a ``pyarrow.Table`` by their fields. Raise ValueError if two names collide."""
+    from ._arrow import flatten_arrays, flatten_schema
+
+    if not any(map(import_pyarrow().types.is_struct, table.schema.types)):
+        return table
+    flat = build_table(flatten_schema(table.schema), list(flatten_arrays(table.columns)))
+    return flat.rename_columns(get_names(flat))
 
 
 def _cast_views(table: Any) -> Any:
@@ -136,7 +185,6 @@ def _replace_view_types(field: Any) -> Any:
         values = _replace_view_types(field.with_type(type_.value_type))
         return field.with_type(pyarrow.dictionary(type_.index_type, values.type, type_.ordered))
 
-    # The program cannot read the nested types of Polars, but a table may have them in ignored columns.
     if types.is_large_list(type_):
         return field.with_type(pyarrow.large_list(_replace_view_types(type_.value_field)))
     if types.is_fixed_size_list(type_):
@@ -181,19 +229,82 @@ def _convert_series(series: Any) -> Any:
 
 
 def convert_values(values: Any) -> Any:
-    """Convert a sequence to an Arrow array. NaN and None are missing. Objects of mixed types become strings."""
+    """Convert a list, array or Series to Arrow. NaN and None are missing. Mixed single values become strings."""
     pyarrow = import_pyarrow()
-    try:
-        return pyarrow.array(values, from_pandas=True)
-    except (pyarrow.ArrowInvalid, pyarrow.ArrowTypeError, OverflowError):
-        return pyarrow.array([_format_object(value) for value in values], pyarrow.large_string())
+    has_objects = isinstance(values, list) or values.dtype == object
+    # pyarrow could convert dicts and sets too, but the order of their fields and elements would be arbitrary.
+    first = next((value for value in values if not _is_missing(value)), None) if has_objects else None
+    if not isinstance(first, Mapping | set):
+        with suppress(pyarrow.ArrowInvalid, pyarrow.ArrowTypeError, OverflowError, UnicodeError):
+            return pyarrow.array(values, from_pandas=True)
+    return _convert_objects([None if _is_missing(value) else value for value in values])
+
+
+def _is_missing(value: object) -> bool:
+    if isinstance(value, float | np.floating):
+        return bool(value != value)
+    pandas = sys.modules.get("pandas")
+    return value is None or (pandas is not None and (value is pandas.NA or value is pandas.NaT))
+
+
+def _is_list(value: object) -> bool:
+    """Return True for a list, a tuple, a set, and a dense array of any library."""
+    return isinstance(value, list | tuple | set) or (getattr(value, "ndim", 0) > 0 and hasattr(value, "tolist"))
+
+
+def _is_single_value(value: object) -> bool:
+    is_spark_vector = hasattr(value, "toArray")
+    return not (isinstance(value, Mapping) or _is_list(value) or sparse.issparse(value) or is_spark_vector)
+
+
+def _convert_objects(values: list) -> Any:
+    """Convert objects of any types, with None for a missing one, to an Arrow array."""
+    pyarrow = import_pyarrow()
+    present = [value for value in values if value is not None]
+    if all(map(_is_single_value, present)):
+        return pyarrow.array(map(_format_object, values), pyarrow.large_string())
+    if all(isinstance(value, Mapping) for value in present):
+        return _convert_dicts([value or {} for value in values])
+    if all(map(_is_list, present)):
+        return _convert_lists(values)
+
+    # As strings, these objects would be misread. An error must wait, because the column may be ignored. So it gets a
+    # type that the program cannot read, which names the classes of the objects.
+    classes = ", ".join(sorted({type(value).__name__ for value in present}))
+    placeholders = pyarrow.array(np.zeros(len(values), bool))
+    return pyarrow.opaque(placeholders.type, classes, "Python").wrap_array(placeholders)
+
+
+def _convert_dicts(dicts: list[Mapping]) -> Any:
+    """Convert `dicts` to structs, with the fields in the order of their first appearance."""
+    pyarrow = import_pyarrow()
+    keys = dict.fromkeys(key for row in dicts for key in row)
+    if not keys:
+        return pyarrow.nulls(len(dicts))
+    fields = [convert_values([row.get(key) for row in dicts]) for key in keys]
+    return pyarrow.table(fields, list(map(str, keys))).to_struct_array()
+
+
+def _convert_lists(values: list) -> Any:
+    """Convert lists whose elements differ in type, such as arrays of float32 and of float64."""
+    pyarrow = import_pyarrow()
+
+    def to_builtin(value: Any) -> Any:
+        if isinstance(value, set):  # Its numbers have no positions, so they must not look like an embedding.
+            return sorted(map(str, value))
+        return value.tolist() if hasattr(value, "tolist") else value
+
+    lists = [None if value is None else list(map(to_builtin, to_builtin(value))) for value in values]
+    with suppress(pyarrow.ArrowInvalid, pyarrow.ArrowTypeError, OverflowError, UnicodeError):
+        return pyarrow.array(lists, from_pandas=True)
+    return pyarrow.array([row and list(map(_format_object, row)) for row in lists])
 
 
 def _format_object(value: object) -> str | None:
     """Format one object of a mixed column as it would be in a column of its own type."""
-    pandas = sys.modules.get("pandas")
-    if value is None or (pandas and (value is pandas.NA or value is pandas.NaT)):
+    if _is_missing(value):
         return None
     if isinstance(value, float | np.floating):
-        return None if np.isnan(value) else str(value).removesuffix(".0")
-    return str(value)
+        return str(value).removesuffix(".0")
+    # A lone surrogate becomes U+FFFD, as in JSON Lines.
+    return str(value).encode("utf-16", "surrogatepass").decode("utf-16", "replace")

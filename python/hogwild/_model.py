@@ -133,13 +133,15 @@ class Model:
     def list_coefficient_features(self, n_columns: int) -> np.ndarray:
         """Return the feature of each coefficient, for an X with `n_columns` columns.
 
-        A matrix has one coefficient per column. A table has one per number or date, and then one for each other feature
-        that has a weight.
+        A matrix has one coefficient per column. A table has one per number, date and element of an embedding, and one
+        for each other feature that has a weight.
         """
         if self.recipe is None:
             return np.arange(n_columns)
-        n_numbers = len(self.recipe.number_columns)
-        return np.append(np.arange(n_numbers), self.features[self.features >= n_numbers])
+        # Merge only the start, because millions of hashed features may follow, which are already sorted.
+        scaled = self.recipe.scales.features
+        end = np.searchsorted(self.features, scaled.max(initial=-1), side="right")
+        return np.append(np.union1d(scaled, self.features[:end]), self.features[end:])
 
     def to_coefficients(self, n_columns: int) -> tuple[np.ndarray, np.ndarray]:
         """Return the coefficients, of shape (n_outputs, n_coefficients), and the intercepts, in the units of X."""
@@ -152,18 +154,18 @@ class Model:
             coef[:, np.searchsorted(features, self.features)] = self.weights.T
 
         # Undo the standardization: w·(x − mean)/deviation = coef·x − coef·mean, where coef = w/deviation.
-        means, deviations = self._get_scales()
-        coef[:, : len(means)] /= deviations
+        scaled, means, deviations = self._locate_scales(n_columns)
+        coef[:, scaled] /= deviations
         intercept = 0.0 if self.intercept is None else self.intercept
-        return coef, intercept - coef[:, : len(means)] @ means
+        return coef, intercept - coef[:, scaled] @ means
 
     def with_coefficients(self, coef: np.ndarray, intercept: np.ndarray) -> "Model":
         """Return the model for which `to_coefficients` gives `coef` and `intercept`."""
         # Standardize the numbers: coef·x = w·(x − mean)/deviation + coef·mean, where w = coef·deviation.
-        means, deviations = self._get_scales()
+        scaled, means, deviations = self._locate_scales(coef.shape[1])
         weights = coef.T.astype(np.float64)
-        intercept = intercept + means @ weights[: len(means)]
-        weights[: len(means)] *= deviations[:, np.newaxis]
+        intercept = intercept + means @ weights[scaled]
+        weights[scaled] *= deviations[:, np.newaxis]
 
         # The file lists only the features that have a nonzero weight.
         is_used = weights.any(axis=1)
@@ -182,9 +184,12 @@ class Model:
             fields |= {"term_means": None, "column_shares": None}
         return self.with_fields(**fields)
 
-    def _get_scales(self) -> tuple[np.ndarray, np.ndarray]:
-        """Return the means and the deviations that the recipe standardizes the first features with."""
-        return self.recipe.scales if self.recipe else (np.zeros(0), np.ones(0))
+    def _locate_scales(self, n_columns: int) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
+        """Return the positions of the standardized features among the coefficients, their means and their divisors."""
+        if self.recipe is None:
+            return np.zeros(0, np.int64), np.zeros(0), np.ones(0)
+        features, means, divisors = self.recipe.scales
+        return np.searchsorted(self.list_coefficient_features(n_columns), features), means, divisors
 
 
 def _has_term_penalties(fields: dict[str, Any]) -> bool:

@@ -22,7 +22,7 @@ _MIN_CLASS_WEIGHT = 1e-12
 _DEFAULT_L1_ALPHA = 1e-4
 _PENALTIES = ("l2", "l1", "elasticnet", None)
 _SOLVERS = ("auto", "sgd")
-_COLUMN_KINDS = ("numeric", "date", "categorical", "text", "ignored", "exposure", "group")
+_COLUMN_KINDS = ("numeric", "date", "categorical", "text", "embedding", "ignored", "exposure", "group")
 
 
 def _is_number(value: Any, low: float, high: float, kind: type = Real) -> bool:

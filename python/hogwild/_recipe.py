@@ -3,7 +3,7 @@
 The program fits and applies recipes. Python only needs to know the columns, and to add names.
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from functools import cached_property
 from typing import Any, NamedTuple
@@ -14,7 +14,7 @@ import numpy as np
 from ._archive import escape
 
 NUMBER_KINDS = ("numeric", "date")
-_FEATURE_KINDS = (*NUMBER_KINDS, "categorical", "text")
+_FEATURE_KINDS = (*NUMBER_KINDS, "categorical", "text", "embedding")
 _CALENDAR_FEATURES = 24 + 7 + 12  # a date column has a feature for each hour, weekday and month
 
 
@@ -33,6 +33,14 @@ class Term(NamedTuple):
 
     name: str
     columns: tuple[str, ...]
+
+
+class Scales(NamedTuple):
+    """The ascending zero-based `features` that are standardized as (value − mean)/divisor."""
+
+    features: np.ndarray
+    means: np.ndarray
+    divisors: np.ndarray
 
 
 def _read_column(fields: dict[str, Any]) -> Column:
@@ -88,10 +96,17 @@ class Recipe:
         return [column for column in self.columns if column.kind in NUMBER_KINDS]
 
     @cached_property
-    def scales(self) -> tuple[np.ndarray, np.ndarray]:
-        """The means and the deviations of `number_columns`. A constant column has the deviation 1."""
-        columns = self.number_columns
-        return np.array([column.mean for column in columns]), np.array([column.deviation or 1.0 for column in columns])
+    def scales(self) -> Scales:
+        """The scales of `number_columns` and of the elements of embeddings. A constant has the divisor 1."""
+        numbers = self.number_columns
+        features = list(range(len(numbers)))
+        means, divisors = [column.mean for column in numbers], [column.deviation for column in numbers]
+        for column, fields, first in self._locate_listed_features():
+            if column.kind == "embedding":
+                features.extend(range(first, first + fields["length"]))
+                means.extend(fields["means"] if fields["is_centred"] else np.zeros(fields["length"]))
+                divisors.extend(fields["divisors"])
+        return Scales(np.array(features, np.int64), np.array(means), np.array([divisor or 1.0 for divisor in divisors]))
 
     @property
     def weight_column(self) -> str | None:
@@ -126,25 +141,33 @@ class Recipe:
         return terms
 
     def name_number_features(self) -> dict[int, str]:
-        """Return the names of the numbers and of the parts of their curves, by zero-based feature."""
+        """Return the names of the numbers, the parts of their curves and the embeddings, by zero-based feature."""
         # The first features are the values of the numbers and dates.
         value_features = {column.name: feature for feature, column in enumerate(self.number_columns)}
         names = {feature: name for name, feature in value_features.items()}
 
-        # Skip the values, their indicators of missing values, and the calendar features.
-        date_count = sum(column.kind == "date" for column in self.columns)
-        next_feature = 2 * len(value_features) + _CALENDAR_FEATURES * date_count
-
-        # The listed categories and the parts of the curves follow, column by column.
-        for column, fields in zip(self.columns, self.fields["columns"]):
-            next_feature += len(fields.get("categories", ()))
+        for column, fields, first in self._locate_listed_features():
             knots = fields.get("knots", ())
             if len(knots) > 0:
                 parts = ["ramp", *(f"peak at {knot:.12g}" for knot in knots[1:-1])]
                 names[value_features[column.name]] += "~line"
-                names |= {feature: f"{column.name}~{part}" for feature, part in enumerate(parts, next_feature)}
-                next_feature += len(parts)
+                names |= {feature: f"{column.name}~{part}" for feature, part in enumerate(parts, first)}
+            elif column.kind == "embedding":
+                names |= {first + index: f"{column.name}[{index}]" for index in range(fields["length"])}
         return names
+
+    def _locate_listed_features(self) -> Iterator[tuple[Column, dict[str, Any], int]]:
+        """Yield each column, its fields, and the first feature of its categories, curve parts or elements."""
+        # Skip the numbers and dates, their indicators of missing values, and the calendar features.
+        date_count = sum(column.kind == "date" for column in self.columns)
+        first = 2 * len(self.number_columns) + _CALENDAR_FEATURES * date_count
+
+        for column, fields in zip(self.columns, self.fields["columns"]):
+            yield column, fields, first
+            if column.kind == "embedding":
+                first += fields["length"] + 1  # the last feature indicates a missing list
+            else:
+                first += len(fields.get("categories", ())) + len(fields.get("knots", ())[1:])
 
     def _format_factor(self, factor: dict[str, Any]) -> str:
         name = self.columns[factor["column"]].name

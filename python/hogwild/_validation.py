@@ -170,12 +170,19 @@ def validate_sample_weights(sample_weight: ArrayLike | None, n_samples: int) -> 
 
 
 def validate_column_parameters(estimator: Any, names: Sequence[str]) -> None:
-    """Raise ValueError if `column_kinds` or `crosses` has a column that is not among `names`."""
+    """Raise ValueError if `column_kinds` or `crosses` has a column that is not among the flat `names`."""
+    # A struct has no kind, but it can be ignored as a whole.
+    structs = {parent: name for name in reversed(names) for parent in _frames.list_parents(name)}
+    kinds = estimator.column_kinds or {}
+    declared = [label for label, kind in kinds.items() if kind != "ignored" or _frames.to_name(label) not in structs]
+
     # A factor such as "age@8" is valid if the part before the @ is a column, or else if its whole name is one.
     factors = [label for cross in estimator.crosses or () for label in cross]
     crossed = [label for label in factors if _frames.to_name(label).rsplit("@", 1)[0] not in names]
-    for parameter, labels in ("column_kinds", estimator.column_kinds or ()), ("crosses", crossed):
+    for parameter, labels in ("column_kinds", declared), ("crosses", crossed):
         if unknown := [label for label in labels if _frames.to_name(label) not in names]:
+            if field := structs.get(_frames.to_name(unknown[0])):
+                raise ValueError(f"{parameter} names {unknown[0]!r}; name one of its fields, such as {field!r}")
             raise ValueError(f"{parameter} names {unknown[0]!r}, which is not a column of X")
 
 
@@ -202,17 +209,18 @@ def _validate_new_matrix(estimator: Any, X: Features) -> Any:
 
 def _validate_new_table(estimator: Any, frame: _frames.Frame) -> Any:
     """Record the columns of `frame`, and return it as a ``pyarrow.Table``, or as the sparse matrix that it wraps."""
-    names = _frames.get_names(frame)
     if 0 in frame.shape:
         raise ValueError(f"X has the shape {frame.shape}; expected at least one row and one column")
-    validate_column_parameters(estimator, names)
     record_columns(estimator, _frames.get_labels(frame))
 
     if _frames.is_sparse_frame(frame) and not changes_columns(estimator):
         matrix = _validate_matrix(estimator, frame, reset=True)
         if not _frames.has_missing_values(matrix):
             return matrix
-    return _frames.to_arrow(frame)
+
+    table = _frames.to_arrow(frame)
+    validate_column_parameters(estimator, table.column_names)
+    return table
 
 
 def validate_features(estimator: Any, X: Features, is_update: bool = False) -> Any:
@@ -221,11 +229,8 @@ def validate_features(estimator: Any, X: Features, is_update: bool = False) -> A
 
     # A model of a table selects the columns of a table by name.
     if _frames.is_table(X) and (names := estimator._list_used_columns()) is not None:
-        frame = _frames.as_frame(X)
-        if is_update:
-            present = _frames.get_names(frame)
-            names += [column.name for column in model.recipe.update_columns if column.name in present]
-        return _frames.to_arrow(_frames.select_columns(frame, names))
+        optional = [column.name for column in model.recipe.update_columns] if is_update else []
+        return _frames.extract_columns(_frames.as_frame(X), names, optional)
 
     # In all other cases, the columns count by position.
     if model.recipe:

@@ -45,7 +45,7 @@ from ._classes import ClassEncoding
 from ._classifier import HogwildClassifier
 from ._cluster import driver, spark_engine
 from ._cluster.spark_engine import FeatureColumns
-from ._frames import to_name
+from ._frames import find_sources, to_name
 from ._model import Model as ModelFile
 from ._regressor import HogwildRegressor
 from ._training import TrainingResult
@@ -195,7 +195,7 @@ class _HogwildModel(Model, _HogwildParams, MLReadable, MLWritable):
         """Return the columns that prediction reads, which leaves out the ignored columns of a table."""
         if not self._features.is_table:
             return FeatureColumns((self.getFeaturesCol(),), is_table=False)
-        used = set(self._estimator._list_used_columns())
+        used = set(find_sources(self._estimator._list_used_columns(), map(to_name, self._features.names)))
         return FeatureColumns(tuple(name for name in self._features.names if to_name(name) in used), is_table=True)
 
     def _transform(self, dataset: DataFrame) -> DataFrame:
@@ -385,7 +385,7 @@ class SparkHogwildClassifier(_HogwildEstimator, _ClassifierParams):
     Parameters
     ----------
     featuresCols : list of str, optional
-        Columns of numbers, booleans, strings and dates. They need no indexing, hashing or scaling.
+        Columns of numbers, booleans, strings, dates, arrays and structs. They need no indexing, hashing or scaling.
     featuresCol : str, default="features"
         One column of vectors, or of arrays of numbers. It is used unless `featuresCols` is set.
     labelCol : str, default="label"

@@ -40,9 +40,12 @@ _CONNECTION_ERRORS = (OSError, RuntimeError, distributed.CancelledError)
 
 
 def _validate_features(X: Any, names: Collection[str] | None) -> Any:
-    """Return X as an array whose blocks have whole rows, or as a DataFrame with only the columns `names`, if given."""
+    """Return X as an array whose blocks have whole rows, or as a DataFrame with only the sources of `names`, if given."""
     if isinstance(X, dd.DataFrame):
-        return X if names is None else X[list(_frames.select_columns(X._meta, list(names)).columns)]
+        if names is None:
+            return X
+        sources = _frames.find_sources(names, _frames.get_names(X._meta))
+        return X[list(_frames.select_columns(X._meta, sources).columns)]
     if not isinstance(X, da.Array) or X.ndim != 2:
         raise ValueError("X must be a Dask DataFrame, or a Dask array with two dimensions")
     return X.rechunk({1: -1})

@@ -15,7 +15,7 @@ from .._data import Rows, open_rows
 from .._messages import collect_warnings
 from .._model import Model
 from .._training import find_hashed_names, train
-from .summary import ShardSummary, pool_samples
+from .summary import ShardSummary, align_table, pool_fields, pool_samples
 
 # Nodes wait this much longer than the driver, which knows why a shard is missing and should report it first.
 _NODE_TIMEOUT_MARGIN_S = 5
@@ -39,6 +39,8 @@ class Plan:
         Kinds that the user has set for columns of a table. The nodes agree on the rest of the recipe.
     n_features : int
         Number of columns of X.
+    fields : list of pyarrow.Field
+        Columns of a table, which every shard must give to its node. Empty for a matrix.
     """
 
     options: list[str]
@@ -47,6 +49,7 @@ class Plan:
     label_name: str
     column_kinds: dict[str, str]
     n_features: int
+    fields: list[Any] = field(default_factory=list)
 
 
 def _choose_features(estimator: Any, sample: Rows, options: list[str]) -> list[str]:
@@ -84,12 +87,13 @@ def make_plan(estimator: Any, label_name: str, summaries: list[ShardSummary]) ->
     options = [*_options.make_learning_options(estimator, _options.resolve_alpha(estimator), epochs), *label_options]
 
     is_table = summaries[0].sample is not None
+    fields = pool_fields(summaries) if is_table else []
     if is_table:
-        _validation.validate_column_parameters(estimator, summaries[0].sample.table.column_names)
+        _validation.validate_column_parameters(estimator, [column.name for column in fields])
         recipe_options = _options.make_recipe_options(estimator)
         if estimator.auto_features:
             table, y, sample_weights = pool_samples(summaries)
-            rows = Rows(table, encoding.encode(y) if encoding else y, sample_weights, label_name)
+            rows = Rows(align_table(table, fields), encoding.encode(y) if encoding else y, sample_weights, label_name)
             recipe_options = _choose_features(estimator, rows, [*label_options, *recipe_options])
         options += recipe_options
     elif estimator.column_kinds or estimator.crosses:
@@ -100,7 +104,8 @@ def make_plan(estimator: Any, label_name: str, summaries: list[ShardSummary]) ->
         f"--join-timeout={math.ceil(estimator.timeout) + _NODE_TIMEOUT_MARGIN_S}s",
     ]
     key = base64.b64encode(secrets.token_bytes(32)) + b"\n"
-    return Plan(options, key, encoding, label_name, _options.resolve_column_kinds(estimator), n_features=widths[0])
+    n_features = len(fields) if is_table else widths[0]
+    return Plan(options, key, encoding, label_name, _options.resolve_column_kinds(estimator), n_features, fields)
 
 
 def name_features(model: Model, plan: Plan, summaries: list[ShardSummary]) -> dict[int, str]:
@@ -108,5 +113,8 @@ def name_features(model: Model, plan: Plan, summaries: list[ShardSummary]) -> di
     if model.recipe is None:
         return {}
     samples = (summary.sample for summary in summaries)
-    parts = (Rows(table, plan.encoding.encode(y) if plan.encoding else y) for table, y, _ in samples)
+    parts = (
+        Rows(align_table(table, plan.fields), plan.encoding.encode(y) if plan.encoding else y)
+        for table, y, _ in samples
+    )
     return find_hashed_names(parts, model)

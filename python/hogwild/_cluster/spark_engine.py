@@ -36,6 +36,7 @@ MAX_DEFAULT_WORKERS = 16
 # Spark's batches are joined up to this size, because each table has fixed costs.
 _TABLE_BYTES = 32 * 2**20
 _JOB_END_TIMEOUT_S = 10
+_TABLE_TYPES = (types.AtomicType, types.NullType, types.ArrayType, types.MapType, types.StructType)
 
 
 # ── Columns ──
@@ -65,10 +66,10 @@ class FeatureColumns:
         """Return the expressions whose values `convert` expects. Raise an error if `frame` does not fit."""
         if self.is_table:
             for name in self.names:
-                if not isinstance(get_type(frame, name), types.AtomicType | types.NullType):
+                if not isinstance(get_type(frame, name), _TABLE_TYPES):
                     raise TypeError(
                         f"column {name!r} has the type {get_type(frame, name).simpleString()}; featuresCols takes "
-                        "numbers, booleans, strings and dates, and featuresCol takes one column of vectors"
+                        "numbers, booleans, strings, dates, arrays and structs, and featuresCol one column of vectors"
                     )
             return [get_column(name) for name in self.names]
 
@@ -88,7 +89,10 @@ class FeatureColumns:
 
 
 def _set_zone(column: pa.ChunkedArray, zone: str | None) -> pa.ChunkedArray:
-    """Label instants with `zone`, whose hours and weekdays the model then learns. Keep any other column."""
+    """Label instants with `zone`, whose hours and weekdays the model then learns. Keep any other values."""
+    if pa.types.is_struct(column.type) and column.type.num_fields:
+        fields = [_set_zone(field, zone) for field in column.flatten()]
+        return pa.table(fields, [field.name for field in column.type]).to_struct_array()
     return column.cast(pa.timestamp(column.type.unit, zone)) if zone and getattr(column.type, "tz", None) else column
 
 
@@ -371,6 +375,10 @@ _SENT_AS_TEXT = types.LongType | types.TimestampType | types.TimestampNTZType
 
 def _protect_from_pandas(column: Column, type_: types.DataType) -> Column:
     """Return `column` in a form that pandas does not change."""
+    if isinstance(type_, types.StructType):
+        fields = [_protect_from_pandas(column[field.name], field.dataType).alias(field.name) for field in type_]
+        return functions.when(column.isNotNull(), functions.struct(fields))
+
     if isinstance(type_, types.TimestampType):
         column = functions.unix_micros(column)
     return column.cast("string") if isinstance(type_, _SENT_AS_TEXT) else column
@@ -378,6 +386,11 @@ def _protect_from_pandas(column: Column, type_: types.DataType) -> Column:
 
 def _restore_from_pandas(series: pd.Series, type_: types.DataType) -> pa.Array:
     """Reverse _protect_from_pandas()."""
+    if isinstance(type_, types.StructType):
+        values = (pd.Series([row and row[name] for row in series], dtype=object) for name in type_.names)
+        fields = [_restore_from_pandas(column, field.dataType) for column, field in zip(values, type_)]
+        return pa.StructArray.from_arrays(fields, type_.names, mask=pa.array(series.isna()))
+
     arrow_type = to_arrow_type(type_)
     array = pa.array(series, pa.string() if isinstance(type_, _SENT_AS_TEXT) else arrow_type)
     if isinstance(type_, types.TimestampType):

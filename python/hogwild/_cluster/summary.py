@@ -73,9 +73,7 @@ class Sample(NamedTuple):
         """Return a copy of the rows at `indices`, which shares no memory with the table."""
         table = self.table.take(indices)
         columns = [_simplify_column(column) for column in table.columns]
-        return Sample(
-            _frames.import_pyarrow().table(columns, table.column_names), self.y[indices], self.sample_weights[indices]
-        )
+        return Sample(_frames.build_table(table.schema, columns), self.y[indices], self.sample_weights[indices])
 
 
 def _simplify_column(column: Any) -> Any:
@@ -139,7 +137,9 @@ class ShardSummary:
     n_rows : int
         Number of rows whose weight is not 0.
     widths : set of int
-        Numbers of columns in the partitions.
+        Numbers of columns in the partitions of a matrix.
+    fields : dict of str to pyarrow.Field
+        Columns of the partitions of a table, by name. They differ if the partitions have dicts with different keys.
     classes : list of ndarray
         Classes of each partition, with their dtype.
     class_totals : Counter
@@ -150,9 +150,36 @@ class ShardSummary:
 
     n_rows: int = 0
     widths: set[int] = field(default_factory=set)
+    fields: dict[str, Any] = field(default_factory=dict)
     classes: list[np.ndarray] = field(default_factory=list)
     class_totals: Counter = field(default_factory=Counter)
     sample: Sample | None = None
+
+
+def _merge_fields(fields: dict[str, Any], more: Iterable[Any]) -> None:
+    """Add `more` Arrow fields to `fields`. A column keeps the type null only if it never has another."""
+    for new in more:
+        if new.name not in fields or fields[new.name].type == "null":
+            fields[new.name] = new
+
+
+def pool_fields(summaries: list[ShardSummary]) -> list[Any]:
+    """Return the Arrow fields of the columns that occur in any shard of a table."""
+    from .._arrow import is_nested
+
+    fields: dict[str, Any] = {}
+    for summary in summaries:
+        _merge_fields(fields, summary.fields.values())
+
+    # In a partition whose dicts are all missing, their column has not been replaced by its fields.
+    structs = {parent for name, column in fields.items() if is_nested(column) for parent in _frames.list_parents(name)}
+    return [column for name, column in fields.items() if name not in structs or column.type != "null"]
+
+
+def align_table(table: Any, fields: list[Any]) -> Any:
+    """Return `table` with the columns that pool_fields() has listed. A column that it lacks has missing values."""
+    columns, absent = dict(zip(table.column_names, table.columns)), _frames.import_pyarrow().nulls(len(table))
+    return _frames.build_table(fields, [columns.get(column.name, absent) for column in fields])
 
 
 def pool_samples(summaries: list[ShardSummary]) -> Sample:
@@ -171,7 +198,10 @@ def summarize_shard(
     sampler = _Sampler(max(_MIN_SHARD_SAMPLE_ROWS, _SAMPLE_ROWS // shard_count), seed=shard)
     for rows, y in parts:
         summary.n_rows += len(y)
-        summary.widths.add(rows.X.shape[1])
+        if rows.is_table:
+            _merge_fields(summary.fields, rows.X.schema)
+        else:
+            summary.widths.add(rows.X.shape[1])
         if not is_regression:
             classes = find_classes(y)
             indices = ClassEncoding(classes, np.arange(len(classes))).find_indices(y)

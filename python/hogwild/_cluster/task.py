@@ -18,7 +18,7 @@ from .._data import ProgramInput, Rows, open_rows
 from . import messages
 from .node import Node
 from .plan import Plan
-from .summary import Partition, summarize_shard, validate_partitions
+from .summary import Partition, align_table, summarize_shard, validate_partitions
 
 
 @dataclass(frozen=True)
@@ -143,7 +143,8 @@ class ShardTask:
 
     def _label_rows(self, partitions: Iterable[Partition], plan: Plan) -> Iterator[Rows]:
         for rows, y in self._read(partitions):
-            yield replace(rows, labels=plan.encoding.encode(y) if plan.encoding else y, label_name=plan.label_name)
+            X = align_table(rows.X, plan.fields) if rows.is_table else rows.X
+            yield replace(rows, X=X, labels=plan.encoding.encode(y) if plan.encoding else y, label_name=plan.label_name)
 
     def _start_node(self, start: messages.Start, plan: Plan, data: ProgramInput) -> None:
         host = f"[{self._worker.host}]" if ":" in self._worker.host else self._worker.host

@@ -186,6 +186,20 @@ def write_csv(path, X, y):
     return f"{path}.csv"
 
 
+def write_json_lines(path, X, y):
+    with open(f"{path}.jsonl", "w") as file:
+        for row, label in zip(X.tolist(), y.tolist()):
+            print(json.dumps({f"x{j}": value for j, value in enumerate(row)} | {"label": label}), file=file)
+    return f"{path}.jsonl"
+
+
+def write_embeddings(path, X, y):
+    with gzip.open(f"{path}.jsonl.gz", "wt", compresslevel=1) as file:
+        for row, label in zip(X.tolist(), y.tolist()):
+            print(json.dumps({"x": row, "meta": {"leak": label}, "label": label}), file=file)
+    return f"{path}.jsonl.gz"
+
+
 def write_svmlight(path, X, y):
     datasets.dump_svmlight_file(X, y, f"{path}.svm", zero_based=False)
     return f"{path}.svm"
@@ -223,7 +237,7 @@ def run_shards(swarm, write, rows, options):
     X, y = rows
     shards = split_by_label(y)
     paths = [write(swarm.directory / f"shard{i}", X[shard], y[shard]) for i, shard in enumerate(shards)]
-    if write is write_csv:
+    if write in (write_csv, write_json_lines, write_embeddings):
         recipe = swarm.directory / "recipe"
         hogwild(
             "data", "convert", "--model", recipe, write(swarm.directory / "all", *rows), swarm.directory / "all.hwd"
@@ -272,7 +286,13 @@ PROBLEMS = {
 }
 # These settings describe the route itself. All others must be equal.
 ROUTE_SETTINGS = {"expect", "max-time", "recipe", "shard", "split"}
-FORMATS = {"csv": write_csv, "svmlight": write_svmlight, "arrays": write_arrays, "row_file": write_row_file}
+FORMATS = {
+    "csv": write_csv,
+    "svmlight": write_svmlight,
+    "arrays": write_arrays,
+    "row_file": write_row_file,
+    "json_lines": write_json_lines,
+}
 COMMANDS = {
     "train": (run_train, ()),
     "train_with_limit": (run_train, GENEROUS_LIMIT),
@@ -281,7 +301,11 @@ COMMANDS = {
     "split": (run_local, ("--split",)),
     "sorted_shards": (run_shards, ()),
 }
-CONTAINERS = {"array": np.asarray, "sparse": scipy_sparse.csr_array, "frame": lambda X: pd.DataFrame(X).add_prefix("x")}
+CONTAINERS = {
+    "array": np.asarray,
+    "sparse": scipy_sparse.csr_array,
+    "frame": lambda X: pd.DataFrame(X).add_prefix("x"),
+}
 PARAMETERS = {"python": {}, "python_with_limit": {"max_iter": 1000, "tol": 1e-3}}
 ROUTES = {
     f"{command}-{name}": functools.partial(fit_with_program, run, write, options)
@@ -311,6 +335,20 @@ def test_the_same_rows_give_the_same_model_on_every_route(problem, route):
     assert expected.settings["loss"] == ("logistic" if problem.classes else "squared")
     assert expected.settings["finish"] == "exact-with-lambda"
     assert_same_fit(ROUTES[route](problem), expected, problem)
+
+
+@pytest.mark.parametrize("command", ["async", "split", "sorted_shards", "python"])
+@pytest.mark.parametrize("name", ["three_classes", "wide"])
+def test_embeddings_give_the_same_model_on_every_route(name, command):
+    # An embedding is scaled as a whole, so it is not compared with separate columns. λ is given, because the test above
+    # covers its choice.
+    problem, penalty = PROBLEMS[name], ("--lambda", 0.01)
+    if command == "python":
+        actual = fit_in_python(lambda X: pd.DataFrame({"x": list(X)}), {"alpha": 0.01}, problem)
+    else:
+        run, options = COMMANDS[command]
+        actual = fit_with_program(run, write_embeddings, options + penalty, problem)
+    assert_same_fit(actual, fit_with_program(run_train, write_embeddings, penalty, problem), problem)
 
 
 @pytest.mark.extended(

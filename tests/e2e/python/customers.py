@@ -34,6 +34,15 @@ def make_customers(n_rows=1500, seed=0):
     return X, pd.Series(effects - 2.2 + rng.logistic(0, 0.3, n_rows), name="score")
 
 
+def make_documents(n_rows=600):
+    """Returns a DataFrame with embeddings and dicts, and a score per row. The field `meta.score` leaks that score."""
+    rng = np.random.default_rng(0)
+    vectors, is_german = rng.normal(3, 2, (n_rows, 4)).astype(np.float32), rng.random(n_rows) < 0.5
+    scores = vectors @ [1, -2, 0, 0.5] + 4 * is_german + rng.normal(0, 0.5, n_rows)
+    meta = [{"lang": "de" if german else "en", "score": score} for german, score in zip(is_german, scores.tolist())]
+    return pd.DataFrame({"meta": meta, "vector": list(vectors)}), pd.Series(scores, name="quality")
+
+
 def to_classes(score):
     """Returns the two classes of `score`, in a column named `status`."""
     return pd.Series(np.where(score > 0, "stays", "leaves"), name="status")

@@ -8,7 +8,7 @@ import pickle
 import warnings
 
 import pytest
-from customers import np, pd
+from customers import make_documents, np, pd
 from engines import (
     NEW_SCORE,
     NEW_X,
@@ -326,6 +326,20 @@ def test_invalid_input_raises_the_errors_of_a_local_fit(nodes, table, distribute
         fit(table, column_kinds={"height": "numeric"})
     with pytest.raises(TypeError, match=r"pass X.compute\(\)"):
         HogwildClassifier().partial_fit(features, y)
+
+
+@engines
+def test_partitions_may_have_embeddings_and_dicts_with_different_keys(nodes, distribute):
+    warnings.filterwarnings("ignore", "nested fields are left out")
+    documents, quality = make_documents()
+    documents["meta"] = [None] * 100 + [{"other": 1}] * 100 + list(documents["meta"][200:])
+    settings = {"column_kinds": {"meta.lang": "categorical"}, "alpha": 1e-3}
+    expected = HogwildRegressor(**settings).fit(documents, quality).predict(documents)
+
+    with pytest.importorskip("dask").config.set({"dataframe.convert-string": False}):
+        table = distribute(*cut(documents.assign(quality=quality), 100, 200))
+        model = HogwildRegressor(**settings).fit(table[list(documents)], table["quality"])
+        np.testing.assert_allclose(model.predict(table).compute(), expected, atol=0.05)
 
 
 @engines

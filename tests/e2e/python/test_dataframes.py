@@ -424,7 +424,7 @@ def test_training_warns_of_columns_that_may_be_misread(column, expected):
     ("parameters", "table", "y", "expected"),
     [
         ({}, X.assign(age=np.inf), Y, "column 'age' of X contains infinity"),
-        ({}, X.assign(age=[[1]] * 1500), Y, "column 'age' has the type list"),
+        ({}, X.assign(age=[[1], 2] * 750), Y, "column 'age' has objects of the types int, list"),
         ({}, X.rename(columns={"zip": "age "}), Y, "X has several columns named 'age'"),
         ({}, X, Y.where(SCORE > -2), "y has missing values"),
         ({}, X, Y[:5], "inconsistent numbers of samples: 1500 and 5"),

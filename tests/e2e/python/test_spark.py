@@ -3,7 +3,7 @@
 import warnings
 
 import pytest
-from customers import np, pd
+from customers import make_documents, np, pd
 from engines import (
     NEW_SCORE,
     NEW_X,
@@ -211,6 +211,23 @@ def test_automatic_features_find_a_pair_that_no_partition_shows(api, nodes, dist
     model = fit(api, distribute(frame[frame["member"]], frame[~frame["member"]]), auto_features=True).to_sklearn()
     assert [factor.partition("@")[0] for factor in model.crosses_[0]] == ["age", "member"]
     assert model.score(frame[list(X)], frame["status"]) > 0.87
+
+
+@pytest.mark.oldest_spark
+def test_a_table_may_have_arrays_and_structs(api, nodes, distribute):
+    warnings.filterwarnings("ignore", "nested fields are left out")
+    documents, quality = make_documents()
+    # pandas would round these ids, because some are missing.
+    documents["meta"] = [meta | {"site": 2**60 + (meta["lang"] == "de")} for meta in documents["meta"]]
+    documents.loc[::50, ["meta", "vector"]] = None
+    settings = {"column_kinds": {"meta.site": "categorical"}, "alpha": 1e-3}
+    expected = HogwildRegressor(**settings).fit(documents, quality).predict(documents)
+
+    frame = documents.assign(label=quality, row=documents.index)
+    table = distribute(frame[:200], frame[200:])
+    model = api.SparkHogwildRegressor(featuresCols=list(documents), **settings).fit(table)
+    rows = sorted(model.transform(table).select("row", "prediction").collect())
+    np.testing.assert_allclose([row.prediction for row in rows], expected, atol=0.05)
 
 
 def test_invalid_input_raises_plain_errors(api, nodes, table):

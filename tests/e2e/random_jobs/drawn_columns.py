@@ -135,6 +135,14 @@ def draw_durations(rng, rows):
     return Column(seconds, pa.duration("s"), seconds / seconds.std())
 
 
+def draw_embeddings(rng, rows):
+    vectors = rng.normal(pick(rng, 0, 3), size=(rows, pick(rng, 2, 24)))
+    if pick(rng, False, True):
+        vectors /= np.linalg.norm(vectors, axis=1, keepdims=True)
+    type_ = pick(rng, pa.list_, pa.large_list)(pick(rng, pa.float32(), pa.float64()))
+    return Column(vectors.tolist(), type_, vectors[:, 0] / vectors[:, 0].std())
+
+
 COLUMN_KINDS = {
     "double": draw_doubles,
     "float": draw_floats_with_a_curve,

@@ -8,12 +8,12 @@ from dataclasses import dataclass
 
 import numpy as np
 import pyarrow as pa
-from drawn_columns import COLUMN_KINDS, pick
+from drawn_columns import COLUMN_KINDS, draw_categories, draw_embeddings, pick
 
 TEST_ROWS = 400
 REGRESSION_LOSSES = ["squared", "huber", "poisson"]
 LOSSES = ["logistic", "hinge", "squared-hinge", *REGRESSION_LOSSES]
-TRAINING_ROUTES = ["csv", "parquet", "nodes", "split"]
+TRAINING_ROUTES = ["text file", "parquet", "nodes", "split"]
 CROSSABLE_KINDS = ("double", "integer", "boolean", "category", "awkward", "timestamp")
 CLASS_NAMES = {
     "two classes": [[0, 1], [-1, 1], [2, 1], [False, True], ["no", "yes"], ["stay", "churn"]],
@@ -39,7 +39,14 @@ CHANCES = {
     "sorted rows": 0.5,
     "updates": 0.5,
 }
-ALL_TRAITS = {*CHANCES, *LOSSES, *TRAINING_ROUTES, *CLASS_NAMES, *COLUMN_KINDS}
+# The columns of a corpus, with their kinds. In the formats that can nest values, a name with dots is a nested field.
+CORPUS_COLUMNS = {
+    "vector": (draw_embeddings, "embedding"),
+    "meta.vector": (draw_embeddings, "embedding"),
+    "meta.source.site": (draw_categories, "categorical"),
+}
+TEXT_ENDINGS = [".csv", ".jsonl", ".jsonl.gz"]
+ALL_TRAITS = {*CHANCES, *LOSSES, *TRAINING_ROUTES, *CLASS_NAMES, *COLUMN_KINDS, *CORPUS_COLUMNS, *TEXT_ENDINGS}
 
 
 @dataclass(frozen=True)
@@ -51,6 +58,7 @@ class Job:
     loss: str
     options: list[str]  # The options of the first training. Updates inherit them from the model.
     route: str  # One of TRAINING_ROUTES.
+    ending: str  # One of TEXT_ENDINGS, for the training files of all routes but Parquet.
     mode: str  # The --mode of any nodes.
     batches: list[pa.Table]  # The first batch trains a model, and each further batch updates it.
     test: pa.Table
@@ -71,6 +79,7 @@ class JobBuilder:
     def __init__(self, seed):
         self.seed = seed
         self.rng = np.random.RandomState(seed)
+        self.corpus_rng = np.random.RandomState([seed, 1])  # Its draws leave the other traits of a seed as they are.
         self.rows = self.pick(300, 1000, 2000) + TEST_ROWS
         self.loss = self.pick("logistic", "logistic", *LOSSES)
         self.route = self.pick(*TRAINING_ROUTES)
@@ -82,6 +91,7 @@ class JobBuilder:
         scores = self.add_features()
         if self.decide("sorted rows"):
             scores = self.sort_training_rows(scores)
+        scores = self.add_corpus_columns(scores)
 
         self.add_feature_options()
         self.add_learning_options()
@@ -96,7 +106,9 @@ class JobBuilder:
         table = pa.table(self.columns)
         batches, test = self.cut_into_batches(table[:-TEST_ROWS]), table[-TEST_ROWS:]
         mode = self.pick("async", "sync")
-        return Job(self.seed, self.traits, self.loss, self.options, self.route, mode, batches, test)
+        ending = pick(self.corpus_rng, ".csv", *TEXT_ENDINGS)
+        self.traits.add(ending)
+        return Job(self.seed, self.traits, self.loss, self.options, self.route, ending, mode, batches, test)
 
     def pick(self, *choices):
         return pick(self.rng, *choices)
@@ -142,6 +154,20 @@ class JobBuilder:
         self.columns = {name: table[name] for name in self.columns}
         return table["score"].to_numpy()
 
+    def add_corpus_columns(self, scores):
+        """Adds each of CORPUS_COLUMNS by chance. Returns `scores` with their effects."""
+        rng = self.corpus_rng
+        for name, (draw, kind) in CORPUS_COLUMNS.items():
+            if rng.random() < 0.3:
+                column = draw(rng, self.rows)
+                is_missing = rng.random(self.rows) < pick(rng, 0, 0.002, 0.3)
+
+                self.traits.add(name)
+                self.columns[name] = pa.array(column.values, column.type, mask=is_missing)
+                self.options.append(f"--columns={name}={kind}")
+                scores = scores + (column.effect - column.effect.mean()) / 2
+        return scores / scores.std()
+
     def add_feature_options(self):
         self.maybe_add_option("--auto-features")
         self.maybe_add_option("--splines")
@@ -156,7 +182,7 @@ class JobBuilder:
     def add_learning_options(self):
         self.maybe_add_option("--lambda", 0.001, 0.1)
         self.maybe_add_option("--l1", 0.003)
-        if self.route in ("csv", "parquet"):
+        if self.route in ("text file", "parquet"):
             self.maybe_add_option("--cv", 2)
 
         counts_with_zeros = self.rng.randint(4, size=self.rows)

@@ -1,11 +1,13 @@
 """Runs the program on the files of a job, and records the commands so that a person can repeat them."""
 
+import datetime
 import functools
 import json
 import shlex
 from typing import NamedTuple
 
 import numpy as np
+import pyarrow as pa
 import pyarrow.parquet as pq
 from expected_metrics import to_class_names
 
@@ -36,6 +38,41 @@ def to_pandas(table):
     return table.to_pandas(integer_object_nulls=True)
 
 
+def nest(table):
+    """Returns `table` with each column `a.b` as the field `b` of a struct `a`."""
+    columns = {}
+    for parent in dict.fromkeys(name.split(".")[0] for name in table.column_names):
+        fields = {name.split(".", 1)[1]: table[name] for name in table.column_names if name.startswith(f"{parent}.")}
+        columns[parent] = nest(pa.table(fields)).to_struct_array() if fields else table[parent]
+    return pa.table(columns)
+
+
+def to_json(rows):
+    """Formats one or several rows as JSON, with strings for the types that JSON lacks."""
+
+    def to_string(value):
+        return f"PT{value.total_seconds()}S" if isinstance(value, datetime.timedelta) else str(value)
+
+    return json.dumps(rows, default=to_string)
+
+
+def write_json_lines(table, path):
+    """Writes `table`, compressed as `path` implies. Every second row reverses its keys and omits its nulls."""
+    rows = nest(table).to_pylist()
+    rows[1::2] = [{key: value for key, value in reversed(row.items()) if value is not None} for row in rows[1::2]]
+    with pa.output_stream(path) as file:
+        file.write("".join(to_json(row) + "\n" for row in rows).encode())
+
+
+def write_csv(table, path, delimiter):
+    """Writes `table`, with its lists as JSON."""
+    frame = to_pandas(table)
+    for field in table.schema:
+        if pa.types.is_nested(field.type):
+            frame[field.name] = [row and json.dumps(row) for row in table[field.name].to_pylist()]
+    frame.to_csv(path, index=False, sep=delimiter)
+
+
 class JobRunner:
     """Runs commands for `job` in `directory`, to which all file names refer. `commands.sh` lists the commands."""
 
@@ -46,9 +83,11 @@ class JobRunner:
     def write(self, table, name, delimiter=","):
         """Writes `table` in the format that `name` implies, and returns the name."""
         if name.endswith(".parquet"):
-            pq.write_table(table, self.directory / name, row_group_size=77)
+            pq.write_table(nest(table), self.directory / name, row_group_size=77)
+        elif name.endswith(".csv"):
+            write_csv(table, self.directory / name, delimiter)
         else:
-            to_pandas(table).to_csv(self.directory / name, index=False, sep=delimiter)
+            write_json_lines(table, self.directory / name)
         return name
 
     def run(self, *arguments):
@@ -70,11 +109,11 @@ class JobRunner:
 
     def train(self, name, table, route, options):
         """Trains the model `name` on `table`, by one of TRAINING_ROUTES, and returns the Training."""
-        data = self.write(table, f"{name}.parquet" if route == "parquet" else f"{name}.csv")
+        data = self.write(table, f"{name}.parquet" if route == "parquet" else name + self.job.ending)
         model = f"{name}.model"
 
         cluster = ["local", self.job.mode, "2", "--first-port=0", "--upload=none", f"--out={name}"]
-        command = {"csv": ["train"], "parquet": ["train"], "nodes": cluster, "split": [*cluster, "--split"]}[route]
+        command = {"nodes": cluster, "split": [*cluster, "--split"]}.get(route, ["train"])
         files = [f"--train={data}", "--test=test.csv", f"--model={model}"]
         report = self.report(*command, *files, *options, "--seed=1", "--threads=1")
 

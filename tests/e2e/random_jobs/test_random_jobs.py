@@ -9,9 +9,7 @@ E2E_JOBS=17 runs one seed instead of the usual ones, and E2E_JOBS=100-199 runs a
 
 # ruff: noqa: E402 (The imports must follow the check for missing packages.)
 
-import datetime
 import functools
-import json
 import os
 
 import pytest
@@ -23,9 +21,9 @@ import numpy as np
 import pandas as pd
 import polars as pl
 import pyarrow as pa
-from drawn_jobs import ALL_TRAITS, TEST_ROWS, draw_job
+from drawn_jobs import ALL_TRAITS, CORPUS_COLUMNS, TEST_ROWS, draw_job
 from expected_metrics import measure_amounts, measure_classes, measure_counts, to_class_names
-from job_runner import JobRunner, to_pandas
+from job_runner import JobRunner, nest, to_json, to_pandas
 
 from hogwild import HogwildClassifier, HogwildRegressor
 
@@ -112,15 +110,20 @@ def test_a_score_depends_neither_on_other_rows_nor_on_the_layout_of_the_file(job
 
 
 def test_parquet_gives_the_scores_of_csv(job, runner, model):
-    pl.from_arrow(job.test).write_parquet(runner.directory / "test.parquet")
+    pl.from_arrow(nest(job.test)).write_parquet(runner.directory / "test.parquet")
     assert_same_scores(runner.predict_scores(model.file, "test.parquet"), model.scores)
 
 
+def test_json_lines_give_the_scores_of_csv(job, runner, model):
+    assert_same_scores(runner.predict_scores(model.file, runner.write(job.test, "test.jsonl.zst")), model.scores)
+
+
 def test_frames_give_the_predictions_of_csv(job, runner, model):
-    chunks = pa.concat_tables([job.test[:0], job.test[:123], job.test[123:]])
+    nested = nest(job.test)
+    chunks = pa.concat_tables([nested[:0], nested[:123], nested[123:]])
     frames = {
         "Arrow": chunks,
-        "pandas": to_pandas(job.test),
+        "pandas": to_pandas(nested),
         "pandas with nullable types": to_pandas(job.test).convert_dtypes(),
         "pandas with Arrow types": chunks.to_pandas(types_mapper=pd.ArrowDtype),
         "Polars": pl.from_arrow(chunks, rechunk=False),
@@ -142,10 +145,7 @@ def test_frames_give_the_predictions_of_csv(job, runner, model):
 
 
 def test_a_server_gives_the_predictions_of_csv(job, runner, model, swarm):
-    def to_string(value):
-        return f"PT{value.total_seconds()}S" if isinstance(value, datetime.timedelta) else str(value)
-
-    rows = json.dumps(job.test.to_pylist(), default=to_string)
+    rows = to_json(nest(job.test).to_pylist())
     predictions = swarm.serve(runner.directory / model.file).predict(rows)["predictions"]
 
     assert_same_scores([row["score"] for row in predictions], model.scores.max(axis=1))
@@ -167,7 +167,7 @@ def test_an_exported_model_gives_identical_predictions(runner, model):
 def test_nodes_have_the_settings_and_reach_the_minimum_of_one_machine(job, runner):
     # The search for λ has a tolerance of its own, so only a given λ defines one minimum. Nodes have no --cv.
     options = [option for option in job.options if not option.startswith(("--lambda", "--cv"))] + ["--lambda=0.01"]
-    alone = runner.train("alone", job.batches[0], "csv", options)
+    alone = runner.train("alone", job.batches[0], "text file", options)
     together = runner.train("together", job.batches[0], "nodes" if job.route == "nodes" else "split", options)
 
     first, second = (path.read_bytes() for path in runner.directory.glob("together/node-*/model.bin"))
@@ -181,10 +181,10 @@ def test_unequal_shards_reach_the_minimum_of_one_machine(job, runner, model, swa
     options = [option for option in job.options if option.startswith(LEARNING_OPTIONS)]
     options += [f"--recipe={model.trainings[0].model}", "--lambda=0.01"]
     table = job.batches[0]
-    alone = runner.train("unsharded", table, "csv", options)
+    alone = runner.train("unsharded", table, "text file", options)
 
     cut = len(table) // 4
-    shards = runner.write(table[:cut], "small-shard.csv"), runner.write(table[cut:], "large-shard.csv")
+    shards = runner.write(table[:cut], "small-shard.csv"), runner.write(table[cut:], f"large-shard{job.ending}")
     options += ["--shard", "--expect=2", "--seed=1", f"--mode={job.mode}"]
     first = swarm.start("first", "--train", shards[0], *options, cwd=runner.directory)
     second = swarm.start("second", "--train", shards[1], *options, "--join", first.gossip, cwd=runner.directory)
@@ -197,10 +197,11 @@ def test_unequal_shards_reach_the_minimum_of_one_machine(job, runner, model, swa
 def test_pandas_and_polars_give_identical_models(job):
     def fit_batches(convert):
         estimator = get_estimator_class(job)(PYTHON_LOSSES.get(job.loss, job.loss), alpha=0.01, random_state=1)
+        estimator.column_kinds = {name: kind for name, (_, kind) in CORPUS_COLUMNS.items() if name in job.traits}
         for number, batch in enumerate(job.batches):
             columns = batch.to_pydict()
             fit = functools.partial(estimator.partial_fit, force=True) if number > 0 else estimator.fit
-            X = convert(select_features(batch))
+            X = convert(nest(select_features(batch)))
             fit(X, columns["label"], sample_weight=columns.get("weight"), groups=columns.get("group"))
         return estimator
 
