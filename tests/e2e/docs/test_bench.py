@@ -126,6 +126,32 @@ def test_the_overview_trains_each_program_and_divides_by_the_fastest_peer(bench,
 
 
 @pytest.mark.slow
+def test_corpus_trains_both_programs_and_fails_if_scoring_is_slow(bench, tmp_path):
+    for package in "fasttext", "orjson":
+        pytest.importorskip(package)
+    zstandard = pytest.importorskip("zstandard")
+    # The file in the cache replaces Debian's documentation.
+    (tmp_path / "hogwild-bench").mkdir()
+    with zstandard.open(tmp_path / "hogwild-bench/corpus.jsonl.zst", "wt") as file:
+        for number, quality in enumerate(["keep", "drop", "drop"] * 200):
+            meta = {"url": f"file:///Documentation/{number}", "quality": quality}
+            print(json.dumps({"id": f"{number:08}", "text": f"Page {number}\nto {quality}", "meta": meta}), file=file)
+    # This program imports fastText three times, so it is slower than the peer on any machine.
+    slower = tmp_path / "slower"
+    slower.write_text(
+        f'#!/bin/sh\nfor _ in 1 2 3; do "{sys.executable}" -c "import fasttext"; done\n"{HOGWILD}" "$@"\n'
+    )
+    slower.chmod(0o755)
+
+    completed = bench("corpus", "scoring", "filter", "--hogwild", slower, "--runs", "1", code=1)
+
+    assert "misses the goal of scoring" in completed.stderr
+    _, training, _ = completed.stdout.split("\n\n")
+    precisions = re.findall(r"(?m)^\| (hogwild|fastText)[^|]*\| ([\d.]+)", training)
+    assert set(precisions) == {("hogwild", "1.000"), ("fastText", "1.000")}
+
+
+@pytest.mark.slow
 def test_combinations_tell_the_automatic_lambda_from_a_poor_one(bench, tmp_path):
     pytest.importorskip("pandas")
     # A package in the working directory replaces the real table.
