@@ -51,6 +51,7 @@ nav:
       - docs/how-to/serving.md
       - docs/how-to/python.md
       - docs/how-to/daily.md
+      - docs/how-to/corpus.md
       - docs/how-to/several-machines.md
       - docs/how-to/large.md
       - docs/how-to/clusters.md

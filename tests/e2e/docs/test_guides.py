@@ -5,6 +5,7 @@ Commands with fixed ports or host names need a network namespace, so the system 
 
 import contextlib
 import csv
+import gettext
 import importlib.util
 import re
 
@@ -23,6 +24,9 @@ def needs_packages(*names):
 
 
 needs_estimators = needs_packages("sklearn", "pandas", "pyarrow")
+needs_translations = pytest.mark.skipif(
+    not gettext.find("libc", "/usr/share/locale", ["nl"]), reason="needs the files of Debian's package libc-l10n"
+)
 
 README_CLUSTER_SECTION = "Grow and break a cluster"
 # The pages that use no port but that of `hogwild serve`.
@@ -30,6 +34,7 @@ SINGLE_MACHINE_PAGES = ["docs/tutorials/first-model.md", "docs/how-to/serving.md
 PAGES_WITH_OWN_TESTS = [
     "docs/tutorials/cluster.md",
     "docs/how-to/better-model.md",
+    "docs/how-to/corpus.md",
     "docs/how-to/daily.md",
     "docs/reference/security.md",
     "docs/how-to/clusters.md",  # test_cluster_guide.py, test_dask.py and test_spark.py
@@ -90,6 +95,14 @@ def test_the_guide_to_better_models_works_after_the_readme_example(swarm, isolat
     isolated_reader.run(f"UPLOAD=none sh {REPOSITORY}/run.sh async 1 0 --updates 1000")  # writes the nouns
     (swarm.directory / "build").symlink_to(REPOSITORY / "build")
     isolated_reader.follow("docs/how-to/better-model.md")
+
+
+@needs_estimators
+@needs_translations
+@needs_wordnet
+@pytest.mark.system
+def test_the_guide_to_corpora_works_as_shown(reader):
+    reader.follow("docs/how-to/corpus.md")
 
 
 @needs_s3
