@@ -65,7 +65,7 @@ constexpr OptionSpec kOptions[] = {
      member_target<&Options::learn, &LearnOptions::job, &JobOptions::table, &TableOptions::format>()},
     {"label", "COLUMN", kRecipeFitting | kPredictCommand,
      {}, "from the model or recipe, otherwise label",
-     "Column to predict: its name, a nested field such as meta.topic, or last. It may contain numbers or class names.",
+     "Column to predict: its name, or last. A nested field has a name such as meta.topic. It may contain numbers or class names.",
      job_target<&JobOptions::table, &TableOptions::label>()},
     {"columns", "NAME=KIND", kRecipeFitting, {}, "inferred from the values",
      "Set the type of columns, as in id=ignored,a=text. KIND is numeric, date, categorical, text, "

@@ -15,6 +15,7 @@ MAX_README_WORDS = 1400
 MAX_WORDS = 10_000
 MAX_WORDS_PER_EXAMPLE = 120
 THIRD_PARTY_OPTIONS = {
+    "--long",
     "--ignore-errors",
     "--tail",
     "--data-binary",

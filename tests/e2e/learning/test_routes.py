@@ -337,7 +337,7 @@ def test_the_same_rows_give_the_same_model_on_every_route(problem, route):
     assert_same_fit(ROUTES[route](problem), expected, problem)
 
 
-@pytest.mark.parametrize("command", ["async", "split", "sorted_shards", "python"])
+@pytest.mark.parametrize("command", ["local", "split", "sorted_shards", "python"])
 @pytest.mark.parametrize("name", ["three_classes", "wide"])
 def test_embeddings_give_the_same_model_on_every_route(name, command):
     # An embedding is scaled as a whole, so it is not compared with separate columns. λ is given, because the test above

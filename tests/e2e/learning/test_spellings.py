@@ -34,7 +34,9 @@ def test_both_spellings_give_the_same_scores_and_the_classes_of_training(swarm, 
     assert read_model(model)["recipe"]["columns"][0]["categories"] == sorted(SQL)
     first, second = (hogwild("predict", model, file, "--scores") for file in files)
     assert first.stdout == second.stdout
-    assert first.stdout.split()[::2] == ["False", "True"] * 120
+    # Classes keep the spelling of the first file. Shards are ordered by their hashes, so either may come first.
+    spellings = [["False", "True"], ["false", "true"]] if route == "--shard" else [["False", "True"]]
+    assert first.stdout.split()[::2] in [classes * 120 for classes in spellings]
     assert "did not occur" not in first.stderr + second.stderr
 
 

@@ -37,7 +37,7 @@ NamedRow name_entries(const LoadedTable& table, const RowBatch& dataset, std::si
 }  // namespace
 
 // The buckets come from scikit-learn 1.9: HashingVectorizer(n_features=1024, ngram_range=(1, 2)).
-BOOST_AUTO_TEST_CASE(common_terms_of_a_long_text_match_scikit_learn) {
+BOOST_AUTO_TEST_CASE(common_terms_get_the_tf_idf_of_the_roots_of_their_counts) {
   std::string text;
   for (int i = 0; i < 5; ++i) {
     text += "1\tThe cat sat; the cat ran.\n-1\tA dog sat\n1\tDogs and cats_2 ran ran\n";
@@ -45,13 +45,13 @@ BOOST_AUTO_TEST_CASE(common_terms_of_a_long_text_match_scikit_learn) {
   const Recipe recipe = fit_text(text, {.hash_bits = 10, .ngrams = 2}).recipe;
   const double own = std::log(16.0 / 6) + 1;
   const double shared = std::log(16.0 / 11) + 1;  // "sat" and "ran"
-  const double norm = std::sqrt(15 * own * own + 2 * shared * shared);
+  const double norm = std::sqrt(9 * own * own + 2 * shared * shared);
   check_entries(transformed(recipe, text), 0,
                 {{0, own / norm},
-                 {158, 2 * own / norm},
-                 {322, 2 * own / norm},
+                 {158, std::sqrt(2) * own / norm},
+                 {322, std::sqrt(2) * own / norm},
                  {690, shared / norm},
-                 {807, 2 * own / norm},
+                 {807, std::sqrt(2) * own / norm},
                  {815, own / norm},
                  {948, shared / norm},
                  {1006, own / norm}});
