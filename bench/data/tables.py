@@ -1,4 +1,4 @@
-"""Generates CSV files of clicks and of reviews."""
+"""Generates CSV files of clicks, reviews and purchases."""
 
 import functools
 import math
@@ -89,6 +89,22 @@ class ReviewGenerator:
         return pl.DataFrame({"label": labels, "review": texts})
 
 
+class PurchaseGenerator:
+    """Generates rows that are so narrow that any bookkeeping per row shows in the time."""
+
+    SHOPS = 50
+    ITEMS = 3000
+
+    def __call__(self, random: np.random.Generator, rows: int) -> pl.DataFrame:
+        """Return `rows` rows with a label, the numbers x and y, a uniform category shop, and a Zipf category item."""
+        x, y = random.random((2, rows)).round(3)
+        shops = random.integers(self.SHOPS, size=rows)
+        items = (self.ITEMS ** random.random(rows)).astype(int)
+        labels = (random.random(rows) < (x + shops / self.SHOPS) / 2).astype(np.int8)
+        table = pl.DataFrame({"label": labels, "x": x, "y": y, "shop": shops, "item": items})
+        return table.with_columns(shop=pl.format("s{}", "shop"), item=pl.format("i{}", "item"))
+
+
 def generate(name: str, generator_type: Callable, rows: int) -> tuple[Path, Path]:
     """Return a cached training file with `rows` rows, and its test file."""
     make_generator = functools.cache(generator_type)
@@ -114,3 +130,8 @@ def click_files(rows: int) -> tuple[Path, Path]:
 def review_files(rows: int) -> tuple[Path, Path]:
     """Return the training file and the test file of the reviews."""
     return generate("reviews", ReviewGenerator, rows)
+
+
+def purchase_files(rows: int) -> tuple[Path, Path]:
+    """Return the training file and the test file of the purchases."""
+    return generate("purchases", PurchaseGenerator, rows)
