@@ -20,10 +20,11 @@ from sklearn.utils.validation import check_is_fitted
 from . import _options, _validation
 from ._cluster.dispatch import is_dask, reject_distributed
 from ._data import Rows, open_rows
+from ._feature_names import FeatureNames, read_feature_names
 from ._frames import list_parents, make_unique_name, name_positions, to_name
 from ._messages import warn
 from ._model import Model
-from ._model_files import export_feature_names, load_model, read_feature_names, save_model
+from ._model_files import export_feature_names, load_model, save_model
 from ._prediction import score_matrix, score_table, split_table_scores
 from ._recipe import Term
 from ._report import Report
@@ -126,8 +127,8 @@ class LinearModel(BaseEstimator):
 
         if not rows.is_table:
             self.n_features_in_ = rows.X.shape[1]  # still unset if the initial model came from a file of sparse rows
-        known_names = self._feature_names if initial_model else {}
-        self._set_result(result._replace(feature_names=known_names | result.feature_names))
+        known_names = self._feature_names if initial_model else FeatureNames()
+        self._set_result(result._replace(feature_names=known_names.with_update(result.feature_names)))
         return result
 
     # ── The fitted state ──
@@ -138,7 +139,7 @@ class LinearModel(BaseEstimator):
         self.n_iter_ = max(1, round(result.epochs))
         self._report = result.report
 
-    def _set_model(self, model: Model, feature_names: dict[int, str]) -> None:
+    def _set_model(self, model: Model, feature_names: FeatureNames) -> None:
         """Keep `model`, whose labels have no names, and derive the public attributes from it."""
         self._model, self._feature_names = model, feature_names
         self.coef_, self.intercept_ = self._extract_coefficients(model)
@@ -176,7 +177,7 @@ class LinearModel(BaseEstimator):
             return np.array(getattr(self, "feature_names_in_", name_positions(len(features))), dtype=object)
 
         number_names = self._model.recipe.name_number_features()
-        known_names = self._feature_names | export_feature_names(self._model) | number_names
+        known_names = self._feature_names.to_dict() | export_feature_names(self._model) | number_names
 
         # A feature without a unique name gets its id appended. Names may repeat, because the program truncates them.
         name_counts = Counter(known_names.values())
@@ -384,9 +385,9 @@ class LinearModel(BaseEstimator):
         elif model.array_columns >= max(1, model.n_features):
             estimator.n_features_in_ = model.array_columns
 
-        estimator._set_loaded_model(model, read_feature_names(weights_csv) if weights_csv else {})
+        estimator._set_loaded_model(model, FeatureNames(read_feature_names(weights_csv) if weights_csv else {}))
         return estimator
 
-    def _set_loaded_model(self, model: Model, feature_names: dict[int, str]) -> None:
+    def _set_loaded_model(self, model: Model, feature_names: FeatureNames) -> None:
         """Set the fitted attributes from a model file, whose labels may have names."""
         self._set_model(model, feature_names)

@@ -15,6 +15,7 @@ from ._base import LinearModel, generate_init, warn_if_unconverged
 from ._classes import ClassEncoding, find_classes
 from ._cluster.dispatch import import_dask_engine, is_dask, per_partition, reject_distributed_groups
 from ._data import Rows
+from ._feature_names import FeatureNames
 from ._messages import warn
 from ._model import Model
 from ._options import make_class_options
@@ -353,7 +354,7 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
             return import_dask_engine().score(self, X, y, sample_weight)
         return super().score(X, y, sample_weight)
 
-    def _set_loaded_model(self, model: Model, feature_names: dict[int, str]) -> None:
+    def _set_loaded_model(self, model: Model, feature_names: FeatureNames) -> None:
         self._set_classes(ClassEncoding.from_model(model))
         self.threshold = model.threshold and self._encoding.convert_threshold(model.threshold, model)
         self._set_model(model.with_label_names(()), feature_names)

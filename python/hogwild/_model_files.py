@@ -1,12 +1,11 @@
 """Loads and saves model files. The program validates them, decompresses them, and replaces them atomically."""
 
-import csv
 import os
-import re
 import tempfile
 from functools import lru_cache
 from pathlib import Path
 
+from ._feature_names import read_feature_names
 from ._messages import collect_warnings
 from ._model import Model
 from ._program import create_memory_file, get_path, run_program
@@ -31,19 +30,6 @@ def save_model(model: Model, path: str | os.PathLike) -> None:
             run_program(["export", "--keep-state", get_path(binary), os.path.abspath(path)], [binary.fileno()])
         except RuntimeError as error:
             raise OSError(str(error)) from None
-
-
-def read_feature_names(path: str | os.PathLike) -> dict[int, str]:
-    """Return the names in a weight table (docs/reference/formats.md), by zero-based feature."""
-    # The program puts an apostrophe before a name that a spreadsheet would take for a formula.
-    escape = re.compile(r"^'(?=[' \t\r\n]*[=+\-@])")
-    csv.field_size_limit(max(csv.field_size_limit(), os.path.getsize(path)))  # a category may have any length
-
-    with open(path, newline="", encoding="utf-8", errors="replace") as file:
-        lines = csv.reader(file)
-        if next(lines, [])[:3] != ["id", "weight", "name"]:
-            return {}
-        return {int(line[0]) - 1: escape.sub("", line[2]) for line in lines if line[2] and line[0] not in ("", "0")}
 
 
 @lru_cache(maxsize=1)  # callers read `coef_names_` in loops

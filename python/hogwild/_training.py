@@ -10,9 +10,9 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from ._data import ProgramInput, Rows, open_rows, read_hashed_names
+from ._feature_names import FeatureNames
 from ._messages import collect_warnings, warn
 from ._model import Model
-from ._model_files import read_feature_names
 from ._program import ProgramLog, create_memory_file, get_path, run_program
 
 JOIN_TIMEOUT_S = 30
@@ -23,7 +23,7 @@ class TrainingResult(NamedTuple):
 
     model: Model
     report: dict[str, Any]  # report.json
-    feature_names: dict[int, str]  # by zero-based feature; empty for a matrix
+    feature_names: FeatureNames  # empty for a matrix
     advice: str | None = None
 
     @classmethod
@@ -31,7 +31,7 @@ class TrainingResult(NamedTuple):
         """Read ``model.bin``, ``report.json`` and any ``weights.csv`` from `directory`."""
         model = Model(Path(directory, "model.bin").read_bytes())
         weights = Path(directory, "weights.csv")
-        names = read_feature_names(weights) if model.recipe and weights.exists() else {}
+        names = FeatureNames(table=weights.read_bytes()) if model.recipe and weights.exists() else FeatureNames()
         return cls(model, json.loads(Path(directory, "report.json").read_bytes()), names, advice)
 
     @property

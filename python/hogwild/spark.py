@@ -45,6 +45,7 @@ from ._classes import ClassEncoding
 from ._classifier import HogwildClassifier
 from ._cluster import driver, spark_engine
 from ._cluster.spark_engine import FeatureColumns
+from ._feature_names import FeatureNames
 from ._frames import find_sources, to_name
 from ._model import Model as ModelFile
 from ._regressor import HogwildRegressor
@@ -289,7 +290,7 @@ class _ModelWriter(MLWriter):
             "n_features": estimator.n_features_in_,
             "classes": estimator.classes_.tolist() if hasattr(estimator, "classes_") else None,
             "epochs": estimator.n_iter_,
-            "feature_names": list(estimator._feature_names.items()),
+            "feature_names": list(estimator._feature_names.to_dict().items()),
         }
 
         row = (bytearray(estimator._get_model().content), json.dumps(state))
@@ -316,7 +317,7 @@ class _ModelReader(MLReader):
         result = TrainingResult(
             model=ModelFile(bytes(row.model)),
             report={"result": {"epochs": state["epochs"]}},
-            feature_names=dict(state["feature_names"]),
+            feature_names=FeatureNames(dict(state["feature_names"])),
         )
         encoding = None
         if classes := state["classes"]:

@@ -10,6 +10,7 @@ from sklearn.base import is_regressor
 from .. import _options, _validation
 from .._base import warn_if_unconverged
 from .._classes import ClassEncoding
+from .._feature_names import FeatureNames
 from .._messages import warn
 from .._training import TrainingResult
 from . import messages
@@ -98,7 +99,7 @@ def fit_shards(
         _close_tasks(link, last_seen)
 
     plan, result = coordinator.plan, coordinator.model.result
-    result = result._replace(feature_names=name_features(result.model, plan, coordinator.summaries))
+    result = result._replace(feature_names=FeatureNames(name_features(result.model, plan, coordinator.summaries)))
     set_fitted_state(estimator, result, plan.encoding, plan.n_features if columns is None else columns)
 
     for message, workers in workers_by_warning.items():

@@ -1,5 +1,6 @@
 """The estimators on pandas, Polars and Arrow tables."""
 
+import csv
 import datetime
 import decimal
 import pickle
@@ -373,6 +374,28 @@ def test_searches_and_pickles_take_tables(model):
     again = pickle.loads(pickle.dumps(model))
     assert again.get_weights() == model.get_weights()
     np.testing.assert_array_equal(again.predict_proba(NEW_X), model.predict_proba(NEW_X))
+
+
+def fit_words(*words):
+    return HogwildClassifier(column_kinds={"note": "text"}, alpha=0.1).fit(*make_notes(*words))
+
+
+def make_notes(*words):
+    return pd.DataFrame({"note": words * 20}), [0, 1] * 20
+
+
+def test_the_names_of_words_are_parsed_only_on_request(monkeypatch):
+    with monkeypatch.context() as patch:
+        patch.delattr(csv, "reader")
+        model = fit_words("bad", "good")
+        assert model.score(*make_notes("bad", "good")) == 1
+    assert set(model.coef_names_) == {"note:bad", "note:good"}
+
+
+def test_names_that_nobody_has_read_survive_an_update_and_a_pickle():
+    pickled = pickle.dumps(fit_words("bad", "good").partial_fit(*make_notes("bad", "fine")))
+    assert set(pickle.loads(pickled).coef_names_) == {"note:bad", "note:good", "note:fine"}
+    assert b"id,weight" not in pickled  # the header of the weight table, which is much larger than the names
 
 
 @pytest.mark.parametrize(
