@@ -20,7 +20,9 @@ def read_archive(content: bytes) -> dict[str, Any]:
     if not content.startswith(_FIRST_LINE + b"\n") or zlib.crc32(memoryview(content)[:-4]) != checksum:
         raise ValueError("the model is corrupt, or another version of hogwild wrote it")
 
-    _, header, arrays = content.split(b"\n", 2)
+    header_start = len(_FIRST_LINE) + 1
+    header_end = content.index(b"\n", header_start)
+    header, arrays = content[header_start:header_end], memoryview(content)[header_end + 1 :]
 
     def load_if_array(fields: dict[str, Any]) -> Any:
         if "dtype" not in fields:

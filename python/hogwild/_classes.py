@@ -27,13 +27,21 @@ def find_classes(y: np.ndarray) -> np.ndarray:
 
     # Booleans and integers are always valid classes.
     if y.dtype.kind in "biu" and len(y):
-        classes = np.unique(np.concatenate([np.unique(block) for block in iterate_blocks(y)]))
+        classes = _find_distinct_integers(y)
         # scikit-learn would search all of y again, only to warn if most of its values are distinct.
         if 2 * len(classes) <= len(y):
             return classes
 
     check_classification_targets(y)
     return np.unique(y)
+
+
+def _find_distinct_integers(y: np.ndarray) -> np.ndarray:
+    """Return ``np.unique(y)``. The usual labels 0 and 1 need no search, because no integer lies between them."""
+    smallest, largest = y.min(), y.max()
+    if int(largest) - int(smallest) <= 1:
+        return np.unique([smallest, largest])
+    return np.unique(np.concatenate([np.unique(block) for block in iterate_blocks(y)]))
 
 
 @dataclass(frozen=True, eq=False)

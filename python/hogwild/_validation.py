@@ -136,7 +136,11 @@ def validate_targets(y: ArrayLike, are_numbers: bool) -> np.ndarray:
         raise ValueError(f"y={y!r}; expected the values of the target, such as X[{y!r}], and an X without that column")
 
     # scikit-learn would convert pandas' nullable integers and booleans to floats.
-    targets = column_or_1d(y if sparse.issparse(y) else np.asarray(y), warn=True)
+    targets = y if sparse.issparse(y) else np.asarray(y, order="C")
+    # A plain vector needs no check. The first call of column_or_1d searches all installed packages for plugins.
+    if sparse.issparse(y) or targets.ndim != 1 or targets.dtype.kind not in "biufOU":
+        targets = column_or_1d(targets, warn=True)
+
     if are_numbers:
         try:
             targets = targets.astype(np.float64, copy=False)

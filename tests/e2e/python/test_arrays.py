@@ -87,3 +87,11 @@ def test_a_later_missing_value_is_refused_before_and_after_saving(model, tmp_pat
     for method in model.score, loaded.score, loaded.partial_fit:
         with pytest.raises(ValueError, match="X contains NaN.*train on a DataFrame"):
             method(np.where(X[:9] == 0, np.nan, X[:9]), Y[:9])
+
+
+@pytest.mark.parametrize(
+    "classes", [np.array([False, True]), np.uint8([254, 255]), np.int8([-1, 0, 1]), np.int8([-128, 0, 127])], ids=str
+)
+def test_integer_classes_keep_their_values_and_their_dtype(classes):
+    found = hogwild.HogwildClassifier(alpha=1).fit(X[:60, :2], np.resize(classes, 60)).classes_
+    np.testing.assert_array_equal(found, classes, strict=True)
