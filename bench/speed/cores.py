@@ -79,7 +79,7 @@ def print_series(series: Series, threads: int) -> None:
         serial_share = median(profile.serial.total() / profile.work.total() for profile in profiles)
         work = [f"{median(profile.work.total() for profile in profiles):.2f}"]
     else:
-        serial_share = (threads / gain - 1) / (threads - 1)  # Karp and Flatt, 1990
+        serial_share = min(1, max(0, (threads / gain - 1) / (threads - 1)))  # Karp and Flatt, 1990
         work = []
 
     times = f"{single_seconds:.2f}", f"{seconds:.2f}"
