@@ -8,8 +8,9 @@ modes    Hogwild! in async and sync mode, also with latency and with a slow coor
 wide     the shape of kddb on one machine and on eight: with and without --min-count, and Vowpal Wabbit
 scaling  the paths on 2, 4, 16 and 32 nodes, once each, beside `train` and eight nodes
 
-A machine is a process with one worker thread, a CPU quota and a network namespace. Runs of `train` go side by side, on
-at most eight machines. A cluster of another size shares the quota of eight. Keep the host otherwise idle.
+A machine is a process with one worker thread, a CPU quota and a network namespace. It has the socket buffers of a user
+without root, which net.core.rmem_max limits. A cluster of another size shares the quota of eight.
+The runs on the same data take turns, and so do --hogwild and --baseline. Keep the host otherwise idle.
 
 Each result is stored at once, so the same command resumes after an interruption, and a higher --runs adds repeats.
 A file of results belongs to one program, host, --cores and --scale. `python3 -m bench document` turns them into tables.
@@ -23,17 +24,28 @@ import os
 import platform
 import re
 import sys
-from argparse import Namespace
+from argparse import ArgumentParser, Namespace
+from collections import Counter
 from pathlib import Path
+from typing import NamedTuple
 
 from bench import harness
+from bench.experiments import runner
 from bench.experiments.data import prepare_data
-from bench.experiments.plan import DATA_NAMES, EXPERIMENTS, MACHINES, Run, form_batches
-from bench.experiments.runner import measure_batch
+from bench.experiments.plan import DATA_NAMES, EXPERIMENTS, MACHINES, Run, schedule
 from bench.experiments.store import RESULTS, Store
-from bench.harness import RunError, add_jobs, make_parser, print_header, print_row
+from bench.harness import RunError, add_jobs, find_program, make_parser, print_header, print_row
 
 HOST_CORES = len(os.sched_getaffinity(0))
+
+
+class Series(NamedTuple):
+    """One program, which is `options.hogwild`, and its results."""
+
+    name: str
+    options: Namespace
+    setup: dict
+    store: Store
 
 
 def describe_setup(options: Namespace) -> dict:
@@ -44,37 +56,58 @@ def describe_setup(options: Namespace) -> dict:
         "program": hashlib.sha256(options.hogwild.read_bytes()).hexdigest()[:12],
         "processor": processor[1] if processor else platform.machine(),
         "host_cores": HOST_CORES,
+        "rmem_max": int(Path("/proc/sys/net/core/rmem_max").read_text()),
         "cores": options.cores,
         "scale": options.scale,
     }
 
 
-def measure(batch: list[Run], store: Store, options: Namespace) -> list[dict]:
-    """Return the results of a batch. Vowpal Wabbit has a batch of its own, and only that needs its package."""
-    if batch[0].route == "vw":
+def open_series(name: str, options: Namespace, runs: list[Run], parser: ArgumentParser) -> Series:
+    """Read the stored results, and apply --again to those of `runs`. Exit if the others have another setup."""
+    setup, store = describe_setup(options), Store(options.results.resolve())
+    if options.again:
+        is_whole_plan = all(run in runs for experiment in EXPERIMENTS.values() for run in experiment)
+        store.discard(lambda result: is_whole_plan or (result["run"] in runs and result["setup"] == setup))
+
+    if store.setup not in (None, setup):
+        changed = ", ".join(key for key in setup if setup[key] != store.setup.get(key))
+        advice = "name other --results, or replace them by running all jobs with --again"
+        parser.error(f"the results in {options.results} differ in: {changed}; {advice}")
+    return Series(name, options, setup, store)
+
+
+def measure(run: Run, series: Series) -> dict:
+    """Return the result of a run. Only a run of Vowpal Wabbit needs its package."""
+    if run.route == "vw":
         from bench.experiments import vw
 
-        return [vw.measure(batch[0], store, options)]
-    return measure_batch(batch, store, options)
+        return vw.measure(run, series.store, series.options)
+    return runner.measure(run, series.store, series.options)
 
 
-def measure_missing(runs: list[Run], store: Store, setup: dict, options: Namespace) -> list[Run]:
+def measure_missing(runs: list[Run], all_series: list[Series]) -> list[str]:
     """Store a result for each run that lacks one. Return the failed runs, which do not keep the others from running."""
-    failed = []
-    print_header("run", "s", "SGD, s", "passes", "test loss")
-    for batch in form_batches(store.list_missing(runs)):
-        try:
-            for result in measure(batch, store, options):
-                store.add(result | {"setup": setup})
-                print_result(result)
-        except RunError as error:
-            print(error, file=sys.stderr)
-            failed += batch
+    failed, rounds = [], Counter()
+    print_header("series", "run", "s", "SGD, s", "passes", "test loss")
+    for run in runs:
+        rounds[run] += 1
+        for series in all_series if rounds[run] % 2 else reversed(all_series):  # so that neither always runs first
+            if series.store.count(run) >= rounds[run]:
+                continue
+            try:
+                result = measure(run, series)
+            except RunError as error:
+                print(error, file=sys.stderr)
+                failed.append(f"{series.name}: {run}")
+            else:
+                series.store.add(result | {"setup": series.setup})
+                print_result(series.name, result)
     return failed
 
 
-def print_result(result: dict) -> None:
+def print_result(name: str, result: dict) -> None:
     print_row(
+        name,
         result["run"],
         f"{result['seconds']:.1f}",
         "{sgd_start_seconds:.1f} to {sgd_end_seconds:.1f}".format_map(result) if "sgd_end_seconds" in result else "",
@@ -86,33 +119,29 @@ def print_result(result: dict) -> None:
 def main() -> None:
     parser = make_parser(__doc__, runs=3)
     add_jobs(parser, EXPERIMENTS)
+    parser.add_argument("--baseline", type=find_program, help="an old program, with results in NAME.baseline.jsonl")
     parser.add_argument("--data", choices=DATA_NAMES, action="append", help="use only these data; repeatable")
     parser.add_argument("--cores", type=float, default=0.2, help="the CPU quota of a machine")
     parser.add_argument("--scale", type=float, default=1, help="a factor for the number of rows")
     parser.add_argument("--limit", type=float, default=600, help="seconds after which a run of hogwild fails")
-    parser.add_argument("--results", type=Path, default=RESULTS, help="the file of raw results")
+    parser.add_argument("--results", type=Path, default=RESULTS, help="the file of raw results, NAME.jsonl")
     parser.add_argument("--again", action="store_true", help="replace the results of the jobs and their baselines")
     options = parser.parse_args()
-    setup = describe_setup(options)
-    if not 0 < options.cores <= setup["host_cores"] / MACHINES:
-        parser.error(f"--cores must be above 0 and at most {setup['host_cores'] / MACHINES:g} on this host")
+    if not 0 < options.cores <= HOST_CORES / MACHINES:
+        parser.error(f"--cores must be above 0 and at most {HOST_CORES / MACHINES:g} on this host")
 
     planned = dict.fromkeys(run for job in options.jobs for run in EXPERIMENTS[job])
     runs = [run for run in planned if run.data in (options.data or DATA_NAMES)]
     if not runs:
         parser.error("the selected jobs do not use these --data")
-    store = Store(options.results.resolve())
-    if options.again:
-        is_whole_plan = all(run in runs for experiment in EXPERIMENTS.values() for run in experiment)
-        store.discard(lambda result: is_whole_plan or (result["run"] in runs and result["setup"] == setup))
-    if store.setup not in (None, setup):
-        changed = ", ".join(name for name in setup if setup[name] != store.setup[name])
-        advice = "name other --results, or replace them by running all jobs with --again"
-        parser.error(f"the results in {options.results} differ in: {changed}; {advice}")
+
+    all_series = [open_series("hogwild", options, runs, parser)]
+    if options.baseline:
+        changes = {"hogwild": options.baseline, "results": options.results.with_suffix(".baseline.jsonl")}
+        all_series.append(open_series("baseline", Namespace(**vars(options) | changes), runs, parser))
     for run in runs:  # before the first measurement, which a missing source would otherwise waste
         prepare_data(run.data, options.scale)
 
-    repeats = (options.runs - 1) * [run for run in runs if run.is_repeated]
-    failed = measure_missing(runs + repeats, store, setup, options)
+    failed = measure_missing(schedule(runs, options.runs), all_series)
     if failed:
-        raise RunError("\n  ".join(["these runs have no result:", *map(str, failed)]))
+        raise RunError("\n  ".join(["these runs have no result:", *failed]))

@@ -102,9 +102,16 @@ EXPERIMENTS = {
 }
 
 
-def form_batches(runs: list[Run]) -> list[list[Run]]:
-    """Return the runs that go side by side. Those of `train` come first, and all others keep their order."""
-    # A batch lasts as long as its longest run, so runs on the same data share one.
-    single = sorted((run for run in runs if run.route == "train"), key=lambda run: DATA_NAMES.index(run.data))
-    batches = [single[first : first + MACHINES] for first in range(0, len(single), MACHINES)]
-    return batches + [[run] for run in runs if run.route != "train"]
+def schedule(runs: list[Run], rounds: int) -> list[Run]:
+    """Return the runs and their repeats in the order of measurement.
+
+    The speed of a shared host drifts, so the runs that are compared take turns: those on the same data. Every other
+    round has the reverse order. The first round keeps the given one, in which baselines come first.
+    """
+    ordered = []
+    for data in DATA_NAMES:
+        turns = [run for run in runs if run.data == data]
+        for _ in range(rounds):
+            ordered += turns
+            turns = [run for run in reversed(turns) if run.is_repeated]
+    return ordered

@@ -16,7 +16,7 @@ from bench import harness
 from bench.harness import Command, RunError, limit_cpu
 from bench.harness.groups import POLL_SECONDS, ProcessGroup
 from bench.harness.limits import limit_running_process
-from bench.harness.network import count_received_bytes, create_hosts
+from bench.harness.network import WITHOUT_NET_ADMIN, count_received_bytes, create_hosts
 
 from .data import format_source, load_into_page_cache, prepare_data
 from .plan import SLOW_SPEED, Run
@@ -64,7 +64,8 @@ class Measurement:
         limits = [resources.enter_context(limit_cpu(quota)) for quota in quotas]
         self.hosts = resources.enter_context(create_hosts(run.machines, run.round_trip_ms))
         load_into_page_cache([self.data.train])
-        commands = [[*host.prefix, *limits[index], *self.make_command(index)] for index, host in enumerate(self.hosts)]
+        prefixes = [[*host.prefix, *limit, *WITHOUT_NET_ADMIN] for host, limit in zip(self.hosts, limits)]
+        commands = [[*prefix, *self.make_command(index)] for index, prefix in enumerate(prefixes)]
         self.group = ProcessGroup(commands, self.directory)
 
     def find_output(self, index: int) -> Path:
@@ -156,19 +157,16 @@ class Measurement:
         return round(json.loads(report.read_text())["measures"]["log_loss"], 6)
 
 
-def measure_batch(runs: list[Run], store: Store, options: Namespace) -> list[dict]:
-    """Measure runs side by side, and return their results. The models are tested after the last run has ended."""
+def measure(run: Run, store: Store, options: Namespace) -> dict:
+    """Return the result of `run`. If it kills a node, its baseline must be in `store`."""
     with contextlib.ExitStack() as resources:
-        measurements = [Measurement(run, store, options, resources) for run in runs]
+        measurement = Measurement(run, store, options, resources)
         host_before = read_host_cpu_seconds()
-        for measurement in measurements:
-            resources.enter_context(measurement.group)
-        running = measurements
-        while running := [measurement for measurement in running if not measurement.poll()]:
-            if running[0].group.seconds > options.limit:
-                raise RunError(f"{running[0].run}: still running after {options.limit:g} s; see --limit")
+        group = resources.enter_context(measurement.group)
+        while not measurement.poll():
+            if group.seconds > options.limit:
+                raise RunError(f"{run}: still running after {options.limit:g} s; see --limit")
             time.sleep(POLL_SECONDS)
-        groups = [measurement.group for measurement in measurements]
-        other_seconds = read_host_cpu_seconds() - host_before - sum(sum(group.cpu_seconds) for group in groups)
-        other_cores = round(max(0, other_seconds) / max(group.seconds for group in groups), 2)
-        return [measurement.collect() | {"other_cores": other_cores} for measurement in measurements]
+
+        other_seconds = read_host_cpu_seconds() - host_before - sum(group.cpu_seconds)
+        return measurement.collect() | {"other_cores": round(max(0, other_seconds) / group.seconds, 2)}

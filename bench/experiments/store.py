@@ -2,8 +2,7 @@
 
 import json
 import statistics
-from collections import Counter
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from pathlib import Path
 
 from bench.harness import RunError
@@ -53,14 +52,8 @@ class Store:
     def median(self, run: Run, figure: Figure = "seconds") -> float:
         return statistics.median(self.list_values(run, figure))
 
-    def list_missing(self, runs: Iterable[Run]) -> list[Run]:
-        """Return the runs that remain after each result has accounted for one."""
-        stored, missing = Counter(result["run"] for result in self.results), []
-        for run in runs:
-            stored[run] -= 1
-            if stored[run] < 0:
-                missing.append(run)
-        return missing
+    def count(self, run: Run) -> int:
+        return sum(result["run"] == run for result in self.results)
 
     def discard(self, is_obsolete: Callable[[dict], bool]) -> None:
         """Forget results. The file keeps them until the next call of `add`."""

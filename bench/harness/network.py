@@ -25,6 +25,9 @@ TUNNEL_MTU = 9000  # jumbo frames, because Python forwards each packet
 TUNNEL_QUEUE_PACKETS = 20_000
 IDLE_SECONDS = 0.1
 
+# A prefix that holds a command to the host's limit for socket buffers, which root could exceed with CAP_NET_ADMIN.
+WITHOUT_NET_ADMIN = "setpriv", "--bounding-set=-net_admin", "--inh-caps=-net_admin"
+
 
 class Host(NamedTuple):
     """A network namespace with one link. It reaches only the other hosts of its switch."""

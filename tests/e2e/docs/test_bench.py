@@ -22,6 +22,7 @@ from support import (
 
 DOCUMENTS = "README.md", "docs/internals/experiments.md"
 RESULTS = REPOSITORY / "bench/experiments/results.jsonl"
+CAP_NET_ADMIN = 12  # from linux/capability.h
 
 
 @pytest.fixture
@@ -202,6 +203,22 @@ def test_imitated_machines_are_measured_once_and_in_one_setup(machines, tmp_path
     repeated = (tmp_path / "results.jsonl").read_text()
     assert repeated.startswith(stored)
     assert len(repeated.splitlines()) == 4
+
+
+@pytest.mark.slow
+@needs_root
+def test_programs_take_turns_on_machines_that_cannot_force_large_buffers(machines, tmp_path):
+    old = tmp_path / "old"
+    old.write_text(f'#!/bin/sh\n[ "$1" = node ] && grep CapEff /proc/$$/status >>capabilities\nexec "{HOGWILD}" "$@"\n')
+    old.chmod(0o755)
+
+    table = machines("--hogwild", HOGWILD, "--baseline", old, "--runs", "2").stdout
+
+    first_round = [("hogwild", "train"), ("baseline", "train"), ("hogwild", "split"), ("baseline", "split")]
+    assert re.findall(r"(\w+) \| clicks, (\w+)", table) == first_round + first_round[::-1]
+    assert len((tmp_path / "results.baseline.jsonl").read_text().splitlines()) == 4
+    masks = (tmp_path / "capabilities").read_text().split()[1::2]
+    assert [int(mask, 16) >> CAP_NET_ADMIN & 1 for mask in masks] == [0] * 16
 
 
 @pytest.mark.slow
