@@ -63,6 +63,7 @@ def clean_environment(**overrides):
         **inherited,
         "HOGWILD_CLUSTER": f"tests-{os.getpid()}",
         "HOGWILD_SEED": os.environ.get("E2E_SEED", "1"),
+        **({"HOGWILD_THREADS": threads} if (threads := os.environ.get("E2E_THREADS")) else {}),
         **overrides,
     }
 
