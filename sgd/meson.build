@@ -114,6 +114,7 @@ sgd_learn_sources = files(
   'learn/metrics/evaluate.cpp',
   'learn/metrics/metric_sums.cpp',
   'learn/metrics/metrics.cpp',
+  'learn/metrics/ranking.cpp',
   'learn/rule/shared_sums.cpp',
   'learn/rule/solution.cpp',
   'learn/rule/target_scale.cpp',

@@ -98,7 +98,8 @@ int report_metrics(const Options& options, const sgd::Predictor& predictor,
                    OutputFile* file) {
   const sgd::Metrics metrics =
       stats.labelled > 0 && stats.metrics.rows > 0
-          ? sgd::compute_metrics(std::move(stats.metrics), predictor.model().positive_index())
+          ? sgd::compute_metrics(std::move(stats.metrics), predictor.model().positive_index(),
+                                 options.learn.threads)
           : sgd::Metrics();
   const NodeReport report = make_prediction_report(options, predictor, metrics, classes);
   const std::string json = format_prediction_json(options, predictor, stats, metrics.rows, report);

@@ -338,7 +338,8 @@ DataResult<void> RowLoader::read_own_rows() {
   // Check the number of held-out rows.
   // A small shard may have none, and leave testing to the others.
   const auto holdout = find_holdout(settings_);
-  const sgd::RowSelection rows(raw_train_, holdout);
+  const sgd::RowSelection rows(raw_train_, holdout, sgd::DataSplit::kTrain, /*first_row=*/0,
+                               options_.threads);
   description_.has_test = rows.row_count() < schema.rows;
   if (holdout && (description_.has_test || !is_shard)) {
     const std::uint64_t test_rows = schema.rows - rows.row_count();
@@ -446,7 +447,8 @@ DataResult<void> RowLoader::read_shard_again(const sgd::SharedRecipe& recipe) {
     return bad_data({.file = options_.train, .reason = kChangedRowsMessage});
   }
 
-  const sgd::RowSelection rows(raw_train_, find_holdout(settings_));
+  const sgd::RowSelection rows(raw_train_, find_holdout(settings_), sgd::DataSplit::kTrain,
+                               /*first_row=*/0, options_.threads);
   auto summary = sgd::summarize_rows(rows, label_kind(), options_.threads);
   if (!summary) return explain(summary.error(), sgd::DataSplit::kTrain);
   warn_of_held_out_outliers(rows);

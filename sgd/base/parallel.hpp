@@ -25,6 +25,30 @@ void parallel_for(std::size_t task_count, unsigned threads,
 void parallel_for_ranges(std::size_t size, std::size_t step, unsigned threads,
                          const std::function<void(std::size_t, std::size_t)>& work);
 
+/// The `step` for items that take a few nanoseconds each. Such a task is well worth a thread.
+inline constexpr std::size_t kCheapItemsPerTask = std::size_t{1} << 16U;
+
+/// Works like parallel_for_ranges(), and returns the results of `work` in the order of the ranges.
+/// A sum of them thus does not depend on the number of threads.
+template <class Work>
+[[nodiscard]] auto parallel_map_ranges(std::size_t size, std::size_t step, unsigned threads,
+                                       const Work& work) {
+  std::vector<decltype(work(size, size))> results((size + step - 1) / step);
+  parallel_for_ranges(size, step, threads, [&](std::size_t first, std::size_t last) {
+    results[first / step] = work(first, last);
+  });
+  return results;
+}
+
+/// Calls `work(i)`, which takes a few nanoseconds, for each i in [0, size) on up to `threads`
+/// threads.
+template <class Work>
+void parallel_for_items(std::size_t size, unsigned threads, const Work& work) {
+  parallel_for_ranges(size, kCheapItemsPerTask, threads, [&](std::size_t first, std::size_t last) {
+    for (std::size_t i = first; i < last; ++i) work(i);
+  });
+}
+
 /// A work item's ticket for the ordered critical section of parallel_for_ordered().
 ///
 /// From wait() until its work ends, the holder has exclusive access to state that all items share.
@@ -110,8 +134,8 @@ template <class Work>
     return work(first, std::min(size, first + step), ticket);
   };
 
-  const auto useful_threads =
-      static_cast<unsigned>(std::min<std::size_t>(threads, size / step + 1));
+  const auto useful_threads = static_cast<unsigned>(
+      std::min<std::size_t>(threads, std::max<std::size_t>(1, (size + step - 1) / step)));
   return parallel_for_ordered(useful_threads, next_range, work_on_range);
 }
 

@@ -203,6 +203,7 @@ InputSchema DataSummary::schema() const {
 }
 
 void DataSummary::add_group(std::uint32_t group) {
+  if (groups.size() == kMinGroups && group >= groups.back()) return;
   const auto position = std::ranges::lower_bound(groups, group);
   if (position == groups.end() || *position != group) groups.insert(position, group);
   if (groups.size() > kMinGroups) groups.pop_back();

@@ -21,12 +21,10 @@ double mean_squared_norm(const RunSpec& spec) {
   // The preconditioner is each feature's root mean square, but has a floor for absent features.
   const float floor = compute_preconditioner({0.0}, spec.constants.rows).front();
 
+  const double scale = std::ldexp(1.0, -2 * spec.constants.scale_exponent);
   double sum = 0.0;
   for (const double root_mean_square : spec.constants.preconditioner) {
-    if (root_mean_square > floor) {
-      sum += std::min(
-          1.0, std::ldexp(root_mean_square * root_mean_square, -2 * spec.constants.scale_exponent));
-    }
+    if (root_mean_square > floor) sum += std::min(1.0, root_mean_square * root_mean_square * scale);
   }
   return sum;
 }

@@ -12,47 +12,89 @@
 namespace hogwild::sgd {
 namespace {
 
+/// Counts the rows of each distinct label, until the labels prove not to be classes.
+class ClassTally {
+ public:
+  /// A label, with the first row that has it.
+  struct Entry {
+    ClassCount count;
+    const RowBatch* batch;
+    std::size_t row;
+  };
+
+  explicit ClassTally(bool may_be_targets) : may_be_targets_(may_be_targets) {}
+
+  void add(const Entry& more) {
+    if (is_unfit_) return;
+    const double label = more.count.label;
+    const auto [position, is_new] = positions_.try_emplace(label, entries_.size());
+    if (!is_new) {
+      entries_[position->second].count.rows += more.count.rows;
+      entries_[position->second].count.weight += more.count.weight;
+      return;
+    }
+
+    // Two distinct labels are classes even if they are fractions; more such labels are targets.
+    entries_.push_back(more);
+    has_fraction_ |= label != std::nearbyint(label);
+    const bool are_numbers = may_be_targets_ && has_fraction_ && entries_.size() > 2;
+    is_unfit_ = are_numbers || entries_.size() > kMaxOutputs || std::abs(label) > kMaxClassLabel;
+  }
+
+  /// Adds the labels of `rows`. Unless they `are_counted`, they only become known as classes.
+  void add(const RowSelection& rows, bool are_counted, unsigned threads) {
+    const auto add_range = [&](std::size_t first, std::size_t last, OrderedTicket& turn) {
+      ClassTally part(may_be_targets_);
+      rows.for_each_row_in(first, last, [&](const RowBatch& batch, std::size_t row, std::uint64_t) {
+        batch.for_each_label(row, [&](double label) {
+          // Adding 0 turns −0 into 0.
+          part.add(
+              {{.label = label + 0.0, .rows = 1, .weight = batch.row_weight(row)}, &batch, row});
+        });
+      });
+
+      if (!turn.wait()) return Result<void>();
+      for (const auto& [count, batch, row] : part.entries_) {
+        add({are_counted ? count : ClassCount{count.label}, batch, row});
+      }
+      return is_unfit_ ? std::unexpected(DataError()) : Result<void>();  // An error ends the loop.
+    };
+    std::ignore =
+        parallel_for_ranges_ordered(rows.row_count(), kCheapItemsPerTask, threads, add_range);
+  }
+
+  /// Returns true if the last of entries() has shown that the labels are not classes.
+  [[nodiscard]] bool is_unfit() const { return is_unfit_; }
+  /// Returns the labels in the order of their first rows.
+  [[nodiscard]] std::span<const Entry> entries() const { return entries_; }
+
+ private:
+  bool may_be_targets_;
+  bool has_fraction_ = false;
+  bool is_unfit_ = false;
+  std::vector<Entry> entries_;
+  boost::unordered_flat_map<double, std::size_t> positions_;
+};
+
 /// Returns the classes in all batches of `rows`, in ascending order, with the counts of the
 /// selected rows. If the labels cannot be classes, returns nullopt if they `may_be_targets`, or
 /// else fails.
 Result<std::optional<std::vector<ClassCount>>> count_classes(const RowSelection& rows,
-                                                             bool may_be_targets) {
-  boost::unordered_flat_map<double, ClassCount> classes;
-  bool has_fraction = false;
-  std::optional<double> unfit;  // The label that has shown that the labels are not classes.
-  const auto declare = [&](double label) {
-    label += 0.0;  // −0 becomes 0
-    const bool is_new = classes.try_emplace(label, ClassCount{label}).second;
-    if (!is_new) return;
+                                                             bool may_be_targets,
+                                                             unsigned threads) {
+  ClassTally tally(may_be_targets);
+  const RowSelection all(rows.batches());
+  if (all.row_count() > rows.row_count()) tally.add(all, /*are_counted=*/false, threads);
+  if (!tally.is_unfit()) tally.add(rows, /*are_counted=*/true, threads);
 
-    has_fraction |= label != std::nearbyint(label);
-    // Two distinct labels are classes even if they are fractions; more such labels are targets.
-    const bool are_numbers = may_be_targets && has_fraction && classes.size() > 2;
-    if (are_numbers || classes.size() > kMaxOutputs || std::abs(label) > kMaxClassLabel) {
-      unfit = label;
-    }
-  };
-
-  // Find the classes of all rows, including the held-out ones.
-  for (const RowBatch& batch : rows.batches()) {
-    for (std::size_t row = 0; row < batch.label.size(); ++row) {
-      batch.for_each_label(row, declare);
-      if (unfit && may_be_targets) return std::nullopt;
-      if (unfit) return batch.row_error(row, describe_unfit_class(static_cast<float>(*unfit)));
-    }
+  if (tally.is_unfit()) {
+    if (may_be_targets) return std::nullopt;
+    const auto& [count, batch, row] = tally.entries().back();
+    return batch->row_error(row, describe_unfit_class(static_cast<float>(count.label)));
   }
 
-  // Count only the selected rows.
-  rows.for_each_row([&](const RowBatch& batch, std::size_t row, std::uint64_t /*number*/) {
-    batch.for_each_label(row, [&](double label) {
-      ClassCount& count = classes[label + 0.0];
-      ++count.rows;
-      count.weight += batch.row_weight(row);
-    });
-  });
-
   std::vector<ClassCount> sorted;
-  for (const auto& [label, count] : classes) sorted.push_back(count);
+  for (const ClassTally::Entry& entry : tally.entries()) sorted.push_back(entry.count);
   std::ranges::sort(sorted, {}, &ClassCount::label);
   return sorted;
 }
@@ -63,21 +105,28 @@ Result<std::optional<std::vector<ClassCount>>> count_classes(const RowSelection&
 /// The sample weights apply only to targets of the `kind` kCounts, where they include the exposure:
 /// a row with a short exposure has a very noisy rate.
 ValueSketch sketch_targets(const RowSelection& rows, std::span<const ClassCount> classes,
-                           LabelKind kind) {
-  constexpr std::size_t kMaxBufferedTargets = std::size_t{1} << 16U;
+                           LabelKind kind, unsigned threads) {
+  const auto sketch_range = [&](std::size_t first, std::size_t last) {
+    ValueSketch part;
+    rows.for_each_row_in(first, last, [&](const RowBatch& batch, std::size_t row, std::uint64_t) {
+      const double sample_weight = batch.row_weight(row);
+      if (sample_weight == 0.0) return;
+      part.push_back({batch.label[row], kind == LabelKind::kCounts ? sample_weight : 1.0});
+    });
+    if (last - first < rows.row_count()) {
+      part = compress_values(std::move(part), 2 * kTargetResolution);
+    }
+    return part;
+  };
+
   ValueSketch targets;
-  if (!classes.empty() && std::ranges::none_of(rows.batches(), &RowBatch::has_weights)) {
+  if (!classes.empty() && !rows.has_weights()) {
     for (const ClassCount& count : classes) targets.push_back({count.label, count.weight});
   } else {
-    rows.for_each_row([&](const RowBatch& batch, std::size_t row, std::uint64_t /*number*/) {
-      const double sample_weight = batch.row_weight(row);
-      if (sample_weight > 0.0) {
-        targets.push_back({batch.label[row], kind == LabelKind::kCounts ? sample_weight : 1.0});
-      }
-      if (targets.size() >= kMaxBufferedTargets) {
-        targets = compress_values(std::move(targets), 2 * kTargetResolution);
-      }
-    });
+    for (const ValueSketch& part :
+         parallel_map_ranges(rows.row_count(), kCheapItemsPerTask, threads, sketch_range)) {
+      targets.insert(targets.end(), part.begin(), part.end());
+    }
   }
 
   // Rescale the weights of the sketch, so that they add up to the number of rows.
@@ -92,28 +141,29 @@ ValueSketch sketch_targets(const RowSelection& rows, std::span<const ClassCount>
 
 /// Validates the labels of `rows`, and summarizes them as classes, as regression targets, or as
 /// both if `kind` leaves the task open.
-Result<LabelSummary> summarize_labels(const RowSelection& rows, LabelKind kind) {
+Result<LabelSummary> summarize_labels(const RowSelection& rows, LabelKind kind, unsigned threads) {
   const auto has_several = [](const RowBatch& batch) { return !batch.extra_labels.empty(); };
   LabelSummary labels{.may_be_classes = kind == LabelKind::kClasses || kind == LabelKind::kGuess};
   labels.is_multilabel = labels.may_be_classes && std::ranges::any_of(rows.batches(), has_several);
   labels.may_be_targets = kind != LabelKind::kClasses && !labels.is_multilabel;
 
-  for (const RowBatch& batch : rows.batches()) {
+  const Result<void> are_valid = rows.validate_batches(threads, [&](const RowBatch& batch) {
     Result<void> valid = validate_weights(batch);
     if (valid) valid = validate_targets(batch, kind);
     if (valid && !labels.is_multilabel) {
       valid = validate_single_labels(batch, labels.may_be_classes ? "a class" : "a number");
     }
-    if (!valid) return std::unexpected(valid.error());
-  }
+    return valid;
+  });
+  if (!are_valid) return std::unexpected(are_valid.error());
 
   if (labels.may_be_classes) {
-    auto classes = count_classes(rows, labels.may_be_targets);
+    auto classes = count_classes(rows, labels.may_be_targets, threads);
     if (!classes) return std::unexpected(classes.error());
     labels.may_be_classes = classes->has_value();
     if (*classes) labels.classes = std::move(**classes);
   }
-  if (labels.may_be_targets) labels.targets = sketch_targets(rows, labels.classes, kind);
+  if (labels.may_be_targets) labels.targets = sketch_targets(rows, labels.classes, kind, threads);
   return labels;
 }
 
@@ -121,7 +171,7 @@ Result<LabelSummary> summarize_labels(const RowSelection& rows, LabelKind kind) 
 
 Result<DataSummary> summarize_rows(const RowSelection& rows, LabelKind kind, unsigned threads,
                                    double share) {
-  auto labels = summarize_labels(rows, kind);
+  auto labels = summarize_labels(rows, kind, threads);
   if (!labels) return std::unexpected(labels.error());
   DataSummary summary{
       .columns = summarize_columns(rows, threads, share),
@@ -131,7 +181,12 @@ Result<DataSummary> summarize_rows(const RowSelection& rows, LabelKind kind, uns
 
   for (const RowBatch& batch : rows.batches()) {
     if (batch.group.size() < batch.row_count()) return file_error(batch.name, kMixedGroupsMessage);
-    for (const std::uint32_t group : batch.group) summary.add_group(group);
+  }
+  const auto add_group = [](DataSummary& part, const RowBatch& batch, std::size_t row,
+                            std::uint64_t) { part.add_group(batch.group[row]); };
+  for (const DataSummary& part :
+       RowSelection(rows.batches()).fold_ranges<DataSummary>(threads, add_group)) {
+    for (const std::uint32_t group : part.groups) summary.add_group(group);
   }
   return summary;
 }

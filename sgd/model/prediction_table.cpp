@@ -197,7 +197,7 @@ Result<PredictionStats> predict_source(Source& source, const std::string& name,
       lines.insert(0, joiner->format_header(*recipe));
       has_header = true;
     }
-    sum += std::move(*stats);
+    sum.add(*stats, options.reading.threads);
     given.add(batch);
     const WriteResult written = write(lines);
     return written ? Result<void>() : file_error(name, written.error());

@@ -41,7 +41,7 @@ struct PredictionStats {
   MetricSums metrics{};              ///< Covers the labelled rows, or all rows if multilabel.
 
   /// Adds the statistics of further rows that were predicted with the same model.
-  PredictionStats& operator+=(PredictionStats&& other);
+  void add(const PredictionStats& other, unsigned threads);
 };
 
 /// Selects what a Predictor writes for each row: the label alone, or also scores or probabilities.

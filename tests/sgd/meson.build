@@ -8,6 +8,7 @@ sgd_learning_tests = files(
   'data/dense_layout_test.cpp',
   'data/labels_test.cpp',
   'data/line_reader_test.cpp',
+  'data/many_threads_test.cpp',
   'data/standardization_test.cpp',
   'data/train_test_split_test.cpp',
   'data/training_rows_test.cpp',

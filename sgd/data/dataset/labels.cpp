@@ -18,12 +18,30 @@
 namespace hogwild::sgd {
 namespace {
 
+/// Returns `size` zeros. Huge pages shorten this step, which runs on one thread.
+template <class T>
+std::vector<T> make_row_vector(std::size_t size) {
+  std::vector<T> values;
+  reserve_large(values, size);
+  values.resize(size);
+  return values;
+}
+
+/// The first row that has a label, for an error message.
+struct FirstRow {
+  const RowBatch* batch;
+  std::size_t row;
+  float label;
+};
+using FirstRows = std::vector<FirstRow>;
+
 /// Encodes the labels for a model with one output: as +1 and −1 for two classes, or as regression
 /// targets minus their offset. Fails at the first row that has a third class.
-Result<RowLabels> encode_targets(const RowSelection& rows, const LabelEncoding& encoding) {
-  std::vector<float> targets(rows.row_count());
-  Result<void> status;
-  rows.for_each_row([&](const RowBatch& batch, std::size_t row, std::uint64_t number) {
+Result<RowLabels> encode_targets(const RowSelection& rows, const LabelEncoding& encoding,
+                                 unsigned threads) {
+  auto targets = make_row_vector<float>(rows.row_count());
+  const auto encode = [&](FirstRows& strangers, const RowBatch& batch, std::size_t row,
+                          std::uint64_t number) {
     const auto label = static_cast<float>(batch.label[row] - encoding.offset);
     if (encoding.is_regression()) {
       targets[number] = label;
@@ -34,81 +52,92 @@ Result<RowLabels> encode_targets(const RowSelection& rows, const LabelEncoding& 
     // unpredictable order.
     targets[number] =
         static_cast<float>(int{label == encoding.positive()} - int{label == encoding.negative()});
-    const bool is_first_error = targets[number] == 0.0F && status.has_value();
-    if (!is_first_error) return;
-    status = batch.row_error(
+    if (targets[number] == 0.0F && strangers.empty()) strangers.push_back({&batch, row, label});
+  };
+
+  for (const FirstRows& strangers : rows.fold_ranges<FirstRows>(threads, encode)) {
+    if (strangers.empty()) continue;
+    const auto [batch, row, label] = strangers.front();
+    return batch->row_error(
         row, fmt::format("label {}; expected {} or {}, the classes of the training data",
                          format_label(label), format_label(encoding.negative()),
                          format_label(encoding.positive())));
-  });
-
-  if (!status) return std::unexpected(status.error());
+  }
   return RowLabels(std::move(targets));
 }
 
 /// Returns the labels of `rows` that `encoding` lacks, in ascending order. Fails if the known and
 /// the unknown labels together exceed kMaxOutputs.
 Result<std::vector<float>> list_unseen_labels(const RowSelection& rows,
-                                              const LabelEncoding& encoding) {
-  std::set<float> unknown;
-  Result<void> status;
-  rows.for_each_row([&](const RowBatch& batch, std::size_t row, std::uint64_t /*number*/) {
+                                              const LabelEncoding& encoding, unsigned threads) {
+  struct Unseen {
+    std::set<float> labels;
+    FirstRows first_rows;
+  };
+  const auto collect = [&](Unseen& unseen, const RowBatch& batch, std::size_t row, std::uint64_t) {
     batch.for_each_label(row, [&](double exact) {
       const auto label = static_cast<float>(exact);
-      if (!status || encoding.find_output(label) != LabelEncoding::kNoOutput) return;
-      unknown.insert(label);
-      if (encoding.labels.size() + unknown.size() > kMaxOutputs) {
-        status = batch.row_error(row, describe_unfit_class(label));
+      if (encoding.find_output(label) != LabelEncoding::kNoOutput) return;
+      if (unseen.labels.size() <= kMaxOutputs && unseen.labels.insert(label).second) {
+        unseen.first_rows.push_back({&batch, row, label});
       }
     });
-  });
+  };
 
-  if (!status) return std::unexpected(status.error());
-  return std::vector<float>(unknown.begin(), unknown.end());
+  std::set<float> all;
+  for (const Unseen& unseen : rows.fold_ranges<Unseen>(threads, collect)) {
+    for (const auto [batch, row, label] : unseen.first_rows) {
+      all.insert(label);
+      if (encoding.labels.size() + all.size() <= kMaxOutputs) continue;
+      return batch->row_error(row, describe_unfit_class(label));
+    }
+  }
+  return std::vector<float>(all.begin(), all.end());
 }
 
 /// Encodes the labels for a model with several outputs: each row gets the sorted list of the
 /// outputs for which it is positive. Labels that `encoding` lacks are numbered after its outputs.
-Result<RowLabels> encode_outputs(const RowSelection& rows, const LabelEncoding& encoding) {
-  auto unseen_labels = list_unseen_labels(rows, encoding);
+Result<RowLabels> encode_outputs(const RowSelection& rows, const LabelEncoding& encoding,
+                                 unsigned threads) {
+  auto unseen_labels = list_unseen_labels(rows, encoding, threads);
   if (!unseen_labels) return std::unexpected(unseen_labels.error());
   const LabelEncoding unseen{.labels = std::move(*unseen_labels)};
 
   // The outputs of row i are the elements [start[i], start[i + 1]) of `positive`.
-  std::vector<std::uint64_t> start(rows.row_count() + 1);
-  std::vector<std::uint32_t> positive;
-  positive.reserve(rows.row_count());
-  rows.for_each_row([&](const RowBatch& batch, std::size_t row, std::uint64_t number) {
-    batch.for_each_label(row, [&](double exact) {
-      const auto label = static_cast<float>(exact);
-      const std::uint32_t output = encoding.find_output(label);
-      const bool is_known = output != LabelEncoding::kNoOutput;
-      positive.push_back(is_known ? output : encoding.output_count() + unseen.find_output(label));
-    });
-    std::ranges::sort(std::span(positive).subspan(start[number]));
-    start[number + 1] = positive.size();
-  });
+  auto start = make_row_vector<std::uint64_t>(rows.row_count() + 1);
+  rows.for_each_row_in_parallel(
+      threads, [&](const RowBatch& batch, std::size_t row, std::uint64_t number) {
+        batch.for_each_label(row, [&](double /*label*/) { ++start[number + 1]; });
+      });
+  std::partial_sum(start.begin(), start.end(), start.begin());
+
+  auto positive = make_row_vector<std::uint32_t>(start.back());
+  rows.for_each_row_in_parallel(
+      threads, [&](const RowBatch& batch, std::size_t row, std::uint64_t number) {
+        std::uint32_t* const first = positive.data() + start[number];
+        std::uint32_t* last = first;
+        batch.for_each_label(row, [&](double exact) {
+          const auto label = static_cast<float>(exact);
+          const std::uint32_t output = encoding.find_output(label);
+          const bool is_known = output != LabelEncoding::kNoOutput;
+          *last++ = is_known ? output : encoding.output_count() + unseen.find_output(label);
+        });
+        if (encoding.is_multilabel) std::sort(first, last);
+      });
 
   return RowLabels(encoding.output_count(), encoding.is_multilabel, std::move(start),
                    std::move(positive), unseen.labels);
 }
 
-/// Returns the group of each of `rows`.
-std::vector<std::uint32_t> collect_row_groups(const RowSelection& rows) {
-  std::vector<std::uint32_t> groups(rows.row_count());
-  rows.for_each_row([&](const RowBatch& batch, std::size_t row, std::uint64_t number) {
-    groups[number] = batch.row_group(row).value_or(0);
-  });
-  return groups;
-}
-
-/// Returns the sample weight of each of `rows`.
-std::vector<float> collect_row_sample_weights(const RowSelection& rows) {
-  std::vector<float> sample_weights(rows.row_count());
-  rows.for_each_row([&](const RowBatch& batch, std::size_t row, std::uint64_t number) {
-    sample_weights[number] = batch.row_weight(row);
-  });
-  return sample_weights;
+/// Returns get(batch, row) for each of `rows`.
+template <class Value>
+std::vector<Value> collect_by_row(const RowSelection& rows, unsigned threads, const auto& get) {
+  auto values = make_row_vector<Value>(rows.row_count());
+  rows.for_each_row_in_parallel(threads,
+                                [&](const RowBatch& batch, std::size_t row, std::uint64_t number) {
+                                  values[number] = get(batch, row);
+                                });
+  return values;
 }
 
 /// Describes the single label that each row must have under `encoding`, for an error message.
@@ -255,24 +284,29 @@ void RowLabels::set_mean_weight(double mean, double mean_square) {
   mean_squared_weight_ = mean_square;
 }
 
-RowLabels RowLabels::select_rows(std::span<const std::size_t> source) const {
+RowLabels RowLabels::select_rows(std::span<const std::size_t> source, unsigned threads) const {
   // Selects from a vector with one element per row. An unused vector is empty, and stays empty.
   const auto pick = [&]<class T>(const std::vector<T>& from) {
-    std::vector<T> picked(from.empty() ? 0 : source.size());
-    for (std::size_t row = 0; row < picked.size(); ++row) picked[row] = from[source[row]];
+    auto picked = make_row_vector<T>(from.empty() ? 0 : source.size());
+    parallel_for_items(picked.size(), threads,
+                       [&](std::size_t row) { picked[row] = from[source[row]]; });
     return picked;
   };
 
   RowLabels ordered(pick(target_));
   if (output_count_ > 1) {
     // Each row has a list of outputs instead of a target.
-    ordered = RowLabels(output_count_, is_multilabel_, /*start=*/{0}, /*positive=*/{}, unseen_);
-    ordered.start_.reserve(source.size() + 1);
-    ordered.positive_.reserve(positive_.size());
-    for (const std::size_t row : source) {
-      std::ranges::copy(positives(row), std::back_inserter(ordered.positive_));
-      ordered.start_.push_back(ordered.positive_.size());
-    }
+    auto start = make_row_vector<std::uint64_t>(source.size() + 1);
+    parallel_for_items(source.size(), threads,
+                       [&](std::size_t row) { start[row + 1] = positives(source[row]).size(); });
+    std::partial_sum(start.begin(), start.end(), start.begin());
+
+    auto positive = make_row_vector<std::uint32_t>(start.back());
+    parallel_for_items(source.size(), threads, [&](std::size_t row) {
+      std::ranges::copy(positives(source[row]), positive.data() + start[row]);
+    });
+    ordered =
+        RowLabels(output_count_, is_multilabel_, std::move(start), std::move(positive), unseen_);
   }
 
   ordered.set_weights(pick(sample_weight_));
@@ -369,22 +403,31 @@ Result<void> validate_single_labels(const RowBatch& batch, const std::string& ex
   return {};
 }
 
-Result<RowLabels> encode_labels(const RowSelection& rows, const LabelEncoding& encoding) {
-  const char* const expected = describe_required_label(encoding);
-  bool has_sample_weights = false;
-  for (const RowBatch& batch : rows.batches()) {
-    Result<void> valid = validate_weights(batch);
-    if (valid && !encoding.is_multilabel) valid = validate_single_labels(batch, expected);
-    if (!valid) return std::unexpected(valid.error());
-    has_sample_weights |= batch.has_weights();
-  }
+Result<RowLabels> encode_labels(const RowSelection& rows, const LabelEncoding& encoding,
+                                unsigned threads) {
+  const Result<void> valid = rows.validate_batches(threads, [&](const RowBatch& batch) {
+    const Result<void> has_valid_weights = validate_weights(batch);
+    if (!has_valid_weights || encoding.is_multilabel) return has_valid_weights;
+    return validate_single_labels(batch, describe_required_label(encoding));
+  });
+  if (!valid) return std::unexpected(valid.error());
 
-  auto labels = encoding.output_count() == 1 ? encode_targets(rows, encoding)
-                                             : encode_outputs(rows, encoding);
+  auto labels = encoding.output_count() == 1 ? encode_targets(rows, encoding, threads)
+                                             : encode_outputs(rows, encoding, threads);
   if (!labels) return labels;
 
-  if (rows.has_groups()) labels->set_groups(collect_row_groups(rows));
-  if (has_sample_weights) labels->set_weights(collect_row_sample_weights(rows));
+  if (rows.has_groups()) {
+    const auto get_group = [](const RowBatch& batch, std::size_t row) {
+      return batch.row_group(row).value_or(0);
+    };
+    labels->set_groups(collect_by_row<std::uint32_t>(rows, threads, get_group));
+  }
+  if (rows.has_weights()) {
+    const auto get_weight = [](const RowBatch& batch, std::size_t row) {
+      return batch.row_weight(row);
+    };
+    labels->set_weights(collect_by_row<float>(rows, threads, get_weight));
+  }
   return labels;
 }
 

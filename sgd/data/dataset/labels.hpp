@@ -146,7 +146,8 @@ class RowLabels {
   [[nodiscard]] double majority_fraction() const;
   /// Returns the labels, weights and groups of the rows source[0], source[1], … in that order.
   /// REQUIRES: each index is below row_count().
-  [[nodiscard]] RowLabels select_rows(std::span<const std::size_t> source) const;
+  [[nodiscard]] RowLabels select_rows(std::span<const std::size_t> source,
+                                      unsigned threads = 1) const;
 
   friend bool operator==(const RowLabels&, const RowLabels&) = default;
 
@@ -182,7 +183,7 @@ class RowLabels {
 /// Errors: a row with no label or several, unless multilabel; an unknown label in a binary problem;
 /// more than kMaxOutputs distinct labels; a negative or non-finite weight.
 [[nodiscard]] Result<RowLabels> encode_labels(const RowSelection& rows,
-                                              const LabelEncoding& encoding);
+                                              const LabelEncoding& encoding, unsigned threads = 1);
 
 /// Returns the error message for a `label` that cannot be a class: either its magnitude exceeds
 /// kMaxClassLabel, or there are already kMaxOutputs other classes.

@@ -77,14 +77,14 @@ void for_each_entry(std::span<const SampledRow> rows, const FeatureIndex& index,
                     const Visit& visit) {
   constexpr std::size_t kEntriesPerTask = 1U << 16U;
 
-  // starts[i] is the number of values in the rows before row i.
-  std::vector<std::size_t> starts{0};
-  for (const auto [batch, row] : rows) {
-    starts.push_back(starts.back() + batch->rows.values(row).size());
-  }
+  const auto count_entries = [](std::span<const SampledRow> some) {
+    std::size_t count = 0;
+    for (const auto [batch, row] : some) count += batch->rows.values(row).size();
+    return count;
+  };
 
   const auto visit_rows = [&](std::size_t first, std::size_t last, OrderedTicket& ticket) {
-    Array<IndexedSampleEntry> buffer(starts[last] - starts[first]);
+    Array<IndexedSampleEntry> buffer(count_entries(rows.subspan(first, last - first)));
     const auto entries =
         look_up_sample_entries(rows.subspan(first, last - first), index, buffer.data());
 
@@ -96,7 +96,9 @@ void for_each_entry(std::span<const SampledRow> rows, const FeatureIndex& index,
     return Result<void>();
   };
 
-  const std::size_t rows_per_task = 1 + kEntriesPerTask * rows.size() / (starts.back() + 1);
+  // A few rows suffice to choose the size of the tasks.
+  const auto few = rows.first(std::min<std::size_t>(rows.size(), 256));
+  const std::size_t rows_per_task = 1 + kEntriesPerTask * few.size() / (count_entries(few) + 1);
   parallel_for_ranges_ordered(rows.size(), rows_per_task, threads, visit_rows).value();
 }
 
@@ -118,12 +120,12 @@ std::vector<std::uint32_t> rank_features(const RowSelection& rows, const Feature
   }
 
   // Count each feature in a sample. To save memory, `ranks` holds these counts for now.
-  const std::vector<SampledRow> sample = sample_rows(rows, kCountedRows);
+  const std::vector<SampledRow> sample = sample_rows(rows, kCountedRows, threads);
   for_each_entry(sample, sums.slots, threads,
                  [&](std::uint32_t slot, double, double) { ++ranks[slot]; });
 
   const std::uint64_t rare_rank_count = std::min(rows.row_count(), occurring_features);
-  for (std::size_t i = 0; i < ranks.size(); ++i) {
+  parallel_for_items(ranks.size(), threads, [&](std::size_t i) {
     const std::size_t count = std::min<std::size_t>(ranks[i], sample.size());
     const bool is_frequent = count > 1;
 
@@ -133,7 +135,7 @@ std::vector<std::uint32_t> rank_features(const RowSelection& rows, const Feature
         sums.totals[i].min_shuffle_key * rare_rank_count >> FeatureTotal::kKeyBits;
     ranks[i] =
         static_cast<std::uint32_t>(is_frequent ? sample.size() - count : sample.size() + first_use);
-  }
+  });
   return ranks;
 }
 
@@ -152,8 +154,15 @@ std::vector<std::uint32_t> convert_ranks_to_positions(std::vector<std::uint32_t>
 std::vector<FeatureSize> order_features(const RowSelection& rows, const FeatureTotals& sums,
                                         unsigned threads) {
   constexpr std::size_t kSlotsPerTask = 1 << 16;
-  std::vector<FeatureSize> features(
-      static_cast<std::size_t>(std::ranges::count_if(sums.totals.span(), &FeatureTotal::occurs)));
+  const auto counts = parallel_map_ranges(
+      sums.totals.size(), kSlotsPerTask, threads, [&](std::size_t first, std::size_t last) {
+        return std::ranges::count_if(sums.totals.span().subspan(first, last - first),
+                                     &FeatureTotal::occurs);
+      });
+  const auto count = static_cast<std::size_t>(std::reduce(counts.begin(), counts.end()));
+  std::vector<FeatureSize> features;
+  reserve_large(features, count);
+  features.resize(count);
   if (features.empty()) return {};
 
   const std::vector<std::uint32_t> positions =
@@ -182,11 +191,16 @@ std::vector<FeatureSize> order_features(const RowSelection& rows, const FeatureT
 }
 
 /// Returns the scale exponent for the median norm of the non-empty rows of `sample`.
-std::int32_t choose_scale_exponent(std::span<const SampledRow> sample) {
-  std::vector<double> norms;
-  for (const auto [batch, row] : sample) {
-    if (const double norm = l2_norm(batch->rows.values(row)); norm > 0.0) norms.push_back(norm);
-  }
+std::int32_t choose_scale_exponent(std::span<const SampledRow> sample, unsigned threads) {
+  constexpr std::size_t kRowsPerTask = 4096;
+  std::vector<double> norms(sample.size());
+  parallel_for_ranges(sample.size(), kRowsPerTask, threads,
+                      [&](std::size_t first, std::size_t last) {
+                        for (std::size_t i = first; i < last; ++i) {
+                          norms[i] = l2_norm(sample[i].batch->rows.values(sample[i].row));
+                        }
+                      });
+  std::erase(norms, 0.0);
   if (norms.empty()) return 0;
 
   const auto median = norms.begin() + std::ssize(norms) / 2;
@@ -272,10 +286,12 @@ void sketch_columns(std::span<const SampledRow> pilot, std::span<const SampledRo
 
 /// Completes `summary` with the distributions of its most frequent features in a sample of `rows`.
 void survey_sample(const RowSelection& rows, unsigned threads, ColumnSummary& summary) {
-  const std::vector<SampledRow> sample = sample_rows(rows, summary.sampled_rows);
+  const std::vector<SampledRow> sample = sample_rows(rows, summary.sampled_rows, threads);
 
   // If rows are longer than 1, find the power of two that shrinks a typical row to at most 1.
-  if (summary.max_norm > kUnitRowNorm) summary.scale_exponent = choose_scale_exponent(sample);
+  if (summary.max_norm > kUnitRowNorm) {
+    summary.scale_exponent = choose_scale_exponent(sample, threads);
+  }
 
   double total_sample_weight = 0.0;
   for (const auto [batch, row] : sample) total_sample_weight += batch->row_weight(row);
@@ -298,7 +314,8 @@ void survey_sample(const RowSelection& rows, unsigned threads, ColumnSummary& su
     summary.entries.push_back(to_entry_stats(each, total_sample_weight));
   }
 
-  sketch_columns(sample_rows(rows, kPilotRows), sample, total_sample_weight, threads, summary);
+  sketch_columns(sample_rows(rows, kPilotRows, threads), sample, total_sample_weight, threads,
+                 summary);
   for (std::uint32_t j = 0; j < summary.entries.size(); ++j) {
     add_missed_outlier(j, extremes[j], summary);
   }
@@ -470,18 +487,28 @@ void combine_sketches(std::span<const ColumnSummary* const> parts, ColumnSummary
   }
 }
 
-/// Sets the mean and the mean square of the sample weights of `rows` in `summary`.
-void summarize_row_sample_weights(const RowSelection& rows, ColumnSummary& summary) {
+struct SampleWeightSums {
+  std::uint64_t positive_rows = 0;
   double sum = 0.0;
   double squares = 0.0;
-  rows.for_each_row([&](const RowBatch& batch, std::size_t row, std::uint64_t /*number*/) {
-    const double sample_weight = batch.row_weight(row);
-    sum += sample_weight;
-    squares += sample_weight * sample_weight;
-  });
+};
 
-  summary.mean_weight = sum / static_cast<double>(summary.rows);
-  summary.mean_squared_weight = squares / static_cast<double>(summary.rows);
+SampleWeightSums sum_sample_weights(const RowSelection& rows, unsigned threads) {
+  const auto count = static_cast<double>(rows.row_count());
+  if (!rows.has_weights()) return {rows.row_count(), count, count};
+
+  const auto add = [](SampleWeightSums& part, const RowBatch& batch, std::size_t row,
+                      std::uint64_t) {
+    const double sample_weight = batch.row_weight(row);
+    part.positive_rows += sample_weight > 0.0 ? 1U : 0U;
+    part.sum += sample_weight;
+    part.squares += sample_weight * sample_weight;
+  };
+  SampleWeightSums all;
+  for (const SampleWeightSums& part : rows.fold_ranges<SampleWeightSums>(threads, add)) {
+    all = {all.positive_rows + part.positive_rows, all.sum + part.sum, all.squares + part.squares};
+  }
+  return all;
 }
 
 /// Returns how many of the rows of `summary` to sample. They are the fraction `share` of the data,
@@ -533,25 +560,31 @@ std::int32_t to_scale_exponent(double norm) {
   return std::min(0, -1 - std::ilogb(norm / kUnitRowNorm));
 }
 
-std::vector<SampledRow> sample_rows(const RowSelection& rows, std::uint64_t count) {
-  std::uint64_t candidates = 0;
-  rows.for_each_row([&](const RowBatch& batch, std::size_t row, std::uint64_t /*number*/) {
-    candidates += batch.row_weight(row) > 0.0F ? 1U : 0U;
-  });
-
+std::vector<SampledRow> sample_rows(const RowSelection& rows, std::uint64_t count,
+                                    unsigned threads) {
   // The keys are uniform hashes, so the fraction count / candidates of them is at most `max_key`.
+  const std::uint64_t candidates = sum_sample_weights(rows, threads).positive_rows;
   const std::uint64_t max_key = candidates <= count ? UINT64_MAX : UINT64_MAX / candidates * count;
-  std::vector<SampledRow> sample;
-  rows.for_each_row([&](const RowBatch& batch, std::size_t row, std::uint64_t number) {
-    if (row_key(number) <= max_key && batch.row_weight(row) > 0.0F) sample.push_back({&batch, row});
-  });
+
+  using Sample = std::vector<SampledRow>;
+  const auto pick = [=](Sample& part, const RowBatch& batch, std::size_t row,
+                        std::uint64_t number) {
+    if (row_key(number) <= max_key && batch.row_weight(row) > 0.0F) part.push_back({&batch, row});
+  };
+  Sample sample;
+  sample.reserve(std::min(candidates, 2 * count));
+  for (const Sample& part : rows.fold_ranges<Sample>(threads, pick)) {
+    sample.insert(sample.end(), part.begin(), part.end());
+  }
   return sample;
 }
 
 ColumnSummary summarize_columns(const RowSelection& rows, unsigned threads, double share) {
   ColumnSummary summary{.rows = rows.row_count(), .nonzeros = rows.nonzero_count()};
   if (summary.rows == 0) return summary;
-  summarize_row_sample_weights(rows, summary);
+  const SampleWeightSums weights = sum_sample_weights(rows, threads);
+  summary.mean_weight = weights.sum / static_cast<double>(summary.rows);
+  summary.mean_squared_weight = weights.squares / static_cast<double>(summary.rows);
 
   // Measure all rows. The totals are large, so this scope frees them before the next step.
   {

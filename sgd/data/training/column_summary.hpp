@@ -94,7 +94,8 @@ struct SampledRow {
 };
 
 /// Returns about `count` random `rows` with a positive sample weight, or all if there are fewer.
-[[nodiscard]] std::vector<SampledRow> sample_rows(const RowSelection& rows, std::uint64_t count);
+[[nodiscard]] std::vector<SampledRow> sample_rows(const RowSelection& rows, std::uint64_t count,
+                                                  unsigned threads);
 
 /// Returns the statistics of `rows`, which are about the fraction `share` of the data. Neither the
 /// result nor the bound on the memory depends on `threads`.

@@ -6,6 +6,7 @@
 #include <atomic>
 #include <boost/sort/pdqsort/pdqsort.hpp>
 #include <mutex>
+#include <numeric>
 #include <span>
 #include <utility>
 
@@ -249,7 +250,7 @@ class MatrixWriter {
       parallel_for(buckets_per_batch_, threads, [this](std::size_t i) {
         sort_bucket(bucket_starts_[i], bucket_starts_[i + 1]);
       });
-      labels = labels.select_rows(row_numbers_.span());
+      labels = labels.select_rows(row_numbers_.span(), options_.threads);
     }
 
     if (options_.split == DataSplit::kTrain) {
@@ -293,13 +294,14 @@ class MatrixWriter {
       return all;
     }
 
-    std::uint64_t kept = 0;
-    selection_.for_each_row([&](const RowBatch& batch, std::size_t row, std::uint64_t /*number*/) {
+    const auto count = [&](std::uint64_t& kept, const RowBatch& batch, std::size_t row,
+                           std::uint64_t /*number*/) {
       batch.rows.for_each_nonzero(row, [&](std::uint32_t id, float /*value*/) {
         kept += index.to_index(id) != FeatureIndex::kNoIndex ? 1U : 0U;
       });
-    });
-    return kept;
+    };
+    const auto counts = selection_.fold_ranges<std::uint64_t>(options_.threads, count);
+    return std::reduce(counts.begin(), counts.end());
   }
 
   /// Returns the number of buckets for shuffling `entries` values. It is a compromise: small
@@ -489,13 +491,15 @@ class MatrixWriter {
 // Returns the rows that options.holdout sets aside for testing separately from the others.
 Result<EncodedRows> encode_rows(Batches batches, const Encoding& encoding, RowStore& store,
                                 const EncodeOptions& options) {
-  const RowSelection kept(batches, options.holdout, DataSplit::kTrain, options.first_row);
-  const RowSelection held_out(batches, options.holdout, DataSplit::kTest, options.first_row);
+  const RowSelection kept(batches, options.holdout, DataSplit::kTrain, options.first_row,
+                          options.threads);
+  const RowSelection held_out(batches, options.holdout, DataSplit::kTest, options.first_row,
+                              options.threads);
 
   // Encode the labels first, and then free all parts of the batches but their names and matrices.
-  auto kept_labels = encode_labels(kept, encoding.labels);
+  auto kept_labels = encode_labels(kept, encoding.labels, options.threads);
   if (!kept_labels) return std::unexpected(kept_labels.error());
-  auto held_out_labels = encode_labels(held_out, encoding.labels);
+  auto held_out_labels = encode_labels(held_out, encoding.labels, options.threads);
   if (!held_out_labels) return std::unexpected(held_out_labels.error());
   for (RowBatch& batch : batches) {
     batch = {.name = std::move(batch.name), .rows = std::move(batch.rows)};

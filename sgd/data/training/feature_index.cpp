@@ -46,11 +46,12 @@ void FeatureIndex::build_table(std::size_t table_size, unsigned threads) {
     std::fill_n(&indices_[first], last - first, kNoIndex);
   });
 
-  parallel_for_ranges(size(), kSlotsPerTask, threads, [&](std::size_t first, std::size_t last) {
-    for (std::size_t i = first; i < last; ++i) {
-      indices_[features_[i]] = static_cast<std::uint32_t>(i);
-    }
-  });
+  parallel_for_ranges(size(), kCheapItemsPerTask, threads,
+                      [&](std::size_t first, std::size_t last) {
+                        for (std::size_t i = first; i < last; ++i) {
+                          indices_[features_[i]] = static_cast<std::uint32_t>(i);
+                        }
+                      });
 }
 
 /// Builds a bitmap of the ids. The slot of an id in ids_ and indices_ is the number of set bits

@@ -17,7 +17,8 @@ namespace {
 constexpr std::uint64_t kEntriesPerSlot = 32;
 
 /// Returns the features in the batches of `rows` in ascending order. All are below `id_count`.
-std::vector<std::uint32_t> list_features(const RowSelection& rows, std::uint32_t id_count) {
+std::vector<std::uint32_t> list_features(const RowSelection& rows, std::uint32_t id_count,
+                                         unsigned threads) {
   std::vector<std::uint32_t> ids;
 
   // If a list of all entries, at 32 bits each, is smaller than a bitmap of the ids, sort that list.
@@ -29,12 +30,24 @@ std::vector<std::uint32_t> list_features(const RowSelection& rows, std::uint32_t
     return {ids.begin(), std::unique(ids.begin(), ids.end())};
   }
 
-  // Otherwise, mark the ids in a bitmap.
-  std::vector<std::uint64_t> words(id_count / 64 + 1);
-  for (const RowBatch& batch : rows.batches()) {
-    for (const std::uint32_t id : batch.rows.all_features()) {
-      words[id / 64] |= std::uint64_t{1} << (id % 64);
+  // Otherwise, mark the ids in a bitmap. Each thread has its own, as far as these are affordable.
+  const std::size_t word_count = id_count / 64 + 1;
+  std::vector<std::vector<std::uint64_t>> bitmaps(std::clamp<std::size_t>(
+      std::min(rows.nonzero_count() / kEntriesPerSlot / word_count, rows.batches().size()), 1,
+      threads));
+  parallel_for(bitmaps.size(), threads, [&](std::size_t part) {
+    std::vector<std::uint64_t> bitmap(word_count);
+    for (std::size_t i = part; i < rows.batches().size(); i += bitmaps.size()) {
+      for (const std::uint32_t id : rows.batches()[i].rows.all_features()) {
+        bitmap[id / 64] |= std::uint64_t{1} << (id % 64);
+      }
     }
+    bitmaps[part] = std::move(bitmap);
+  });
+
+  std::vector<std::uint64_t>& words = bitmaps.front();
+  for (const std::vector<std::uint64_t>& bitmap : bitmaps) {
+    std::ranges::transform(words, bitmap, words.begin(), std::bit_or());
   }
 
   // List the set bits. `bits &= bits - 1` clears the lowest of them.
@@ -54,17 +67,34 @@ void add_total(const FeatureTotal& part, FeatureTotal& total) {
   total.count += part.count;
 }
 
+/// Returns the total of a single entry.
+FeatureTotal to_total(float value, std::uint32_t shuffle_key) {
+  const double square = double{value} * double{value};
+  return {.squares = square,
+          .extreme = value,
+          .min_shuffle_key = shuffle_key,
+          .count = square > 0.0 ? 1U : 0U};
+}
+
+/// Training visits the rows by ascending key. Each total keeps its least key, from which
+/// rank_features() learns when the feature is first used.
+std::uint32_t to_shuffle_key(std::uint64_t row_number) {
+  return static_cast<std::uint32_t>(row_key(row_number) >> (64 - FeatureTotal::kKeyBits));
+}
+
+/// A total may span two cache lines, so this requests its first and its last field.
+[[gnu::always_inline]] inline void prefetch_total(const FeatureTotal& total) {
+  __builtin_prefetch(&total.squares, 1);
+  __builtin_prefetch(&total.count, 1);
+}
+
 /// Adds the sparse batch `index` of `rows` to the totals of the features in `sums`. For each entry
 /// of the batch, `slots` has the position of its feature in sums.totals.
 void add_sparse_batch(const RowSelection& rows, std::size_t index,
                       std::span<const std::uint32_t> slots, FeatureTotals& sums) {
   rows.for_each_row(index, [&](const RowBatch& batch, std::size_t row, std::uint64_t number) {
     FeatureTotal* const totals = sums.totals.data();
-
-    // Training visits the rows by ascending key. Each total keeps its least key, from which
-    // rank_features() learns when the feature is first used.
-    const auto shuffle_key =
-        static_cast<std::uint32_t>(row_key(number) >> (64 - FeatureTotal::kKeyBits));
+    const std::uint32_t shuffle_key = to_shuffle_key(number);
     // A row with the sample weight 0 adds only zeros, but still marks its features as occurring.
     const float factor = batch.row_weight(row) > 0.0F ? 1.0F : 0.0F;
 
@@ -75,21 +105,10 @@ void add_sparse_batch(const RowSelection& rows, std::size_t index,
 
     double squared_norm = 0.0;
     for (std::size_t i = 0; i < values.size(); ++i) {
-      if (prefetches) {
-        // A total may span two cache lines, so request its first and its last field.
-        const FeatureTotal& ahead = totals[row_slots[i + FeatureIndex::kPrefetchDistance]];
-        __builtin_prefetch(&ahead.squares, 1);
-        __builtin_prefetch(&ahead.count, 1);
-      }
-
-      const float value = values[i] * factor;
-      const double square = double{value} * double{value};
-      const FeatureTotal entry{.squares = square,
-                               .extreme = value,
-                               .min_shuffle_key = shuffle_key,
-                               .count = square > 0.0 ? 1U : 0U};
+      if (prefetches) prefetch_total(totals[row_slots[i + FeatureIndex::kPrefetchDistance]]);
+      const FeatureTotal entry = to_total(values[i] * factor, shuffle_key);
       add_total(entry, totals[row_slots[i]]);
-      squared_norm += square;
+      squared_norm += entry.squares;
     }
     sums.max_norm = std::max(sums.max_norm, std::sqrt(squared_norm));
   });
@@ -147,7 +166,7 @@ TotalsTablePlan plan_totals_tables(const RowSelection& rows, unsigned threads) {
   const std::uint64_t affordable_slots = rows.nonzero_count() / kEntriesPerSlot;
   const bool is_compact = id_count > affordable_slots;
   FeatureIndex slots =
-      is_compact ? FeatureIndex::from_features(list_features(rows, id_count), threads)
+      is_compact ? FeatureIndex::from_features(list_features(rows, id_count, threads), threads)
                  : FeatureIndex::from_features(make_consecutive_features(id_count).span());
 
   const std::uint64_t affordable_tables = affordable_slots / (slots.size() + 1);
@@ -157,38 +176,134 @@ TotalsTablePlan plan_totals_tables(const RowSelection& rows, unsigned threads) {
   return {.slots = std::move(slots), .is_compact = is_compact, .table_count = table_count};
 }
 
+/// Lets one of several threads add sparse rows to a table that they share.
+///
+/// The threads divide the features among them, in *stripes* of consecutive ids. Each thread reads
+/// all entries, which is cheap, but looks up and adds only those of its own stripes, which misses
+/// the cache. Every feature is still summed in the order of the rows, as by a single thread.
+class StripeSummer {
+ public:
+  /// Creates the summer `number` of `count`, which is a power of two.
+  StripeSummer(const TotalsTablePlan& plan, std::size_t number, std::size_t count,
+               std::span<FeatureTotal> totals)
+      : plan_(plan), number_(number), mask_(count - 1), totals_(totals) {}
+
+  /// Adds this summer's entries of the batch `index`, as add_sparse_batch() would.
+  void add_batch(const RowSelection& rows, std::size_t index) {
+    const RowMatrix& matrix = rows.batches()[index].rows;
+    const std::span<const std::uint64_t> starts = matrix.starts();
+    const std::span<const std::uint32_t> all_ids = matrix.all_features();
+    const std::span<const float> all_values = matrix.all_values();
+    const Array<std::size_t> own = find_own_entries(all_ids);
+
+    // Give the entries their rows' keys, and skip those of rows that are not selected.
+    Array<std::uint32_t> ids(own.size());
+    Array<Entry> entries(own.size());
+    std::size_t count = 0;
+    const std::size_t* next = own.data();
+    rows.for_each_row(index, [&](const RowBatch& batch, std::size_t row, std::uint64_t number) {
+      const std::uint32_t shuffle_key = to_shuffle_key(number);
+      const float factor = batch.row_weight(row) > 0.0F ? 1.0F : 0.0F;
+      while (*next < starts[row]) ++next;
+      for (; *next < starts[row + 1]; ++next, ++count) {
+        ids[count] = all_ids[*next];
+        entries[count] = {all_values[*next] * factor, shuffle_key};
+      }
+    });
+
+    const Array<std::uint32_t> slots =
+        plan_.is_compact ? plan_.slots.to_indices(ids.span().first(count)) : std::move(ids);
+    for (std::size_t i = 0; i < count; ++i) {
+      prefetch_total(totals_[slots[std::min(i + FeatureIndex::kPrefetchDistance, count - 1)]]);
+      add_total(to_total(entries[i].value, entries[i].shuffle_key), totals_[slots[i]]);
+    }
+  }
+
+ private:
+  /// Few totals of such a stripe share a cache line with those of another thread.
+  static constexpr std::uint32_t kStripeIds = 64;
+
+  struct Entry {
+    float value;
+    std::uint32_t shuffle_key;
+  };
+
+  /// Returns the positions of the `ids` that are in this summer's stripes, and then SIZE_MAX.
+  [[nodiscard]] Array<std::size_t> find_own_entries(std::span<const std::uint32_t> ids) const {
+    Array<std::size_t> positions(ids.size() + 1);
+    std::size_t* end = positions.data();
+    const std::size_t mask = mask_;  // The stores below could alias the members.
+    const std::size_t number = number_;
+    for (std::size_t i = 0; i < ids.size(); ++i) {
+      *end = i;  // The next entry overwrites a foreign one. A branch would be unpredictable.
+      end += (ids[i] / kStripeIds & mask) == number ? 1 : 0;
+    }
+
+    *end++ = SIZE_MAX;
+    positions.truncate(static_cast<std::size_t>(end - positions.data()));
+    return positions;
+  }
+
+  const TotalsTablePlan& plan_;
+  std::size_t number_;
+  std::size_t mask_;
+  std::span<FeatureTotal> totals_;
+};
+
+/// Returns the largest norm in the sparse batch `index`, rounded as in add_sparse_batch().
+double measure_max_norm(const RowSelection& rows, std::size_t index) {
+  double max_square = 0.0;
+  rows.for_each_row(index, [&](const RowBatch& batch, std::size_t row, std::uint64_t /*number*/) {
+    double square = 0.0;
+    for (const double value : batch.rows.values(row)) square += value * value;
+    if (batch.row_weight(row) > 0.0F) max_square = std::max(max_square, square);
+  });
+  return std::sqrt(max_square);
+}
+
+/// Adds the sparse `batches` of `rows` to `sums`, on `threads` threads, which is a power of two.
+void add_batches_in_stripes(const RowSelection& rows, std::span<const std::size_t> batches,
+                            const TotalsTablePlan& plan, unsigned threads, FeatureTotals& sums) {
+  std::vector<double> max_norms(batches.size());
+  parallel_for(threads, threads, [&](std::size_t thread) {
+    StripeSummer summer(plan, thread, threads, sums.totals.span());
+    for (std::size_t i = 0; i < batches.size(); ++i) {
+      summer.add_batch(rows, batches[i]);
+      if (i % threads == thread) max_norms[i] = measure_max_norm(rows, batches[i]);
+    }
+  });
+  sums.max_norm = std::ranges::max(max_norms);
+}
+
 /// Returns one of plan.table_count tables of partial totals per feature. The batches are dealt out
 /// in turn: of 4 tables, number 1 sums the batches 1, 5, 9, … A feature's slot is its position in
-/// the table.
+/// the table. `threads` is a power of two.
 FeatureTotals fill_totals_table(const RowSelection& rows, const TotalsTablePlan& plan,
                                 std::size_t table_number, unsigned threads) {
   FeatureTotals sums{.totals = Array<FeatureTotal>(plan.slots.size())};
-  std::ranges::fill(sums.totals.span(), FeatureTotal());
+  parallel_for_items(sums.totals.size(), threads,
+                     [&](std::size_t slot) { sums.totals[slot] = {}; });
 
-  const auto add_batch = [&](std::size_t offset, std::size_t /*last*/, OrderedTicket& ticket) {
-    const std::size_t batch_number = table_number + offset;
-    const RowMatrix& matrix = rows.batches()[batch_number].rows;
+  std::vector<std::size_t> batches;
+  for (std::size_t i = table_number; i < rows.batches().size(); i += plan.table_count) {
+    batches.push_back(i);
+  }
+  const auto is_dense = [&](std::size_t batch) { return rows.batches()[batch].rows.is_dense(); };
+  if (threads > 1 && batches.size() > 1 && std::ranges::none_of(batches, is_dense)) {
+    add_batches_in_stripes(rows, batches, plan, threads, sums);
+    return sums;
+  }
 
-    // The feature ids serve as slots, unless the table is compact, which means that it
-    // omits unused ids.
-    std::span<const std::uint32_t> slots = matrix.all_features();
-    Array<std::uint32_t> compact_slots;
+  for (const std::size_t batch : batches) {
+    // The feature ids serve as slots, unless the table is compact and so omits unused ids.
+    const std::span<const std::uint32_t> ids = rows.batches()[batch].rows.all_features();
+    const auto add = is_dense(batch) ? add_dense_batch : add_sparse_batch;
     if (plan.is_compact) {
-      compact_slots = plan.slots.to_indices(matrix.all_features());
-      slots = compact_slots.span();
+      add(rows, batch, plan.slots.to_indices(ids).span(), sums);
+    } else {
+      add(rows, batch, ids, sums);
     }
-
-    // The lookups above run in parallel. The ticket waits for all earlier batches, so `sums` needs
-    // no lock, and its rounding is reproducible.
-    const auto add = matrix.is_dense() ? add_dense_batch : add_sparse_batch;
-    if (ticket.wait()) add(rows, batch_number, slots, sums);
-    return Result<void>();
-  };
-
-  // This calls add_batch() with the offsets 0, step, 2·step, … No call can fail.
-  parallel_for_ranges_ordered(rows.batches().size() - table_number, /*step=*/plan.table_count,
-                              threads, add_batch)
-      .value();
+  }
   return sums;
 }
 
@@ -199,9 +314,10 @@ FeatureTotals fill_totals_table(const RowSelection& rows, const TotalsTablePlan&
 FeatureTotals sum_features(const RowSelection& rows, unsigned threads) {
   TotalsTablePlan plan = plan_totals_tables(rows, threads);
 
-  // A compact table omits unused ids, so its slots must be looked up. If threads are spare, a
-  // second thread per table does that while the first thread adds.
-  const unsigned threads_per_table = plan.is_compact && threads >= 2 * plan.table_count ? 2 : 1;
+  // Spare threads share a table. Beyond this limit, they would mostly read each other's entries.
+  constexpr std::size_t kMaxThreadsPerTable = 16;
+  const auto threads_per_table = static_cast<unsigned>(
+      std::bit_floor(std::clamp<std::size_t>(threads / plan.table_count, 1, kMaxThreadsPerTable)));
 
   // Fill the tables in parallel, but merge them in order, so that the rounding is reproducible.
   FeatureTotals all;

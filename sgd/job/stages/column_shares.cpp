@@ -10,6 +10,8 @@
 #include <set>
 #include <utility>
 
+#include "sgd/base/parallel.hpp"
+
 namespace hogwild::sgd {
 namespace {
 
@@ -329,18 +331,44 @@ std::size_t ColumnContributions::moment_count() const {
   return names_.empty() ? 0 : 1 + names_.size() * (names_.size() + weights_.output_count());
 }
 
-void ColumnContributions::add_moments(const TrainingRows& rows, RowSpan span,
-                                      std::span<double> moments) const {
-  // Split the scores of a sample of the rows into one contribution per column, and add their sums
-  // and products to `moments`. compute_shares() derives the columns' importance from the total.
+// Splits the scores of a sample of the rows into one contribution per column, and adds their sums
+// and products to `moments`. compute_shares() derives the columns' importance from the total.
+void ColumnContributions::add_moments(const TrainingRows& rows, RowSpan span, double span_weight,
+                                      unsigned threads, std::span<double> moments) const {
+  constexpr std::size_t kRowsPerTask = 2048;
   if (names_.empty()) return;
+
+  const auto add_range = [&](std::size_t first, std::size_t last, OrderedTicket& turn) {
+    const std::vector<double> sums =
+        sum_sampled_rows(rows, span, span_weight, {span.first + first, span.first + last});
+    if (turn.wait()) std::ranges::transform(moments, sums, moments.begin(), std::plus());
+    return Result<void>();
+  };
+  const bool has_equal_weights = rows.labels().weights().empty();
+  const auto candidates =
+      has_equal_weights ? static_cast<std::size_t>(find_cutoff(span, 1.0)) : span.count();
+  parallel_for_ranges_ordered(candidates, kRowsPerTask, threads, add_range).value();
+}
+
+/// Returns the position in `span` below which a row with the `relative_weight` is sampled.
+///
+/// That samples about one row in `stride_`, and rows with a larger sample weight more often. The
+/// rows are shuffled, so no random number is needed: a row is among the first `cutoff` rows of the
+/// span with the probability cutoff/count ≈ relative_weight/stride.
+double ColumnContributions::find_cutoff(RowSpan span, double relative_weight) const {
+  const auto count = static_cast<double>(span.count());
+  if (stride_ <= 1) return count;
+  return std::min(count, std::ceil(relative_weight * count / static_cast<double>(stride_)));
+}
+
+/// Returns the moments of the sampled rows in `range`, which is a part of `span`.
+std::vector<double> ColumnContributions::sum_sampled_rows(const TrainingRows& rows, RowSpan span,
+                                                          double span_weight, RowSpan range) const {
   const std::size_t columns = names_.size();
   const std::size_t outputs = weights_.output_count();
   const auto count = static_cast<double>(span.count());
-  const auto stride = static_cast<double>(stride_);
-  double span_weight = 0.0;
-  for (std::uint64_t i = 0; i < span.count(); ++i) span_weight += rows.weight(span.first + i);
-  const ContributionMoments total(moments, columns);
+  std::vector<double> moments(moment_count());
+  const ContributionMoments<double> total(moments, columns);
 
   // The contributions of the current row, of the shape [outputs, columns]. They consist of the
   // scores of its features, and of the effects that move from the crosses to their columns.
@@ -356,15 +384,9 @@ void ColumnContributions::add_moments(const TrainingRows& rows, RowSpan span,
   };
 
   RunRowDecoder::Buffer buffer{DecodedRow(run_terms_->layout())};
-  for (std::uint64_t row = span.first; row < span.first + span.count(); ++row) {
+  for (std::uint64_t row = range.first; row < range.last; ++row) {
     if (rows.weight(row) == 0.0) continue;
-
-    // Sample about one row in `stride`, and rows with a larger sample weight more often. The rows
-    // are shuffled, so no random number is needed: a row is among the first `cutoff` rows of the
-    // span with the probability cutoff/count ≈ relative_weight/stride.
-    const double relative_weight = rows.weight(row) * count / span_weight;
-    const double cutoff =
-        stride <= 1.0 ? count : std::min(count, std::ceil(relative_weight * count / stride));
+    const double cutoff = find_cutoff(span, rows.weight(row) * count / span_weight);
     if (static_cast<double>(row - span.first) >= cutoff) continue;
 
     std::ranges::fill(contributions, 0.0);
@@ -375,6 +397,7 @@ void ColumnContributions::add_moments(const TrainingRows& rows, RowSpan span,
     const double sample_weight = rows.weight(row) * count / cutoff;
     add_row_contributions(contributions, columns, sample_weight, total);
   }
+  return moments;
 }
 
 std::vector<ColumnShare> ColumnContributions::compute_shares(

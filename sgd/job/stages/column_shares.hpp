@@ -38,11 +38,17 @@ class ColumnContributions {
   /// Estimates the moments of the shuffled rows in `span` from a sample, and adds them to
   /// `moments`. All rows of the run together give one sample, however they are divided.
   /// REQUIRES: `rows` are loaded, and `moments` has moment_count() elements.
-  void add_moments(const TrainingRows& rows, RowSpan span, std::span<double> moments) const;
+  /// `span_weight` is the total sample weight of the rows in `span`.
+  void add_moments(const TrainingRows& rows, RowSpan span, double span_weight, unsigned threads,
+                   std::span<double> moments) const;
   /// Returns the shares in descending order, or none if `moments` do not fit this model.
   [[nodiscard]] std::vector<ColumnShare> compute_shares(std::span<const double> moments) const;
 
  private:
+  [[nodiscard]] double find_cutoff(RowSpan span, double relative_weight) const;
+  [[nodiscard]] std::vector<double> sum_sampled_rows(const TrainingRows& rows, RowSpan span,
+                                                     double span_weight, RowSpan range) const;
+
   const Weights& weights_;
   std::optional<RunTerms> run_terms_;
   std::vector<std::string> names_;  ///< The measured columns. The last stands for all others.

@@ -184,7 +184,7 @@ class Finalizer {
     set_test_results(
         sum_test_metrics(model_->weights, spec_, rule_, *rows_.test, /*partitions=*/{},
                          /*is_final=*/true, options_.resources.threads, report_.terms.get()),
-        report_, spec_.constants.positive);
+        report_, spec_.constants.positive, options_.resources.threads);
   }
 
   /// Measures the model on all training rows and private test rows, and checks for divergence.

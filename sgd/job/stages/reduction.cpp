@@ -73,10 +73,10 @@ TrainingSums sum_training_metrics(const ReduceRequest& request, const RunSpec& s
     if (is_abandoned && is_abandoned()) return;
     const MetricSums part = sum_metrics(
         weights, segment, span, {rule.loss, threads, rule.class_weight, spec.decision_rule()});
-    columns.add_moments(segment, span, sums.column_moments);
+    columns.add_moments(segment, span, part.weight, threads, sums.column_moments);
     sums.metrics += part;
     // The total sample weight of the part turns its mean loss into a sum.
-    sums.zero_loss += part.weight * zero_model_loss(segment, span, baseline_rule);
+    sums.zero_loss += part.weight * zero_model_loss(segment, span, baseline_rule, threads);
   };
   for (const RowSpan span : spans) for_each_loaded_part(rows, span, add_part);
   return sums;
@@ -205,7 +205,7 @@ MetricSums sum_test_metrics(const Weights& weights, const RunSpec& spec, const U
 
   MetricSums sums;
   const auto add = [&](const TrainingRows& segment, RowSpan span) {
-    sums += sum_metrics(weights, segment, span, options);
+    sums.add(sum_metrics(weights, segment, span, options), threads);
   };
 
   // With --split and --test N%, `test` spans all segments, but only those in `partitions` count.

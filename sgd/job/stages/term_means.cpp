@@ -393,9 +393,9 @@ void MomentSummer::add(const TrainingRows& rows, RowSpan span, unsigned threads)
   };
 
   // Each chunk of rows gets its own copy of the sums. Make the chunks so long that summing their
-  // rows takes much more time than adding that copy to the total.
+  // rows takes several times as long as adding that copy to the total.
   const std::uint64_t row_length = 1 + rows.nonzero_count() / (1 + rows.row_count());
-  const std::uint64_t chunk_rows = std::max<std::uint64_t>(8192, 16 * sums_.size() / row_length);
+  const std::uint64_t chunk_rows = std::max<std::uint64_t>(8192, 4 * sums_.size() / row_length);
   if (span.count() <= chunk_rows) {
     add_rows(span, sums_);
     return;

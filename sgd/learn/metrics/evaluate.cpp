@@ -149,7 +149,7 @@ MetricSums sum_metrics(const Weights& weights, const TrainingRows& rows, RowSpan
   const auto add = [&](std::size_t first, std::size_t last, OrderedTicket& turn) {
     const MetricSums chunk =
         ChunkEvaluator(weights, rows, options).run(span.first + first, span.first + last);
-    if (turn.wait()) total += chunk;
+    if (turn.wait()) total.add(chunk, options.threads);
     return Result<void>();
   };
   parallel_for_ranges_ordered(span.count(), chunk_rows, options.threads, add).value();
@@ -164,24 +164,38 @@ double penalty(const Weights& weights, const UpdateRule& rule, double lambda_rat
          (rule.lambda * lambda_ratio / 2.0 * w.squaredNorm() / (unit * unit) + l1 / unit);
 }
 
-double zero_model_loss(const TrainingRows& rows, RowSpan span, const UpdateRule& rule) {
+double zero_model_loss(const TrainingRows& rows, RowSpan span, const UpdateRule& rule,
+                       unsigned threads) {
   const std::uint32_t outputs = rows.output_count();
   const std::size_t block_rows = choose_block_rows(rows.matrix(), outputs);
   const std::vector<double> scores(block_rows * outputs, rule.target.centre);
-  BlockLoss<double> losses(
-      describe_reported_loss(rule.loss, rows.feature_count(), rule.target.unit, rule.class_weight));
 
-  double loss = 0.0;
-  double total_sample_weight = 0.0;
-  for (std::uint64_t first = span.first; first < span.last; first += block_rows) {
-    const std::size_t count = std::min<std::uint64_t>(block_rows, span.last - first);
-    losses.evaluate(rows.labels(), first, count, scores.data());
-    for (std::size_t i = 0; i < count; ++i) {
-      loss += rows.weight(first + i) * losses.values()[i];
-      total_sample_weight += rows.weight(first + i);
+  struct LossSum {
+    double loss = 0.0;
+    double sample_weight = 0.0;
+  };
+  const auto sum_range = [&](std::uint64_t begin, std::uint64_t end) {
+    BlockLoss<double> losses(describe_reported_loss(rule.loss, rows.feature_count(),
+                                                    rule.target.unit, rule.class_weight));
+    LossSum sum;
+    for (std::uint64_t first = span.first + begin; first < span.first + end; first += block_rows) {
+      const std::size_t count = std::min<std::uint64_t>(block_rows, span.first + end - first);
+      losses.evaluate(rows.labels(), first, count, scores.data());
+      for (std::size_t i = 0; i < count; ++i) {
+        sum.loss += rows.weight(first + i) * losses.values()[i];
+        sum.sample_weight += rows.weight(first + i);
+      }
     }
+    return sum;
+  };
+
+  const std::size_t range_rows = std::max<std::size_t>(block_rows, kCheapItemsPerTask / outputs);
+  LossSum total;
+  for (const LossSum& sum : parallel_map_ranges(span.count(), range_rows, threads, sum_range)) {
+    total.loss += sum.loss;
+    total.sample_weight += sum.sample_weight;
   }
-  return total_sample_weight > 0.0 ? loss / total_sample_weight : 0.0;
+  return total.sample_weight > 0.0 ? total.loss / total.sample_weight : 0.0;
 }
 
 }  // namespace hogwild::sgd

@@ -74,7 +74,7 @@ struct MetricOptions {
 /// Returns the mean loss of the model that a run without --init starts from: all weights are 0, and
 /// the intercept is rule.target.centre. Reads only the labels and weights of the rows.
 /// REQUIRES: the rows are training rows, so that each label has an output.
-[[nodiscard]] double zero_model_loss(const TrainingRows& rows, RowSpan span,
-                                     const UpdateRule& rule);
+[[nodiscard]] double zero_model_loss(const TrainingRows& rows, RowSpan span, const UpdateRule& rule,
+                                     unsigned threads = 1);
 
 }  // namespace hogwild::sgd

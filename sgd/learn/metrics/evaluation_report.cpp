@@ -4,10 +4,11 @@
 
 namespace hogwild::sgd {
 
-void set_test_results(MetricSums test, EvaluationReport& report, std::size_t positive) {
+void set_test_results(MetricSums test, EvaluationReport& report, std::size_t positive,
+                      unsigned threads) {
   if (test.rows == 0) return;
 
-  report.metrics = compute_metrics(std::move(test), positive);
+  report.metrics = compute_metrics(std::move(test), positive, threads);
   const Metrics& metrics = report.metrics;
   report.test_loss = metrics.mean_loss;
   report.test_accuracy = metrics.accuracy();

@@ -54,6 +54,7 @@ struct EvaluationReport {
 
 /// Stores the metrics of the `test` rows in `report`. They stay unknown if there are no rows.
 /// `positive` is Metrics::positive.
-void set_test_results(MetricSums test, EvaluationReport& report, std::size_t positive = 1);
+void set_test_results(MetricSums test, EvaluationReport& report, std::size_t positive = 1,
+                      unsigned threads = 1);
 
 }  // namespace hogwild::sgd

@@ -3,10 +3,11 @@
 #include <algorithm>
 #include <bit>
 #include <cmath>
-#include <numbers>
 
+#include "sgd/base/array.hpp"
 #include "sgd/base/mix64.hpp"
 #include "sgd/learn/metrics/probability.hpp"
+#include "sgd/learn/metrics/ranking.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -29,78 +30,17 @@ void add_targets(double mean, double scatter, double sample_weight, MetricSums& 
   sums.target_scatter += scatter + (sums.weight - sample_weight) * share * distance * distance;
 }
 
-/// Replaces ranges of `scores` by their medians, so that at most `count` remain. The ranges narrow
-/// towards both ends, which decide the average precision, as in Dunning's t-digest.
-void reduce_to_quantiles(std::vector<WeightedValue>& scores, std::size_t count) {
-  if (scores.size() <= count) return;
-  std::ranges::sort(scores, {}, &WeightedValue::value);
-  const double total = measure_moments(scores).weight();
-
-  std::vector<WeightedValue> quantiles;
-  double below = 0.0;  // The sample weight of the scores before `next`.
-  auto next = scores.begin();
-  for (std::size_t i = 1; i <= count; ++i) {
-    // Range i ends at the quantile (1 − cos(π·i/count))/2.
-    const double angle = std::numbers::pi * static_cast<double>(i) / static_cast<double>(count);
-    const double limit = i < count ? total * (1 - std::cos(angle)) / 2 : kInfinity;
-
-    // A score belongs to the range that holds the middle of its sample weight.
-    const auto first = next;
-    while (next != scores.end() && below + next->weight / 2 <= limit) {
-      below += next->weight;
-      ++next;
-    }
-    if (const std::span range(first, next); !range.empty()) {
-      quantiles.push_back({find_weighted_median(range), measure_moments(range).weight()});
-    }
-  }
-  scores = std::move(quantiles);
-}
-
-/// Removes the entries that equal `score` from the end of `ascending`, and returns their total
-/// sample weight.
-double pop_tied_scores(std::vector<WeightedValue>& ascending, double score) {
-  double sample_weight = 0.0;
-  while (!ascending.empty() && ascending.back().value == score) {
-    sample_weight += ascending.back().weight;
-    ascending.pop_back();
-  }
-  return sample_weight;
-}
-
-/// Sets two metrics from the `scores` of each class's rows, which count by their sample weights.
-///
-///     ROC AUC            the share of (positive, negative) pairs in the right order; ties count ½
-///     average precision  the mean over the positive rows of the precision at that row's score
-void measure_ranking(std::array<std::vector<WeightedValue>, 2> scores, Metrics& metrics) {
-  // Scores favour class 1, so they are negated if class 0 is the positive class.
-  const std::size_t positive_class = metrics.positive;
-  for (std::vector<WeightedValue>& list : scores) {
-    for (WeightedValue& score : list) score.value *= positive_class == 1 ? 1 : -1;
-    std::ranges::sort(list, {}, &WeightedValue::value);
-  }
-  const auto highest = [](const auto& list) {
-    return list.empty() ? -kInfinity : list.back().value;
-  };
-
-  // Lower a threshold through all distinct scores, and count the rows at or above it.
-  double positives = 0.0;
-  double negatives = 0.0;
-  double ordered_pairs = 0.0;
-  double precision_sum = 0.0;
-  while (!scores[0].empty() || !scores[1].empty()) {
-    const double score = std::max(highest(scores[0]), highest(scores[1]));
-    const double tied_positives = pop_tied_scores(scores[positive_class], score);
-    const double tied_negatives = pop_tied_scores(scores[1 - positive_class], score);
-
-    ordered_pairs += tied_negatives * (positives + tied_positives / 2);
-    positives += tied_positives;
-    negatives += tied_negatives;
-    precision_sum += tied_positives * positives / (positives + negatives);
+/// Appends `more` to `scores`. Keeps all scores, until they take too much memory.
+void append_scores(const ValueSketch& more, unsigned threads, ValueSketch& scores) {
+  constexpr std::size_t kMaxExactScores = std::size_t{1} << 22U;  // 64 MiB
+  constexpr std::size_t kReducedScores = kMaxExactScores / 16;
+  if (scores.size() + more.size() > kMaxExactScores && scores.size() > kReducedScores) {
+    reduce_many_scores(scores, kReducedScores, threads);
   }
 
-  if (positives > 0.0) metrics.average_precision = precision_sum / positives;
-  if (positives * negatives > 0.0) metrics.roc_auc = ordered_pairs / (positives * negatives);
+  // Growing by steps would copy the scores several times. Untouched pages cost no memory.
+  if (scores.size() > kReducedScores) reserve_large(scores, kMaxExactScores);
+  scores.insert(scores.end(), more.begin(), more.end());
 }
 
 /// Sets the counts of each label. Labels that the model does not know follow the known labels.
@@ -256,16 +196,15 @@ void MetricSums::add_rate(Loss loss_function, double target, double score, doubl
   deviance->at_zero += sample_weight * evaluate_loss(loss_function, target, 0.0).value;
 }
 
-// Gives the row the key (pseudo-random number)/sample_weight. operator+= keeps the lowest keys.
+// Gives the row the key (pseudo-random number)/sample_weight. add() keeps the lowest keys.
 // Source: priority sampling (Duffield, Lund and Thorup, 2007).
 void MetricSums::add_to_sample(double target, double prediction, double sample_weight) {
   const std::uint64_t hash = mix64(rows + std::bit_cast<std::uint64_t>(target + prediction));
   sample.push_back({static_cast<double>(hash) / sample_weight, {target, prediction}});
 }
 
-MetricSums& MetricSums::operator+=(const MetricSums& other) {
-  constexpr std::size_t kMaxExactScores = std::size_t{1} << 22U;  // 64 MiB for each class
-  if (other.rows == 0) return *this;
+void MetricSums::add(const MetricSums& other, unsigned threads) {
+  if (other.rows == 0) return;
   rows += other.rows;
   weight += other.weight;
   loss += other.loss;
@@ -278,12 +217,7 @@ MetricSums& MetricSums::operator+=(const MetricSums& other) {
   for (const auto& [key, count] : other.unseen) unseen[key] += count;
   log_loss += other.log_loss;
   log_loss_weight += other.log_loss_weight;
-
-  // Keep all scores for the ranking metrics, until they take too much memory.
-  for (const std::size_t c : {0U, 1U}) {
-    scores[c].insert(scores[c].end(), other.scores[c].begin(), other.scores[c].end());
-    if (scores[c].size() > kMaxExactScores) reduce_to_quantiles(scores[c], kMaxExactScores / 16);
-  }
+  for (const std::size_t c : {0U, 1U}) append_scores(other.scores[c], threads, scores[c]);
   add_elements(other.probability_bins, probability_bins);
 
   // Add the errors of a regression.
@@ -302,7 +236,6 @@ MetricSums& MetricSums::operator+=(const MetricSums& other) {
                              [](const auto& row) { return row.first; });
     sample.resize(kMaxSampledPredictions);
   }
-  return *this;
 }
 
 void MetricSums::summarize() {
@@ -313,7 +246,7 @@ void MetricSums::summarize() {
   }
 }
 
-Metrics compute_metrics(MetricSums sums, std::size_t positive) {
+Metrics compute_metrics(MetricSums sums, std::size_t positive, unsigned threads) {
   if (sums.rows == 0) return {};
 
   Metrics metrics{.rows = sums.rows,
@@ -326,7 +259,14 @@ Metrics compute_metrics(MetricSums sums, std::size_t positive) {
 
   list_labels(sums, metrics);
   fill_confusion_matrix(sums, metrics);
-  if (metrics.is_binary()) measure_ranking(std::move(sums.scores), metrics);
+  if (metrics.is_binary()) {
+    // The scores favour class 1.
+    const RankingMetrics ranking =
+        measure_ranking(std::move(sums.scores[positive]), std::move(sums.scores[1 - positive]),
+                        /*are_reversed=*/positive == 0, threads);
+    if (ranking.roc_auc) metrics.roc_auc = *ranking.roc_auc;
+    if (ranking.average_precision) metrics.average_precision = *ranking.average_precision;
+  }
   if (sums.log_loss_weight > 0.0) metrics.log_loss = sums.log_loss / sums.log_loss_weight;
 
   metrics.regression = compute_regression_scores(sums);

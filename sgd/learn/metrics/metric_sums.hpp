@@ -88,7 +88,12 @@ struct MetricSums {
   /// sample weight.
   void add_to_sample(double target, double prediction, double sample_weight);
   /// Adds other rows of the same model. Either side may be default-constructed.
-  MetricSums& operator+=(const MetricSums& other);
+  /// The `threads` serve to reduce millions of scores.
+  void add(const MetricSums& other, unsigned threads);
+  MetricSums& operator+=(const MetricSums& other) {
+    add(other, /*threads=*/1);
+    return *this;
+  }
   /// Prepares the sums for another node: drops the sample, which quotes labels, and reduces the
   /// scores to quantiles. The ROC AUC and the average precision change by about 0.001 at most.
   void summarize();
@@ -98,6 +103,7 @@ struct MetricSums {
 
 /// Returns the metrics of the rows in `sums`.
 /// `positive` becomes Metrics::positive.
-[[nodiscard]] Metrics compute_metrics(MetricSums sums, std::size_t positive = 1);
+[[nodiscard]] Metrics compute_metrics(MetricSums sums, std::size_t positive = 1,
+                                      unsigned threads = 1);
 
 }  // namespace hogwild::sgd

@@ -1,9 +1,9 @@
 #include "sgd/table/features/feature_names.hpp"
 
 #include <algorithm>
-#include <boost/unordered/unordered_flat_map.hpp>
 
 #include "sgd/base/text_buffer.hpp"
+#include "sgd/data/training/feature_index.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -95,31 +95,29 @@ std::vector<FeatureDescription> describe_features(const Recipe& recipe,
   std::vector<FeatureDescription> column_features = list_column_features(recipe);
 
   // Feature ids form three ranges: those of single columns, those of crosses from `first_cell` on,
-  // and hash buckets from `first_hashed` on. The recipe describes the first two. For a bucket, only
-  // note its position in `features`, in a map, since an array of all buckets could dwarf the model.
-  boost::unordered_flat_map<std::uint32_t, std::uint32_t> positions;
-  if (!names.features.empty()) positions.reserve(features.size());
+  // and hash buckets from `first_hashed` on. The recipe describes the first two.
   std::vector<FeatureDescription> described(features.size());
   for (std::uint32_t i = 0; i < features.size(); ++i) {
     if (features[i] < layout.first_cell) {
       described[i] = std::move(column_features[features[i]]);
     } else if (features[i] < layout.first_hashed) {
       described[i] = crosses[find_cross(layout, features[i])].describe(features[i]);
-    } else if (!names.features.empty()) {
-      positions[features[i]] = i;
     }
   }
+  if (names.features.empty()) return described;
 
   // Describe the buckets from `names`, which training has collected. It has three parallel lists:
   // the ids, the names (separated by zero bytes), and the columns or crosses of origin (`terms`).
+  const Array<std::uint32_t> positions =
+      FeatureIndex::make_compact(features).to_indices(names.features);
   std::string_view rest = names.joined;
   for (std::size_t i = 0; i < names.features.size(); ++i) {
     const std::string_view name = take_until(rest, '\0');
     const std::uint32_t term = names.terms[i];
-    const auto position = positions.find(names.features[i]);
-    if (position == positions.end() || term >= recipe.term_count()) continue;
-    described[position->second] = {
-        std::string(name), recipe.find_hashed_role(term).value_or(FeatureRole::kWord), term};
+    const bool is_valid = names.features[i] >= layout.first_hashed && term < recipe.term_count();
+    if (positions[i] == FeatureIndex::kNoIndex || !is_valid) continue;
+    described[positions[i]] = {std::string(name),
+                               recipe.find_hashed_role(term).value_or(FeatureRole::kWord), term};
   }
   return described;
 }
@@ -186,27 +184,60 @@ inline bool FeatureNames::count_vote(std::uint32_t bucket, std::uint32_t term,
   return vote.votes == kMaxVotes || vote.lead == kWinningLead;
 }
 
-void FeatureNames::add(const NameVotes& votes) {
-  std::size_t start = 0;
-  for (const auto& [bucket, term, end] : votes.votes) {
-    const std::string_view name = truncate_name({votes.text.data() + start, end - start});
-    start = end;
+/// Starts to load the votes on the buckets at later positions of a list, whose elements
+/// `get_bucket(position)` returns. A vote is reached through three scattered reads, and the threads
+/// that convert rows wait while the votes are counted.
+[[gnu::always_inline]] inline void FeatureNames::prefetch_votes(std::size_t position,
+                                                                std::size_t size,
+                                                                const auto& get_bucket) const {
+  constexpr std::size_t kDistance = 8;
+  if (position + 3 * kDistance >= size || votes_.empty()) return;
+  const auto find_vote = [&](std::size_t at) {
+    return &votes_[std::max(vote_numbers_[get_bucket(at)], 1U) - 1];
+  };
 
-    // Relaxed: only this function writes the flags, and its calls do not overlap.
+  __builtin_prefetch(&vote_numbers_[get_bucket(position + 3 * kDistance)]);
+  __builtin_prefetch(find_vote(position + 2 * kDistance));
+  __builtin_prefetch(&find_vote(position + 2 * kDistance)->votes);
+  __builtin_prefetch(find_vote(position + kDistance)->candidate.data());
+}
+
+void FeatureNames::add(const NameVotes& votes) {
+  // Chunks that are converted at the same time vote on many buckets that are decided by now.
+  // Relaxed: only this function writes the flags, and its calls do not overlap.
+  Array<std::size_t> open(votes.votes.size());
+  std::size_t open_count = 0;
+  for (std::size_t i = 0; i < votes.votes.size(); ++i) {
+    open[open_count] = i;
+    open_count += is_decided_[votes.votes[i].bucket].load(std::memory_order_relaxed) ? 0U : 1U;
+  }
+
+  for (std::size_t i = 0; i < open_count; ++i) {
+    prefetch_votes(i, open_count, [&](std::size_t at) { return votes.votes[open[at]].bucket; });
+    const auto [bucket, term, end] = votes.votes[open[i]];
     if (is_decided_[bucket].load(std::memory_order_relaxed)) continue;
-    const bool is_over = count_vote(bucket, term, name);
+
+    const std::size_t start = open[i] == 0 ? 0 : votes.votes[open[i] - 1].end;
+    const bool is_over =
+        count_vote(bucket, term, truncate_name({votes.text.data() + start, end - start}));
     if (is_over) is_decided_[bucket].store(true, std::memory_order_relaxed);
   }
 }
 
 HashedNames FeatureNames::list() const {
   HashedNames names;
+  if (votes_.empty()) return names;
   for (std::uint32_t bucket = 0; bucket < vote_numbers_.size(); ++bucket) {
-    if (vote_numbers_[bucket] == 0) continue;
-    names.features.push_back(first_hashed_ + bucket);
-    const MajorityVote& vote = votes_[vote_numbers_[bucket] - 1];
+    if (vote_numbers_[bucket] != 0) names.features.push_back(first_hashed_ + bucket);
+  }
+
+  const auto get_bucket = [&](std::size_t i) { return names.features[i] - first_hashed_; };
+  for (std::size_t i = 0; i < names.features.size(); ++i) {
+    prefetch_votes(i, names.features.size(), get_bucket);
+    const MajorityVote& vote = votes_[vote_numbers_[get_bucket(i)] - 1];
     names.terms.push_back(vote.term);
-    std::ranges::replace_copy(vote.candidate, std::back_inserter(names.joined), '\0', ' ');
+    names.joined += vote.candidate;
+    std::replace(names.joined.end() - std::ssize(vote.candidate), names.joined.end(), '\0', ' ');
     names.joined += '\0';
   }
   return names;

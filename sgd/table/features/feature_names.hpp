@@ -61,6 +61,7 @@ class FeatureNames {
   };
 
   [[nodiscard]] bool count_vote(std::uint32_t bucket, std::uint32_t term, std::string_view name);
+  void prefetch_votes(std::size_t position, std::size_t size, const auto& get_bucket) const;
 
   std::uint32_t first_hashed_;
   std::vector<std::atomic<bool>> is_decided_;  ///< One per hash bucket.

@@ -4,8 +4,10 @@
 #include <boost/test/unit_test.hpp>
 #include <cmath>
 #include <random>
+#include <ranges>
 
 #include "sgd/learn/metrics/evaluate.hpp"
+#include "sgd/learn/metrics/ranking.hpp"
 #include "tests/sgd/learn/objective.hpp"
 #include "tests/sgd/learn/toy_rows.hpp"
 
@@ -173,6 +175,41 @@ BOOST_AUTO_TEST_CASE(unseen_classes_count_as_in_scikit_learn) {
     }
     BOOST_TEST(m.majority_accuracy() == test_case.majority);
     BOOST_TEST(m.micro_f1() == m.accuracy(), boost::test_tools::tolerance(1e-13));
+  }
+}
+
+BOOST_AUTO_TEST_CASE(many_scores_are_ranked_exactly_on_any_number_of_threads) {
+  // The scores are whole numbers, so that counting the weight at each gives the expected metrics.
+  for (const std::size_t levels : {1U, 7U, 50'000U}) {
+    std::mt19937_64 random(1);
+    std::array<ValueSketch, 2> scores;
+    std::vector<std::array<double, 2>> weight_at(levels);
+    for (int row = 0; row < 100'000; ++row) {
+      const std::size_t level = random() % levels;
+      const std::size_t label = random() % (2 * levels) <= level ? 1 : 0;
+      scores[label].push_back({static_cast<double>(level), 0.1 + row % 3});
+      weight_at[level][label] += scores[label].back().weight;
+    }
+
+    std::array<double, 2> above{};
+    double pairs = 0.0;
+    double precision = 0.0;
+    for (const auto [negative, positive] : std::views::reverse(weight_at)) {
+      pairs += negative * (above[1] + positive / 2);
+      above = {above[0] + negative, above[1] + positive};
+      if (positive > 0.0) precision += positive * above[1] / (above[0] + above[1]);
+    }
+
+    const RankingMetrics one = measure_ranking(scores[1], scores[0], false, 1);
+    BOOST_TEST(std::abs(*one.roc_auc - pairs / (above[0] * above[1])) < 1e-10);
+    BOOST_TEST(std::abs(*one.average_precision - precision / above[1]) < 1e-10);
+    BOOST_TEST(*measure_ranking(scores[1], scores[0], false, 5).roc_auc == *one.roc_auc);
+
+    reduce_many_scores(scores[0], 4000, 3);
+    BOOST_TEST(scores[0].size() < 4010U);
+    const RankingMetrics reduced = measure_ranking(scores[1], scores[0], false, 2);
+    BOOST_TEST(std::abs(*reduced.roc_auc - *one.roc_auc) < 1e-4);
+    BOOST_TEST(std::abs(*reduced.average_precision - *one.average_precision) < 1e-4);
   }
 }
 
