@@ -251,8 +251,7 @@ bool Lbfgs::discard_stale_curvature() {
   if (preconditioner_age_ < kStepsPerPreconditioner || traits(loss_.function().loss).is_quadratic) {
     return false;
   }
-  preconditioner_age_ = 0;
-  return preconditioner_->discard();
+  return discard_preconditioner();
 }
 
 // Removes the oldest pair, and its row and column of the cached products.
@@ -322,9 +321,8 @@ void Lbfgs::rescale(const Eigen::VectorXd& factors) {
 void Lbfgs::reset() {
   pairs_.clear();
   cached_pair_count_ = 0;
-  preconditioner_age_ = 0;
   step_ = {};
-  preconditioner_->discard();
+  discard_preconditioner();
 }
 
 }  // namespace hogwild::sgd

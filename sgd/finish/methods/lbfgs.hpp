@@ -34,6 +34,12 @@ class Lbfgs : public SearchDirection {
   [[nodiscard]] bool predicts_minimum() const override { return false; }
   [[nodiscard]] CorrectionPairs pairs() const override { return pairs_; }
 
+  /// Makes the next step measure the preconditioner again, but keeps the pairs. Returns the result
+  /// of Preconditioner::discard().
+  bool discard_preconditioner() {
+    preconditioner_age_ = 0;
+    return preconditioner_->discard();
+  }
   /// Returns Preconditioner::estimate_effective_shares() for the present L2 strength.
   [[nodiscard]] Eigen::VectorXd estimate_effective_shares(const LossPoint& point) {
     return preconditioner_->estimate_effective_shares(point, l2_);

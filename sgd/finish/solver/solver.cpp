@@ -299,6 +299,12 @@ class Solver {
       if (!state_.best_step_by_fold.empty()) {
         set_l2(state_.l2 * (1.0 - problem_.validation->share()));
       }
+
+      // Validation groups bring features of their own, for which the preconditioner has measured no
+      // curvature, so their steps would be far too long. Single validation rows resemble the other
+      // rows, and do not repay the pass.
+      auto* const lbfgs = dynamic_cast<Lbfgs*>(direction_.get());
+      if (lbfgs != nullptr && problem_.has_groups) lbfgs->discard_preconditioner();
       minimizer_.move_to(loss_.evaluate(point().parameters));
     }
   }

@@ -554,6 +554,24 @@ BOOST_AUTO_TEST_CASE(the_ratios_of_wide_groups_survive_a_resume_from_each_of_the
   }
 }
 
+BOOST_AUTO_TEST_CASE(
+    the_last_fit_measures_the_curvature_of_validation_groups_before_its_first_step) {
+  for (const bool has_groups : {false, true}) {
+    // The curvature of the squared loss never goes stale for another reason.
+    LocalProblem local(toy_rows(2'000, 5'000, 0.1), make_rule(Loss::kSquared, 1e-3));
+    local.problem.chooses_l2 = true;
+    local.problem.has_groups = has_groups;
+    std::vector<PassKind> passes_on_all_rows;
+    local.sum = [&](const SolverPass& pass) {
+      if (pass.state.stage >= SolverStage::kWidth) passes_on_all_rows.push_back(pass.request.kind);
+      return local.answer_pass(pass);
+    };
+
+    local.solve_from_zero();
+    BOOST_TEST((passes_on_all_rows.at(1) == PassKind::kCurvature) == has_groups);
+  }
+}
+
 BOOST_AUTO_TEST_CASE(a_trial_that_has_lost_ends_after_two_steps) {
   const auto has_lost = [](std::vector<double> losses) { return has_trial_lost(losses, 1.0); };
   BOOST_TEST(!has_lost({1.01, 1.05}));
