@@ -306,10 +306,18 @@ std::optional<HiddenSignal> predict_hidden_signal(const Problem& problem, const 
   if (!(terms.trace() > kNegligibleLoss)) return std::nullopt;
   const double nat = estimate_dispersion(problem, point, l2) / sample_size;
   const double loss = is_regression(problem.loss) ? estimate_squared_loss(point) : point.loss;
-  const double min_gain = std::max(kMinGainNats * nat, kMinGainShare * loss);
+  double min_gain = std::max(kMinGainNats * nat, kMinGainShare * loss);
+
+  // Grouped rows need a far larger λ than the evidence suggests, so any smaller λ seems to gain.
+  // The search for the common λ has already rejected the gain nearby, and a signal must far exceed
+  // it. Test: a_gain_that_the_search_on_groups_can_see_is_no_hidden_signal.
+  const LinearTerms::Fit present = terms.fit(l2);
+  if (problem.has_groups && problem.penalty_groups.empty()) {
+    const double nearby_gain = terms.fit(l2 / kGridFactor).gain - present.gain;
+    min_gain += 2.0 * nearby_gain;
+  }
 
   // The cost is the negative log evidence, in units of the mean loss.
-  const LinearTerms::Fit present = terms.fit(l2);
   double cost_to_beat = present.objective + nat * present.complexity / 2.0 - min_gain;
 
   // Most models end here, because they would gain little even without a penalty.

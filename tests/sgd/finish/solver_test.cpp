@@ -9,6 +9,7 @@
 #include "sgd/finish/methods/diagonal_preconditioner.hpp"
 #include "sgd/finish/methods/newton.hpp"
 #include "sgd/finish/methods/orthant_lbfgs.hpp"
+#include "sgd/finish/solver/evidence.hpp"
 #include "sgd/finish/solver/minimizer.hpp"
 #include "tests/sgd/finish/dense_problem.hpp"
 #include "tests/sgd/learn/objective.hpp"
@@ -494,6 +495,22 @@ BOOST_AUTO_TEST_CASE(the_penalties_of_groups_survive_a_resume_from_any_request) 
       BOOST_TEST(std::abs(resumed.weights.w[j] - whole.weights.w[j]) < 0.005);
     }
   }
+}
+
+BOOST_AUTO_TEST_CASE(a_gain_that_the_search_on_groups_can_see_is_no_hidden_signal) {
+  const auto finds_signal = [](double l2) {
+    LocalProblem local(make_dense_rows(random_matrix(2'000, 4), Task::kRegression),
+                       make_rule(Loss::kSquared, l2));
+    local.problem.has_groups = true;
+    const LossPoint point = local.loss.evaluate(local.first_request.parameters);
+    const Eigen::MatrixXd head = make_direction(local)->hessian_head(point);
+    return predict_hidden_signal(local.problem, point, head, l2, /*sample_size=*/2'000).has_value();
+  };
+
+  // The columns have the curvature 1/3. The first penalty halves the weights, and the second hides
+  // them.
+  BOOST_TEST(!finds_signal(1.0 / 3));
+  BOOST_TEST(finds_signal(100.0));
 }
 
 BOOST_AUTO_TEST_CASE(a_hidden_signal_survives_a_resume_from_any_request) {
