@@ -33,6 +33,7 @@ sgd_rows_sources = files(
   'input/formats/synthetic.cpp',
   'job/data_summary.cpp',
   'job/export_model.cpp',
+  'job/feature_overlap.cpp',
   'job/stages/leak_warning.cpp',
   'job/summarize_rows.cpp',
   'job/summary_constants.cpp',

@@ -70,6 +70,7 @@ sgd_run_tests = files(
   'job/data_summary_test.cpp',
   'job/defaults_test.cpp',
   'job/divergence_test.cpp',
+  'job/feature_overlap_test.cpp',
   'job/job_test.cpp',
   'job/repeated_work_test.cpp',
   'job/stages_test.cpp',

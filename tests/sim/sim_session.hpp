@@ -5,8 +5,10 @@
 #include <optional>
 #include <random>
 #include <utility>
+#include <vector>
 
 #include "sgd/cluster/member/run_context.hpp"
+#include "sgd/job/feature_overlap.hpp"
 #include "sgd/learn/workers/worker.hpp"
 #include "sgd/learn/workers/worker_channel.hpp"
 #include "tests/sim/sim_resources.hpp"
@@ -29,11 +31,12 @@ class SimSession {
         gradients_per_row_(gradients_per_row),
         random_(random) {
     if (rows == nullptr) return;
+    overlap_ = sgd::measure_feature_overlap(run.spec(), *run.local().data());
     // The portable kernels give the same bits on every processor.
-    learner_.emplace(
-        sgd::WorkerContext{*rows, *run.rule(), run.replica().sums(), channel.pending, channel.queue,
-                           channel.control, sgd::kPortableKernels, 1, channel.barrier.get()},
-        0);
+    learner_.emplace(sgd::WorkerContext{*rows, *run.rule(), run.replica().sums(), channel.pending,
+                                        channel.queue, channel.control, sgd::kPortableKernels, 1,
+                                        channel.barrier.get(), overlap_},
+                     0);
   }
 
   /// Trains on the rows that the previous step took, passes them to `on_trained`, and takes the
@@ -129,6 +132,7 @@ class SimSession {
 
   double gradients_per_row_;
   std::mt19937_64& random_;
+  std::vector<float> overlap_;
   std::optional<sgd::Worker> learner_;
   /// Taken by the last step, and trained on by the next step.
   std::optional<sgd::RowRange> current_;

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "daemon/os/cpu_limits.hpp"
+#include "sgd/job/feature_overlap.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -17,11 +18,12 @@ constexpr double kWaitingRatioThreshold = 0.2;
 
 }  // namespace
 
-Trainer::Session::Session(const sgd::TrainingRows& rows, const sgd::RunContext& run,
+Trainer::Session::Session(const TrainingData& data, const sgd::RunContext& run,
                           const LearnOptions& learn, unsigned workers,
                           const std::function<void()>& wake)
-    : channel(run.replica().sums().layout(), workers, run.spec().settings.is_sync(), wake),
-      pool({.rows = rows,
+    : overlap(sgd::measure_feature_overlap(run.spec(), data.description)),
+      channel(run.replica().sums().layout(), workers, run.spec().settings.is_sync(), wake),
+      pool({.rows = *data.train,
             .rule = *run.rule(),
             .shared = run.replica().sums(),
             .pending = channel.pending,
@@ -29,7 +31,8 @@ Trainer::Session::Session(const sgd::TrainingRows& rows, const sgd::RunContext& 
             .control = channel.control,
             .kernels = sgd::get_kernels(learn.instructions),
             .workers = workers,
-            .barrier = channel.barrier.get()},
+            .barrier = channel.barrier.get(),
+            .overlap = overlap},
            wake, make_pinner(learn.pin, workers)) {}
 
 Trainer::Trainer(NodeContext& context, const Transport& transport)
@@ -60,8 +63,7 @@ void Trainer::start(std::shared_ptr<const TrainingData> data) {
   context_.run_on(
       context_.protocol_thread,
       [this, &run = *context_.run().joined(), data = data_, learn, workers] {
-        return std::make_unique<Session>(*data->train, run, learn, workers,
-                                         [this] { wake_.raise(); });
+        return std::make_unique<Session>(*data, run, learn, workers, [this] { wake_.raise(); });
       },
       [this, workers](auto session) { start_session(std::move(session), workers); },
       /*on_error=*/[this] { context_.run().on_workers_not_started(Clock::now()); });

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <vector>
 
 #include "daemon/load/training_data.hpp"
 #include "daemon/node/context/node_context.hpp"
@@ -55,9 +56,10 @@ class Trainer {
   /// The worker threads for one run, and the state that they share with the network thread.
   struct Session {
     /// Creates the workers without starting them, in O(cells) time, on any thread.
-    Session(const sgd::TrainingRows& rows, const sgd::RunContext& run, const LearnOptions& learn,
+    Session(const TrainingData& data, const sgd::RunContext& run, const LearnOptions& learn,
             unsigned workers, const std::function<void()>& wake);
 
+    std::vector<float> overlap;  ///< See sgd::WorkerContext::overlap.
     sgd::WorkerChannel channel;
     sgd::WorkerPool pool;  ///< Declared last, so that its threads are joined first.
   };

@@ -180,6 +180,10 @@ struct TileExchange {
   float built_lookahead;        ///< The worker's look-ahead with which `u` was trained.
   float lookahead;              ///< The worker's look-ahead from now on.
   float cluster_lookahead;      ///< The node's look-ahead from now on, which multiplies `unsent`.
+  /// The overlap of each weight's feature, or null if all are 1. It reduces both look-aheads of a
+  /// weight by the factor overlap + (1 − overlap)/node_lookahead, which `inverse_scale` includes.
+  const float* overlap = nullptr;
+  float node_lookahead = 1.0F;  ///< Equals `cluster_lookahead`, but is not 0 in synchronous rounds.
 };
 
 /// The result of merging one tile (kTileSize weights) of a worker's model with

@@ -38,20 +38,25 @@ inline float round_to_merge(float units) {
 ///   W   `unsent`: the sums that this node has yet to publish, also as multiples of kUnit
 ///   P   the worker's new gradients, which move into W here; `start` is u without them
 ///
-/// The two look-aheads scale W and P up, to stand in for the unseen work of others.
+/// The two look-aheads scale W and P up, to stand in for the unseen work of others. With
+/// kHasOverlap, they are smaller for features that the other nodes seldom have. The reduction
+/// becomes part of `inverse_scale`, so the SGD loop applies it at no cost.
 ///
 /// The arrays of `tile` are passed again as restricted pointers, and no branch depends on the data,
 /// so that the compiler can vectorize the loop.
+template <bool kHasOverlap>
 inline TileResult exchange_arrays(const TileExchange& tile, float* __restrict u,
                                   float* __restrict start, float* __restrict inverse_scale,
                                   const float* __restrict preconditioner,
                                   const float* __restrict rho, std::int32_t* __restrict unsent,
-                                  const std::int32_t* __restrict shared) {
+                                  const std::int32_t* __restrict shared,
+                                  const float* __restrict overlap) {
   constexpr auto kUnit = static_cast<float>(kSumUnit);
   constexpr auto kInverseUnit = static_cast<float>(1.0 / kSumUnit);
   const float inverse_old_lookahead = 1.0F / tile.built_lookahead;
   const float lookahead = tile.lookahead;
   const float cluster_lookahead = tile.cluster_lookahead;
+  const float own_share = 1.0F / tile.node_lookahead;
 
   std::int32_t changed_bits = 0;
   std::int32_t is_any_clamped = 0;
@@ -75,13 +80,17 @@ inline TileResult exchange_arrays(const TileExchange& tile, float* __restrict u,
     const std::uint32_t sum = new_unsent + static_cast<std::uint32_t>(shared[i]);
     overflow_bits |= sum ^ (sum << 1U);
 
+    // The feature's look-ahead is 1 + (s_cluster − 1)·overlap, or s_cluster times this factor.
+    const float reduction = kHasOverlap ? overlap[i] + (1.0F - overlap[i]) * own_share : 1.0F;
+
     // Rebuild u with the weight's new step size. The rounding remainder stays in P.
     const float cluster_sum =
-        kUnit * (static_cast<float>(shared[i]) + cluster_lookahead * static_cast<float>(unsent[i]));
+        kUnit * (static_cast<float>(shared[i]) +
+                 reduction * cluster_lookahead * static_cast<float>(unsent[i]));
     const float new_inverse_scale = 1.0F / (1.0F + rho[i] * preconditioner[i]);
-    inverse_scale[i] = new_inverse_scale;
+    inverse_scale[i] = reduction * new_inverse_scale;
     start[i] = cluster_sum * new_inverse_scale;
-    u[i] = (cluster_sum + lookahead * (gradient - units * kUnit)) * new_inverse_scale;
+    u[i] = (cluster_sum + reduction * lookahead * (gradient - units * kUnit)) * new_inverse_scale;
   }
 
   return {.has_changed = changed_bits != 0,
@@ -95,8 +104,9 @@ template <class Isa>
 TileResult exchange_tile(const TileExchange& tile) {
   std::int32_t shared[kTileSize];
   Isa::load_sums(tile.shared, shared);
-  return exchange_arrays(tile, tile.u, tile.start, tile.inverse_scale, tile.preconditioner,
-                         tile.rho, tile.unsent, shared);
+  const auto exchange = tile.overlap != nullptr ? exchange_arrays<true> : exchange_arrays<false>;
+  return exchange(tile, tile.u, tile.start, tile.inverse_scale, tile.preconditioner, tile.rho,
+                  tile.unsent, shared, tile.overlap);
 }
 
 }  // namespace

@@ -48,10 +48,12 @@ class StripeOrder {
 
 }  // namespace
 
-LocalModel::LocalModel(const UpdateRule& rule, SumsLayout layout, const Kernels& kernels)
+LocalModel::LocalModel(const UpdateRule& rule, SumsLayout layout, const Kernels& kernels,
+                       std::span<const float> overlap)
     : rule_(rule),
       layout_(layout),
       kernels_(kernels),
+      overlap_(overlap),
       is_wide_(layout.sum_count() > kFrequentWeights),
       u_(layout.padded_sum_count()),
       u_start_(layout.padded_sum_count()),
@@ -59,8 +61,10 @@ LocalModel::LocalModel(const UpdateRule& rule, SumsLayout layout, const Kernels&
       is_dirty_(layout.tile_count(), 1),
       tiles_(layout.tile_count()),
       repeated_rho_(layout.outputs() + kTileSize),
-      tile_preconditioner_(kTileSize) {
+      tile_preconditioner_(kTileSize),
+      tile_overlap_(kTileSize) {
   assert(rule.feature_count() == layout.features());
+  assert(overlap.empty() || (overlap.size() == layout.features() && rule.l1 == 0.0));
   tracker_.factors.rho.resize(layout.outputs());
 }
 
@@ -70,7 +74,8 @@ void LocalModel::initialize() {
   std::ranges::fill(inverse_scale_.span(), 1.0F);
 
   for (std::uint32_t tile = 0; tile < layout_.tile_count(); ++tile) {
-    const float* const preconditioner = tile_preconditioner(tile * kTileSize);
+    const float* const preconditioner =
+        expand_to_tile(rule_.preconditioner, tile * kTileSize, tile_preconditioner_);
     // Non-negative floats sort like their bit patterns, and the integer maximum vectorizes.
     std::int32_t max_bits = 0;
     for (std::uint32_t i = 0; i < kTileSize; ++i) {
@@ -197,33 +202,38 @@ TileResult LocalModel::rebuild(std::uint32_t tile, PendingDelta& pending, std::u
                                const GradientSums& shared) {
   const std::uint32_t begin = tile * kTileSize;
   const std::uint32_t offset = begin - pending.stripe_begin(stripe);
+  const float* const preconditioner =
+      expand_to_tile(rule_.preconditioner, begin, tile_preconditioner_);
+  const float* const overlap =
+      overlap_.empty() ? nullptr : expand_to_tile(overlap_, begin, tile_overlap_);
   return kernels_.exchange_tile({.u = u_.data() + begin,
                                  .start = u_start_.data() + begin,
                                  .inverse_scale = inverse_scale_.data() + begin,
-                                 .preconditioner = tile_preconditioner(begin),
+                                 .preconditioner = preconditioner,
                                  .rho = repeated_rho_.data() + begin % layout_.outputs(),
                                  .unsent = pending.unsent(stripe).data() + offset,
                                  .shared = shared.data(begin),
                                  .built_lookahead = tracker_.built_lookahead,
                                  .lookahead = tracker_.factors.lookahead,
-                                 .cluster_lookahead = tracker_.factors.cluster_lookahead});
+                                 .cluster_lookahead = tracker_.factors.cluster_lookahead,
+                                 .overlap = overlap,
+                                 .node_lookahead = tracker_.factors.node_lookahead});
 }
 
-const float* LocalModel::tile_preconditioner(std::uint32_t begin) {
+const float* LocalModel::expand_to_tile(std::span<const float> by_feature, std::uint32_t begin,
+                                        std::span<float> buffer) const {
   const std::uint32_t outputs = layout_.outputs();
-  if (outputs == 1 && begin + kTileSize <= layout_.sum_count()) {
-    return rule_.preconditioner.data() + begin;
-  }
+  if (outputs == 1 && begin + kTileSize <= layout_.sum_count()) return by_feature.data() + begin;
 
   // Repeat the value of each feature for its outputs, and pad the last tile with zeros.
   std::uint32_t i = 0;
   for (std::uint32_t feature = begin / outputs; i < kTileSize && feature < layout_.features();
        ++feature) {
     const std::uint32_t end = std::min(kTileSize, (feature + 1) * outputs - begin);
-    for (; i < end; ++i) tile_preconditioner_[i] = rule_.preconditioner[feature];
+    for (; i < end; ++i) buffer[i] = by_feature[feature];
   }
-  for (; i < kTileSize; ++i) tile_preconditioner_[i] = 0.0F;
-  return tile_preconditioner_.data();
+  for (; i < kTileSize; ++i) buffer[i] = 0.0F;
+  return buffer.data();
 }
 
 // Converts the unmerged gradients of a stripe that this exchange leaves out to the new look-ahead,

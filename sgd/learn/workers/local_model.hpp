@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <span>
 #include <vector>
 
 #include "sgd/base/array.hpp"
@@ -19,6 +20,7 @@ struct ExchangeFactors {
   /// The node's look-ahead s_cluster, which multiplies the node's unpublished gradients to stand in
   /// for the rest of the cluster. It is 0 in synchronous rounds.
   float cluster_lookahead = 1.0F;
+  float node_lookahead = 1.0F;  ///< The value of s_cluster, also in synchronous rounds.
   /// For each output, √(squared-gradient sum + 1)/UpdateRule::denominator(). Larger values shorten
   /// the steps of frequent features.
   std::vector<float> rho;
@@ -53,8 +55,10 @@ enum class WhenBusy : std::uint8_t { kSkip, kWait };
 /// Thread safety: only its worker may use it. Memory: 12 bytes per feature and output.
 class LocalModel {
  public:
-  /// Allocates the model, which the first exchange() fills. `rule` and `kernels` must outlive it.
-  LocalModel(const UpdateRule& rule, SumsLayout layout, const Kernels& kernels);
+  /// Allocates the model, which the first exchange() fills. `rule`, `kernels` and `overlap` must
+  /// outlive it. See WorkerContext for `overlap`.
+  LocalModel(const UpdateRule& rule, SumsLayout layout, const Kernels& kernels,
+             std::span<const float> overlap = {});
 
   /// Returns the arrays that Kernels::train_window updates. REQUIRES: exchange() has been called.
   [[nodiscard]] LocalModelView view() {
@@ -107,19 +111,22 @@ class LocalModel {
   void exchange_stripe(std::uint32_t stripe, PendingDelta& pending, const GradientSums& shared);
   [[nodiscard]] TileResult rebuild(std::uint32_t tile, PendingDelta& pending, std::uint32_t stripe,
                                    const GradientSums& shared);
-  /// Returns the preconditioner of the kTileSize positions from `begin`, valid until the next call.
-  [[nodiscard]] const float* tile_preconditioner(std::uint32_t begin);
+  /// Returns the value in `by_feature` for each of the kTileSize positions from `begin`. The result
+  /// may point into `buffer`.
+  [[nodiscard]] const float* expand_to_tile(std::span<const float> by_feature, std::uint32_t begin,
+                                            std::span<float> buffer) const;
   void rescale_stripe(std::uint32_t stripe, const PendingDelta& pending);
 
   // Fixed after construction.
   const UpdateRule& rule_;
   SumsLayout layout_;
   const Kernels& kernels_;
+  std::span<const float> overlap_;
   bool is_wide_;  ///< True above 2¹⁷ weights. Changed tiles are then tracked, to merge only those.
   // One entry per position.
   Array<float> u_;
   Array<float> u_start_;        ///< u without the worker's unmerged gradients.
-  Array<float> inverse_scale_;  ///< im = 1/(1 + ρ·sv).
+  Array<float> inverse_scale_;  ///< im = 1/(1 + ρ·sv), reduced by TileExchange::overlap.
   // One entry per tile.
   std::vector<std::uint8_t> is_dirty_;
   std::vector<TileState> tiles_;
@@ -129,7 +136,9 @@ class LocalModel {
   bool has_overflowed_ = false;
   /// The outputs' ρ, repeated so that each tile is a slice.
   std::vector<float> repeated_rho_;
-  std::vector<float> tile_preconditioner_;  ///< The buffer of tile_preconditioner().
+  // The buffers for expand_to_tile().
+  std::vector<float> tile_preconditioner_;
+  std::vector<float> tile_overlap_;
 };
 
 }  // namespace hogwild::sgd

@@ -54,7 +54,7 @@ Worker::Worker(const WorkerContext& context, std::uint32_t index)
                                                index / context.workers)),
       design_effect_(compute_design_effect(context.rows.labels())),
       slice_{.start = static_cast<double>(index) / context.workers},
-      model_(context.rule, context.pending.layout(), context.kernels),
+      model_(context.rule, context.pending.layout(), context.kernels, context.overlap),
       params_(context.pending.layout().outputs()),
       stats_(context.pending.layout().outputs()),
       remainders_(context.pending.layout().outputs()) {
@@ -437,6 +437,7 @@ void Worker::open_window() {
   // own count s = 12 times (lookahead). A synchronous round must not depend on unpublished work.
   const float cluster_lookahead = is_synchronous() ? 0.0F : node_lookahead_;
   factors_.cluster_lookahead = cluster_lookahead;
+  factors_.node_lookahead = node_lookahead_;
   factors_.lookahead = node_lookahead_ * static_cast<float>(context_.workers);
   params_.lookahead = static_cast<double>(factors_.lookahead);
 

@@ -30,6 +30,8 @@
 //   the worker's unmerged gradients. It is the `lookahead` of WindowParams, ExchangeFactors and
 //   TileExchange, and `built_lookahead` is its value in the previous window.
 //
+// Both are smaller for a feature that the other nodes seldom have (sgd/job/feature_overlap.hpp).
+//
 // WorkerControl also carries the workers' requests for rows. WorkerContext bundles the references
 // to all shared objects.
 //
@@ -38,6 +40,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <span>
 #include <vector>
 
 #include "sgd/data/training/training_rows.hpp"
@@ -72,6 +75,9 @@ struct WorkerContext {
   std::uint32_t workers = 1;  ///< The number of worker threads of this node.
   /// The source of rows in synchronous mode, where it replaces `queue`. Null in asynchronous mode.
   RoundBarrier* barrier = nullptr;
+  /// For each feature, how common it is on the other nodes relative to this node, from 0 to 1; see
+  /// measure_feature_overlap(). Empty means that all are 1. It must be empty with an L1 penalty.
+  std::span<const float> overlap{};
 };
 
 /// Runs the training loop of one thread: dual averaging with a look-ahead

@@ -67,6 +67,24 @@ def test_each_node_reads_only_its_share_of_sorted_text_and_the_model_fits_all_ro
     assert status["training"]["test_loss"] < 1.05 * expected["result"]["test_loss"]
 
 
+def test_nodes_learn_the_features_that_sorted_rows_confine_to_one_of_them(swarm):
+    # All rows have feature 1, and each of the other features occurs in 10 consecutive rows.
+    rng = random.Random(1)
+    effects = [rng.gauss(0, 1) for _ in range(4000)]
+    lines = []
+    for row in range(40_000):
+        x, shop = rng.gauss(0, 1), row // 10
+        lines.append(f"{x + effects[shop] + rng.gauss(0, 0.1):.4f} 1:{x:.4f} {2 + shop}:1\n")
+    train, test = write(swarm, "sorted.svm", lines), write(swarm, "test.svm", lines[::20])
+
+    options = ["--solver", "sgd", "--loss", "squared", "--epochs", 1]
+    expected = trained("--threads", 1, "--train", train, "--test", test, *options)
+    nodes = start_split(swarm, 6, train, *options, *REPEATABLE, test=test)
+    assert [node.end() for node in nodes] == [0] * 6, nodes[0].log
+    # The ratio is 1.3, and 1.8 if all features have the full look-ahead.
+    assert nodes[0].report()["result"]["test_loss"] < 1.5 * expected["result"]["test_loss"]
+
+
 @pytest.mark.extended(except_for=["text-async"])
 @pytest.mark.parametrize(("source", "mode"), [("text", "async"), ("row_file", "sync")])
 def test_no_block_is_missed_when_a_node_dies_and_another_joins(swarm, source, mode):

@@ -16,12 +16,13 @@ const Kernels& kernels() { return get_kernels(best_instruction_set()); }
 
 /// A LocalModel together with the shared objects that its exchanges need.
 struct Node {
-  explicit Node(std::uint32_t features, std::uint32_t outputs = 1)
+  explicit Node(std::uint32_t features, std::uint32_t outputs = 1,
+                std::span<const float> overlap = {})
       : rule{.preconditioner = std::vector<float>(features, 0.1F)},
         layout(features, outputs),
         pending(layout),
         shared(layout),
-        model(rule, layout, kernels()) {
+        model(rule, layout, kernels(), overlap) {
     factors.rho.assign(outputs, 2.0F);
   }
 
@@ -92,6 +93,28 @@ BOOST_AUTO_TEST_CASE(pending_work_of_another_worker_is_scaled_by_the_cluster_loo
   node.exchange();
   other.exchange(node.pending, node.shared, node.factors, RareSlice(), 0);
   BOOST_TEST(std::abs(other.view().u[5] - 4.0F / 1.2F) < 1e-5F);
+}
+
+BOOST_AUTO_TEST_CASE(the_overlap_of_a_feature_reduces_its_lookahead_but_not_its_gradient,
+                     *boost::unit_test::tolerance(1e-5F)) {
+  for (const std::uint32_t outputs : {1U, 3U}) {
+    for (const auto& [overlap, lookahead] : {std::pair(0.0F, 1.0F), {0.25F, 3.0F}, {1.0F, 9.0F}}) {
+      // There are nine nodes with two workers each.
+      std::vector<float> overlaps(kNarrowFeatures, 1.0F);
+      overlaps[777] = overlap;
+      Node node(kNarrowFeatures, outputs, overlaps);
+      node.factors.cluster_lookahead = node.factors.node_lookahead = 9.0F;
+      node.factors.lookahead = 18.0F;
+      node.exchange();
+
+      const std::uint32_t position = 777 * outputs + (outputs - 1);
+      node.learn(position, 1.0F);
+      BOOST_TEST(node.weight(position) == 2 * lookahead / 1.2F);
+      node.exchange();
+      BOOST_TEST(node.weight(position) == lookahead / 1.2F);
+      BOOST_TEST(node.shared_after_collect(position) == 64);
+    }
+  }
 }
 
 BOOST_AUTO_TEST_CASE(a_locked_stripe_is_skipped_and_merged_later) {
