@@ -213,18 +213,32 @@ void PartitionSampler::schedule_blocks(const MemberKeys& members) {
   queue_blocks(owned, epoch_seed);
 }
 
+void PartitionSampler::set_rows_in_memory(double rows) {
+  const double share = std::min(1.0, rows / static_cast<double>(rows_));
+  const double segments = share * static_cast<double>(slots_.size());
+  segments_in_memory_ = static_cast<std::uint32_t>(std::max(1.0, segments));
+}
+
+/// Returns the number of groups in which this member visits its partitions.
+///
+/// A single group is best for sorted rows, because the model leans towards the last group. But a
+/// disk is slow if it is read in too many places at once, so each group should fit into memory.
+/// Shuffled rows need no mixing, so each of their partitions is a group of its own.
+std::size_t PartitionSampler::count_groups(std::size_t owned_partitions) const {
+  if (is_shuffled_) return owned_partitions;
+
+  const std::size_t needed = (owned_partitions + segments_in_memory_ - 1) / segments_in_memory_;
+  return std::max<std::size_t>(1, std::min(needed, owned_partitions / kMinMixedSegments));
+}
+
 /// Replaces queued_ by the blocks of the `owned` partitions,
 /// which are keyed by their order in this epoch.
 ///
 /// The partitions are dealt into groups. The groups are visited one after another, and the blocks
-/// within a group are interleaved, which mixes the rows of text that may be sorted. Shuffled rows
-/// need no mixing, so each of their partitions is a group of its own.
+/// within a group are interleaved, which mixes the rows of text that may be sorted.
 void PartitionSampler::queue_blocks(const std::map<std::uint64_t, const Slot*>& owned,
                                     std::uint64_t epoch_seed) {
-  constexpr std::size_t kMinInterleavedSegments = 64;
-  const std::size_t groups = is_shuffled_
-                                 ? owned.size()
-                                 : std::max<std::size_t>(1, owned.size() / kMinInterleavedSegments);
+  const std::size_t groups = count_groups(owned.size());
   // A single partition starts at a random block, or it would have the same order in every epoch.
   const std::uint64_t rotation = owned.size() == 1 ? mix64(epoch_seed) / 2 : 0;
 

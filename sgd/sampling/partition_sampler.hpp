@@ -52,6 +52,8 @@ class PartitionSampler {
   /// The time added to kStallTimeout per row of the largest partition, if the data are text. A
   /// worker may read 32 partitions, at about 200,000 rows per second, before it reports any work.
   static constexpr std::chrono::microseconds kReadTimePerRow{160};
+  /// The number of segments whose rows are mixed even if they do not fit into memory.
+  static constexpr std::uint32_t kMinMixedSegments = 64;
 
   /// Creates a sampler for the member with the unique key `self`, which holds `shard`, if any.
   /// `is_shuffled` is true if each partition is a random sample of the rows. `seed` determines the
@@ -64,6 +66,9 @@ class PartitionSampler {
   /// the fraction of the epoch that the cluster will have finished after `rows` more rows.
   /// REQUIRES: this member can read only one partition.
   void limit_lead(double rows);
+  /// Declares that `rows` rows fit into memory. The sampler then mixes as many segments at a time
+  /// as have about that many rows. Call it before update().
+  void set_rows_in_memory(double rows);
 
   /// Reassigns the partitions to members if the members changed, a new epoch began
   /// or training has stalled. `readers` are the members that can read these rows, including this
@@ -108,12 +113,14 @@ class PartitionSampler {
   [[nodiscard]] bool has_due_block() const;
   /// Assigns the partitions to `members`, and fills queued_ with this member's blocks.
   void schedule_blocks(const MemberKeys& members);
+  [[nodiscard]] std::size_t count_groups(std::size_t owned_partitions) const;
   void queue_blocks(const std::map<std::uint64_t, const Slot*>& owned, std::uint64_t epoch_seed);
 
-  // Fixed after construction.
+  // Fixed before the first update().
   std::vector<Partition> partitions_;
   std::uint64_t rows_;
   bool is_shuffled_;
+  std::uint32_t segments_in_memory_ = 1;
   std::uint64_t seed_;
   std::uint64_t self_key_;
   std::chrono::microseconds stall_timeout_ = kStallTimeout;

@@ -81,6 +81,7 @@ sgd_run_tests = files(
   'replica/seq_window_test.cpp',
   'sampling/block_counts_test.cpp',
   'sampling/block_sampler_test.cpp',
+  'sampling/partition_sampler_test.cpp',
   'sampling/sampling_test.cpp',
   'train/train_test.cpp',
 )

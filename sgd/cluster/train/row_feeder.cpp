@@ -35,6 +35,23 @@ double estimate_total_update_rate(double local_rate, std::vector<double> peer_ra
   return total + *middle * unknown_count;
 }
 
+/// Estimates how many training rows fit into the memory of this member.
+double estimate_rows_in_memory(const RunContext& run) {
+  // The order of the rows in a reproducible run must not depend on the free memory.
+  constexpr std::uint64_t kAssumedMemoryBytes = std::uint64_t{4} << 30U;
+  constexpr double kShareForRows = 0.5;   // The rest is for the model.
+  constexpr double kBytesPerNonzero = 8;  // An index and a value.
+  constexpr double kBytesPerRow = 12;     // An offset and a label.
+
+  const RunSpec& spec = run.spec();
+  const double nonzeros_per_row =
+      static_cast<double>(spec.nonzeros) / static_cast<double>(spec.constants.rows);
+  const std::uint64_t memory_bytes =
+      run.is_reproducible() ? kAssumedMemoryBytes : run.local().data()->memory_bytes;
+  return kShareForRows * static_cast<double>(memory_bytes) /
+         (kBytesPerRow + kBytesPerNonzero * nonzeros_per_row);
+}
+
 }  // namespace
 
 RowFeeder::RowFeeder(RunContext& run, bool is_late_joiner)
@@ -58,6 +75,7 @@ void RowFeeder::start(Instant now) {
   partition_sampler_.emplace(run_.partitions(), run_.local().data()->shard,
                              !spec.is_read_in_parts(), spec.settings.seed,
                              run_.local().options().name_key);
+  partition_sampler_->set_rows_in_memory(estimate_rows_in_memory(run_));
   if (const auto lead = max_lead()) partition_sampler_->limit_lead(*lead);
 }
 
