@@ -21,12 +21,15 @@ std::uint64_t count_summarized_rows(const RunConstants& constants) {
 std::vector<float> measure_feature_overlap(const RunSpec& spec, const LocalData& data) {
   if (!spec.is_read_in_parts() || !data.summary) return {};
   // The kernels scale a weight's steps and its L1 threshold by the same factor.
-  if (spec.settings.l1 > 0) return {};
+  if (spec.settings.l1 != 0) return {};
 
   const RunConstants& constants = spec.constants;
   const ColumnSummary& own = data.summary->columns;
   const auto all_rows = static_cast<double>(count_summarized_rows(constants));
-  const double own_share = own.total_weight() / (constants.mean_weight * all_rows);
+  // The mean squares ignore sample weights, so they mix by the share of the rows. If this node's
+  // rows weigh less than the others, a smaller share errs towards the full look-ahead.
+  const double own_share = static_cast<double>(own.rows) / all_rows *
+                           std::min(1.0, own.mean_weight / constants.mean_weight);
   if (own_share >= 1) return {};
 
   const FeatureIndex indices = FeatureIndex::make_compact(constants.feature_ids);

@@ -98,7 +98,9 @@ std::uint64_t FinalRecord::missing_rows() const {
 
 static void code(Codec& codec, WeightedValue& score) {
   codec.fixed(score.value, score.weight);
-  codec.check([&] { return !std::isnan(score.value) && score.weight > 0; });
+  // Sums of the weights, and their products, must stay finite.
+  codec.check(
+      [&] { return !std::isnan(score.value) && score.weight > 0 && score.weight < 0x1p400; });
 }
 
 /// Encodes or decodes `sums`. The sizes of the per-label arrays are not sent, but follow from the

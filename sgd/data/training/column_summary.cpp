@@ -96,8 +96,9 @@ void for_each_entry(std::span<const SampledRow> rows, const FeatureIndex& index,
     return Result<void>();
   };
 
-  // A few rows suffice to choose the size of the tasks.
-  const auto few = rows.first(std::min<std::size_t>(rows.size(), 256));
+  // A few rows from all over the sample suffice to choose the size of the tasks.
+  std::vector<SampledRow> few;
+  for (std::size_t i = 0; i < rows.size(); i += 1 + rows.size() / 256) few.push_back(rows[i]);
   const std::size_t rows_per_task = 1 + kEntriesPerTask * few.size() / (count_entries(few) + 1);
   parallel_for_ranges_ordered(rows.size(), rows_per_task, threads, visit_rows).value();
 }

@@ -208,13 +208,14 @@ void reduce_to_quantiles(std::vector<WeightedValue>& scores, std::size_t count) 
 void reduce_many_scores(ValueSketch& scores, std::size_t count, unsigned threads) {
   const std::vector<double> bounds = choose_score_bounds(scores);
   const ScoreRanges ranges(scores, bounds, threads);
-  const double quantiles_per_weight = static_cast<double>(count) / ranges.weight_from(0);
+  const double total_weight = ranges.weight_from(0);
 
   std::vector<ValueSketch> parts(ranges.size());
   parallel_for(parts.size(), threads, [&](std::size_t range) {
     parts[range] = ranges.list(range);
     reduce_to_quantiles(parts[range],
-                        1 + static_cast<std::size_t>(quantiles_per_weight * ranges.weight(range)));
+                        1 + static_cast<std::size_t>(ranges.weight(range) / total_weight *
+                                                     static_cast<double>(count)));
   });
 
   scores.clear();

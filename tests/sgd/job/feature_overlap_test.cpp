@@ -54,6 +54,12 @@ BOOST_FIXTURE_TEST_CASE(held_out_rows_of_segments_do_not_change_the_overlap, Two
   BOOST_TEST(measure(3) == before);
 }
 
+BOOST_FIXTURE_TEST_CASE(heavy_rows_do_not_hide_that_other_nodes_have_a_feature, TwoShards) {
+  const float unweighted = measure(3);
+  spec.constants.mean_weight = 0.5;  // The own rows have the weight 1.
+  BOOST_TEST(measure(3) == unweighted);
+}
+
 BOOST_FIXTURE_TEST_CASE(a_joiner_without_a_summary_keeps_the_full_lookahead, TwoShards) {
   data.summary = nullptr;
   BOOST_TEST(measure_feature_overlap(spec, data).empty());
