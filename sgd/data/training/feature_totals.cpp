@@ -16,6 +16,9 @@ namespace {
 /// slot takes 24 bytes and an entry 8, so the tables then take a tenth of the memory of the rows.
 constexpr std::uint64_t kEntriesPerSlot = 32;
 
+/// Two threads gain nothing from a StripeSummer, because selecting entries costs as much as adding.
+constexpr unsigned kMinStripeThreads = 4;
+
 /// Returns the features in the batches of `rows` in ascending order. All are below `id_count`.
 std::vector<std::uint32_t> list_features(const RowSelection& rows, std::uint32_t id_count,
                                          unsigned threads) {
@@ -289,21 +292,24 @@ FeatureTotals fill_totals_table(const RowSelection& rows, const TotalsTablePlan&
     batches.push_back(i);
   }
   const auto is_dense = [&](std::size_t batch) { return rows.batches()[batch].rows.is_dense(); };
-  if (threads > 1 && batches.size() > 1 && std::ranges::none_of(batches, is_dense)) {
+  if (threads >= kMinStripeThreads && batches.size() > 1 &&
+      std::ranges::none_of(batches, is_dense)) {
     add_batches_in_stripes(rows, batches, plan, threads, sums);
     return sums;
   }
 
-  for (const std::size_t batch : batches) {
-    // The feature ids serve as slots, unless the table is compact and so omits unused ids.
-    const std::span<const std::uint32_t> ids = rows.batches()[batch].rows.all_features();
-    const auto add = is_dense(batch) ? add_dense_batch : add_sparse_batch;
-    if (plan.is_compact) {
-      add(rows, batch, plan.slots.to_indices(ids).span(), sums);
-    } else {
-      add(rows, batch, ids, sums);
-    }
-  }
+  // The feature ids serve as slots, unless the table is compact and so omits unused ids. A second
+  // thread can then look up the slots of one batch, while the first adds the batch before it.
+  const auto add_batch = [&](std::size_t i, std::size_t /*last*/, OrderedTicket& ticket) {
+    const std::span<const std::uint32_t> ids = rows.batches()[batches[i]].rows.all_features();
+    const auto compact_slots =
+        plan.is_compact ? plan.slots.to_indices(ids) : Array<std::uint32_t>();
+    const auto add = is_dense(batches[i]) ? add_dense_batch : add_sparse_batch;
+    if (ticket.wait()) add(rows, batches[i], plan.is_compact ? compact_slots.span() : ids, sums);
+    return Result<void>();
+  };
+  const unsigned useful_threads = plan.is_compact ? std::min(threads, 2U) : 1;
+  parallel_for_ranges_ordered(batches.size(), /*step=*/1, useful_threads, add_batch).value();
   return sums;
 }
 
