@@ -352,7 +352,7 @@ void ColumnContributions::add_moments(const TrainingRows& rows, RowSpan span, do
 
 /// Returns the position in `span` below which a row with the `relative_weight` is sampled.
 ///
-/// That samples about one row in `stride_`, and rows with a larger sample weight more often. The
+/// The sample has about one row in `stride_`, and prefers rows with a larger sample weight. The
 /// rows are shuffled, so no random number is needed: a row is among the first `cutoff` rows of the
 /// span with the probability cutoff/count ≈ relative_weight/stride.
 double ColumnContributions::find_cutoff(RowSpan span, double relative_weight) const {
