@@ -2,6 +2,7 @@
 #include <malloc.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <atomic>
 #include <chrono>
 #include <csignal>
@@ -9,7 +10,6 @@
 #include <functional>
 #include <limits>
 #include <memory>
-#include <set>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -404,12 +404,13 @@ DataResult<sgd::EvaluationReport> evaluate_fold(const TrainJob& job, sgd::Fold f
 }
 
 /// Returns the distinct groups of all rows in `data`, in ascending order.
-std::vector<std::uint32_t> list_groups(const TrainingData& data) {
-  std::set<std::uint32_t> groups;
-  for (const auto* rows : {&data.train, &data.test}) {
-    if (*rows) groups.insert((*rows)->labels().groups().begin(), (*rows)->labels().groups().end());
-  }
-  return {groups.begin(), groups.end()};
+std::vector<std::uint32_t> list_groups(const TrainingData& data, unsigned threads) {
+  const auto list = [&](const auto& rows) {
+    return rows ? rows->labels().list_groups(threads) : std::vector<std::uint32_t>();
+  };
+  std::vector<std::uint32_t> groups;
+  std::ranges::set_union(list(data.train), list(data.test), std::back_inserter(groups));
+  return groups;
 }
 
 /// With --cv, trains and evaluates one model per fold, and keeps their summary in `job` for
@@ -419,7 +420,7 @@ StageResult cross_validate(TrainJob& job) {
   if (fold_count == 0) return {};
 
   // If the rows belong to groups, such as the rows of one customer, each group stays in one fold.
-  const std::vector<std::uint32_t> groups = list_groups(job.data);
+  const std::vector<std::uint32_t> groups = list_groups(job.data, job.learn.threads);
   const std::uint64_t rows_or_groups = groups.empty() ? job.spec.constants.rows : groups.size();
   if (rows_or_groups < fold_count) {
     return data_failure(

@@ -218,9 +218,10 @@ sgd::Result<sgd::DataSummary> SplitSegments::summarize(std::span<const std::uint
     // has passed `starts`, the number of each segment's first row in the whole input.
     std::vector<sgd::RowSelection> held_out;
     for (const std::uint32_t index : added) {
-      held_out.emplace_back(kept_[index].batches, holdout_, sgd::DataSplit::kTest, starts[index]);
+      held_out.emplace_back(kept_[index].batches, holdout_, sgd::DataSplit::kTest, starts[index],
+                            threads_);
     }
-    sgd::subtract_counts(held_out, summary->columns);
+    sgd::subtract_counts(held_out, threads_, summary->columns);
     return summary;
   };
   return summarize_in_rounds(indices, summarize_kept, progress);

@@ -388,7 +388,7 @@ void RowLoader::warn_of_held_out_outliers(const sgd::RowSelection& rows) {
   const auto holdout = find_holdout(settings_);
   if (!holdout) return;
   for (const std::string& text :
-       sgd::describe_held_out_outliers(rows, *holdout, description_.recipe)) {
+       sgd::describe_held_out_outliers(rows, *holdout, description_.recipe, options_.threads)) {
     add_warning(text);
   }
 }

@@ -39,13 +39,13 @@ std::uint64_t read_mem_available(const std::filesystem::path& meminfo) {
 
 /// Returns a cgroup's memory limit minus its usage. The page cache counts as free.
 std::uint64_t cgroup_available_bytes(const std::filesystem::path& group) {
+  // Without a limit, cgroup v2 says "max", and cgroup v1 has a number just below 2^63.
   auto limit = read_cgroup_number(group / "memory.max");
-  auto used = read_cgroup_number(group / "memory.current");
-  if (!used) {  // cgroup v1
-    limit = read_cgroup_number(group / "memory.limit_in_bytes");
-    used = read_cgroup_number(group / "memory.usage_in_bytes");
-  }
-  if (!limit) return kUnlimited;
+  const bool is_v2 = limit.has_value();
+  if (!is_v2) limit = read_cgroup_number(group / "memory.limit_in_bytes");
+  if (!limit || *limit > kUnlimited / 4) return kUnlimited;
+  const auto used =
+      read_cgroup_number(group / (is_v2 ? "memory.current" : "memory.usage_in_bytes"));
 
   std::uint64_t reclaimable = 0;
   std::ifstream stat(group / "memory.stat");

@@ -73,7 +73,7 @@ void ResultWriter::write_model(const sgd::LinearModel& model, const sgd::RunSpec
   }
 
   if (!options_.weights.empty()) {
-    const std::string csv = sgd::to_weights_csv(model, features);
+    const std::string csv = sgd::to_weights_csv(model, features, options_.learn.threads);
     write({place_user_file(options_.weights, csv, outcome, is_newer)});
   }
 }

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <span>
 #include <utility>
 #include <vector>
 
@@ -48,6 +49,9 @@ void parallel_for_items(std::size_t size, unsigned threads, const Work& work) {
     for (std::size_t i = first; i < last; ++i) work(i);
   });
 }
+
+/// Replaces each of `values` by the sum of all values up to it, on up to `threads` threads.
+void parallel_partial_sum(std::span<std::uint64_t> values, unsigned threads);
 
 /// A work item's ticket for the ordered critical section of parallel_for_ordered().
 ///

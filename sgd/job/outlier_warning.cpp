@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include <algorithm>
 #include <cmath>
 #include <map>
 #include <vector>
@@ -32,19 +33,36 @@ bool may_be_placeholder(std::string_view value, float gap) {
   return gap > (is_customary ? 0.0F : kWideGap);
 }
 
+/// Returns the range of each of the first `feature_count` features in the batch `index` of `rows`.
+/// A range includes 0, which a row may omit.
+std::vector<NumberRange> measure_batch_ranges(const RowSelection& rows, std::size_t index,
+                                              std::size_t feature_count) {
+  std::vector<NumberRange> ranges(feature_count);
+  rows.for_each_row(index, [&](const RowBatch& batch, std::size_t row, std::uint64_t) {
+    batch.rows.for_each_nonzero(row, [&](std::uint32_t id, double value) {
+      if (id < feature_count) ranges[id].merge({value, value});
+    });
+  });
+  return ranges;
+}
+
 /// Returns the plausible values of each of the `columns` whose range has others too, by feature id.
 /// They are those near the `training` rows, and are standardized like the features.
 std::map<std::uint32_t, NumberRange> find_exceeded_ranges(const RowSelection& training,
-                                                          std::span<const Column* const> columns) {
-  std::vector<NumberRange> ranges(columns.size());  // They include 0, which a row may omit.
+                                                          std::span<const Column* const> columns,
+                                                          unsigned threads) {
+  std::vector<NumberRange> ranges(columns.size());
   std::map<std::uint32_t, NumberRange> exceeded;
 
-  for (std::size_t index = 0; index < training.batches().size(); ++index) {
-    training.for_each_row(index, [&](const RowBatch& batch, std::size_t row, std::uint64_t) {
-      batch.rows.for_each_nonzero(row, [&](std::uint32_t id, double value) {
-        if (id < ranges.size()) ranges[id].merge({value, value});
-      });
-    });
+  // Each round measures one batch per thread.
+  for (std::size_t first = 0; first < training.batches().size(); first += threads) {
+    const std::size_t count = std::min<std::size_t>(threads, training.batches().size() - first);
+    const auto measure = [&](std::size_t i, std::size_t /*last*/) {
+      return measure_batch_ranges(training, first + i, ranges.size());
+    };
+    for (const auto& part : parallel_map_ranges(count, /*step=*/1, threads, measure)) {
+      for (std::size_t id = 0; id < ranges.size(); ++id) ranges[id].merge(part[id]);
+    }
 
     exceeded.clear();
     for (std::uint32_t id = 0; id < columns.size(); ++id) {
@@ -56,7 +74,7 @@ std::map<std::uint32_t, NumberRange> find_exceeded_ranges(const RowSelection& tr
         exceeded.emplace(id, plausible);
       }
     }
-    // More rows can only widen the ranges, so most tables end after their first batch.
+    // More rows can only widen the ranges, so most tables end after their first round.
     if (exceeded.empty()) break;
   }
 
@@ -69,28 +87,45 @@ std::map<std::uint32_t, NumberRange> find_exceeded_ranges(const RowSelection& tr
 
 std::vector<std::string> describe_held_out_outliers(const RowSelection& training,
                                                     const Holdout& holdout,
-                                                    const SharedRecipe& recipe) {
+                                                    const SharedRecipe& recipe, unsigned threads) {
   const std::vector<const Column*> columns = list_number_columns(recipe);
   if (columns.empty()) return {};
-  std::map<std::uint32_t, NumberRange> unreported = find_exceeded_ranges(training, columns);
+  std::map<std::uint32_t, NumberRange> unreported =
+      find_exceeded_ranges(training, columns, threads);
   if (unreported.empty()) return {};
 
-  std::vector<std::string> warnings;
-  const RowSelection held_out(training.batches(), holdout, DataSplit::kTest);
-  held_out.for_each_row([&](const RowBatch& batch, std::size_t row, std::uint64_t) {
+  // Each range of rows finds its first outlier in each column.
+  struct Outlier {
+    const RowBatch* batch;
+    std::size_t row;
+    std::uint32_t id;
+    float value;
+  };
+  using Outliers = std::vector<Outlier>;
+  const auto collect = [&](Outliers& found, const RowBatch& batch, std::size_t row, std::uint64_t) {
     batch.rows.for_each_nonzero(row, [&](std::uint32_t id, float value) {
       const auto plausible = unreported.find(id);
       if (plausible == unreported.end() || !plausible->second.excludes(double{value})) return;
-      unreported.erase(plausible);
+      if (std::ranges::count(found, id, &Outlier::id) == 0) {
+        found.push_back({&batch, row, id, value});
+      }
+    });
+  };
+  const RowSelection held_out(training.batches(), holdout, DataSplit::kTest, /*first_row=*/0,
+                              threads);
 
+  std::vector<std::string> warnings;
+  for (const Outliers& found : held_out.fold_ranges<Outliers>(threads, collect)) {
+    for (const auto [batch, row, id, value] : found) {
+      if (unreported.erase(id) == 0) continue;
       const std::string reason = fmt::format(
           "the held-out value {} of column {} is far outside the range of the training rows; it "
           "can spoil the test result, and it widens the range that the model accepts without a "
           "warning; if it is a mistake, leave the field empty",
           format_source_value(*columns[id], value), quote_value(columns[id]->name));
-      warnings.push_back(batch.row_error(row, reason).error().message());
-    });
-  });
+      warnings.push_back(batch->row_error(row, reason).error().message());
+    }
+  }
   return warnings;
 }
 

@@ -23,6 +23,7 @@ namespace hogwild::sgd {
 /// rows were divided, so it does not know such a value from an ordinary one.
 [[nodiscard]] std::vector<std::string> describe_held_out_outliers(const RowSelection& training,
                                                                   const Holdout& holdout,
-                                                                  const SharedRecipe& recipe);
+                                                                  const SharedRecipe& recipe,
+                                                                  unsigned threads);
 
 }  // namespace hogwild::sgd

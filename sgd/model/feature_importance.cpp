@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "sgd/base/decimal.hpp"
+#include "sgd/base/parallel.hpp"
 #include "sgd/model/term_layout.hpp"
 #include "sgd/table/csv/csv_reader.hpp"
 #include "sgd/table/features/feature_names.hpp"
@@ -245,8 +246,8 @@ std::vector<FeatureImportance> list_largest_effects(const LinearModel& model,
 /// One call of to_weights_csv().
 class WeightsCsvFormatter {
  public:
-  WeightsCsvFormatter(const LinearModel& model, const FeatureInfo& info)
-      : model_(model), info_(info), label_fields_(outputs_) {
+  WeightsCsvFormatter(const LinearModel& model, const FeatureInfo& info, unsigned threads)
+      : model_(model), info_(info), threads_(threads), label_fields_(outputs_) {
     if (!is_named_ && outputs_ == 1) return;
     for (std::size_t c = 0; c < outputs_; ++c) {
       label_fields_[c] = ',';
@@ -303,41 +304,57 @@ class WeightsCsvFormatter {
     return outputs_ == 1 ? "id,weight\n" : "id,weight,label\n";
   }
 
-  /// Appends the lines of `entry`. Only number columns and derived scores list weights of 0.
-  void append(const Entry& entry) {
+  /// Appends the lines of `entry` to `text`. Only number columns and derived scores list weights of
+  /// 0.
+  void format_entry(const Entry& entry, std::string& text) const {
     const bool omits_zeros = entry.id && !entry.scale;
     for (std::size_t c = 0; c < outputs_; ++c) {
       if (omits_zeros && entry.weights[c] == 0.0) continue;
 
-      if (entry.id) append_number(*entry.id, out_);
-      out_ += ',';
-      append_number(entry.weights[c], out_);
+      if (entry.id) append_number(*entry.id, text);
+      text += ',';
+      append_number(entry.weights[c], text);
       if (is_named_) {
-        append_named_fields(entry, c);
+        append_named_fields(entry, c, text);
       } else {
-        out_ += label_fields_[c];
+        text += label_fields_[c];
       }
-      out_ += '\n';
+      text += '\n';
     }
   }
 
   /// Appends `,name,label,effect,mean,deviation`. Unknown fields stay empty.
-  void append_named_fields(const Entry& entry, std::size_t output) {
-    out_ += ',';
-    append_field(escape_formula(entry.name), out_);
-    out_ += label_fields_[output];
-    out_ += ',';
-    if (entry.effects != nullptr) append_number(entry.effects[output], out_);
-    out_ += ',';
-    if (entry.scale) append_number(entry.scale->mean, out_);
-    out_ += ',';
-    if (entry.scale) append_number(entry.scale->divisor, out_);
+  void append_named_fields(const Entry& entry, std::size_t output, std::string& text) const {
+    text += ',';
+    append_field(escape_formula(entry.name), text);
+    text += label_fields_[output];
+    text += ',';
+    if (entry.effects != nullptr) append_number(entry.effects[output], text);
+    text += ',';
+    if (entry.scale) append_number(entry.scale->mean, text);
+    text += ',';
+    if (entry.scale) append_number(entry.scale->divisor, text);
+  }
+
+  void append(const Entry& entry) { format_entry(entry, out_); }
+
+  /// Appends make_entry(i) for each i in [0, count). All threads format the lines.
+  void append_entries(std::size_t count, const std::function<Entry(std::size_t)>& make_entry) {
+    constexpr std::size_t kLinesPerTask = 4096;
+    const auto append_range = [&](std::size_t first, std::size_t last, OrderedTicket& turn) {
+      std::string text;
+      for (std::size_t i = first; i < last; ++i) format_entry(make_entry(i), text);
+      if (turn.wait()) out_ += text;
+      return Result<void>();
+    };
+    parallel_for_ranges_ordered(count, 1 + kLinesPerTask / outputs_, threads_, append_range)
+        .value();
   }
 
   void append_features_by_id() {
-    for (std::size_t i = 0; i < model_.feature.size(); ++i) {
-      append({.id = model_.feature[i] + 1, .weights = &model_.weight[i * outputs_]});
-    }
+    append_entries(model_.feature.size(), [&](std::size_t i) {
+      return Entry{.id = model_.feature[i] + 1, .weights = &model_.weight[i * outputs_]};
+    });
   }
 
   /// Appends the features in descending order of their largest effect. Leaves out the basis
@@ -347,20 +364,21 @@ class WeightsCsvFormatter {
     std::vector<std::pair<double, std::size_t>> order;
     order.reserve(model_.feature.size());
     for (std::size_t i = 0; i < model_.feature.size(); ++i) {
+      if (info_.features[i].role == FeatureRole::kCurve) continue;
       double largest = 0.0;
       for (const double effect : effects.row(i)) largest = std::max(largest, std::abs(effect));
       order.emplace_back(-largest, i);
     }
-    std::stable_sort(order.begin(), order.end());
+    std::ranges::stable_sort(order, [](const auto& a, const auto& b) { return a.first < b.first; });
 
-    for (const auto& [negated_effect, i] : order) {
-      if (info_.features[i].role == FeatureRole::kCurve) continue;
-      append({.id = model_.feature[i] + 1,
-              .weights = &model_.weight[i * outputs_],
-              .name = info_.features[i].name,
-              .effects = effects.has_effect(i) ? effects.row(i).data() : nullptr,
-              .scale = find_feature_scale(i, effects)});
-    }
+    append_entries(order.size(), [&](std::size_t rank) {
+      const std::size_t i = order[rank].second;
+      return Entry{.id = model_.feature[i] + 1,
+                   .weights = &model_.weight[i * outputs_],
+                   .name = info_.features[i].name,
+                   .effects = effects.has_effect(i) ? effects.row(i).data() : nullptr,
+                   .scale = find_feature_scale(i, effects)};
+    });
   }
 
   /// Returns how the model's feature number `i` is standardized, if it is.
@@ -410,6 +428,7 @@ class WeightsCsvFormatter {
 
   const LinearModel& model_;
   const FeatureInfo& info_;
+  const unsigned threads_;
   const std::size_t outputs_ = model_.output_count();
   const bool is_named_ = !info_.features.empty();
   /// For each output, ",LABEL", or "" if the table has no such column.
@@ -434,8 +453,8 @@ FeatureInfo make_feature_info(const LinearModel& model, const HashedNames& names
           .classes = model.recipe->classes};
 }
 
-std::string to_weights_csv(const LinearModel& model, const FeatureInfo& info) {
-  return WeightsCsvFormatter(model, info).run();
+std::string to_weights_csv(const LinearModel& model, const FeatureInfo& info, unsigned threads) {
+  return WeightsCsvFormatter(model, info, threads).run();
 }
 
 std::size_t count_unnamed_features(const LinearModel& model) {

@@ -37,7 +37,8 @@ struct FeatureInfo {
 /// Without spreads, the effects are empty. Curves come last, with a line `COLUMN@KNOT` per knot in
 /// place of their basis. docs/reference/formats.md, "Weight tables", also describes the lines of
 /// dates and crosses.
-[[nodiscard]] std::string to_weights_csv(const LinearModel& model, const FeatureInfo& info = {});
+[[nodiscard]] std::string to_weights_csv(const LinearModel& model, const FeatureInfo& info = {},
+                                         unsigned threads = 1);
 /// Returns the number of hashed features of `model` that to_weights_csv() cannot name
 /// from it alone.
 [[nodiscard]] std::size_t count_unnamed_features(const LinearModel& model);

@@ -129,7 +129,11 @@ FeatureOrigin TermLayout::locate(std::uint32_t feature) const {
   // has each column's first id in that block.
   const std::vector<ColumnFeatures>& columns = features_.columns;
   const auto search = [&](std::uint32_t ColumnFeatures::*first, Kind kind) {
-    const auto column = std::prev(std::ranges::upper_bound(columns, feature, {}, first));
+    // Features come in random order, so this binary search avoids the branches of upper_bound().
+    auto column = columns.begin();
+    for (auto count = std::ssize(columns); count > 1; count -= count / 2) {
+      column += count / 2 * (column[count / 2].*first <= feature);
+    }
     return FeatureOrigin{.kind = kind,
                          .term = static_cast<std::uint32_t>(column - columns.begin()),
                          .index = feature - (*column).*first};

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <boost/unordered/unordered_flat_set.hpp>
 #include <cassert>
 #include <cmath>
 #include <numeric>
@@ -109,7 +110,7 @@ Result<RowLabels> encode_outputs(const RowSelection& rows, const LabelEncoding& 
       threads, [&](const RowBatch& batch, std::size_t row, std::uint64_t number) {
         batch.for_each_label(row, [&](double /*label*/) { ++start[number + 1]; });
       });
-  std::partial_sum(start.begin(), start.end(), start.begin());
+  parallel_partial_sum(start, threads);
 
   auto positive = make_row_vector<std::uint32_t>(start.back());
   rows.for_each_row_in_parallel(
@@ -245,6 +246,7 @@ RowLabels::RowLabels(std::uint32_t output_count, bool is_multilabel,
 }
 
 std::uint64_t RowLabels::unseen_count() const {
+  if (unseen_.empty()) return 0;
   const auto is_unseen = [this](std::uint32_t output) { return output >= output_count_; };
   return static_cast<std::uint64_t>(std::ranges::count_if(positive_, is_unseen));
 }
@@ -261,20 +263,44 @@ double RowLabels::majority_fraction() const {
          static_cast<double>(std::max<std::size_t>(row_count(), 1));
 }
 
-void RowLabels::set_weights(std::span<const float> sample_weights) {
-  assert(sample_weights.empty() || sample_weights.size() == row_count());
-  sample_weight_.assign(sample_weights.begin(), sample_weights.end());
+std::vector<std::uint32_t> RowLabels::list_groups(unsigned threads) const {
+  const std::size_t step = std::max(kCheapItemsPerTask, group_.size() / threads + 1);
+  using GroupSet = boost::unordered_flat_set<std::uint32_t>;
+  const auto collect = [&](std::size_t first, std::size_t last) {
+    return GroupSet(group_.data() + first, group_.data() + last);
+  };
 
-  double sum = 0.0;
-  double squares = 0.0;
-  for (const double sample_weight : sample_weights) {
-    sum += sample_weight;
-    squares += sample_weight * sample_weight;
+  GroupSet all;
+  for (GroupSet& part : parallel_map_ranges(group_.size(), step, threads, collect)) all.merge(part);
+  std::vector<std::uint32_t> groups(all.begin(), all.end());
+  std::ranges::sort(groups);
+  return groups;
+}
+
+void RowLabels::set_weights(std::vector<float> sample_weights, unsigned threads) {
+  assert(sample_weights.empty() || sample_weights.size() == row_count());
+  sample_weight_ = std::move(sample_weights);
+
+  struct Sums {
+    double weights = 0.0;
+    double squares = 0.0;
+  };
+  const auto sum_range = [&](std::size_t first, std::size_t last) {
+    Sums part;
+    for (const double sample_weight : weights().subspan(first, last - first)) {
+      part.weights += sample_weight;
+      part.squares += sample_weight * sample_weight;
+    }
+    return part;
+  };
+  const std::size_t rows = sample_weight_.size();
+  Sums all;
+  for (const Sums& part : parallel_map_ranges(rows, kCheapItemsPerTask, threads, sum_range)) {
+    all = {all.weights + part.weights, all.squares + part.squares};
   }
 
-  const auto rows = static_cast<double>(sample_weights.size());
-  mean_weight_ = sample_weights.empty() ? 1.0 : sum / rows;
-  mean_squared_weight_ = sample_weights.empty() ? 1.0 : squares / rows;
+  mean_weight_ = rows == 0 ? 1.0 : all.weights / static_cast<double>(rows);
+  mean_squared_weight_ = rows == 0 ? 1.0 : all.squares / static_cast<double>(rows);
 }
 
 void RowLabels::set_mean_weight(double mean, double mean_square) {
@@ -299,7 +325,7 @@ RowLabels RowLabels::select_rows(std::span<const std::size_t> source, unsigned t
     auto start = make_row_vector<std::uint64_t>(source.size() + 1);
     parallel_for_items(source.size(), threads,
                        [&](std::size_t row) { start[row + 1] = positives(source[row]).size(); });
-    std::partial_sum(start.begin(), start.end(), start.begin());
+    parallel_partial_sum(start, threads);
 
     auto positive = make_row_vector<std::uint32_t>(start.back());
     parallel_for_items(source.size(), threads, [&](std::size_t row) {
@@ -309,7 +335,7 @@ RowLabels RowLabels::select_rows(std::span<const std::size_t> source, unsigned t
         RowLabels(output_count_, is_multilabel_, std::move(start), std::move(positive), unseen_);
   }
 
-  ordered.set_weights(pick(sample_weight_));
+  ordered.set_weights(pick(sample_weight_), threads);
   ordered.set_groups(pick(group_));
   return ordered;
 }
@@ -426,7 +452,7 @@ Result<RowLabels> encode_labels(const RowSelection& rows, const LabelEncoding& e
     const auto get_weight = [](const RowBatch& batch, std::size_t row) {
       return batch.row_weight(row);
     };
-    labels->set_weights(collect_by_row<float>(rows, threads, get_weight));
+    labels->set_weights(collect_by_row<float>(rows, threads, get_weight), threads);
   }
   return labels;
 }

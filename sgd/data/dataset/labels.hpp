@@ -120,9 +120,9 @@ class RowLabels {
   /// Returns how often the rows have a label that the training data lacks. Scans all labels.
   [[nodiscard]] std::uint64_t unseen_count() const;
 
-  /// Sets the sample weight of each row. An empty span gives all rows equal weight.
+  /// Sets the sample weight of each row. An empty vector gives all rows equal weight.
   /// REQUIRES: `sample_weights` is empty, or has one non-negative weight per row.
-  void set_weights(std::span<const float> sample_weights);
+  void set_weights(std::vector<float> sample_weights, unsigned threads = 1);
   /// Returns the sample weight of each row, or an empty span if all rows have equal weight.
   [[nodiscard]] std::span<const float> weights() const { return sample_weight_; }
   /// Sets RowBatch::group for each row.
@@ -144,6 +144,8 @@ class RowLabels {
   [[nodiscard]] std::vector<std::uint64_t> counts() const;
   /// Returns the fraction of rows that have the most frequent label, or 0 if there are no rows.
   [[nodiscard]] double majority_fraction() const;
+  /// Returns the distinct groups() in ascending order.
+  [[nodiscard]] std::vector<std::uint32_t> list_groups(unsigned threads) const;
   /// Returns the labels, weights and groups of the rows source[0], source[1], … in that order.
   /// REQUIRES: each index is below row_count().
   [[nodiscard]] RowLabels select_rows(std::span<const std::size_t> source,

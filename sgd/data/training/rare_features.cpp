@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "sgd/base/parallel.hpp"
 #include "sgd/data/training/feature_index.hpp"
 
 namespace hogwild::sgd {
@@ -71,21 +72,38 @@ RareFeatures drop_rare_features(std::uint32_t min_count, ColumnSummary& columns)
   return rare;
 }
 
-void subtract_counts(std::span<const RowSelection> held_out, ColumnSummary& columns) {
+void subtract_counts(std::span<const RowSelection> held_out, unsigned threads,
+                     ColumnSummary& columns) {
   std::vector<std::uint32_t> ids(columns.features.size());
   std::ranges::transform(columns.features, ids.begin(), &FeatureSize::id);
-  const FeatureIndex index = FeatureIndex::from_features(ids);
+  const FeatureIndex index = FeatureIndex::from_features(ids, threads);
 
-  const auto subtract_entry = [&](std::uint32_t id, float value) {
-    if (value == 0.0F) return;
-    std::uint32_t& count = columns.features[index.to_index(id)].count;
-    if (count < FeatureSize::kMaxCount) --count;  // A saturated count stays saturated.
-  };
-  for (const RowSelection& rows : held_out) {
-    rows.for_each_row([&](const RowBatch& batch, std::size_t row, std::uint64_t /*number*/) {
-      if (batch.row_weight(row) > 0.0F) batch.rows.for_each_nonzero(row, subtract_entry);
-    });
-  }
+  // Each thread counts in a table of its own, as far as the tables stay smaller than the rows.
+  std::uint64_t nonzeros = 0;
+  for (const RowSelection& rows : held_out) nonzeros += rows.nonzero_count();
+  std::vector<std::vector<std::uint32_t>> tables(
+      std::clamp<std::uint64_t>(nonzeros / (ids.size() + 1), 1, threads));
+  parallel_for(tables.size(), threads, [&](std::size_t table) {
+    std::vector<std::uint32_t>& counts = tables[table];
+    counts.resize(ids.size());
+    const auto count_entry = [&](std::uint32_t id, float value) {
+      if (value != 0.0F) ++counts[index.to_index(id)];
+    };
+    for (const RowSelection& rows : held_out) {
+      const std::uint64_t first = rows.row_count() * table / tables.size();
+      const std::uint64_t last = rows.row_count() * (table + 1) / tables.size();
+      if (first == last) continue;
+      rows.for_each_row_in(first, last, [&](const RowBatch& batch, std::size_t row, std::uint64_t) {
+        if (batch.row_weight(row) > 0.0F) batch.rows.for_each_nonzero(row, count_entry);
+      });
+    }
+  });
+
+  parallel_for_items(ids.size(), threads, [&](std::size_t j) {
+    std::uint32_t& count = columns.features[j].count;
+    if (count == FeatureSize::kMaxCount) return;  // A saturated count stays saturated.
+    for (const std::vector<std::uint32_t>& counts : tables) count -= counts[j];
+  });
 }
 
 }  // namespace hogwild::sgd

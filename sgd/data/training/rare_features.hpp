@@ -30,6 +30,7 @@ RareFeatures drop_rare_features(std::uint32_t min_count, ColumnSummary& columns)
 
 /// Subtracts the rows `held_out` from the counts of `columns`, and changes no other statistic.
 /// REQUIRES: `columns` is the result of summarize_columns() for rows that include them.
-void subtract_counts(std::span<const RowSelection> held_out, ColumnSummary& columns);
+void subtract_counts(std::span<const RowSelection> held_out, unsigned threads,
+                     ColumnSummary& columns);
 
 }  // namespace hogwild::sgd

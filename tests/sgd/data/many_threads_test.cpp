@@ -2,6 +2,7 @@
 #include <boost/test/unit_test.hpp>
 #include <numeric>
 
+#include "sgd/data/training/rare_features.hpp"
 #include "sgd/job/data_summary.hpp"
 #include "tests/sgd/data/datasets.hpp"
 
@@ -73,6 +74,32 @@ BOOST_AUTO_TEST_CASE(labels_and_weights_stay_with_their_rows) {
             : 0U;
   });
   BOOST_TEST(correct == rows.row_count());
+
+  const double total = std::accumulate(labels.weights().begin(), labels.weights().end(), 0.0);
+  BOOST_TEST(labels.mean_weight() == total / static_cast<double>(rows.row_count()),
+             boost::test_tools::tolerance(1e-12));
+}
+
+BOOST_AUTO_TEST_CASE(the_groups_of_all_ranges_are_listed_once) {
+  std::vector<std::uint32_t> groups;
+  for (std::uint32_t row = 0; row < 200'000; ++row) groups.push_back(9 - row / 50'000);
+  RowLabels labels(std::vector<float>(groups.size()));
+  labels.set_groups(groups);
+  BOOST_TEST((labels.list_groups(/*threads=*/4) == std::vector<std::uint32_t>{6, 7, 8, 9}));
+}
+
+BOOST_AUTO_TEST_CASE(subtracting_the_held_out_rows_leaves_the_counts_of_the_training_rows) {
+  const Batches batches = make_long_batches(10);
+  const auto list_counts = [](const ColumnSummary& columns) {
+    std::vector<std::uint32_t> counts(columns.features.size());
+    for (const FeatureSize& feature : columns.features) counts.at(feature.id) = feature.count;
+    return counts;
+  };
+
+  ColumnSummary columns = summarize_columns(RowSelection(batches), /*threads=*/1);
+  const RowSelection held_out(batches, 0.1, DataSplit::kTest);
+  subtract_counts({&held_out, 1}, /*threads=*/7, columns);
+  BOOST_TEST(list_counts(columns) == list_counts(summarize_columns(RowSelection(batches, 0.1), 1)));
 }
 
 BOOST_AUTO_TEST_CASE(the_earliest_invalid_label_is_reported) {

@@ -24,7 +24,7 @@ TrainingRows to_counts(const TrainingRows& rows) {
   std::vector<float> counts;
   for (const float target : rows.targets()) counts.push_back(std::round(std::max(0.0F, target)));
   RowLabels labels(counts);
-  labels.set_weights(rows.weights());
+  labels.set_weights({rows.weights().begin(), rows.weights().end()});
   return reshape(rows, labels, rows.feature_count());
 }
 

@@ -95,6 +95,16 @@ BOOST_AUTO_TEST_CASE(csv_lists_the_weights_that_are_not_zero_with_their_labels) 
   BOOST_TEST(to_weights_csv(three) == "id,weight,label\n0,0.25,1\n1,0.5,1\n2,1,3\n2,-2,17\n");
 }
 
+BOOST_AUTO_TEST_CASE(csv_keeps_the_order_of_its_lines_on_many_threads) {
+  std::vector<double> weights;
+  std::string expected = "id,weight\n";
+  for (int id = 1; id <= 20'000; ++id) {
+    weights.push_back(id + 0.5);
+    expected += std::to_string(id) + "," + std::to_string(id) + ".5\n";
+  }
+  BOOST_TEST((to_weights_csv(dense({.weight = weights}), {}, /*threads=*/4) == expected));
+}
+
 BOOST_AUTO_TEST_CASE(csv_has_names_effects_and_scales_where_features_have_names) {
   const FeatureInfo info{
       .features = {{"age", FeatureRole::kValue, 0}, {"town=Ulm, \"old\""}, {"age="}},
