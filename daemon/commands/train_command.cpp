@@ -32,10 +32,10 @@
 #include "daemon/report/run_files.hpp"
 #include "http/api/text_views.hpp"
 #include "http/util/json.hpp"
-#include "sgd/job/export_model.hpp"
-#include "sgd/job/stages/advice.hpp"
+#include "sgd/job/advice/advice.hpp"
+#include "sgd/job/stages/export_model.hpp"
 #include "sgd/job/stages/plan.hpp"
-#include "sgd/job/stages/update_check.hpp"
+#include "sgd/job/update/update_check.hpp"
 #include "sgd/train/train.hpp"
 
 namespace hogwild::daemon {

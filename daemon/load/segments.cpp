@@ -12,7 +12,7 @@
 #include "sgd/data/io/line_reader.hpp"
 #include "sgd/data/training/rare_features.hpp"
 #include "sgd/input/data_source.hpp"
-#include "sgd/job/stages/initial_model_tester.hpp"
+#include "sgd/job/update/initial_model_tester.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -16,13 +16,13 @@
 #include "sgd/base/block_hash.hpp"
 #include "sgd/data/io/input_file.hpp"
 #include "sgd/input/formats/row_file.hpp"
+#include "sgd/job/advice/advice.hpp"
+#include "sgd/job/advice/outlier_warning.hpp"
 #include "sgd/job/defaults.hpp"
 #include "sgd/job/exact_finish.hpp"
-#include "sgd/job/outlier_warning.hpp"
-#include "sgd/job/stages/advice.hpp"
-#include "sgd/job/stages/initial_model_tester.hpp"
 #include "sgd/job/stages/plan.hpp"
-#include "sgd/job/stages/update_check.hpp"
+#include "sgd/job/update/initial_model_tester.hpp"
+#include "sgd/job/update/update_check.hpp"
 #include "sgd/table/fitting/shard_statistics.hpp"
 
 namespace hogwild::daemon {

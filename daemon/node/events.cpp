@@ -11,7 +11,7 @@
 #include "daemon/os/clocks.hpp"
 #include "daemon/os/exit_code.hpp"
 #include "daemon/report/result_events.hpp"
-#include "sgd/job/stages/advice.hpp"
+#include "sgd/job/advice/advice.hpp"
 #include "sgd/job/stages/finalize.hpp"
 
 namespace hogwild::daemon {

@@ -5,7 +5,7 @@
 #include <functional>
 
 #include "sgd/data/training/value_sketch.hpp"
-#include "sgd/job/stages/advice.hpp"
+#include "sgd/job/advice/advice.hpp"
 
 namespace hogwild::daemon {
 namespace {

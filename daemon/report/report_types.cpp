@@ -8,8 +8,8 @@
 
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/version.hpp"
+#include "sgd/job/advice/advice.hpp"
 #include "sgd/job/exact_finish.hpp"
-#include "sgd/job/stages/advice.hpp"
 #include "sgd/table/recipe/recipe.hpp"
 
 namespace hogwild::daemon {

@@ -12,8 +12,8 @@
 #include "daemon/os/memory_limits.hpp"
 #include "daemon/report/html_report.hpp"
 #include "daemon/report/run_files.hpp"
-#include "sgd/job/export_model.hpp"
-#include "sgd/job/stages/leak_warning.hpp"
+#include "sgd/job/advice/leak_warning.hpp"
+#include "sgd/job/stages/export_model.hpp"
 #include "sgd/model/model_file.hpp"
 
 namespace hogwild::daemon {

@@ -51,7 +51,7 @@
 #include "sgd/cluster/train/anti_entropy.hpp"
 #include "sgd/cluster/train/stop_rules.hpp"
 #include "sgd/cluster/train/sync_mode.hpp"
-#include "sgd/job/export_model.hpp"
+#include "sgd/job/stages/export_model.hpp"
 #include "sgd/job/stages/outcome.hpp"
 
 namespace hogwild::sgd {

@@ -7,7 +7,7 @@
 
 #include "sgd/base/decimal.hpp"
 #include "sgd/finish/solver/lambda_search.hpp"
-#include "sgd/job/continuation.hpp"
+#include "sgd/job/earlier_rows.hpp"
 #include "sgd/job/exact_finish.hpp"
 
 namespace hogwild::sgd {

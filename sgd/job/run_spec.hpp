@@ -13,12 +13,15 @@
 // The creator of a run computes the constants with derive_spec() from the summaries of all
 // partitions. It then calls plan_job() (stages/plan.hpp), and sends the RunSpec to every member
 // that joins. Each member derives the same hyperparameters from it with RunSpec::rule(), so equal
-// gradient sums give equal weights everywhere. At the end, to_linear_model() (export_model.hpp)
-// converts the weights back to the feature ids and units of the input data.
+// gradient sums give equal weights everywhere. exact_finish.hpp poses the run's problem to
+// sgd/finish/. At the end, to_linear_model() converts the weights back to the feature ids and units
+// of the input data.
 //
-// options/ has the options, the settings and the comparison of jobs. stages/ has the steps of a
-// job, from its plan to its outcome. exact_finish.hpp poses the run's problem to sgd/finish/, and
-// continuation.hpp adds the rows of an --init model to that problem.
+//   options/      the options, the settings and the comparison of jobs
+//   stages/       the steps of a job, from its plan to its model and its outcome
+//   update/       the test and the continuation of an --init model
+//   explanation/  the mean score and the importance of each column
+//   advice/       warnings about the data and the result
 //
 // A feature id is a feature's 0-based number in the input data. A feature index is its position in
 // the run's own order, in which frequent features come first.

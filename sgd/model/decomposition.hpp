@@ -14,7 +14,7 @@
 //   the cell of a pair                 = mean + effect of side 0 + effect of side 1 + rest
 //
 // The means go to the intercept, and the effects to their columns. The run measures them once; see
-// sgd/job/stages/term_means.hpp. term_layout.hpp explains lanes, pairs, sides and slots.
+// sgd/job/explanation/term_means.hpp. term_layout.hpp explains lanes, pairs, sides and slots.
 
 #include <cstddef>
 #include <cstdint>

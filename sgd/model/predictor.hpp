@@ -13,8 +13,8 @@
 //   TermChart           shows the contribution of a term for all of its values.
 //   FeatureImportance   describes the features and columns that affect predictions most.
 //
-// sgd/job/export_model.hpp converts the Weights of a run to a LinearModel. `hogwild predict` gets
-// the model from load_model(), and a node's HTTP API from its current weights.
+// sgd/job/stages/export_model.hpp converts the Weights of a run to a LinearModel. `hogwild predict`
+// gets the model from load_model(), and a node's HTTP API from its current weights.
 
 #include <cstddef>
 #include <cstdint>

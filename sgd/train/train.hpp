@@ -18,7 +18,7 @@
 #include <span>
 #include <vector>
 
-#include "sgd/job/export_model.hpp"
+#include "sgd/job/stages/export_model.hpp"
 #include "sgd/job/stages/job_rows.hpp"
 #include "sgd/job/stages/stop_rule.hpp"
 #include "sgd/learn/metrics/evaluation_report.hpp"

@@ -2,7 +2,7 @@
 #include <boost/test/unit_test.hpp>
 #include <random>
 
-#include "sgd/job/stages/advice.hpp"
+#include "sgd/job/advice/advice.hpp"
 #include "tests/sim/sim_checks.hpp"
 #include "tests/support/labels.hpp"
 #include "tests/support/seeds.hpp"

@@ -10,7 +10,7 @@
 #include "daemon/report/run_files.hpp"
 #include "daemon/secrets/http_token.hpp"
 #include "http/util/json.hpp"
-#include "sgd/job/export_model.hpp"
+#include "sgd/job/stages/export_model.hpp"
 #include "sgd/job/stages/stop_rule.hpp"
 #include "sgd/model/liblinear.hpp"
 

@@ -17,8 +17,8 @@
 #include "daemon/report/result_events.hpp"
 #include "http/api/text_views.hpp"
 #include "http/util/strings.hpp"
-#include "sgd/job/export_model.hpp"
-#include "sgd/job/stages/advice.hpp"
+#include "sgd/job/advice/advice.hpp"
+#include "sgd/job/stages/export_model.hpp"
 
 namespace hogwild::daemon {
 namespace {

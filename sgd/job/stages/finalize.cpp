@@ -5,12 +5,12 @@
 #include <memory>
 #include <utility>
 
-#include "sgd/job/continuation.hpp"
-#include "sgd/job/export_model.hpp"
-#include "sgd/job/stages/column_shares.hpp"
+#include "sgd/job/explanation/column_shares.hpp"
+#include "sgd/job/explanation/term_means.hpp"
 #include "sgd/job/stages/divergence.hpp"
-#include "sgd/job/stages/term_means.hpp"
-#include "sgd/job/stages/update_check.hpp"
+#include "sgd/job/stages/export_model.hpp"
+#include "sgd/job/update/continuation.hpp"
+#include "sgd/job/update/update_check.hpp"
 
 namespace hogwild::sgd {
 namespace {

@@ -10,7 +10,7 @@
 //   finish_training()   runs the exact finish, measures the final model, and checks it for
 //                       divergence (finalize.hpp, divergence.hpp)
 //   answer_reduction()  computes one sum over rows for finish_training() (reduction.hpp)
-//   advise()            turns the result into warnings for the user (advice.hpp)
+//   to_linear_model()   converts the result to a model that can be saved (export_model.hpp)
 //
 // derive_outcome() (sgd/job/stages/outcome.hpp) then checks that no planned step is missing.
 

@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "sgd/base/parallel.hpp"
-#include "sgd/job/stages/column_shares.hpp"
-#include "sgd/job/stages/term_means.hpp"
+#include "sgd/job/explanation/column_shares.hpp"
+#include "sgd/job/explanation/term_means.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -105,20 +105,12 @@ std::vector<float> sum_moments(const RunSpec& spec, const TrainingRows& rows,
 }
 
 /// Adds `terms` to `sums`, element by element. Missing elements count as 0.
-template <typename Number>
-void add_elements(std::vector<Number> terms, std::vector<Number>& sums) {
+void add_elements(std::vector<float> terms, std::vector<float>& sums) {
   if (sums.size() < terms.size()) sums.swap(terms);
   std::ranges::transform(sums, terms, sums.begin(), std::plus{});
 }
 
 }  // namespace
-
-void TrainingSums::add(const TrainingSums& other) {
-  metrics += other.metrics;
-  zero_loss += other.zero_loss;
-  add_elements(other.column_moments, column_moments);
-  has_clamped_outliers |= other.has_clamped_outliers;
-}
 
 void ReduceAnswer::add(ReduceAnswer other) {
   pass.add(other.pass);

@@ -15,6 +15,7 @@
 #include "sgd/job/data_summary.hpp"
 #include "sgd/job/exact_finish.hpp"
 #include "sgd/job/stages/job_rows.hpp"
+#include "sgd/job/training_sums.hpp"
 #include "sgd/learn/metrics/evaluation_report.hpp"
 
 namespace hogwild::sgd {
@@ -51,17 +52,6 @@ struct ReduceRequest {
     if (model) return model->passes;
     return pass ? pass->state.passes : 0;
   }
-};
-
-/// The sums from which the objective and the training metrics of a model follow.
-struct TrainingSums {
-  MetricSums metrics{};
-  double zero_loss = 0;                  ///< The weighted loss of a model whose weights are all 0.
-  std::vector<double> column_moments{};  ///< See ColumnContributions.
-  bool has_clamped_outliers = false;     ///< See RowBatch::has_clamped_outliers.
-
-  /// Adds the sums of the same model on other rows.
-  void add(const TrainingSums& other);
 };
 
 /// The answer to a ReduceRequest for some partitions. The fields of the other kinds are empty.

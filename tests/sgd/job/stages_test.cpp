@@ -5,8 +5,8 @@
 #include <utility>
 #include <vector>
 
+#include "sgd/job/advice/advice.hpp"
 #include "sgd/job/data_summary.hpp"
-#include "sgd/job/stages/advice.hpp"
 #include "sgd/job/stages/finalize.hpp"
 #include "sgd/job/stages/outcome.hpp"
 #include "sgd/job/stages/plan.hpp"

@@ -1,4 +1,4 @@
-#include "sgd/job/export_model.hpp"
+#include "sgd/job/stages/export_model.hpp"
 
 #include <algorithm>
 #include <cmath>
@@ -10,7 +10,7 @@
 
 #include "sgd/base/array.hpp"
 #include "sgd/base/parallel.hpp"
-#include "sgd/job/continuation.hpp"
+#include "sgd/job/update/continuation.hpp"
 #include "sgd/table/recipe/recipe.hpp"
 
 namespace hogwild::sgd {

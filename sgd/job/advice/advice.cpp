@@ -1,4 +1,4 @@
-#include "sgd/job/stages/advice.hpp"
+#include "sgd/job/advice/advice.hpp"
 
 #include <fmt/format.h>
 
@@ -6,7 +6,7 @@
 #include <cmath>
 
 #include "sgd/job/stages/stop_rule.hpp"
-#include "sgd/job/stages/update_check.hpp"
+#include "sgd/job/update/update_check.hpp"
 
 namespace hogwild::sgd {
 namespace {

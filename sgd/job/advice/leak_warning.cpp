@@ -1,4 +1,4 @@
-#include "sgd/job/stages/leak_warning.hpp"
+#include "sgd/job/advice/leak_warning.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>

@@ -1,6 +1,9 @@
 #pragma once
 
-// Measures the amounts that the rule of sgd/model/decomposition.hpp moves between the terms:
+// sgd/job/explanation/ measures on the training rows what the explanations of a model need: the
+// mean score of each column and cross (this file), and their importance (column_shares.hpp).
+//
+// The means are the amounts that the rule of sgd/model/decomposition.hpp moves between the terms:
 //
 //   MomentSummer     sums the features, and the levels of each pair, over the training rows
 //   measure_terms()  applies the final weights to the total, on one node

@@ -1,4 +1,4 @@
-#include "sgd/job/stages/update_check.hpp"
+#include "sgd/job/update/update_check.hpp"
 
 #include <algorithm>
 #include <cmath>

@@ -1,4 +1,4 @@
-#include "sgd/job/stages/column_shares.hpp"
+#include "sgd/job/explanation/column_shares.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>

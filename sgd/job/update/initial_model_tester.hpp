@@ -5,7 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "sgd/job/stages/reduction.hpp"
+#include "sgd/job/run_spec.hpp"
+#include "sgd/job/training_sums.hpp"
 #include "sgd/learn/kernels/block_loss.hpp"
 #include "sgd/model/predictor.hpp"
 

@@ -1,5 +1,11 @@
 #pragma once
 
+// sgd/job/advice/ tells the user what may be wrong with a job. It never changes the model.
+//
+//   describe_outliers()  names extreme values in the data, before training (outlier_warning.hpp)
+//   advise()             turns the final evaluation into warnings and remedies (this file)
+//   describe_leak()      doubts a model that is nearly always right (leak_warning.hpp)
+
 #include <optional>
 #include <span>
 #include <string>

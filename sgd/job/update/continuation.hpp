@@ -1,5 +1,12 @@
 #pragma once
 
+// sgd/job/update/ continues the training of an --init model with new rows.
+//
+//   InitialModelTester  predicts the new rows with the old model (initial_model_tester.hpp)
+//   judge_update()      decides from that whether the new rows are plausible (update_check.hpp)
+//   add_earlier_rows()  adds the old model's knowledge to the problem of the solver (this file)
+//   export_state()      saves that knowledge for the next update (this file)
+//
 // A run with --init treats the earlier rows as one more partition, of which the model has kept a
 // TrainingState. Its DataProfile joins the summaries of the new rows, so the scales are those of
 // all rows. Its LossExpansion joins each pass of the exact finish.
@@ -13,14 +20,6 @@
 
 namespace hogwild::sgd {
 
-/// Returns the part of `summary` that a model keeps, whose labels have this `encoding`.
-[[nodiscard]] DataProfile make_profile(const DataSummary& summary, const LabelEncoding& encoding);
-/// Returns the summary of the rows of `initial`. If the model has no profile, they are taken to
-/// resemble the `new_rows`. The features are those of `recipe`, which may have taken up columns.
-[[nodiscard]] DataSummary summarize_earlier_rows(const InitialModel& initial,
-                                                 const DataSummary& new_rows,
-                                                 const SharedRecipe& recipe);
-
 /// Returns false if the model of `spec` omits the slopes of its LossExpansion, because they are
 /// many and follow from the weights; see TrainingState::scales.
 [[nodiscard]] bool keeps_slopes(const RunSpec& spec);
@@ -30,8 +29,6 @@ namespace hogwild::sgd {
 
 // The functions below require that `spec` has an initial model.
 
-/// Returns true if the finish has the means to choose λ for the earlier and the new rows together.
-[[nodiscard]] bool can_revise_lambda(const RunSpec& spec);
 /// Returns the weights of the initial model in the order and the units of the run.
 [[nodiscard]] Weights import_weights(const RunSpec& spec);
 /// Adds the rows of the initial model, whose import_weights() are `weights`, to `problem`.

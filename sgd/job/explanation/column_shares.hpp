@@ -19,8 +19,8 @@
 #include <string>
 #include <vector>
 
+#include "sgd/job/explanation/term_means.hpp"
 #include "sgd/job/run_spec.hpp"
-#include "sgd/job/stages/term_means.hpp"
 #include "sgd/learn/metrics/evaluation_report.hpp"
 
 namespace hogwild::sgd {

@@ -1,4 +1,4 @@
-#include "sgd/job/stages/term_means.hpp"
+#include "sgd/job/explanation/term_means.hpp"
 
 #include <Eigen/SparseCholesky>
 #include <algorithm>
@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "sgd/base/parallel.hpp"
-#include "sgd/job/continuation.hpp"
+#include "sgd/job/update/continuation.hpp"
 
 namespace hogwild::sgd {
 namespace {

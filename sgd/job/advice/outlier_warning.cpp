@@ -1,4 +1,4 @@
-#include "sgd/job/outlier_warning.hpp"
+#include "sgd/job/advice/outlier_warning.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>

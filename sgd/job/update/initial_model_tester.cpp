@@ -1,4 +1,4 @@
-#include "sgd/job/stages/initial_model_tester.hpp"
+#include "sgd/job/update/initial_model_tester.hpp"
 
 #include <fmt/format.h>
 

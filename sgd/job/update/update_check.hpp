@@ -12,7 +12,9 @@
 //   1. judge_update() finds the predictions absurd, or finds an outlier that clamping has hidden.
 //   2. contradicts_model() confirms that on the rows as they would be trained.
 
-#include "sgd/job/stages/reduction.hpp"
+#include "sgd/job/run_spec.hpp"
+#include "sgd/job/training_sums.hpp"
+#include "sgd/learn/metrics/evaluation_report.hpp"
 
 namespace hogwild::sgd {
 
