@@ -186,6 +186,7 @@ sgd_control_sources = files(
   'cluster/start/compatibility.cpp',
   'cluster/start/first_snapshot.cpp',
   'cluster/start/job_choice.cpp',
+  'cluster/start/statistics_exchange.cpp',
   'cluster/train/anti_entropy.cpp',
   'cluster/train/async_mode.cpp',
   'cluster/train/rounds.cpp',

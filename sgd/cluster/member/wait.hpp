@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "sgd/base/ids.hpp"
+#include "sgd/cluster/member/timeouts.hpp"
 
 // A step of the protocol that cannot go on returns a Wait. Run keeps the Wait of each tick in a
 // WaitTimer, so the explanation and the limit of every wait come from the code that waits.
@@ -34,6 +35,12 @@ struct Wait {
   /// The time at which the wait may end without any input. Members in a run tick regularly instead.
   Instant until = Instant::max();
 };
+
+/// Returns `wait` with a deadline at the next idle tick, for a wait that may end without any input.
+[[nodiscard]] inline Wait with_timer(Wait wait, Instant now) {
+  wait.until = now + kIdleTickInterval;
+  return wait;
+}
 
 /// Returns the wait of a member that is loading its data.
 [[nodiscard]] inline Wait wait_for_own_data() {

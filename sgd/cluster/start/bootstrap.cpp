@@ -4,12 +4,10 @@
 
 #include <algorithm>
 #include <cassert>
-#include <numeric>
 #include <utility>
 
 #include "sgd/cluster/start/compatibility.hpp"
 #include "sgd/job/stages/outcome.hpp"
-#include "sgd/table/fitting/shard_statistics.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -40,12 +38,6 @@ struct RunPriority {
 
 Wait wait_for_cluster() { return {Wait::Reason::kCluster, "a cluster to join"}; }
 
-/// Returns `wait` with a deadline at the next idle tick, for a wait that may end without any input.
-Wait with_timer(Wait wait, Instant now) {
-  wait.until = now + kIdleTickInterval;
-  return wait;
-}
-
 /// Returns the wait for the live members that have sent no heartbeat, if there are any.
 std::optional<Wait> find_wait_for_heartbeats(const Peers& peers) {
   const auto silent = peers.filter([](const Peer& peer) { return !peer.has_heartbeat; });
@@ -53,17 +45,6 @@ std::optional<Wait> find_wait_for_heartbeats(const Peers& peers) {
   return Wait{Wait::Reason::kPeers,
               "a heartbeat from " + peers.format_names(silent) +
                   ", which needs UDP to reach this node's address (see --advertise)"};
-}
-
-/// Returns true if segments should be handed out in batches, so that fast `readers` parse more of
-/// them. A small share is read so quickly that network delays would decide,
-/// and not the readers' speed.
-bool should_balance_reading(const LocalMember& local, std::size_t readers) {
-  // The size from which balancing repays its round trips is a judgement.
-  constexpr std::uint64_t kMinShareBytes = 8U << 20U;
-  const std::vector<std::uint64_t>& bytes = local.data()->segment_bytes;
-  return readers > 1 && !local.settings().is_reproducible() &&
-         std::reduce(bytes.begin(), bytes.end()) >= readers * kMinShareBytes;
 }
 
 }  // namespace
@@ -75,13 +56,13 @@ void Bootstrap::allow_start(Instant now) {
 }
 
 void Bootstrap::on_run_entered() {
-  statistics_.reset();
+  statistics_.drop_total();
   checkpoint_.reset();
 }
 
 // A member prefers its own checkpoint, then the run of another member, and then a new run.
 Bootstrap::Step Bootstrap::step(Instant now, RunOutbox& out) {
-  is_collecting_ = false;
+  statistics_.pause();
   drop_checkpoint_of_other_shards();
   if (auto refusal = find_refusal()) return std::move(*refusal);
   if (will_resume()) return step_towards_resuming(now, out);
@@ -425,19 +406,12 @@ Bootstrap::Step Bootstrap::plan_run(const Job& job, Instant now, RunOutbox& out)
 
   RunPlan plan = draft_plan(job, *members);
   if (auto wait = await_creator(plan.initial_members, now)) return std::move(*wait);
-  if (auto wait = await_statistics(plan.initial_members, now, out)) return std::move(*wait);
-  if (auto next = agree_on_recipe(now)) return std::move(*next);
-
-  const LocalData& data = *local_.data();
-  plan.id = RunId(local_.generate_id());
-  plan.summaries = statistics_ ? statistics_->summaries : std::vector{data.summary};
-  plan.partitions = collector_.partitions();
-  const bool is_split = data.files_id != 0;
-  if (is_split) {
-    // The members have read in parallel, so one member alone would need this much time.
-    const auto elapsed_ms = (now - reading_since_) / std::chrono::milliseconds(1);
-    plan.reading_time_ms = static_cast<std::uint64_t>(elapsed_ms) * plan.initial_members.size();
+  if (auto obstacle = statistics_.step(plan.initial_members, now, out)) {
+    return std::visit([](auto& reason) -> Step { return std::move(reason); }, *obstacle);
   }
+
+  plan.id = RunId(local_.generate_id());
+  statistics_.complete_plan(now, plan);
   return plan;
 }
 
@@ -475,124 +449,6 @@ std::optional<Wait> Bootstrap::await_creator(const std::vector<PeerId>& readers,
 
   // A member that may take over must wake up to check for its turn.
   return may_create ? with_timer(wait, now) : wait;
-}
-
-/// Returns the partitions whose statistics must be collected: the segments of the input, or the
-/// shards of the `readers`. Returns none if this member has read all rows,
-/// and so has their statistics.
-std::vector<Partition> Bootstrap::list_partitions(const std::vector<PeerId>& readers) const {
-  std::vector<Partition> partitions;
-  for (const std::uint64_t bytes : local_.data()->segment_bytes) {
-    partitions.push_back({.bytes = bytes});
-  }
-  if (!local_.data()->shard) return partitions;
-
-  for (const PeerId id : readers) {
-    if (const auto shard = local_.find_shard(id)) {
-      partitions.push_back({.rows = shard->rows, .shard = shard});
-    }
-  }
-  return partitions;
-}
-
-/// Collects the statistics of all partitions from the `readers`, which takes up to three
-/// reductions. Returns nothing once `statistics_` is complete or is not needed.
-///
-/// A reduction is one request to all readers. start_reduction() clears `statistics_`, and the
-/// collector returns a value for it once all answers are in.
-std::optional<Wait> Bootstrap::await_statistics(const std::vector<PeerId>& readers, Instant now,
-                                                RunOutbox& out) {
-  std::vector<Partition> partitions = list_partitions(readers);
-  if (partitions.empty()) return std::nullopt;
-
-  // Start, or start over if the set of shards has changed.
-  if (partitions_ != partitions) {
-    partitions_ = partitions;
-    reading_since_ = now;
-    collector_.reset(ReduceFormat(), ReduceOwners(local_, std::move(partitions)));
-    start_reduction(should_balance_reading(local_, readers.size()) ? ReduceKind::kReading
-                                                                   : ReduceKind::kStatistics);
-  }
-  if (!statistics_) statistics_ = collector_.on_tick(readers, now, out);
-
-  // A kReading reduction only parses the segments, so ask for their statistics next.
-  const bool has_only_parsed = statistics_ && statistics_->summaries.empty();
-  if (has_only_parsed) {
-    start_reduction(ReduceKind::kStatistics);
-    statistics_ = collector_.on_tick(readers, now, out);
-  }
-
-  // To leave out the held-out rows, members must know at which row each segment starts. The first
-  // statistics have only counted the rows, so ask again with these starts.
-  if (statistics_ && local_.settings().needs_segment_starts() && !has_sent_starts_) {
-    start_reduction(ReduceKind::kStatistics, /*shard_statistics=*/nullptr,
-                    find_segment_starts(statistics_->summaries));
-    statistics_ = collector_.on_tick(readers, now, out);
-  }
-
-  if (statistics_) return std::nullopt;
-  return with_timer(wait_for_readers(), now);
-}
-
-/// Returns the wait for the members whose statistics are missing. If some of them fail, this member
-/// stops announcing its task, so that another creator that may reach them takes over.
-Wait Bootstrap::wait_for_readers() {
-  const Peers& peers = local_.peers();
-  std::vector<PeerId> awaited = collector_.list_failing_members();
-  is_collecting_ = awaited.empty();
-  if (is_collecting_) awaited = collector_.list_awaited_members();
-  std::erase_if(awaited, [&](PeerId id) { return !peers.contains(id); });
-
-  if (local_.awaits_data() || awaited.empty()) return wait_for_own_data();
-  Wait wait = peers.wait_for_transfer("the statistics of the rows", awaited);
-  wait.reason = Wait::Reason::kPeers;  // Unlike kTransfer, this counts their reading as progress.
-  return wait;
-}
-
-/// Drops the last total, and starts the next reduction over `partitions_`.
-void Bootstrap::start_reduction(ReduceKind kind, SharedShardStatistics shard_statistics,
-                                std::vector<std::uint64_t> segment_starts) {
-  statistics_.reset();
-  shard_statistics_ = shard_statistics;
-  has_sent_starts_ = !segment_starts.empty();
-  collector_.start(std::make_shared<const ReduceRequest>(
-      ReduceRequest{.kind = kind,
-                    .shard_statistics = std::move(shard_statistics),
-                    .segment_starts = std::move(segment_starts)}));
-  local_.ticks().note_change();
-}
-
-/// Advances the rounds in which nodes with CSV or text shards agree on one recipe, the conversion
-/// from columns to features. Merges their answers to the last request, `shard_statistics_`, and
-/// sends the result back as the next request. Returns nothing once they agree, or need no recipe.
-std::optional<Bootstrap::Step> Bootstrap::agree_on_recipe(Instant now) {
-  if (!statistics_) return std::nullopt;
-
-  // Order the answers by fingerprint, so that every creator merges them in the same order.
-  std::map<std::uint64_t, SharedShardStatistics> by_shard;
-  for (const auto& summary : statistics_->summaries) {
-    if (summary->shard_statistics) by_shard[summary->fingerprint] = summary->shard_statistics;
-  }
-  if (by_shard.empty()) return std::nullopt;
-  if (by_shard.size() < statistics_->summaries.size()) {
-    return Refusal{
-        "only some shards are CSV or text; give all nodes the --recipe that converted the others"};
-  }
-
-  const auto values = by_shard | std::views::values;
-  auto merged = plan_next_round(shard_statistics_, std::vector(values.begin(), values.end()));
-  if (!merged) return Refusal{std::move(merged.error())};
-  SharedShardStatistics next_request = std::move(*merged);  // Null after the last round.
-
-  // The run gets this member's recipe. If this member has since answered another creator, its
-  // recipe may differ from the agreed recipe, and the rounds start over.
-  const LocalData& own = *local_.data();
-  const bool is_agreed = !next_request && own.shares_shard_statistics() &&
-                         own.summary->shard_statistics->id == shard_statistics_->id;
-  if (is_agreed) return std::nullopt;
-
-  start_reduction(ReduceKind::kStatistics, std::move(next_request));
-  return with_timer(wait_for_own_data(), now);
 }
 
 // ── Joining the run of another member ──

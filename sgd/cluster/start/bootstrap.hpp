@@ -5,6 +5,7 @@
 // * Bootstrap decides whether this member creates a run, joins a run or resumes a checkpoint.
 // * choose_job() finds the job that the members state.
 // * compatibility.hpp checks whether this member's options and data fit into a run.
+// * StatisticsExchange collects the statistics of divided rows, and agrees on their recipe.
 // * build_first_snapshot() builds a new run.
 
 #include <cstdint>
@@ -16,9 +17,9 @@
 #include <vector>
 
 #include "sgd/cluster/member/run_context.hpp"
-#include "sgd/cluster/reduce/collector.hpp"
 #include "sgd/cluster/start/first_snapshot.hpp"
 #include "sgd/cluster/start/job_choice.hpp"
+#include "sgd/cluster/start/statistics_exchange.hpp"
 
 namespace hogwild::sgd {
 
@@ -34,7 +35,7 @@ class Bootstrap {
  public:
   /// Both arguments must outlive this object.
   Bootstrap(LocalMember& local, ReduceCollector& collector)
-      : local_(local), collector_(collector) {}
+      : local_(local), statistics_(local, collector) {}
 
   /// Tells the caller of step() to resume the run of take_checkpoint().
   struct Resume {};
@@ -58,7 +59,7 @@ class Bootstrap {
     return met_job_ && !has_expected_members(*met_job_);
   }
   /// Returns true if this member collects the statistics for a new run from responsive members.
-  [[nodiscard]] bool has_coordinator_task() const { return is_collecting_; }
+  [[nodiscard]] bool has_coordinator_task() const { return statistics_.is_collecting(); }
   /// Handles the departure of `peer`, which was the member `id`.
   void on_member_departed(PeerId id, const Peer& peer);
   /// Records that `shards` cannot be combined with the local shard, so their members do not count.
@@ -128,32 +129,17 @@ class Bootstrap {
   [[nodiscard]] RunPlan draft_plan(const Job& job, const std::vector<PeerId>& members) const;
   [[nodiscard]] Step plan_run(const Job& job, Instant now, RunOutbox& out);
   [[nodiscard]] std::optional<Wait> await_creator(const std::vector<PeerId>& readers, Instant now);
-  [[nodiscard]] std::vector<Partition> list_partitions(const std::vector<PeerId>& readers) const;
-  [[nodiscard]] std::optional<Wait> await_statistics(const std::vector<PeerId>& readers,
-                                                     Instant now, RunOutbox& out);
-  [[nodiscard]] Wait wait_for_readers();
-  void start_reduction(ReduceKind kind,
-                       std::shared_ptr<const ShardStatistics> shard_statistics = nullptr,
-                       std::vector<std::uint64_t> segment_starts = {});
-  [[nodiscard]] std::optional<Step> agree_on_recipe(Instant now);
   void drop_checkpoint_of_other_shards();
   [[nodiscard]] std::optional<Wait> find_wait_to_resume(Instant now) const;
 
   LocalMember& local_;
-  ReduceCollector& collector_;
+  StatisticsExchange statistics_;
   bool needs_seed_ = local_.options().must_meet_peer;
   std::uint64_t accepted_job_ = 0;
   std::optional<Job> met_job_;  ///< The stated job, once its --expect has been met.
   std::map<RunId, std::string> rejected_runs_;
   TakeoverTimer takeover_timer_;
-  std::vector<Partition> partitions_;       ///< The last result of list_partitions().
-  Instant reading_since_{};                 ///< When the members were asked to read `partitions_`.
-  std::optional<ReduceAnswer> statistics_;  ///< The total over `partitions_`.
-  /// The merged statistics that the current request has sent to the shards, if any.
-  std::shared_ptr<const ShardStatistics> shard_statistics_;
-  bool has_sent_starts_ = false;  ///< True if that request has the segment starts.
   std::set<ShardKey> unfit_shards_;
-  bool is_collecting_ = false;  ///< See has_coordinator_task().
   std::optional<Snapshot> checkpoint_;
 };
 

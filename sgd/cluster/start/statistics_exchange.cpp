@@ -1,0 +1,164 @@
+#include "sgd/cluster/start/statistics_exchange.hpp"
+
+#include <map>
+#include <numeric>
+#include <ranges>
+#include <utility>
+
+#include "sgd/table/fitting/shard_statistics.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+/// Returns true if segments should be handed out in batches, so that fast `readers` parse more of
+/// them. A small share is read so quickly that network delays would decide,
+/// and not the readers' speed.
+bool should_balance_reading(const LocalMember& local, std::size_t readers) {
+  // The size from which balancing repays its round trips is a judgement.
+  constexpr std::uint64_t kMinShareBytes = 8U << 20U;
+  const std::vector<std::uint64_t>& bytes = local.data()->segment_bytes;
+  return readers > 1 && !local.settings().is_reproducible() &&
+         std::reduce(bytes.begin(), bytes.end()) >= readers * kMinShareBytes;
+}
+
+}  // namespace
+
+std::optional<StatisticsExchange::Obstacle> StatisticsExchange::step(
+    const std::vector<PeerId>& readers, Instant now, RunOutbox& out) {
+  if (auto wait = await_statistics(readers, now, out)) return std::move(*wait);
+  return agree_on_recipe(now);
+}
+
+void StatisticsExchange::complete_plan(Instant now, RunPlan& plan) const {
+  const LocalData& data = *local_.data();
+  plan.summaries = total_ ? total_->summaries : std::vector{data.summary};
+  plan.partitions = collector_.partitions();
+
+  const bool is_split = data.files_id != 0;
+  if (is_split) {
+    // The members have read in parallel, so one member alone would need this much time.
+    const auto elapsed_ms = (now - reading_since_) / std::chrono::milliseconds(1);
+    plan.reading_time_ms = static_cast<std::uint64_t>(elapsed_ms) * plan.initial_members.size();
+  }
+}
+
+/// Returns the partitions whose statistics must be collected: the segments of the input, or the
+/// shards of the `readers`. Returns none if this member has read all rows,
+/// and so has their statistics.
+std::vector<Partition> StatisticsExchange::list_partitions(
+    const std::vector<PeerId>& readers) const {
+  std::vector<Partition> partitions;
+  for (const std::uint64_t bytes : local_.data()->segment_bytes) {
+    partitions.push_back({.bytes = bytes});
+  }
+  if (!local_.data()->shard) return partitions;
+
+  for (const PeerId id : readers) {
+    if (const auto shard = local_.find_shard(id)) {
+      partitions.push_back({.rows = shard->rows, .shard = shard});
+    }
+  }
+  return partitions;
+}
+
+/// Collects the statistics of all partitions from the `readers`, which takes up to three
+/// reductions. Returns nothing once `total_` is complete or is not needed.
+///
+/// A reduction is one request to all readers. start_reduction() clears `total_`, and the
+/// collector returns a value for it once all answers are in.
+std::optional<Wait> StatisticsExchange::await_statistics(const std::vector<PeerId>& readers,
+                                                         Instant now, RunOutbox& out) {
+  std::vector<Partition> partitions = list_partitions(readers);
+  if (partitions.empty()) return std::nullopt;
+
+  // Start, or start over if the set of shards has changed.
+  if (partitions_ != partitions) {
+    partitions_ = partitions;
+    reading_since_ = now;
+    collector_.reset(ReduceFormat(), ReduceOwners(local_, std::move(partitions)));
+    start_reduction(should_balance_reading(local_, readers.size()) ? ReduceKind::kReading
+                                                                   : ReduceKind::kStatistics);
+  }
+  if (!total_) total_ = collector_.on_tick(readers, now, out);
+
+  // A kReading reduction only parses the segments, so ask for their statistics next.
+  const bool has_only_parsed = total_ && total_->summaries.empty();
+  if (has_only_parsed) {
+    start_reduction(ReduceKind::kStatistics);
+    total_ = collector_.on_tick(readers, now, out);
+  }
+
+  // To leave out the held-out rows, members must know at which row each segment starts. The first
+  // statistics have only counted the rows, so ask again with these starts.
+  if (total_ && local_.settings().needs_segment_starts() && !has_sent_starts_) {
+    start_reduction(ReduceKind::kStatistics, /*shard_statistics=*/nullptr,
+                    find_segment_starts(total_->summaries));
+    total_ = collector_.on_tick(readers, now, out);
+  }
+
+  if (total_) return std::nullopt;
+  return with_timer(wait_for_readers(), now);
+}
+
+/// Returns the wait for the members whose statistics are missing. If some of them fail, this member
+/// stops announcing its task, so that another creator that may reach them takes over.
+Wait StatisticsExchange::wait_for_readers() {
+  const Peers& peers = local_.peers();
+  std::vector<PeerId> awaited = collector_.list_failing_members();
+  is_collecting_ = awaited.empty();
+  if (is_collecting_) awaited = collector_.list_awaited_members();
+  std::erase_if(awaited, [&](PeerId id) { return !peers.contains(id); });
+
+  if (local_.awaits_data() || awaited.empty()) return wait_for_own_data();
+  Wait wait = peers.wait_for_transfer("the statistics of the rows", awaited);
+  wait.reason = Wait::Reason::kPeers;  // Unlike kTransfer, this counts their reading as progress.
+  return wait;
+}
+
+/// Drops the last total, and starts the next reduction over `partitions_`.
+void StatisticsExchange::start_reduction(ReduceKind kind, SharedShardStatistics shard_statistics,
+                                         std::vector<std::uint64_t> segment_starts) {
+  total_.reset();
+  shard_statistics_ = shard_statistics;
+  has_sent_starts_ = !segment_starts.empty();
+  collector_.start(std::make_shared<const ReduceRequest>(
+      ReduceRequest{.kind = kind,
+                    .shard_statistics = std::move(shard_statistics),
+                    .segment_starts = std::move(segment_starts)}));
+  local_.ticks().note_change();
+}
+
+/// Advances the rounds in which nodes with CSV or text shards agree on one recipe, the conversion
+/// from columns to features. Merges their answers to the last request, `shard_statistics_`, and
+/// sends the result back as the next request. Returns nothing once they agree, or need no recipe.
+std::optional<StatisticsExchange::Obstacle> StatisticsExchange::agree_on_recipe(Instant now) {
+  if (!total_) return std::nullopt;
+
+  // Order the answers by fingerprint, so that every creator merges them in the same order.
+  std::map<std::uint64_t, SharedShardStatistics> by_shard;
+  for (const auto& summary : total_->summaries) {
+    if (summary->shard_statistics) by_shard[summary->fingerprint] = summary->shard_statistics;
+  }
+  if (by_shard.empty()) return std::nullopt;
+  if (by_shard.size() < total_->summaries.size()) {
+    return Refusal{
+        "only some shards are CSV or text; give all nodes the --recipe that converted the others"};
+  }
+
+  const auto values = by_shard | std::views::values;
+  auto merged = plan_next_round(shard_statistics_, std::vector(values.begin(), values.end()));
+  if (!merged) return Refusal{std::move(merged.error())};
+  SharedShardStatistics next_request = std::move(*merged);  // Null after the last round.
+
+  // The run gets this member's recipe. If this member has since answered another creator, its
+  // recipe may differ from the agreed recipe, and the rounds start over.
+  const LocalData& own = *local_.data();
+  const bool is_agreed = !next_request && own.shares_shard_statistics() &&
+                         own.summary->shard_statistics->id == shard_statistics_->id;
+  if (is_agreed) return std::nullopt;
+
+  start_reduction(ReduceKind::kStatistics, std::move(next_request));
+  return with_timer(wait_for_own_data(), now);
+}
+
+}  // namespace hogwild::sgd
