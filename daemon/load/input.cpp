@@ -1,3 +1,18 @@
+// Finds and reads an input on storage that may fail, or whose files may change during the read.
+//
+// locate_input() parses a DATA argument, such as the value of --train, and records a stamp of each
+// file: its size and its modification time. GuardedSource compares the stamps later to detect a
+// change. Both retry a storage fault, but fail at once on a user's mistake; see read_retry.hpp. For
+// example, locating /mnt/rows.svm can go wrong in three ways:
+//
+//   the file is missing, and was never seen   The name is probably wrong, so the call fails.
+//   the file is missing, but `was_present`    The mount has probably gone, so the call retries.
+//   the storage reports an I/O error          The call retries.
+//
+// A fault can also be hidden. Parsing may look at the files to detect their format, and such a
+// probe takes a fault for the answer "no". The thread records the fault, however, and
+// run_noticing_faults() turns that record into an error.
+
 #include "daemon/load/input.hpp"
 
 #include <algorithm>
@@ -23,8 +38,7 @@ sgd::Result<void> blame_storage(sgd::Result<void> result, bool was_present) {
   return result;
 }
 
-/// Runs `step`, and fails if it has met a storage fault, even one that it has not reported. A
-/// probe, such as the test whether a weight file exists, takes a fault for the answer "no".
+/// Runs `step`, and fails if it has met a storage fault, even one that it has not reported.
 sgd::Result<void> run_noticing_faults(const std::function<sgd::Result<void>()>& step) {
   sgd::take_storage_fault();  // Forgets any earlier fault.
   const sgd::Result<void> result = step();
@@ -287,8 +301,7 @@ bool is_input_present(const std::string& text) {
 DataResult<LocatedInput> locate_input(const std::string& text,
                                       std::optional<sgd::InputFormat> format, sgd::DataSplit split,
                                       bool was_present, const ReadHandlers& handlers) {
-  // Parse `text`, such as the value of --train, and list its files. Storage faults are retried. A
-  // malformed `text` bypasses the retries through `usage_error`.
+  // A malformed `text` is no storage fault, and bypasses the retries through `usage_error`.
   LocatedInput input{.source = {}, .was_present = was_present};
   std::optional<std::string> usage_error;
   const auto locate = [&]() -> sgd::Result<void> {

@@ -1,4 +1,17 @@
 // Derives the hyperparameters of the update rule from a RunSpec. See docs/internals/algorithm.md.
+//
+// SGD does not see the values of the input. A table's recipe standardizes each number column, and
+// then the run centres and scales the features. That matters when the run selects the validation
+// rows, on which it chooses λ.
+//
+// A hash of a row's original values decides whether it is a validation row, so that the format of
+// the input does not change the choice; see validation_rows.hpp. The selector therefore needs the
+// inverse of both steps for each feature: original = scale·value + offset.
+//
+// For example, a recipe with the mean 30 and the divisor 10 turns the age 50 into 2. If the run
+// subtracts nothing and multiplies by 0.25, SGD sees the value 0.5. The scale is 10/0.25 = 40 and
+// the offset is 30, which restores the age: 40·0.5 + 30 = 50.
+
 #include <algorithm>
 #include <cmath>
 #include <utility>
@@ -12,9 +25,6 @@ namespace hogwild::sgd {
 namespace {
 
 /// Returns the selector of the rows on which `spec` chooses λ, or null if it needs none.
-///
-/// The selector looks at the original values of a row, so that the format of the input does not
-/// change its choice. Each feature tells it how to restore them: original = scale·value + offset.
 std::shared_ptr<const ValidationRows> select_validation_rows(const RunSpec& spec) {
   if (spec.validation_share() == 0.0) return nullptr;
   const RunConstants& constants = spec.constants;

@@ -1,3 +1,20 @@
+// Divides the score of a cross between the intercept, the crossed columns and the cross itself.
+//
+// A cross is a table with one side per crossed column, one level per category or bin, and one
+// weight per cell. For example, this pair of colour and size has four equally frequent cells:
+//
+//            small  large   effect
+//   red        1      3       −3
+//   blue       5     11       +3
+//   effect    −2     +2     mean 5
+//
+// A large blue row scores 11 = 5 + 3 + 2 + 1. The mean 5 goes to the intercept, the effect 3 to the
+// colour, and the effect 2 to the size. The pair keeps only the rest, 1. So this table adds 3 to
+// sum_cross_effects() for "blue". A large row with a new colour has no cell, and impute() gives it
+// the score of the average colour, 5 + 2 = 7.
+//
+// A lane selects a part of a date, such as its weekday. Other columns have only the lane 0.
+
 #include "sgd/model/decomposition.hpp"
 
 namespace hogwild::sgd {
@@ -30,9 +47,6 @@ double Decomposition::compute_rest(const CrossTable& table, const CellLevels& le
 
 double Decomposition::sum_cross_effects(std::size_t column, std::size_t lane,
                                         const CrossValue& value, std::size_t output) const {
-  // Add up the score that `column` alone explains in all crosses, if it has `value`. A cross is a
-  // table with one side per crossed column, and a level is a category or a bin on that side. `lane`
-  // selects a part of a date, such as its weekday, and is 0 for other columns.
   const auto is_own = [&](const TableSide& side) {
     return side.column() == column && side.lane == lane;
   };
@@ -76,8 +90,7 @@ void Decomposition::impute(const DecodedRow& row, const Sink& add) const {
 }
 
 /// Passes to `add` a replacement for the score of one cross, if `row` has a value there that
-/// training has not seen. The cross is a `table` with one side per crossed column, one level per
-/// category or bin, and one weight per cell.
+/// training has not seen.
 void Decomposition::impute_cell(const CrossTable& table, const DecodedRow& row,
                                 const Sink& add) const {
   // Find the sides on which the row has no level, as with a new category. Also look for a binned

@@ -1,3 +1,16 @@
+// In each epoch, the cluster should train on every block of rows once, but no member hands out the
+// blocks. Each member computes its own partition from the list of trainers. Its deltas name the
+// blocks that it has finished, so every replica's BlockCounts shows which blocks remain.
+//
+// By default, all members have all rows, and fast members cover for slow ones (BlockSampler). For
+// example, A and B get 60 of 120 blocks each. If B has trained on only 30 when it skips ahead to
+// join A in the next epoch, 30 blocks are left over. Once both have passed the epoch, they divide
+// these leftovers in proportion to their work in it: A claims 20, and B claims 10. They need no
+// message for that, provided that both see the same counts.
+//
+// With --split or --shard, reading another member's rows is expensive or impossible. Each partition
+// then has one owner, and an epoch lasts until all blocks are trained (PartitionSampler).
+
 #include "sgd/cluster/train/row_feeder.hpp"
 
 #include <algorithm>
@@ -91,11 +104,9 @@ std::uint64_t RowFeeder::sampling_key(PeerId peer) const {
   return found == nullptr ? 0 : found->name_key;
 }
 
-// Divides the rows, in blocks, among the current trainers. Returns true if blocks that are already
-// queued may now belong to another member, which only the PartitionSampler reports.
 bool RowFeeder::update_partition(Instant now) {
   const BlockCounts& counts = run_.replica().block_counts();
-  // The PartitionSampler exists only with --shard or --split.
+  // Only with --shard or --split can blocks that are already queued pass to another member.
   if (partition_sampler_) return partition_sampler_->update(list_readers(now), counts, now);
 
   // Otherwise every member has all rows, and each epoch is divided anew.

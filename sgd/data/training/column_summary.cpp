@@ -1,3 +1,12 @@
+// Measures the features of some rows, and merges the summaries of several parts of the data.
+//
+// A feature has an id, which comes from the input, and a position in ColumnSummary::features, where
+// the frequent features of sparse rows come first. Each part has its own order, so merging must
+// match the features by id. It concatenates the ids of all parts, and looks up their common
+// positions at once. For example, parts with the ids [7, 2] and [2, 9] give the list [7, 2, 2, 9].
+// If the common order is [2, 7, 9], the positions are [1, 0, 0, 2]. One walk over the parts then
+// adds each feature's statistics at the next position of that list.
+
 #include "sgd/data/training/column_summary.hpp"
 
 #include <algorithm>

@@ -1,3 +1,15 @@
+// Chooses how to centre and scale the features, because SGD is slow on columns of unequal scales.
+//
+// Each numeric column of a table gets its own scale. In text, however, the relative sizes of the
+// values carry information, so a feature is rescaled only if it is far from the typical magnitude.
+// That reference is the median of the columns' magnitudes. Each column counts by its density, the
+// fraction of the rows that have it, so the densities add up to the length of a mean row.
+//
+// For example, a mean row of text has 15 words with the value 0.25, and one count with the
+// magnitude 64. The typical magnitude is 0.25, and a row of 16 such entries has the typical norm
+// 0.25·√16 = 1. The count gets the factor 0.25/64 = 1/256, and the words get the factor 1. Finally,
+// one common factor brings the median norm of the rescaled rows close to 1.
+
 #include "sgd/data/training/standardization.hpp"
 
 #include <algorithm>
@@ -86,11 +98,9 @@ struct TypicalScale {
   bool is_table = false;   ///< most entries are in columns that over half of the rows have
 };
 
-/// Returns the magnitude of a typical entry, and the norm of a row of such entries. Features of
-/// text are rescaled only if they are far from this reference. A column's `mean` is the amount that
-/// centring subtracts, and so is 0 if the column is not centred.
+/// Returns the magnitude of a typical entry, and the norm of a row of such entries.
 TypicalScale compute_typical_scale(const std::vector<FeatureMoments>& columns) {
-  // Count the entries of a mean row. A column contributes the share of the rows that have it.
+  // Count the entries of a mean row. The `mean` of a column is 0 unless it is centred.
   double entries = 0.0;
   double dense_entries = 0.0;
   double uncentred_entries = 0.0;

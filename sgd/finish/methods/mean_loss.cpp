@@ -1,3 +1,16 @@
+// Turns the sums of a pass over the rows into the mean loss and its derivatives.
+//
+// The Hessian is H = mean(ℓ″·x·xᵀ), where ℓ″ is the second derivative of a row's loss by its score,
+// and the row x starts with a 1 for the intercept b. With many features, H is too large to store.
+// So only the head, the intercepts and the weights of the most frequent features, gets a dense
+// matrix. Each other weight j is in the tail, and gets two entries: its diagonal H_jj =
+// mean(ℓ″·x_j²), and its coupling with the intercept, H_jb = mean(ℓ″·x_j). Centring the column j
+// removes that coupling, so that the solver can treat the tail as a diagonal matrix.
+//
+// For example, let ℓ″ be 1, and let x_j be 1 in a fifth of the rows and 0 in the others. Then H_bb
+// is 1, and both H_jj and H_jb are 0.2. The centre of the column is H_jb/H_bb = 0.2, and its
+// diagonal after centring is 0.2 − 0.2² = 0.16. These are the column's mean and variance.
+
 #include "sgd/finish/methods/mean_loss.hpp"
 
 #include <numeric>
@@ -247,8 +260,7 @@ LossPoint MeanLoss::evaluate(PassVector parameters) {
   return scales_.size() == 0 ? point : rescale(std::move(point), scales_);
 }
 
-// Estimates the Hessian of the mean loss in one pass, from samples of the rows x. ℓ″ is the second
-// derivative of a row's loss by its score.
+// Estimates the Hessian of the mean loss in one pass, from samples of the rows.
 LossHessian MeanLoss::compute_hessian(const PassVector& parameters) {
   PassSums totals = run_pass(PassKind::kCurvature, parameters);
   PassVector& intercept_sums = totals.vectors[0];       // Σ ℓ″·x

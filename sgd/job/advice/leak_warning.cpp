@@ -1,3 +1,11 @@
+// Warns of a leak: an input that is derived from the label, and makes a model look nearly perfect.
+//
+// To find the source, it ranks the features by the variance that each adds to the score. That is
+// about (weight·spread)², where the spread is the feature's root mean square. For example, the
+// weights 0.5, 2 and 1 with the spreads 20, 1 and 1 give the variances 100, 4 and 1. The first
+// feature has 95 % of the total, and is the only leading feature, although its weight is the
+// smallest.
+
 #include "sgd/job/advice/leak_warning.hpp"
 
 #include <fmt/format.h>

@@ -1,3 +1,11 @@
+// Applies the rule for nested values, which nested_values.hpp states.
+//
+// The readers flatten objects, so the record {"age": 30, "meta": {"source": "web", "score": 4}} has
+// the fields age, meta.source and meta.score. The last two are in TableFile::nested_names. Such
+// metadata often give the label away, so a nested field is kept only if an option names it. If
+// --columns names meta.source, drop_unnamed_fields() keeps age and meta.source, and notes that it
+// has left out meta.score. With --columns meta=ignored, it drops both nested fields without a note.
+
 #include "sgd/table/fitting/nested_values.hpp"
 
 #include <fmt/core.h>

@@ -1,4 +1,16 @@
-// How RecipeFitter decides what the labels are: class names, numeric classes or numbers to predict.
+// Decides what the labels of a table are: class names, numeric classes or numbers to predict.
+// Without --labels, the decision is stored as follows:
+//
+//   labels                  meaning              stored as
+//   no, yes                 class names          recipe_.classes = {"no", "yes"}
+//   0, 1, NA                numeric classes      no names; NA means that a row has no label
+//   many different prices   numbers to predict   no names, and profile_.is_regression
+//
+// RecipeFitter decides from a sample first, and decides again when it has counted the labels of all
+// rows. For example, a late row with the label "maybe" turns the classes {"no", "yes"} into
+// {"maybe", "no", "yes"}. The rows that were converted with the old list are then out of date,
+// which is why update_labels() reports whether the meaning of any label has changed.
+
 #include <fmt/format.h>
 
 #include <algorithm>
