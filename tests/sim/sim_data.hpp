@@ -51,6 +51,19 @@ struct SimFiles {
 
 /// Holds the rows of one process, as daemon::DataLoader does. Only the reading is simulated: the
 /// production code prepares, summarizes and converts the rows.
+///
+/// No file exists: each row is generated from its SimFile and its row number. Before training, the
+/// rows are summarized, which yields their statistics, and then encoded with the feature order and
+/// the scales of the run. The time of each step depends on how the rows are divided:
+///
+///   the process has   summarized by     encoded by
+///   all rows          the constructor   the constructor
+///   a shard           the constructor   encode(), once the run is known
+///   split text        summarize()       encode(), once the run is known
+///
+/// SimCluster calls summarize() for the command ComputeStatistics, and encode() for EncodeRows. It
+/// then passes description() to the node's Run. rows() has null pointers until the rows are
+/// encoded.
 class SimData {
  public:
   /// Creates the data of a process without rows.
@@ -58,11 +71,12 @@ class SimData {
   /// Loads `files` for a process with `settings`.
   SimData(const SimFiles& files, const sgd::RunSettings& settings);
 
-  /// Computes the statistics of the segments `indices`. Segments grow in size; the first may be
-  /// empty.
+  /// Computes the statistics of the segments `indices`, and copies `starts` to description().
+  /// Segments grow in size, and the first may be empty. For example, 900 rows in three segments are
+  /// divided into 100, 300 and 500 rows.
   void summarize(const std::vector<std::uint32_t>& indices,
                  const std::vector<std::uint64_t>& starts);
-  /// Encodes the rows for the run `spec`.
+  /// Encodes the rows for the run `spec`. Changes nothing if the training rows do not fit it.
   void encode(const sgd::RunSpec& spec);
 
   [[nodiscard]] const SimFiles& files() const { return files_; }

@@ -1,4 +1,6 @@
-// Tests the steps of a run without Run, using made-up heartbeats and states.
+// Tests the steps of a run, such as StopRules, RowFeeder and Termination, without the class Run
+// that normally calls them. Each test calls the steps itself, with made-up heartbeats and deltas.
+
 #include <boost/test/unit_test.hpp>
 #include <chrono>
 #include <string>
@@ -20,12 +22,24 @@ constexpr PeerId kSelf = 10;
 constexpr RunId kRun = ToyMember::kRun;
 const LinkState kIdleLink{.can_send = [] { return true; }};
 
-/// One member's steps in a run, with peers whose heartbeats the test makes up.
+/// A cluster as the member kSelf sees it, at the start of a run on 1,000 rows by default.
+///
+/// Only this member is real. ToyMember supplies its state (`local` and `run`) and its steps
+/// (`feeder`, `mode`, `stop_rules`, `anti_entropy` and `termination`). There is no network, clock
+/// or worker thread: a test advances `now`, and finds the steps' commands and messages in `out`.
+///
+/// A peer exists only through the heartbeats that the test makes up. A member's start time equals
+/// its id, so peers with ids below 10 are older than kSelf. The origin of a peer's deltas is ten
+/// times its id. For example:
+///
+///     add_members({3, 12});  // Member 3 is the oldest, and so is the coordinator.
+///     train(30, 1, 50);      // The first delta of member 3 arrives, with 50 updates.
 struct Cluster : ToyMember {
   explicit Cluster(const RunSettings& settings = {}, RunOptions options = {},
                    RunConstants constants = toy_constants())
       : ToyMember(kSelf, settings, std::move(options), std::move(constants)),
         workers(run.spec().layout(), 1, settings.is_sync(), [] {}) {}
+  /// Makes `others` the peers of this member, and delivers a first heartbeat from each.
   void add_members(const std::vector<PeerId>& others) {
     std::vector<MemberView> members;
     for (const PeerId id : others) {
@@ -44,14 +58,14 @@ struct Cluster : ToyMember {
     local.peers().record_heartbeat(from, heartbeat, now);
     run.attendance().note_member(from, *local.peers().find(from));
   }
-  /// Applies a delta that contains `updates` updates.
+  /// Applies the delta number `seq` of `origin`, which only counts `updates` updates.
   void train(OriginId origin, std::uint64_t seq, std::int64_t updates) {
     BOOST_TEST_REQUIRE(
         run.replica().apply(make_updates_delta({kRun, origin, seq}, updates), now).value() ==
         origin);
   }
   /// Calls `tick` every 100 ms until an `Event` occurs, for at most a minute. Returns the
-  /// elapsed time.
+  /// elapsed time, so a result of one minute means that the event has not occurred.
   template <typename Event>
   std::chrono::nanoseconds time_until(auto&& tick) {
     out.events.clear();
@@ -66,10 +80,12 @@ struct Cluster : ToyMember {
     data.has_test = has_test;
     local.set_data(std::move(data));
   }
+  /// Tells the steps that the workers have started. The test itself plays the worker.
   void start_workers() {
     feeder.start(now);
     local.lifecycle().start_workers(now, out);
   }
+  /// Lets the training mode release rows to `workers`, and publish their pending updates.
   void drive_workers() { static_cast<void>(mode->drive(workers, kIdleLink, now, out)); }
   /// Ends the run with a final record that `coordinator` has created.
   void finish(PeerId coordinator) {
@@ -83,6 +99,7 @@ struct Cluster : ToyMember {
     return last_event<command::Evaluate>(out.events).request.number;
   }
 
+  /// A test takes rows from its queue or barrier, and adds their count to its pending delta.
   WorkerChannel workers;
   std::uint64_t heartbeat_number = 0;
 };
