@@ -1,6 +1,6 @@
 """The README's pictures: a run with one death and one join, or the first charts of the tutorial's model.
 
-The nodes are slowed down with --rate, as in `hogwild demo`, so that they share a small machine evenly. Takes about
+The nodes are slowed down with --rate, so that they share a small machine evenly. Takes about
 40 seconds. Needs Chromium, and `pip install playwright`.
 """
 

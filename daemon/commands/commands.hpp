@@ -10,7 +10,7 @@
 //   export, info, data
 //   serve                   answers HTTP requests with a saved model (daemon/serving/)
 //   node                    runs one cluster member (daemon/node/)
-//   local, demo             fork several nodes on this machine and follow their run
+//   local                   forks several nodes on this machine and follows their run
 //   status, members,        are HTTP clients of a running node
 //   stop, leave, watch
 //   report                  prints or uploads the output directory of a finished run
@@ -45,7 +45,7 @@ int run_data(const Options& options);
 int run_client(Options options);
 /// Runs `hogwild watch`, which prints a run's progress until the run ends. Returns the exit code.
 int run_watch(const Options& options);
-/// Runs `hogwild local` or `demo`, which fork a cluster on this machine. Returns the exit code.
+/// Runs `hogwild local`, which forks a cluster on this machine. Returns the exit code.
 int run_local(const Options& options);
 /// Runs `hogwild report`, which prints or uploads a finished run's files. Returns the exit code.
 int run_report(Options options);

@@ -99,8 +99,7 @@ void warn_of_unused_options(const Options& options) {
 /// Reduces --threads to the number that the host can afford. Says so if the user has set the
 /// option.
 void apply_thread_limits(Options& options) {
-  const bool is_local_cluster = options.command == kLocalCommand || options.command == kDemoCommand;
-  const unsigned processes = is_local_cluster ? options.node_count : 1;
+  const unsigned processes = options.command == kLocalCommand ? options.node_count : 1;
   const Headroom headroom = measure_headroom(processes);
   const ThreadCount per_process = fit_threads_to_host(options.learn.threads, headroom);
 
@@ -132,7 +131,6 @@ int run(const Options& options) {
     case kNodeCommand:
       return run_node(options);
     case kLocalCommand:
-    case kDemoCommand:
       return run_local(options);
     case kTrainCommand:
       return with_memory_watchdog(run_train);

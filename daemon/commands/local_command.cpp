@@ -91,8 +91,8 @@ void suggest_command(std::string_view label, std::string_view start, std::string
            end);
 }
 
-/// Implements `hogwild local` and `demo`: loads the data once, forks the nodes,
-/// prints their progress, and waits for them to exit.
+/// Implements `hogwild local`: loads the data once, forks the nodes, prints their progress, and
+/// waits for them to exit.
 ///
 /// Nodes that the user has added may outlive all of these. They know nothing of --out, --model and
 /// --upload. So this process then forks an observer, an
@@ -173,17 +173,6 @@ class LocalCluster {
     // With --expect, each node states the job itself, instead of adopting it from the first node.
     if (!job.expect) job.expect = static_cast<unsigned>(nodes_.size());
     cpus_ = options_.sources.contains("threads") ? 0 : options_.learn.threads;
-
-    // A demo is slowed down, so that the user has time to watch it and to kill nodes.
-    if (options_.command == kDemoCommand) {
-      constexpr double kDemoRowsPerSecond = 20'000;  // For all nodes together.
-      if (!options_.sources.contains("rate")) {
-        options_.rate = kDemoRowsPerSecond / static_cast<double>(nodes_.size());
-      }
-      const bool has_stop_rule = job.epochs || job.updates || job.max_time_s || job.min_loss;
-      if (!has_stop_rule) job.max_time_s = 60;
-      options_.on_finish = OnFinish::kServe;
-    }
   }
 
   /// Returns a text that identifies this cluster. A checkpoint is tied to the name of its cluster,

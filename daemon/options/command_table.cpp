@@ -123,11 +123,6 @@ constexpr CommandSpec kCommands[] = {
      "hogwild local sync 8 train.svm --test test.svm\n"
      "hogwild local 4 2 --epochs 20 --rate 20000  # slow, with more logs\n",
      kLocalShorthands, kCommonLocalOptions},
-    {kDemoCommand, "demo", "Run a slow local cluster to watch, until Ctrl-C", kLocalArguments,
-     "hogwild demo\n"
-     "hogwild demo 8 --max-time 300s\n"
-     "hogwild demo customers.csv --label churned --test 10%\n",
-     kLocalShorthands, kCommonLocalOptions},
     {kInfoCommand, "info", "Describe a model", kModelInfoArguments,
      "hogwild info my.model\n"
      "hogwild info my.model --json\n"},

@@ -119,7 +119,7 @@ std::string format_general_help(HelpLength length) {
       "    hogwild train customers.csv --label churned --test 10% --model my.model\n"
       "    hogwild predict my.model new.csv\n"
       "    hogwild serve my.model\n"
-      "    hogwild demo\n\n";
+      "    hogwild local 4\n\n";
 
   // The short help explains only the main commands, and names the others in the notes.
   std::string notes = "\nOther commands: ";

@@ -123,7 +123,7 @@ constexpr OptionSpec kOptions[] = {
      "squared if the labels are many different numbers, else logistic",
      kLossHelp.data(),
      job_target<&JobOptions::loss>()},
-    {"solver", "SOLVER", kLearning, {}, "auto, but sgd for demo",
+    {"solver", "SOLVER", kLearning, {}, "auto",
      "Learn by auto (SGD, then exact passes) or sgd. The passes run for as long as they improve the "
      "model. Stochastic gradient descent (SGD) alone runs until --epochs, --updates or --max-time.",
      job_target<&JobOptions::solver>()},
@@ -226,7 +226,7 @@ constexpr OptionSpec kOptions[] = {
      "Address of the web page and API [7421; serve: 8080]. Port 0 picks a free port. The default host "
      "is 127.0.0.1, which only this machine can reach.",
      member_target<&Options::http>()},
-    {"first-port", "PORT", kLocalCommand | kDemoCommand, "7420", {},
+    {"first-port", "PORT", kLocalCommand, "7420", {},
      "Gossip port of the first node. Its HTTP port and the ports of the other nodes follow. "
      "Port 0 picks free ports.",
      member_target<&Options::first_port>(), ValueRange{0, 60000}},
@@ -394,7 +394,7 @@ constexpr OptionSpec kOptions[] = {
      member_target<&Options::log, &LogOptions::format>()},
     {"log-file", kOutputFileValue, kLearning | kServeCommand, {}, "standard error",
      "Append the log to this file. `node` and `serve` reopen it on SIGHUP, for log rotation. "
-     "`train`, `local` and `demo` still print their progress.",
+     "`train` and `local` still print their progress.",
      member_target<&Options::log, &LogOptions::file>()},
     // Other.
     {"exit-with-parent", {}, kNodeCommand | kTrainCommand | kPredictCommand | kServeCommand | kExportCommand | kDataConvertCommand | kReportCommand, {}, "off",

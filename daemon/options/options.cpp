@@ -467,15 +467,9 @@ void validate_combinations(const Options& options, UsageErrors& errors) {
                 "For predictions as JSON, use hogwild serve");
 }
 
-/// Sets the defaults of `local` and `demo`, which train on generated data unless they get others.
+/// Sets the defaults of `local`, which trains on generated data unless it gets other data.
 void apply_local_cluster_defaults(Options& options) {
   LearnOptions& learn = options.learn;
-  // The demo shows plain SGD, without the exact finish. On generated data, it trains an SVM.
-  if (options.command == kDemoCommand && learn.init.empty()) {
-    if (!learn.job.solver) learn.job.solver = sgd::SolverKind::kSgd;
-    if (!learn.job.loss && learn.train.empty()) learn.job.loss = sgd::Loss::kHinge;
-  }
-
   options.gossip.host = "127.0.0.1";
   if (learn.train.empty()) {
     learn.train = "synth:rcv1";
@@ -531,9 +525,7 @@ void apply_dependent_defaults(Options& options) {
     options.format = OutputFormat::kText;
   }
 
-  if (options.command == kLocalCommand || options.command == kDemoCommand) {
-    apply_local_cluster_defaults(options);
-  }
+  if (options.command == kLocalCommand) apply_local_cluster_defaults(options);
   apply_address_defaults(options);
   options.adopts_cluster_name = !options.join.empty() && !options.sources.contains("cluster");
 }

@@ -70,14 +70,13 @@ enum Command : CommandMask {
   kWatchCommand = 1U << 11U,
   kReportCommand = 1U << 12U,
   kLocalCommand = 1U << 13U,
-  kDemoCommand = 1U << 14U,
-  kExportCommand = 1U << 15U,
-  kServeCommand = 1U << 16U,
-  kInfoCommand = 1U << 17U,
+  kExportCommand = 1U << 14U,
+  kServeCommand = 1U << 15U,
+  kInfoCommand = 1U << 16U,
 };
 
 /// The commands that run nodes, and all commands that train.
-inline constexpr CommandMask kNodes = kNodeCommand | kLocalCommand | kDemoCommand;
+inline constexpr CommandMask kNodes = kNodeCommand | kLocalCommand;
 inline constexpr CommandMask kLearning = kNodes | kTrainCommand;
 
 /// Fault injection for tests (--fault): the probabilities, in [0, 1), that an incoming datagram is
@@ -238,7 +237,7 @@ struct Options : NodeOptions {
   bool has_scheme = false;      ///< True if any endpoint was given with http:// or https://.
   std::string reason;           ///< The stop reason. If empty, the node uses its default.
 
-  // local, demo
+  // local
   unsigned node_count = 4;  ///< The number of nodes to start.
   unsigned first_port = 0;  ///< The gossip port of the first node, or 0 for any free ports.
 

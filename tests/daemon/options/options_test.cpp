@@ -101,11 +101,11 @@ BOOST_AUTO_TEST_CASE(the_arguments_of_a_local_cluster_are_recognized_by_their_fo
                        got.node_count, static_cast<int>(got.log.level), got.learn.train);
   };
   BOOST_TEST(describe("local 3") == "async 3 1 synth:rcv1");
-  BOOST_TEST(describe("demo 8 2") == "async 8 2 synth:rcv1");
+  BOOST_TEST(describe("local 8 2") == "async 8 2 synth:rcv1");
   BOOST_TEST(describe("local sync 8 0") == "sync 8 0 synth:rcv1");
   BOOST_TEST(describe("local 8 sync rows") == "sync 8 1 rows");
   BOOST_TEST(describe("local 8 --mode sync") == "sync 8 1 synth:rcv1");
-  BOOST_TEST(describe("HOGWILD_TRAIN=b demo a.csv 2") == "async 2 1 a.csv");
+  BOOST_TEST(describe("HOGWILD_TRAIN=b local a.csv 2") == "async 2 1 a.csv");
   check_rejected("local asnyc 4", "MODE 'asnyc': expected async or sync");
   check_rejected("local 0", "NODES '0': out of range");
   check_rejected("local 2.5", "NODES '2.5'");
@@ -495,15 +495,6 @@ BOOST_AUTO_TEST_CASE(random_command_lines_are_parsed_or_rejected) {
     const auto result = parse_options(arguments, {}, kCpus);
     BOOST_TEST_REQUIRE((result || !result.error().starts_with("hogwild: \n")));
   }
-}
-
-BOOST_AUTO_TEST_CASE(only_the_demo_defaults_to_sgd_and_only_its_own_data_to_an_svm) {
-  BOOST_CHECK(parse_or_fail("local").learn.settings().solver == sgd::SolverKind::kAuto);
-  BOOST_CHECK(parse_or_fail("demo").learn.settings().solver == sgd::SolverKind::kSgd);
-  BOOST_CHECK(parse_or_fail("demo --solver auto").learn.settings().solver ==
-              sgd::SolverKind::kAuto);
-  BOOST_CHECK(parse_or_fail("demo").learn.job.loss == sgd::Loss::kHinge);
-  BOOST_CHECK(!parse_or_fail("demo prices.csv").learn.job.loss);
 }
 
 BOOST_AUTO_TEST_SUITE_END()

@@ -1,4 +1,4 @@
-"""`hogwild local` and `hogwild demo`, which start a cluster on one machine, and `hogwild watch`, which follows a run."""
+"""`hogwild local`, which starts a cluster on one machine, and `hogwild watch`, which follows a run."""
 
 import contextlib
 import json
@@ -46,7 +46,7 @@ def find_processes(directory):
 
 
 class BackgroundCommand:
-    """A `hogwild local` or `hogwild demo` process whose output is captured in a file."""
+    """A `hogwild local` process whose output is captured in a file."""
 
     def __init__(self, swarm, arguments, environment):
         path = swarm.directory / f"screen-{len(list(swarm.directory.glob('screen-*')))}"
@@ -291,19 +291,20 @@ def test_a_key_encrypts_the_run_and_the_printed_command_adds_a_node(swarm):
     assert len(models) == 1
 
 
-def test_the_demo_shows_how_to_kill_a_node_survives_it_and_serves_until_ctrl_c(swarm):
-    demo = start_in_background(swarm, "demo", "async", "3", "--max-time", "10m")
-    address = demo.await_text(r"Look at it: +(http://\S+)").group(1).removeprefix("http://")
-    demo.await_text(ROW)
-    killed = demo.await_text(r"Kill a node: +kill -9 (\d+)").group(1)
+def test_a_slow_run_shows_how_to_kill_a_node_survives_it_and_serves_until_ctrl_c(swarm):
+    slow = ["--solver", "sgd", "--rate", 7000, "--max-time", "10m"]
+    local = start_in_background(swarm, "local", "async", "3", *slow, "--on-finish", "serve")
+    address = local.await_text(r"Look at it: +(http://\S+)").group(1).removeprefix("http://")
+    local.await_text(ROW)
+    killed = local.await_text(r"Kill a node: +kill -9 (\d+)").group(1)
     os.kill(int(killed), SIGKILL)
-    demo.await_text("node-3 died; 2 nodes continue")
+    local.await_text("node-3 died; 2 nodes continue")
     hogwild("stop", address)
-    demo.await_text("Serving the result; Ctrl-C ends it")
-    assert "identical on both nodes" in demo.screen
+    local.await_text("Serving the result; Ctrl-C ends it")
+    assert "identical on both nodes" in local.screen
     hogwild("status", address)
-    demo.process.send_signal(SIGINT)
-    assert demo.end() == 130
+    local.process.send_signal(SIGINT)
+    assert local.end() == 130
     assert_no_processes_remain(swarm)
 
 
