@@ -62,7 +62,9 @@ class Measurement:
         if run.slowed == "member":
             quotas[-1] = self.slow_cores
         limits = [resources.enter_context(limit_cpu(quota)) for quota in quotas]
-        self.hosts = resources.enter_context(create_hosts(run.machines, run.round_trip_ms))
+        # A machine with a fifth of a core gets a fifth of the link, so that both keep their shares of the time.
+        bits_per_second = run.link_gbit * 1e9 * max(quotas) if run.link_gbit else None
+        self.hosts = resources.enter_context(create_hosts(run.machines, run.round_trip_ms, bits_per_second))
         load_into_page_cache([self.data.train])
         prefixes = [[*host.prefix, *limit, *WITHOUT_NET_ADMIN] for host, limit in zip(self.hosts, limits)]
         commands = [[*prefix, *self.make_command(index)] for index, prefix in enumerate(prefixes)]

@@ -25,6 +25,10 @@ TUNNEL_MTU = 9000  # jumbo frames, because Python forwards each packet
 TUNNEL_QUEUE_PACKETS = 20_000
 IDLE_SECONDS = 0.1
 
+# The token bucket of a limited link. Its burst holds one offloaded TCP segment of 64 KiB. A host makes its senders
+# wait, which a long queue imitates, whereas a switch drops packets.
+LINK_BURST, HOST_QUEUE, SWITCH_QUEUE = "80kb", "32mb", "2mb"
+
 # A prefix that holds a command to the host's limit for socket buffers, which root could exceed with CAP_NET_ADMIN.
 WITHOUT_NET_ADMIN = "setpriv", "--bounding-set=-net_admin", "--inh-caps=-net_admin"
 
@@ -74,13 +78,17 @@ def create_namespace() -> Iterator[str]:
 
 
 @contextlib.contextmanager
-def connect_by_bridge(hosts: list[Host]) -> Iterator[None]:
-    """Give each host a link `eth0` to a bridge."""
+def connect_by_bridge(hosts: list[Host], bits_per_second: float | None) -> Iterator[None]:
+    """Give each host a link `eth0` to a bridge, with an optional limit for each direction."""
     with create_namespace() as switch:
         configure(switch, "ip link add bridge0 up type bridge")
         for index, host in enumerate(hosts):
             link = f"port{index} up master bridge0 type veth peer name eth0 netns {host.namespace}"
             configure(switch, f"ip link add {link}")
+            if bits_per_second:
+                bucket = f"root tbf rate {bits_per_second:.0f}bit burst {LINK_BURST}"
+                configure(host.namespace, f"tc qdisc add dev eth0 {bucket} limit {HOST_QUEUE}")
+                configure(switch, f"tc qdisc add dev port{index} {bucket} limit {SWITCH_QUEUE}")
         yield
 
 
@@ -122,11 +130,15 @@ def connect_with_delay(hosts: list[Host], round_trip_ms: int) -> Iterator[None]:
 
 
 @contextlib.contextmanager
-def create_hosts(count: int, round_trip_ms: int = 0) -> Iterator[list[Host]]:
-    """Yield hosts on a switch of their own, which adds `round_trip_ms` to each round trip."""
+def create_hosts(count: int, round_trip_ms: int = 0, bits_per_second: float | None = None) -> Iterator[list[Host]]:
+    """Yield hosts on a switch of their own, which can either delay each round trip or limit each link."""
+    assert not (round_trip_ms and bits_per_second)
     with contextlib.ExitStack() as resources:
         hosts = [Host(resources.enter_context(create_namespace()), f"10.78.0.{index + 1}") for index in range(count)]
-        resources.enter_context(connect_with_delay(hosts, round_trip_ms) if round_trip_ms else connect_by_bridge(hosts))
+        if round_trip_ms:
+            resources.enter_context(connect_with_delay(hosts, round_trip_ms))
+        else:
+            resources.enter_context(connect_by_bridge(hosts, bits_per_second))
         for host in hosts:
             configure(host.namespace, f"ip address add {host.address}/24 dev eth0")
             configure(host.namespace, "ip link set eth0 up")
