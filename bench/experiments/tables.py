@@ -3,19 +3,23 @@
 Each figure is the median over the repeats of a run.
 """
 
+import itertools
 import statistics
 from collections import Counter
 
 from bench.harness import format_table
 
-from .estimate import ClickCosts
-from .plan import FAULT_RUNS, MACHINES, MODE_RUNS, MODES, SCALING_RUNS, SPEED_DATA, WIDE_RUNS, Run
+from .estimate import FITTED_RUNS, Job, fit_costs, read_job, read_whole_core_seconds
+from .plan import FAULT_RUNS, LINK_RUNS, MACHINES, MODE_RUNS, MODES, SCALING_RUNS, SPEED_DATA, WIDE_RUNS, Run
 from .store import Figure, Store, find_max_cpu_seconds, find_max_link_megabytes
 
 PATHS = Run("paths")
 SGD = Run("paths", solver="sgd")
 VW = Run("paths", "vw")
 ESTIMATED_MACHINES = 8, 32, 100
+ESTIMATED_CORES = 1, 8
+ESTIMATED_LINKS_GBIT = 10, 1
+HELD_OUT_RUNS = Run("clicks"), Run("images"), Run("kddb"), Run("kddb", min_count=2)
 
 
 def format_seconds(store: Store, run: Run, figure: Figure = "seconds") -> str:
@@ -181,25 +185,80 @@ def format_modes(store: Store) -> str:
 
 
 def format_costs(store: Store) -> str:
-    costs = ClickCosts(store)
+    costs = fit_costs(store)
     rows = [
-        ["rows in a terabyte", f"{costs.rows / 1e9:.1f} billion"],
-        ["CPU time of `train` per row", f"{costs.seconds_per_row * 1e6:.1f} µs"],
-        ["of which SGD", f"{costs.sgd_seconds_per_row * 1e6:.1f} µs"],
-        ["CPU time of a network thread during SGD, per received byte", f"{costs.seconds_per_delta_byte * 1e9:.0f} ns"],
+        ["t: time per weight, pass and level", f"{costs.tree_seconds * 1e9:.0f} ns"],
+        ["b: traffic per weight, pass and level", f"{costs.tree_bytes:.0f} bytes"],
+        ["m: time per further machine", f"{costs.machine_seconds * 1e3:.0f} ms"],
+        ["d: time of the network thread per byte of a delta", f"{costs.delta_byte_seconds * 1e9:.0f} ns"],
     ]
-    return format_table(["measured on the clicks", ""], rows)
+    return format_table(["constant", "from the paths"], rows)
+
+
+def format_predictions(store: Store) -> str:
+    costs = fit_costs(store)
+
+    def make_row(run: Run) -> list:
+        name = run.data
+        if run.min_count > 1:
+            name += f", `--min-count {run.min_count}`"
+        if run.link_gbit:
+            name += f", {run.link_gbit} Gbit/s"
+
+        job, measured = read_job(store, run), read_whole_core_seconds(store, run)
+        predicted = costs.predict_seconds(job, run.machines, link_gbit=run.link_gbit)
+        error = f"**{round(100 * (predicted / measured - 1)):+} %**"
+        overheads = ", ".join(f"{seconds - job.cpu_seconds / run.machines:.1f}" for seconds in (measured, predicted))
+        fitted = "yes" if run in FITTED_RUNS else "no"
+        return [name, run.machines, fitted, f"{measured:.1f}", f"{predicted:.1f}", error, overheads]
+
+    runs = [*FITTED_RUNS, *HELD_OUT_RUNS, *filter(store.count, LINK_RUNS)]
+    names = ["", "machines", "fitted", "measured, s", "predicted, s", "error", "overheads, s"]
+    return format_table(names, map(make_row, runs))
+
+
+def list_delta_cases(job: Job) -> list[Job]:
+    """Return the job with small deltas, and with full ones."""
+    return [job, job._replace(has_full_deltas=True)]
+
+
+def format_range(values: list[float]) -> str:
+    low, high = f"{min(values):,.0f}", f"{max(values):,.0f}"
+    return low if low == high else f"{low} to {high}"
+
+
+def format_rule(store: Store) -> str:
+    costs, rows = fit_costs(store), []
+    for data, link_gbit in itertools.product(("paths", "clicks", "kddb"), ESTIMATED_LINKS_GBIT):
+        job = read_job(store, Run(data))
+        cells = [
+            format_range([costs.find_break_even(case, machines, link_gbit) for case in list_delta_cases(job)])
+            for machines in ESTIMATED_MACHINES
+        ]
+        rows.append([f"{job.weights:,.0f} weights, {job.passes:.0f} passes ({data})", link_gbit, *cells])
+
+    sizes = (f"{machines} machines" for machines in ESTIMATED_MACHINES)
+    return format_table(["seconds of work that each machine needs", "Gbit/s", *sizes], rows)
 
 
 def format_estimate(store: Store) -> str:
-    def make_row(machines: int) -> list:
-        row_seconds, counts, delta_seconds = ClickCosts(store).estimate(machines)
-        totals = [row_seconds + seconds for seconds in delta_seconds]
-        ranges = ("{:,.0f} to {:,.0f}".format(*pair) for pair in (counts, delta_seconds, totals))
-        return [machines, f"{row_seconds:,.0f}", *ranges]
+    clicks = Run("clicks", "train")
+    jobs = {
+        "100 times the paths": read_job(store, PATHS).enlarge(100),
+        "a terabyte of clicks": read_job(store, clicks).enlarge(1e12 / store.median(clicks, "file_bytes")),
+    }
 
-    names = ["machines", "s for the rows", "deltas per node", "s for the deltas", "total s"]
-    return format_table(names, map(make_row, ESTIMATED_MACHINES))
+    costs, rows = fit_costs(store), []
+    for (name, job), cores, link_gbit in itertools.product(jobs.items(), ESTIMATED_CORES, ESTIMATED_LINKS_GBIT):
+        alone, cases = costs.predict_seconds(job, 1, cores), list_delta_cases(job)
+        speed_ups = [
+            format_range([alone / costs.predict_seconds(case, machines, cores, link_gbit) for case in cases])
+            for machines in ESTIMATED_MACHINES
+        ]
+        rows.append([name, cores, link_gbit, f"{alone / 60:,.0f}", *speed_ups])
+
+    sizes = (f"speed-up on {machines}" for machines in ESTIMATED_MACHINES)
+    return format_table(["", "cores per machine", "Gbit/s", "one machine, minutes", *sizes], rows)
 
 
 TABLES = {
@@ -213,5 +272,7 @@ TABLES = {
     "faults": format_faults,
     "modes": format_modes,
     "costs": format_costs,
+    "predictions": format_predictions,
+    "rule": format_rule,
     "estimate": format_estimate,
 }
