@@ -36,10 +36,6 @@ class Run(NamedTuple):
         The value of --min-count.
     link_gbit : int or None
         The speed of each link in Gbit/s, for a machine with a whole core. The runner multiplies it by the CPU quota.
-    link_gbit : int or None
-        The speed of each link in Gbit/s, for a machine with a whole core. The runner multiplies it by the CPU quota.
-    link_gbit : int or None
-        The speed of each link in Gbit/s, for a machine with a whole core. The runner multiplies it by the CPU quota.
     """
 
     data: str
@@ -51,8 +47,6 @@ class Run(NamedTuple):
     slowed: str | None = None
     nodes: int = MACHINES
     min_count: int = 1
-    link_gbit: int | None = None
-    link_gbit: int | None = None
     link_gbit: int | None = None
 
     @property
@@ -100,8 +94,6 @@ WIDE_RUNS = {
 }
 SCALING_RUNS = [Run("paths", "train"), *(Run("paths", nodes=nodes) for nodes in (2, 4, 8, 16, 32))]
 LINK_RUNS = [Run(data, link_gbit=1) for data in ("paths", "clicks")]
-LINK_RUNS = [Run(data, link_gbit=1) for data in ("paths", "clicks")]
-LINK_RUNS = [Run(data, link_gbit=1) for data in ("paths", "clicks")]
 # A baseline comes before the runs that depend on its time or its loss.
 EXPERIMENTS = {
     "speed": [Run(data, route) for route in ("train", "split") for data in SPEED_DATA],
@@ -111,8 +103,6 @@ EXPERIMENTS = {
     "modes": [run._replace(mode=mode) for run in MODE_RUNS.values() for mode in MODES],
     "wide": [run for pair in WIDE_RUNS.values() for run in pair],
     "scaling": SCALING_RUNS,
-    "link": [run for limited in LINK_RUNS for run in (limited.baseline, limited)],
-    "link": [run for limited in LINK_RUNS for run in (limited.baseline, limited)],
     "link": [run for limited in LINK_RUNS for run in (limited.baseline, limited)],
 }
 
