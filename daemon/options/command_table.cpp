@@ -81,9 +81,6 @@ constexpr Shorthand kLocalShorthands[] = {
 constexpr Shorthand kPredictShorthands[] = {{"model", "MODEL", "The model file"},
                                             {"data", "DATA", "The rows to predict: a file, or -"}};
 
-constexpr std::string_view kCommonLocalOptions =
-    "label test model report out loss solver epochs max-time rate";
-
 /// Columns: command, name, summary, positional arguments, examples, shorthands, and the options
 /// that `-h` shows.
 constexpr CommandSpec kCommands[] = {
@@ -122,7 +119,7 @@ constexpr CommandSpec kCommands[] = {
      "hogwild local 4                                # generated data\n"
      "hogwild local sync 8 train.svm --test test.svm\n"
      "hogwild local 4 2 --epochs 20 --rate 20000  # slow, with more logs\n",
-     kLocalShorthands, kCommonLocalOptions},
+     kLocalShorthands, "label test model report out loss solver epochs max-time rate"},
     {kInfoCommand, "info", "Describe a model", kModelInfoArguments,
      "hogwild info my.model\n"
      "hogwild info my.model --json\n"},
