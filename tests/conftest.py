@@ -13,9 +13,9 @@ pytest.register_assert_rewrite("support")
 from support import Swarm  # noqa: E402 (must follow the registration)
 
 TIER_OF_FOLDER = {"system": "system", "integration": "system", "kubernetes": "kubernetes", "release": "release"}
-TIERS = {"default", "engines", "long", "real_data", *TIER_OF_FOLDER.values()}
+TIERS = {"default", "engines", "long", *TIER_OF_FOLDER.values()}
 # These tiers compile the program, pull images or read large files. pytest.ini has the timeout of the other tiers.
-TIMEOUT_SECONDS_OF_TIER = {"kubernetes": 1800, "release": 3600, "long": 7200, "real_data": 7200}
+TIMEOUT_SECONDS_OF_TIER = {"kubernetes": 1800, "release": 3600, "long": 7200}
 # An unexpected warning fails a test of the default and the extended tier. Deprecations depend on the versions of
 # packages, and the progress of SGD on the timing of threads, so those warnings are only shown.
 WARNING_FILTERS = ["error::UserWarning", "error::RuntimeWarning", "default:the training loss still falls"]

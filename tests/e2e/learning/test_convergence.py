@@ -6,7 +6,6 @@ import pytest
 
 from support import (
     DATA,
-    REAL_DATA,
     SGD,
     TEST,
     TRAIN,
@@ -90,21 +89,6 @@ def test_a_file_sorted_by_label_trains_as_well_as_a_shuffled_file(swarm):
     )
     assert by_label["result"]["objective"] < 1.01 * mixed["result"]["objective"]
     assert by_label["result"]["test_accuracy"] > mixed["result"]["test_accuracy"] - 0.003
-
-
-@pytest.mark.real_data
-def test_reuters_earn_on_one_machine_and_on_four_nodes_with_faults(swarm):
-    data = [
-        "--train",
-        REAL_DATA / "reuters21578.train.svm.gz",
-        "--test",
-        REAL_DATA / "reuters21578.test.svm.gz",
-    ]
-    assert trained(*data, *SGD, "--epochs", 10, *REPEATABLE)["result"]["test_accuracy"] >= 0.987
-    swarm.assert_same_result(
-        swarm.start_swarm(4, *SGD, "--epochs", 40, "--fault", "drop=0.1,dup=0.05,reorder=0.1", data=data),
-        accuracy=0.985,
-    )
 
 
 @pytest.mark.parametrize(

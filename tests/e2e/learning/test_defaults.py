@@ -225,7 +225,7 @@ def test_a_given_loss_treats_numbers_as_classes(swarm):
     assert trained(data, "--loss", "logistic")["run"]["labels"] == 30
 
 
-@pytest.mark.real_data
+@pytest.mark.slow
 @needs_wordnet
 @pytest.mark.parametrize(("flags", "loss"), [([], "logistic"), (["--loss", "hinge"], "hinge")])
 def test_the_26_topics_of_wordnet_are_learned_with_either_loss(swarm, flags, loss):

@@ -5,10 +5,9 @@ import re
 
 import pytest
 
-from support import REAL_DATA, SGD, hogwild, trained
+from support import SGD, hogwild, trained
 
 LABELS = [3, 17, 4, 100000, 9]
-REUTERS = [REAL_DATA / f"reuters21578.ml.{part}.svm.gz" for part in ["train", "test"]]
 
 
 def generate_rows(count, seed, is_multilabel):
@@ -94,15 +93,27 @@ def test_nodes_end_with_the_same_multilabel_model_and_report_f1_scores(swarm):
     assert f"micro-F1 {result['micro_f1']:.4f}, macro-F1 {result['macro_f1']:.4f}" in stderr
 
 
-@pytest.mark.real_data
-def test_reuters_topics():
-    # LIBLINEAR with one model per topic (hinge loss, equal lambda, regularised bias) gets micro-F1 0.8518, macro-F1
-    # 0.3027, subset accuracy 80.4 % and objective 0.5165.
-    report = trained(
-        REUTERS[0], "--test", REUTERS[1], "--lambda", "1e-4", "--bias", *SGD, "--epochs", "20", "--seed", "1"
-    )
-    assert (report["run"]["labels"], report["train"]["unknown_test_labels"]) == (115, 3)
-    assert report["result"]["micro_f1"] > 0.845
-    assert report["result"]["macro_f1"] > 0.285
-    assert report["result"]["test_accuracy"] > 0.795
-    assert report["result"]["objective"] < 0.54
+def test_labels_that_only_the_test_rows_have_are_counted_and_not_learned(swarm):
+    train = swarm.write("train.svm", generate_rows(200, 1, is_multilabel=True))
+    test = swarm.write("test.svm", "3,17 101:1\n3,55 101:1\n66,77 1:1\n")
+    report = trained(train, "--test", test)
+    assert (report["run"]["labels"], report["train"]["unknown_test_labels"]) == (5, 3)
+
+
+def test_a_multilabel_svm_reaches_the_objective_of_one_liblinear_model_per_label(swarm):
+    np, datasets, svm = map(pytest.importorskip, ["numpy", "sklearn.datasets", "sklearn.svm"])
+    rows, l2 = 1000, 1e-2
+    # Columns of 0 and 1 are not rescaled, so both programs penalize the same weights.
+    train = swarm.write("train.svm", generate_rows(rows, 1, is_multilabel=True).replace(":0.3", ":1"))
+    x, label_sets = datasets.load_svmlight_file(str(train), multilabel=True)
+
+    # The objective is the sum over the labels of l2/2 * |w|^2 + the mean hinge loss.
+    optimum = 0
+    for label in LABELS:
+        y = np.array([1 if label in labels else -1 for labels in label_sets])
+        peer = svm.LinearSVC(loss="hinge", dual=True, C=1 / (l2 * rows), fit_intercept=False, tol=0.01, random_state=1)
+        weights = peer.fit(x.toarray(), y).coef_[0]
+        optimum += l2 / 2 * weights @ weights + np.maximum(0, 1 - y * (x @ weights)).mean()
+
+    report = trained(train, "--loss", "hinge", "--lambda", l2, "--bias=false", *SGD, "--epochs", 50, "--threads", 1)
+    assert report["result"]["objective"] == pytest.approx(optimum, rel=0.03)

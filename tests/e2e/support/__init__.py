@@ -16,7 +16,6 @@ from .process import (
     IDLE,
     LIMIT_SECONDS,
     NOBODY,
-    REAL_DATA,
     REPOSITORY,
     SGD,
     SIGHUP,

@@ -19,7 +19,6 @@ hide_caller_settings()
 
 REPOSITORY = pathlib.Path(__file__).resolve().parents[3]
 HOGWILD = pathlib.Path(os.environ.get("E2E_HOGWILD", REPOSITORY / "build" / "daemon" / "hogwild"))
-REAL_DATA = pathlib.Path(os.environ.get("E2E_DATA", "."))  # the folder of the data sets that `real_data` tests read
 NOBODY = 65534
 SIGKILL, SIGTERM, SIGINT, SIGHUP = signal.SIGKILL, signal.SIGTERM, signal.SIGINT, signal.SIGHUP
 COMPARED_BYTES = 4 << 20  # the sample of the files that every node reads with --split
