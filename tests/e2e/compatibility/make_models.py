@@ -1,0 +1,155 @@
+"""Trains tiny models on generated rows, and records their predictions for test_old_models.py.
+
+    PYTHONPATH=tests/e2e build/venv/bin/python tests/e2e/compatibility/make_models.py VERSION
+
+This creates the folder models/VERSION. Its files stand for the models that users have, so never regenerate or edit
+them. If a release adds a kind of column, a loss or a field of the model file, extend this script and add a folder.
+"""
+
+import csv
+import json
+import math
+import os
+import pathlib
+import random
+import shlex
+import sys
+import tempfile
+
+from recorded_predictions import MODELS, predict
+
+from support import hogwild
+
+CITIES = ["Oslo", "São Paulo", "東京", "17", "True", "NA"]
+LATER_CITIES = ["Oslo", "Łódź", "Lima"]  # An update hashes the categories that the first training did not have.
+WORDS = ["bad", "ÄRGER", "ПЛОХО", "it's", "x_1", "cafe\u0301", "हिन्दी", "非常好", "ΚΑΛΟΣ", "good!"]
+COLUMNS = ["id", "size", "price", "wait", "rooms", "time", "born", "city", "note", "vector", "count", "years", "family"]
+KINDS = "id=ignored,time=date@Europe/Rome,born=date:dmy:1930,note=text,count=weight,years=ignored,family=group"
+CROSSES = "size:price,size:city,size@3:city,rooms@values,time@hour:size,time@weekday:size,time@month:size,time:rooms@2"
+
+
+def make_row(rng, cities=CITIES):
+    """Returns a row with all columns, and with several labels that depend on them."""
+    size, city, words = rng.uniform(0, 10), rng.choice(cities), rng.choices(WORDS, k=4)
+    score = math.sin(size / 2) + len(city) / 4 + sum(map(WORDS.index, words)) / 6 - 4.2 + rng.gauss(0, 0.5)
+    row = {
+        "id": f"r{rng.randrange(10**6)}",
+        "size": round(size, 2),
+        "price": f"${rng.uniform(500, 2500):,.2f}",
+        "wait": f"PT{rng.randint(1, 3)}H{rng.randrange(60)}M",
+        "rooms": rng.randint(1, 4),
+        "time": f"2024-{rng.choice([1, 7]):02}-{rng.randint(1, 28):02}T{rng.choice([8, 23]):02}:30:00Z",
+        "born": f"{rng.randint(1, 28)}/{rng.randint(3, 4)}/{rng.randint(50, 99)}",
+        "city": city,
+        "note": " ".join(words),
+        "vector": [round(rng.gauss(mean, 1), 2) for mean in (score, 0, 5)],
+        "count": rng.randint(1, 3),
+        "years": rng.choice([0.5, 1, 2]),
+        "family": f"f{rng.randrange(30)}",
+        "sold": "yes" if score > 0 else "no",
+        "grade": ["low", "so-so", "très-bon"][(score > -0.5) + (score > 0.5)],
+        "amount": round(score, 2),
+        "visits": round(math.exp(score / 2)),
+    }
+    if rng.random() < 0.3:
+        row[rng.choice(["size", "time", "city", "vector"])] = None
+    return row
+
+
+def make_rows_to_predict(rng):
+    """Returns ordinary rows, and rows with values that are missing, unseen, out of range or spelled differently."""
+    changes = [
+        *({"city": city} for city in ["Oslo", "São Paulo", "東京", "NA", "Łódź", "Lima", "17.0", "TRUE"]),
+        dict.fromkeys(["size", "price", "wait", "rooms", "time", "born", "city", "vector"]) | {"note": ""},
+        {"city": "Atlantis", "rooms": 7, "time": "2024-03-31T05:00:00+02:00", "note": "unheard of 🙂 goodness"},
+        {"size": 12.5, "time": "2031-07-01T08:30:00Z", "born": "1/3/29", "note": "ärger Плохо GOOD good good 常好"},
+        {"size": -40.0, "time": "1999-01-01T23:30:00Z", "born": "1/3/31", "price": "$(5)", "wait": "1 days 01:30:00"},
+    ]
+    return [make_row(rng) | change for change in changes]
+
+
+def write_rows(path, rows, columns, label=None):
+    """Writes `rows` in the format of the path's ending. Only tables use `columns`."""
+    columns = [*columns, label] if label else columns
+    with open(path, "w", encoding="utf-8", newline="") as file:
+        if path.suffix == ".csv":
+            writer = csv.DictWriter(file, columns, extrasaction="ignore", lineterminator="\n")
+            writer.writeheader()
+            writer.writerows(rows)
+        else:
+            file.writelines(format_line(path.suffix, row, columns, label) + "\n" for row in rows)
+
+
+def format_line(suffix, row, columns, label):
+    """Returns a row as JSON, as text, or in svmlight's format, where the label `tags` gives it several labels."""
+    if suffix == ".jsonl":
+        return json.dumps({name: row[name] for name in columns} | {"shop": {"city": row["city"]}}, ensure_ascii=False)
+    if suffix == ".txt":
+        return f"{row[label]}\t{row['note']}" if label else row["note"] or "?"
+
+    labels = "1" if row["sold"] == "yes" else "2"
+    if label == "tags" and row["rooms"] > 2:
+        labels += ",30"
+    features = dict(enumerate(row["vector"] or [], start=1)) | {10 * (row["rooms"] or 1): 1}
+    return " ".join([labels, *(f"{feature}:{value}" for feature, value in features.items())])
+
+
+# The name of each model, with its format, its columns, its label and its options.
+JOBS = {
+    "columns": ("csv", COLUMNS, "sold", f"--columns {KINDS} --positive no --threshold 0.1"),
+    "curves": ("csv", ["size", "price", "rooms", "time", "city"], "amount", f"--splines --cross {CROSSES}"),
+    "counts": ("csv", ["size", "city", "years"], "visits", "--loss poisson --columns years=exposure"),
+    "robust": ("csv", ["size", "price", "vector"], "amount", "--loss huber --bias=false --l1 0.001"),
+    "nested": ("jsonl", ["size", "vector", "note"], "grade", "--columns shop.city=categorical,note=text --hash 4"),
+    "text": ("txt", [], "grade", "--from text --ngrams 2 --char-ngrams"),
+    "words": ("txt", [], "grade", "--from text"),
+    "svm": ("svm", [], "sold", "--loss hinge"),
+    "tags": ("svm", [], "tags", "--loss squared-hinge"),
+    "prices": ("csv", ["size", "city"], "amount", "--cross size:city"),
+}
+
+
+def record(name, rows_file, options):
+    """Writes NAME.json, with the predictions of NAME.model and the options that it was trained with."""
+    lines = ",\n".join(json.dumps(row, ensure_ascii=False) for row in predict(pathlib.Path(f"{name}.model"), rows_file))
+    text = f'{{"options": "{options}", "rows": "{rows_file}", "predictions": [\n{lines}\n]}}\n'
+    pathlib.Path(f"{name}.json").write_text(text, encoding="utf-8")
+
+
+def make_models(scratch):
+    """Writes all files of a version into the current directory."""
+    rng = random.Random(1)
+    training_rows, new_rows = [make_row(rng) for _ in range(200)], make_rows_to_predict(rng)
+    for name, (ending, columns, label, options) in JOBS.items():
+        train, rows_file = scratch / f"train.{ending}", pathlib.Path(f"{name}.{ending}")
+        write_rows(train, training_rows, columns, label)
+        write_rows(rows_file, new_rows, columns)
+
+        # A small lambda gives every feature a weight that shows in the scores.
+        options += " --lambda 0.001" + (f" --label {label}" if columns else "")
+        hogwild("train", train, *shlex.split(options), "--threads", 1, "--model", f"{name}.model")
+        if name in (
+            "columns",
+            "curves",
+            "nested",
+            "text",
+        ):  # Their training state would be the largest part of the folder.
+            hogwild("export", f"{name}.model", scratch / "exported.model")
+            pathlib.Path(f"{name}.model").write_bytes((scratch / "exported.model").read_bytes())
+        record(name, rows_file, options)
+
+    later_rows = [make_row(rng, LATER_CITIES) for _ in range(30)]
+    for name in ["prices", "words"]:
+        ending, columns, label, _ = JOBS[name]
+        write_rows(pathlib.Path(f"later.{ending}"), later_rows, columns, label)
+        options = f"later.{ending} --init {name}.model" + (" --from text" if ending == "txt" else "")
+        hogwild("train", *shlex.split(options), "--threads", 1, "--model", f"{name}-updated.model")
+        record(f"{name}-updated", pathlib.Path(f"{name}.{ending}"), options)
+
+
+if __name__ == "__main__":
+    folder = MODELS / sys.argv[1]
+    folder.mkdir(parents=True)  # Fails if the version has its models already.
+    os.chdir(folder)
+    with tempfile.TemporaryDirectory() as directory:
+        make_models(pathlib.Path(directory))

@@ -1,0 +1,116 @@
+"""The models of released versions still predict what they did, as docs/reference/compatibility.md promises.
+
+If a prediction differs, fix the program. Never regenerate the files in models/; see make_models.py.
+"""
+
+import csv
+import json
+import re
+import shlex
+
+import pytest
+from recorded_predictions import MODELS, predict
+
+from support import hogwild
+from support.model_file import read_model
+
+
+def for_models(pattern):
+    return pytest.mark.parametrize("model", sorted(MODELS.glob(pattern)), ids=lambda m: f"{m.parent.name}-{m.stem}")
+
+
+def close_to(expected):
+    """Allows for the rounding of other CPUs and libraries: a score adds many features, which have 7 digits each."""
+    return pytest.approx(expected, rel=2e-5, abs=2e-5)
+
+
+def read_record(model):
+    """Returns the `options` of a model's training, the path of its `rows`, and its recorded `predictions`."""
+    record = json.loads(model.with_suffix(".json").read_text(encoding="utf-8"))
+    return record | {"rows": model.with_name(record["rows"])}
+
+
+def read_rows(path):
+    """Returns the rows of a file as /v1/predict takes them in JSON."""
+    lines = path.read_text(encoding="utf-8").splitlines()
+    if path.suffix == ".csv":
+        return list(csv.DictReader(lines))
+    if path.suffix == ".jsonl":
+        return [json.loads(line) for line in lines]
+    if path.suffix == ".svm":
+        return [{feature: float(value) for feature, value in re.findall(r"(\d+):(\S+)", line)} for line in lines]
+    return lines
+
+
+@for_models("*/*.model")
+def test_the_program_predicts_the_same(model):
+    record = read_record(model)
+    for actual, expected in zip(predict(model, record["rows"]), record["predictions"], strict=True):
+        assert actual == {name: close_to(value) for name, value in expected.items()}
+
+
+@for_models("*/*.model")
+def test_the_server_predicts_the_same(swarm, model):
+    record = read_record(model)
+    response = swarm.serve(model).predict(read_rows(record["rows"]))
+    for actual, expected in zip(response["predictions"], record["predictions"], strict=True):
+        if isinstance(expected["label"], float):
+            assert actual["label"] == close_to(expected["label"])
+        else:
+            labels = actual["label"] if isinstance(actual["label"], list) else [actual["label"]]
+            assert ",".join(map(str, labels)) == expected["label"]
+            assert actual["score"] == close_to(max(expected["scores"]))
+            assert (actual["probabilities"] or {}) == close_to(expected["probabilities"])
+
+
+@for_models("*/*.model")
+@pytest.mark.filterwarnings("ignore::UserWarning")  # The rows have unseen and extreme values on purpose.
+def test_python_predicts_the_same(model):
+    np, pd, _ = map(pytest.importorskip, ["numpy", "pandas", "sklearn"])
+    from sklearn.datasets import load_svmlight_file
+
+    from hogwild import HogwildClassifier, HogwildRegressor
+
+    record = read_record(model)
+    path, expected = record["rows"], pd.DataFrame(record["predictions"])
+    if path.suffix == ".svm":
+        rows, _ = load_svmlight_file(str(path), zero_based=False)
+    elif path.suffix == ".txt":
+        rows = read_rows(path)
+    else:
+        rows = pd.DataFrame(read_rows(path))
+
+    if isinstance(expected.label[0], float):
+        assert list(HogwildRegressor.load(model).predict(rows)) == close_to(list(expected.label))
+        return
+
+    classifier = HogwildClassifier.load(model)
+    if expected.probabilities[0]:
+        assert list(classifier.predict(rows)) == list(expected.label)
+        for actual, probabilities in zip(classifier.predict_proba(rows), expected.probabilities, strict=True):
+            assert dict(zip(classifier.classes_, actual)) == close_to(probabilities)
+    else:
+        assert classifier.decision_function(rows).ravel() == close_to(np.ravel(list(expected.scores)))
+
+
+@for_models("*/*-updated.model")
+def test_an_update_of_an_old_model_still_gives_about_the_same_model(model, tmp_path):
+    record, repeated = read_record(model), tmp_path / "repeated.model"
+    hogwild("train", *shlex.split(record["options"]), "--model", repeated, cwd=model.parent)
+
+    # Training may improve, so the limit is wide. An update that ignores the old state or the new rows exceeds it.
+    for actual, expected in zip(predict(repeated, record["rows"]), record["predictions"], strict=True):
+        assert actual["scores"] == pytest.approx(expected["scores"], rel=0.02, abs=0.05)
+
+
+def list_accepted_values(option, wrong_value):
+    """Returns the values that the program offers when it rejects `wrong_value`."""
+    message = hogwild("train", "rows.csv", option, wrong_value, code=2).stderr
+    return set(re.split(", | or ", re.search(r".*(?:expected|KIND is) (.+)", message)[1]))
+
+
+def test_the_models_cover_every_kind_of_column_and_every_loss():
+    models = [read_model(path) for path in MODELS.glob("*/*.model")]
+    kinds = {column["kind"] for model in models if model.get("recipe") for column in model["recipe"]["columns"]}
+    assert kinds == list_accepted_values("--columns", "a=unknown")
+    assert {model["loss"] for model in models} == list_accepted_values("--loss", "unknown")
