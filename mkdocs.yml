@@ -71,6 +71,7 @@ nav:
       - docs/reference/http.md
       - docs/reference/security.md
       - docs/reference/formats.md
+      - docs/reference/compatibility.md
   - Internals:
       - docs/internals/architecture.md
       - docs/internals/algorithm.md
