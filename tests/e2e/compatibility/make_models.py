@@ -88,7 +88,7 @@ def format_line(suffix, row, columns, label):
         return f"{row[label]}\t{row['note']}" if label else row["note"] or "?"
 
     labels = "1" if row["sold"] == "yes" else "2"
-    if label == "tags" and row["rooms"] > 2:
+    if label == "tags" and row["rooms"] > 3:
         labels += ",30"
     features = dict(enumerate(row["vector"] or [], start=1)) | {10 * (row["rooms"] or 1): 1}
     return " ".join([labels, *(f"{feature}:{value}" for feature, value in features.items())])
