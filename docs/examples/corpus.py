@@ -1,6 +1,7 @@
 """Writes the data of the guide to corpora into the current directory. Usage: corpus.py documents|languages|embeddings
 
-Needs: apt install wordnet-base libc-l10n; pip install pyarrow scikit-learn
+Needs: apt install wordnet-base libc-l10n
+The embeddings also need: pip install pyarrow scikit-learn
 """
 
 import gettext
@@ -9,12 +10,6 @@ import json
 import random
 import sys
 from pathlib import Path
-
-import pyarrow as pa
-import pyarrow.parquet as pq
-from sklearn.decomposition import TruncatedSVD
-from sklearn.feature_extraction.text import TfidfVectorizer
-from sklearn.preprocessing import normalize
 
 # run.sh unpacks WordNet into build/ if it is not installed.
 WORDNET_ROOTS = Path("/"), Path(__file__).resolve().parents[2] / "build/wordnet"
@@ -67,6 +62,12 @@ def write_languages():
 
 def write_embeddings():
     """Embed the labelled documents by latent semantic analysis, which needs no downloaded model."""
+    import pyarrow as pa
+    import pyarrow.parquet as pq
+    from sklearn.decomposition import TruncatedSVD
+    from sklearn.feature_extraction.text import TfidfVectorizer
+    from sklearn.preprocessing import normalize
+
     table = pa.Table.from_pylist(read_documents()[:LABELLED_DOCUMENTS])
     word_weights = TfidfVectorizer(stop_words="english").fit_transform(table["text"].to_pylist())
     embeddings = normalize(TruncatedSVD(64, random_state=1).fit_transform(word_weights)).astype("float32")

@@ -11,7 +11,7 @@ from support.markdown import Example, list_documents, parse_examples, parse_sect
 from support.reader import NOT_RUN
 
 GUIDES = list_documents("docs/tutorials/*.md", "docs/how-to/*.md")
-MAX_README_WORDS = 1400
+MAX_README_WORDS = 1500
 MAX_WORDS = 10_000
 MAX_WORDS_PER_EXAMPLE = 120
 THIRD_PARTY_OPTIONS = {

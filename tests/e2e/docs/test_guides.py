@@ -126,6 +126,7 @@ def test_the_steps_of_a_key_rotation_replace_the_key(swarm, reader):
     assert len(key_file.read_text().splitlines()) == len(before.splitlines())  # the old key is gone
 
 
+@needs_wordnet
 def test_the_readme_works_as_shown(reader):
     for heading, blocks in parse_sections("README.md").items():
         if heading != README_CLUSTER_SECTION:
