@@ -15,7 +15,7 @@ namespace hogwild::daemon {
 namespace {
 
 /// Writes `model` in the format that the name of `file` selects, and commits the file.
-sgd::WriteResult export_to(OutputFile& file, const sgd::LinearModel& model) {
+sgd::WriteResult export_to(OutputFile& file, const sgd::LinearModel& model, unsigned threads) {
   if (file.path().extension() == ".csv") {
     if (const std::size_t unnamed = sgd::count_unnamed_features(model); unnamed > 0) {
       report_data_warning(fmt::format(
@@ -23,7 +23,7 @@ sgd::WriteResult export_to(OutputFile& file, const sgd::LinearModel& model) {
           "only hashes of words, of unlisted categories and of very large crosses",
           unnamed, model.feature.size()));
     }
-    return file.commit(sgd::to_weights_csv(model, sgd::make_feature_info(model)));
+    return file.commit(sgd::to_weights_csv(model, sgd::make_feature_info(model), threads));
   }
 
   if (file.path().extension() == ".liblinear") {
@@ -51,7 +51,7 @@ int run_export(const Options& options) {
 
   const auto output = OutputFile::open(options.output);
   if (!output) return report_error("export", output.error(), kFailed);
-  const auto written = export_to(**output, *model);
+  const auto written = export_to(**output, *model, options.learn.threads);
   return written ? kDone : report_error("export", written.error(), kFailed);
 }
 

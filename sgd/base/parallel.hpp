@@ -1,5 +1,7 @@
 #pragma once
 
+// Loops that run on several threads. Here and in all callers, a number of `threads` is at least 1.
+
 #include <algorithm>
 #include <atomic>
 #include <cstddef>
