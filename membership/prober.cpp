@@ -152,8 +152,8 @@ void Prober::shorten_if_all_failed(Probe& probe, Instant now) {
 
 /// Removes `probe` from probes_ and returns it. The last probe moves into the gap.
 Probe Prober::remove(Probe& probe) {
-  Probe removed = std::move(probe);
-  if (&probe != &probes_.back()) probe = std::move(probes_.back());
+  if (&probe != &probes_.back()) std::swap(probe, probes_.back());
+  Probe removed = std::move(probes_.back());
   probes_.pop_back();
   return removed;
 }

@@ -315,7 +315,7 @@ inline ParseResult<void> set_test_data(const OptionSpec& option, std::string_vie
     if (*share <= 0 || *share >= 1) {
       return std::unexpected("expected DATA, or a share of the training rows such as 10% or 0.1");
     }
-    values.learn.job.holdout = *share;
+    values.learn.job.holdout = share;
   }
 
   return set_option<parse_value<std::string>, &Options::learn, &LearnOptions::test>(option, text,

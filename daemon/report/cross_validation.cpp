@@ -21,7 +21,7 @@ FoldScores summarize_metric(std::span<const sgd::EvaluationReport> folds,
   for (const sgd::EvaluationReport& fold : folds) {
     scores.folds.push_back(metric(fold));
     powers.add_group(std::pow(metric(fold), power), /*deviation=*/0, fold.metrics.weight);
-    values.add_group(metric(fold), /*deviation=*/0, /*weight=*/1);
+    values.add_group(metric(fold), /*deviation=*/0, /*sample_weight=*/1);
   }
 
   scores.pooled = std::pow(powers.mean(), 1 / power);

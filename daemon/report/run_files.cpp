@@ -20,7 +20,7 @@ namespace hogwild::daemon {
 namespace {
 
 std::string format_csv_number(std::optional<double> value) {
-  return http::format_shortest(value.value_or(NAN), /*unknown=*/"");
+  return http::format_shortest(value.value_or(NAN), /*fallback=*/"");
 }
 
 constexpr std::string_view kRunFiles[] = {"model.bin",         "val_stats.csv", "train_stats.csv",

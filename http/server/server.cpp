@@ -96,7 +96,7 @@ class Server::Session {
  public:
   Session(tcp::socket socket, std::shared_ptr<Shared> server)
       : server_(std::move(server)), slot_{Connection(std::move(socket))} {
-    connection_.buffer.max_size(2 * kMaxHeaderBytes);
+    connection_.buffer.max_size(2UZ * kMaxHeaderBytes);
     server_->limiter.add(slot_);
     ++server_->metrics.connections;
   }

@@ -101,7 +101,7 @@ class ByteReader {
   /// If fewer bytes remain, returns zero and makes ok() false.
   template <typename T>
   T fixed() {
-    T value{};
+    T value{};  // NOLINT(bugprone-invalid-enum-default-initialization): callers validate enums.
     if (in_.size() < sizeof value) {
       // The value continues in the next chunk, or the input is truncated.
       read(std::as_writable_bytes(std::span(&value, 1)));

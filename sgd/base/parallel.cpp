@@ -109,7 +109,7 @@ void parallel_for(std::size_t task_count, unsigned threads,
     const std::size_t thread_count = std::min<std::size_t>(threads, task_count);
     try {
       for (std::size_t i = 1; i < thread_count; ++i) helpers.emplace_back(run_tasks);
-    } catch (const std::system_error&) {
+    } catch (const std::system_error&) {  // NOLINT(bugprone-empty-catch)
       // The system allows no more threads. The threads that have started take all tasks.
     }
     run_tasks();
@@ -126,7 +126,7 @@ void parallel_for_ranges(std::size_t size, std::size_t step, unsigned threads,
 
 void parallel_partial_sum(std::span<std::uint64_t> values, unsigned threads) {
   // Each thread takes one range, and starts from the total of the earlier ranges.
-  const std::size_t step = std::max(kCheapItemsPerTask, values.size() / std::max(threads, 1U) + 1);
+  const std::size_t step = std::max(kCheapItemsPerTask, values.size() / threads + 1);
   std::uint64_t* const data = values.data();
   auto offsets =
       parallel_map_ranges(values.size(), step, threads, [&](std::size_t first, std::size_t last) {

@@ -134,7 +134,7 @@ http::Config NodeBackend::config() const {
   // Automatic settings are unknown until a run has derived them from the data.
   if (!has_run && settings.is_loss_automatic) values["loss"] = nullptr;
   if (!has_run && settings.is_lambda_automatic) values["lambda"] = nullptr;
-  return make_config_response(context_.options, std::move(values), has_run);
+  return make_config_response(context_.options, values, has_run);
 }
 
 http::ReportStatus NodeBackend::report() const {

@@ -26,7 +26,7 @@ constexpr std::size_t kMaxSummaryWeights = 1U << 20U;
 
 /// Returns the nonzeros in `rows` average training rows, or std::nullopt without training data.
 std::optional<double> estimate_nonzeros(double rows, const DataLoader& loader) {
-  const auto data = loader.loaded();
+  const auto& data = loader.loaded();
   if (!data || !data->train) return std::nullopt;
   const auto& set = *data->train;
   return if_finite(rows * static_cast<double>(set.nonzero_count()) /

@@ -156,7 +156,7 @@ RowMatrix RowStore::allocate(const RowShape& shape) {
 
   // Returns the array of `count` elements at the byte `offset`, and clears its padding.
   const auto view = [&]<class T>(std::size_t offset, std::size_t count, T /*type*/) {
-    T* const first = static_cast<T*>(owner.get()) + offset / sizeof(T);
+    T* const first = reinterpret_cast<T*>(static_cast<std::byte*>(owner.get()) + offset);
     std::memset(first + count, 0, kArrayPadding);
     return Array<T>::view({first, count}, owner);
   };

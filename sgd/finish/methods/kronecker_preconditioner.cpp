@@ -132,7 +132,7 @@ CovarianceProbe probe_covariance(MeanLoss& loss, const Problem& problem,
                                  const Eigen::MatrixXd& directions, bool is_second_sample) {
   ColumnMoments moments = loss.measure_columns(directions, is_second_sample);
   CovarianceProbe probe;
-  probe.column_means = std::move(moments.values);
+  probe.column_means = moments.values;
   if (!problem.has_bias) probe.column_means.setZero();
 
   const Eigen::MatrixXd& means = probe.column_means;

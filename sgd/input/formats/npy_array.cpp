@@ -105,7 +105,7 @@ Result<void> NpyArray::read_header() {
   }
   if (!has_start) return has_start;
 
-  const int version = start[kNpyMagic.size()];
+  const int version = static_cast<unsigned char>(start[kNpyMagic.size()]);
   if (version < 1 || version > 3) {
     return file_error(name(), fmt::format("has the format version {}; expected 1 to 3", version));
   }

@@ -43,6 +43,7 @@ void load_numbers(std::string_view bytes, std::size_t first, ValueArray& out) {
   if constexpr (std::is_integral_v<T>) {
     out.integers.resize(out.type == ArrayType::kIntegers ? out.numbers.size() : 0);
     for (std::size_t i = 0; i < out.integers.size(); ++i) {
+      // NOLINTNEXTLINE(bugprone-signed-char-misuse): an int8 is a number, and keeps its sign.
       out.integers[i] = load_element<T>(bytes, first + i);
     }
   }

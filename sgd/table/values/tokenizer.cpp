@@ -160,7 +160,7 @@ constexpr unsigned kAsciiBlockBytes = 64;
                                                      std::vector<const char*>& starts) {
   while (text.size() >= kAsciiBlockBytes) {
     // Bit i of `letters` is set if byte i is part of a word. The product gathers eight top bits.
-    std::array<char, 2 * kAsciiBlockBytes> lower;
+    std::array<char, 2UZ * kAsciiBlockBytes> lower;
     std::uint64_t letters = 0;
     for (unsigned at = 0; at < kAsciiBlockBytes; at += 8) {
       std::uint64_t bytes = 0;
