@@ -218,7 +218,7 @@ void reduce_many_scores(ValueSketch& scores, std::size_t count, unsigned threads
                                                      static_cast<double>(count)));
   });
 
-  scores.clear();
+  scores = ValueSketch();  // Unlike clear(), this frees the memory.
   for (const ValueSketch& part : parts) scores.insert(scores.end(), part.begin(), part.end());
 }
 
