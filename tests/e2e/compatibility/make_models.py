@@ -2,8 +2,8 @@
 
     PYTHONPATH=tests/e2e build/venv/bin/python tests/e2e/compatibility/make_models.py VERSION
 
-This creates the folder models/VERSION. Its files stand for the models that users have, so never regenerate or edit
-them. If a release adds a kind of column, a loss or a field of the model file, extend this script and add a folder.
+This adds the models that the folder models/VERSION lacks. Existing files stand for the models that users
+have, so never regenerate or edit them. For a new kind of column, loss or field of the model file, add an entry to JOBS.
 """
 
 import csv
@@ -106,50 +106,63 @@ JOBS = {
     "svm": ("svm", [], "sold", "--loss hinge"),
     "tags": ("svm", [], "tags", "--loss squared-hinge"),
     "prices": ("csv", ["size", "city"], "amount", "--cross size:city"),
+    "bins": ("csv", ["size", "price", "rooms"], "sold", "--splines --cross size@3:rooms@values"),
+    "ngrams": ("txt", [], "sold", "--from text --ngrams 2 --char-ngrams --hash 6"),
 }
+EXPORTED = ["curves", "text"]  # Their training state would take 90 KB each. `bins` and `ngrams` cover such updates.
+UPDATED = ["prices", "words"]  # The result of their update is kept too, as NAME-updated.model.
 
 
-def record(name, rows_file, options):
-    """Writes NAME.json, with the predictions of NAME.model and the options that it was trained with."""
-    lines = ",\n".join(json.dumps(row, ensure_ascii=False) for row in predict(pathlib.Path(f"{name}.model"), rows_file))
+def record(path, model, rows_file, options):
+    """Writes the predictions of `model`, and the options that it was trained with, to the JSON file `path`."""
+    lines = ",\n".join(json.dumps(row, ensure_ascii=False) for row in predict(model, rows_file))
     text = f'{{"options": "{options}", "rows": "{rows_file}", "predictions": [\n{lines}\n]}}\n'
-    pathlib.Path(f"{name}.json").write_text(text, encoding="utf-8")
+    path.write_text(text, encoding="utf-8")
 
 
-def make_models(scratch):
-    """Writes all files of a version into the current directory."""
+def record_update(model, job, rows_file, result):
+    """Updates `model` into `result`, records the rows and predictions as NAME.update.*, and returns the options."""
+    ending, columns, label, _ = job
+    rng, later_file = random.Random(model.stem), model.with_suffix(f".update.{ending}")
+    write_rows(later_file, [make_row(rng, LATER_CITIES) for _ in range(30)], columns, label)
+
+    options = f"{later_file} --init {model}" + (" --from text" if ending == "txt" else "")
+    hogwild("train", *shlex.split(options), "--threads", 1, "--model", result)
+    record(model.with_suffix(".update.json"), result, rows_file, options)
+    return options
+
+
+def make_model(name, scratch):
+    """Writes all files of the job `name` into the current directory."""
+    ending, columns, label, options = job = JOBS[name]
+    model, rows_file = pathlib.Path(f"{name}.model"), pathlib.Path(f"{name}.{ending}")
+    train, scratch_model = scratch / f"train.{ending}", scratch / "scratch.model"
     rng = random.Random(1)
-    training_rows, new_rows = [make_row(rng) for _ in range(200)], make_rows_to_predict(rng)
-    for name, (ending, columns, label, options) in JOBS.items():
-        train, rows_file = scratch / f"train.{ending}", pathlib.Path(f"{name}.{ending}")
-        write_rows(train, training_rows, columns, label)
-        write_rows(rows_file, new_rows, columns)
+    write_rows(train, [make_row(rng) for _ in range(200)], columns, label)
+    write_rows(rows_file, make_rows_to_predict(rng), columns)
 
-        # A small lambda gives every feature a weight that shows in the scores.
-        options += " --lambda 0.001" + (f" --label {label}" if columns else "")
-        hogwild("train", train, *shlex.split(options), "--threads", 1, "--model", f"{name}.model")
-        if name in (
-            "columns",
-            "curves",
-            "nested",
-            "text",
-        ):  # Their training state would be the largest part of the folder.
-            hogwild("export", f"{name}.model", scratch / "exported.model")
-            pathlib.Path(f"{name}.model").write_bytes((scratch / "exported.model").read_bytes())
-        record(name, rows_file, options)
+    # A small lambda gives every feature a weight that shows in the scores.
+    options += " --lambda 0.001" + (f" --label {label}" if columns else "")
+    hogwild("train", train, *shlex.split(options), "--threads", 1, "--model", model)
+    if name in EXPORTED:
+        hogwild("export", model, scratch_model)
+        model.write_bytes(scratch_model.read_bytes())
+    record(model.with_suffix(".json"), model, rows_file, options)
 
-    later_rows = [make_row(rng, LATER_CITIES) for _ in range(30)]
-    for name in ["prices", "words"]:
-        ending, columns, label, _ = JOBS[name]
-        write_rows(pathlib.Path(f"later.{ending}"), later_rows, columns, label)
-        options = f"later.{ending} --init {name}.model" + (" --from text" if ending == "txt" else "")
-        hogwild("train", *shlex.split(options), "--threads", 1, "--model", f"{name}-updated.model")
-        record(f"{name}-updated", pathlib.Path(f"{name}.{ending}"), options)
+    if name in UPDATED:
+        updated = pathlib.Path(f"{name}-updated.model")
+        update_options = record_update(model, job, rows_file, updated)
+        record(updated.with_suffix(".json"), updated, rows_file, update_options)
+        record_update(updated, job, rows_file, scratch_model)
+    elif name not in EXPORTED:
+        record_update(model, job, rows_file, scratch_model)
 
 
 if __name__ == "__main__":
     folder = MODELS / sys.argv[1]
-    folder.mkdir(parents=True)  # Fails if the version has its models already.
+    folder.mkdir(parents=True, exist_ok=True)
     os.chdir(folder)
     with tempfile.TemporaryDirectory() as directory:
-        make_models(pathlib.Path(directory))
+        for job_name in JOBS:
+            if not (folder / f"{job_name}.model").exists():
+                make_model(job_name, pathlib.Path(directory))

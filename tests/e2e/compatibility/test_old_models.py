@@ -14,9 +14,11 @@ from recorded_predictions import MODELS, predict
 from support import hogwild
 from support.model_file import read_model
 
+ALL_MODELS = sorted(MODELS.glob("*/*.model"))
 
-def for_models(pattern):
-    return pytest.mark.parametrize("model", sorted(MODELS.glob(pattern)), ids=lambda m: f"{m.parent.name}-{m.stem}")
+
+def for_models(models):
+    return pytest.mark.parametrize("model", models, ids=lambda model: f"{model.parent.name}-{model.stem}")
 
 
 def close_to(expected):
@@ -24,9 +26,9 @@ def close_to(expected):
     return pytest.approx(expected, rel=2e-5, abs=2e-5)
 
 
-def read_record(model):
+def read_record(model, suffix=".json"):
     """Returns the `options` of a model's training, the path of its `rows`, and its recorded `predictions`."""
-    record = json.loads(model.with_suffix(".json").read_text(encoding="utf-8"))
+    record = json.loads(model.with_suffix(suffix).read_text(encoding="utf-8"))
     return record | {"rows": model.with_name(record["rows"])}
 
 
@@ -42,14 +44,14 @@ def read_rows(path):
     return lines
 
 
-@for_models("*/*.model")
+@for_models(ALL_MODELS)
 def test_the_program_predicts_the_same(model):
     record = read_record(model)
     for actual, expected in zip(predict(model, record["rows"]), record["predictions"], strict=True):
         assert actual == {name: close_to(value) for name, value in expected.items()}
 
 
-@for_models("*/*.model")
+@for_models(ALL_MODELS)
 def test_the_server_predicts_the_same(swarm, model):
     record = read_record(model)
     response = swarm.serve(model).predict(read_rows(record["rows"]))
@@ -63,7 +65,7 @@ def test_the_server_predicts_the_same(swarm, model):
             assert (actual["probabilities"] or {}) == close_to(expected["probabilities"])
 
 
-@for_models("*/*.model")
+@for_models(ALL_MODELS)
 @pytest.mark.filterwarnings("ignore::UserWarning")  # The rows have unseen and extreme values on purpose.
 def test_python_predicts_the_same(model):
     np, pd, _ = map(pytest.importorskip, ["numpy", "pandas", "sklearn"])
@@ -85,22 +87,32 @@ def test_python_predicts_the_same(model):
         return
 
     classifier = HogwildClassifier.load(model)
+    labels = classifier.predict(rows)
+    if labels.ndim == 2:  # With several labels per row, each class has a column of indicators.
+        labels = [",".join(map(str, classifier.classes_[row == 1])) for row in labels]
+    assert list(map(str, labels)) == list(expected.label)
+
     if expected.probabilities[0]:
-        assert list(classifier.predict(rows)) == list(expected.label)
         for actual, probabilities in zip(classifier.predict_proba(rows), expected.probabilities, strict=True):
             assert dict(zip(classifier.classes_, actual)) == close_to(probabilities)
     else:
+        assert list(classifier.classes_) == sorted(read_model(model)["labels"])
         assert classifier.decision_function(rows).ravel() == close_to(np.ravel(list(expected.scores)))
 
 
-@for_models("*/*-updated.model")
-def test_an_update_of_an_old_model_still_gives_about_the_same_model(model, tmp_path):
-    record, repeated = read_record(model), tmp_path / "repeated.model"
-    hogwild("train", *shlex.split(record["options"]), "--model", repeated, cwd=model.parent)
+def list_scores(predictions):
+    return [score for prediction in predictions for score in prediction["scores"]]
 
-    # Training may improve, so the limit is wide. An update that ignores the old state or the new rows exceeds it.
-    for actual, expected in zip(predict(repeated, record["rows"]), record["predictions"], strict=True):
-        assert actual["scores"] == pytest.approx(expected["scores"], rel=0.02, abs=0.05)
+
+@for_models([model for model in ALL_MODELS if read_model(model).get("state")])
+def test_an_update_of_an_old_model_still_gives_about_the_same_model(model, tmp_path):
+    update, repeated = read_record(model, ".update.json"), tmp_path / "repeated.model"
+    hogwild("train", *shlex.split(update["options"]), "--model", repeated, cwd=model.parent)
+
+    # Training may improve, so the limit is wide. An update that leaves the model as it was must still exceed it.
+    expected = pytest.approx(list_scores(update["predictions"]), rel=0.02, abs=0.05)
+    assert list_scores(predict(repeated, update["rows"])) == expected
+    assert list_scores(read_record(model)["predictions"]) != expected
 
 
 def list_accepted_values(option, wrong_value):
@@ -110,7 +122,8 @@ def list_accepted_values(option, wrong_value):
 
 
 def test_the_models_cover_every_kind_of_column_and_every_loss():
-    models = [read_model(path) for path in MODELS.glob("*/*.model")]
+    """If this fails for a new kind or loss, add an entry to JOBS in make_models.py, and run that script."""
+    models = [read_model(path) for path in ALL_MODELS]
     kinds = {column["kind"] for model in models if model.get("recipe") for column in model["recipe"]["columns"]}
     assert kinds == list_accepted_values("--columns", "a=unknown")
     assert {model["loss"] for model in models} == list_accepted_values("--loss", "unknown")
