@@ -18,7 +18,8 @@ using sgd::TableOptions;
 
 constexpr CommandMask kClients = kStatusCommand | kMembersCommand | kStopCommand | kLeaveCommand;
 constexpr CommandMask kRecipeFitting = kLearning | kDataInfoCommand | kDataConvertCommand;
-constexpr CommandMask kThreaded = kLearning | kPredictCommand | kServeCommand | kData;
+constexpr CommandMask kThreaded =
+    kLearning | kPredictCommand | kServeCommand | kExportCommand | kData;
 
 constexpr double kSecondsPerYear = 365.0 * 24 * 3600;
 constexpr double kNoUpperBound = 1.8446744073709552e19;  // 2^64.

@@ -44,7 +44,8 @@ std::optional<std::string> find_framing_error(std::string_view file) {
     return "the checksum does not match, so the model file was truncated or modified";
   }
   if (!file.starts_with(kArchiveFirstLine)) {
-    return "another version of hogwild wrote this model; use that version, or train it again";
+    return "another version of hogwild wrote this model, in a format that this one does not know; "
+           "upgrade hogwild";
   }
   return std::nullopt;
 }
