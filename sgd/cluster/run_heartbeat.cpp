@@ -199,6 +199,7 @@ EndingSection Run::build_ending_section() const {
           .finish_pass = run_->finish().last_pass(),
           .saved_pass = run_->finish().saved_pass(),
           .led_pass = run_->final_reductions.led_pass(),
+          .confirmed_members = run_->termination.confirmation().confirmed,
           .final_record_id = final_record() ? final_record()->id() : 0};
 }
 

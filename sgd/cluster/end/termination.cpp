@@ -347,40 +347,59 @@ std::optional<Wait> Termination::await_confirmations(Instant now, RunOutbox& out
   const std::uint64_t record = run_.final_record()->id();
   const std::vector<PeerId> late = list_unconfirmed_members(now);
 
-  // Note for tally_confirmations() whether all live members have confirmed. The word of a finished
-  // member is enough, because the link from a late member to this member may be broken.
-  has_reached_all_ = late.empty() || peers.any_in_run([&](const Peer& peer) {
-    const Heartbeat& heartbeat = peer.heartbeat;
-    return heartbeat.phase == Phase::kDone && heartbeat.has_confirmed(record) &&
-           heartbeat.ending->is_barrier_complete;
-  });
+  // A finished member that has heard from all live members can vouch for a late member, whose link
+  // to this member may be broken. But if it has counted fewer members, it may know of a death that
+  // this member has yet to learn of.
+  const std::size_t vouched = count_vouched_members();
+  const std::size_t heard = tally_confirmations(/*has_reached_all=*/false).confirmed;
+  const std::size_t expected = tally_confirmations(/*has_reached_all=*/true).confirmed;
+  const bool do_counts_differ = vouched > 0 && expected > std::max(vouched, heard);
+  has_reached_all_ = late.empty() || (vouched > 0 && !do_counts_differ);
 
-  // Waiting is pointless once another member has exported this model.
-  const bool awaits_members = !late.empty() || expects_restarts(now);
+  // Once another member has exported this model, waiting can only settle that difference.
+  const bool awaits_members = is_exported(record) ? !late.empty() && do_counts_differ
+                                                  : !late.empty() || expects_restarts(now);
   const bool has_timed_out =
       now - run_.lifecycle().state_since() > run_.timeouts().extended(kMaxConfirmationWait);
-  if (awaits_members && !is_exported(record) && !has_timed_out) {
+  if (awaits_members && !has_timed_out) {
     return Wait{Wait::Reason::kPeers, peers.format_names(late) + " to confirm the result",
                 /*ends_by_itself=*/true};
   }
 
-  tally_confirmations();
+  confirmation_ = tally_confirmations(has_reached_all_);
   run_.lifecycle().finish(now, out);
   return std::nullopt;
 }
 
-/// Counts each member that has entered the run as either confirmed or lost, for the report.
-void Termination::tally_confirmations() {
-  const std::uint64_t record = run_.final_record()->id();
-  confirmation_.confirmed = 1;  // This member.
-  for (const RunMember& member : run_.attendance().others()) {
-    const bool is_vouched_for = has_reached_all_ && run_.peers().contains(member.id);
-    if (member.confirmed_record == record || is_vouched_for) {
-      ++confirmation_.confirmed;
-    } else {
-      confirmation_.lost.push_back(member.name);
+/// Returns the largest number of confirmations that a finished member has counted after it had
+/// heard from all live members, or 0 if there is no such member.
+std::size_t Termination::count_vouched_members() const {
+  std::size_t count = 0;
+  for (const auto& [id, peer] : run_.peers()) {
+    const Heartbeat& heartbeat = peer.heartbeat;
+    const bool is_finished = run_.peers().is_in_run(peer) && heartbeat.phase == Phase::kDone &&
+                             heartbeat.has_confirmed(run_.final_record()->id());
+    if (is_finished && heartbeat.ending->is_barrier_complete) {
+      count = std::max<std::size_t>(count, heartbeat.ending->confirmed_members);
     }
   }
+  return count;
+}
+
+/// Counts each member that has entered the run as either confirmed or lost, for the report. If
+/// the result `has_reached_all`, every live member counts as confirmed.
+Confirmation Termination::tally_confirmations(bool has_reached_all) const {
+  const std::uint64_t record = run_.final_record()->id();
+  Confirmation tally{.confirmed = 1, .lost = {}};  // This member.
+  for (const RunMember& member : run_.attendance().others()) {
+    const bool is_vouched_for = has_reached_all && run_.peers().contains(member.id);
+    if (member.confirmed_record == record || is_vouched_for) {
+      ++tally.confirmed;
+    } else {
+      tally.lost.push_back(member.name);
+    }
+  }
+  return tally;
 }
 
 /// Returns true if `peer` has yet to get the result of this run. That includes a member without a

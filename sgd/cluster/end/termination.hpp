@@ -94,7 +94,8 @@ class Termination {
   [[nodiscard]] bool prefers_record(std::uint64_t updates, std::uint64_t id) const;
   [[nodiscard]] bool expects_restarts(Instant now) const;
   [[nodiscard]] std::vector<PeerId> list_unconfirmed_members(Instant now) const;
-  void tally_confirmations();
+  [[nodiscard]] std::size_t count_vouched_members() const;
+  [[nodiscard]] Confirmation tally_confirmations(bool has_reached_all) const;
   [[nodiscard]] bool needs_result(const Peer& peer) const;
 
   RunContext& run_;

@@ -345,7 +345,7 @@ def test_the_result_is_delivered_after_added_nodes_have_replaced_all_others(swar
 
     assert local.end() == 0, local.screen
     added.assert_ends()
-    assert f"identical on both nodes ({added.digest()[:8]})" in local.screen
+    assert f"identical on both nodes ({added.digest()[:8]})" in local.screen, local.screen
     assert "without a result" not in local.screen
     assert model.read_bytes() == (added.out / "model.bin").read_bytes()
     assert sorted(re.findall(rf"{target.url}/link/(\S+)", local.screen)) == SENT_FILES

@@ -27,6 +27,7 @@ Heartbeat full_heartbeat() {
   heartbeat.running->applied_hash = 10;
   heartbeat.running->digest = 11;
   heartbeat.ending->final_record_id = 12;
+  heartbeat.ending->confirmed_members = 1000;
   heartbeat.running->history_size = 3;
   heartbeat.running->recent_rows = {{1.5, 100, 0.3, 0.9, 0.25, 0.94}};
   heartbeat.running->version_vector = {{21, 100, {{102, 110}, {120, 120}}}, {22, 0, {}}};
@@ -47,6 +48,7 @@ BOOST_AUTO_TEST_CASE(a_heartbeat_round_trips) {
   BOOST_CHECK(got.ending->stop == sent.ending->stop);
   BOOST_TEST(got.running->digest == sent.running->digest);
   BOOST_TEST(got.ending->final_record_id == sent.ending->final_record_id);
+  BOOST_TEST(got.ending->confirmed_members == sent.ending->confirmed_members);
   BOOST_TEST_REQUIRE(got.running->recent_rows.size() == 1U);
   BOOST_TEST(got.running->recent_rows[0].test_accuracy == 0.94);
   BOOST_CHECK(got.running->version_vector == sent.running->version_vector);

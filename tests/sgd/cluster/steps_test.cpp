@@ -87,11 +87,15 @@ struct Cluster : ToyMember {
   }
   /// Lets the training mode release rows to `workers`, and publish their pending updates.
   void drive_workers() { static_cast<void>(mode->drive(workers, kIdleLink, now, out)); }
-  /// Ends the run with a final record that `coordinator` has created.
-  void finish(PeerId coordinator) {
+  /// Stops the run, and confirms a final record that `coordinator` has created.
+  void confirm(PeerId coordinator) {
     run.request_stop(StopReason::kRequested, now, out);
     local.lifecycle().adopt_record({.coordinator = coordinator, .stop = {}, .result = {}}, now);
     local.lifecycle().confirm(now, out);
+  }
+  /// Ends the run with a final record that `coordinator` has created.
+  void finish(PeerId coordinator) {
+    confirm(coordinator);
     local.lifecycle().finish(now, out);
   }
   /// Returns the number of the last evaluation that was requested.
@@ -260,6 +264,31 @@ BOOST_FIXTURE_TEST_CASE(termination_waits_for_training_members_and_lists_lost_me
   termination.await_confirmations(now + 16s, out);
   BOOST_CHECK(run.phase() == Phase::kDone);
   BOOST_TEST(termination.confirmation().lost == std::vector<std::string>{"node17"});
+}
+
+BOOST_AUTO_TEST_CASE(a_finished_member_vouches_for_a_silent_member_only_if_it_has_counted_it) {
+  for (const unsigned counted : {3U, 2U}) {
+    Cluster cluster;
+    cluster.add_members({12, 17});
+    cluster.confirm(/*coordinator=*/12);
+    const auto finish = [&](Heartbeat& heartbeat) {
+      set_phase(heartbeat, Phase::kDone);
+      heartbeat.ending->final_record_id = cluster.run.final_record().value().id();
+      heartbeat.ending->is_barrier_complete = true;
+      heartbeat.ending->confirmed_members = counted;
+    };
+    cluster.send_heartbeat(12, finish);
+    const auto wait = cluster.termination.await_confirmations(cluster.now, cluster.out);
+    BOOST_TEST_REQUIRE(wait.has_value() == (counted == 2));
+
+    if (wait) {
+      cluster.add_members({12});  // The news arrives that member 17 has died.
+      cluster.send_heartbeat(12, finish);
+      BOOST_TEST(!cluster.termination.await_confirmations(cluster.now, cluster.out));
+    }
+    BOOST_TEST(cluster.termination.confirmation().confirmed == counted);
+    BOOST_TEST(cluster.termination.confirmation().lost.size() == 3 - counted);
+  }
 }
 
 BOOST_FIXTURE_TEST_CASE(a_member_with_different_deltas_delays_termination_for_ten_seconds,
