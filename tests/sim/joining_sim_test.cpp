@@ -23,6 +23,20 @@ BOOST_AUTO_TEST_CASE(an_expected_member_gets_the_result_of_a_run_that_ends_befor
   BOOST_TEST(cluster.run(0).confirmation().confirmed == 2U);
 }
 
+// The joiner can send, but receives nothing after its join, as with a wrong port in --advertise.
+BOOST_AUTO_TEST_CASE(a_member_that_could_never_be_reached_does_not_meet_expect) {
+  SimCluster cluster({.expect = 2});
+  cluster.start({});
+  cluster.start({0}, /*has_data=*/false);
+  require_within(cluster, 2s, [&] { return cluster.live_members(1) == 2; });
+  cluster.intercept = [](std::size_t to, Bytes& message) {
+    if (to == 1) message.clear();
+  };
+  require_within(cluster, 30s, [&] { return !cluster.run(0).peers().gone().empty(); });
+  cluster.run_for(2s);
+  BOOST_TEST(!cluster.run(0).spec());
+}
+
 BOOST_AUTO_TEST_CASE(a_late_joiner_gets_the_state_and_takes_part) {
   in_both_modes({.seed = 4, .drop = 0.05, .epochs = 12, .expect = 2}, [](SimCluster& cluster) {
     cluster.run_for(500ms);
