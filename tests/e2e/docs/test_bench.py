@@ -136,7 +136,9 @@ def test_corpus_trains_both_programs_and_fails_if_scoring_is_slow(bench, tmp_pat
     with zstandard.open(tmp_path / "hogwild-bench/corpus.jsonl.zst", "wt") as file:
         for number, quality in enumerate(["keep", "drop", "drop"] * 200):
             meta = {"url": f"file:///Documentation/{number}", "quality": quality}
-            print(json.dumps({"id": f"{number:08}", "text": f"Page {number}\nto {quality}", "meta": meta}), file=file)
+            # fastText's learning rate was tuned on long documents, and diverges on a few words.
+            text = f"Page {number}\n" + " ".join(f"{quality}{word}" for word in range(100))
+            print(json.dumps({"id": f"{number:08}", "text": text, "meta": meta}), file=file)
     # This program imports fastText three times, so it is slower than the peer on any machine.
     slower = tmp_path / "slower"
     slower.write_text(

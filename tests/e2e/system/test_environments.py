@@ -437,7 +437,11 @@ def test_the_example_runs_with_a_german_locale_a_proxy_and_blanks_in_all_paths(s
 
 @pytest.mark.parametrize(
     "command",
-    [pytest.param(["train"], marks=pytest.mark.smoke), ["local", "sync", 100, "--split", "--first-port", 0]],
+    [
+        pytest.param(["train"], marks=pytest.mark.smoke),
+        # The heartbeats of a hundred nodes leave no time for rounds if other tests share two cores with them.
+        pytest.param(["local", "sync", 100, "--split", "--first-port", 0], marks=pytest.mark.timing),
+    ],
     ids=["train", "local"],
 )
 def test_1024_descriptors_are_enough_for_more_files_and_a_hundred_nodes(swarm, command):
