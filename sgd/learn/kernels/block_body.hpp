@@ -260,7 +260,7 @@ struct BlockLoops {
 };
 
 template <std::size_t kBytes>
-constexpr BlockKernelTable make_block_kernels(const DenseKernels& dense) {
+constexpr BlockKernelTable make_block_kernels(const DenseKernels& dense) noexcept {
   return {BlockLoops<float, kBytes>::make(dense.floats),
           BlockLoops<double, kBytes>::make(dense.doubles)};
 }

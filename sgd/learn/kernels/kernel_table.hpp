@@ -61,7 +61,7 @@ void train_window(const TrainingRows& rows, RowRange range, Loss loss, const Win
 }
 
 template <class Isa>
-constexpr Kernels make_kernels(InstructionSet instruction_set) {
+constexpr Kernels make_kernels(InstructionSet instruction_set) noexcept {
   return {instruction_set, Isa::kDense,       Isa::kBlocks,
           Isa::sparse_dot, train_window<Isa>, exchange_tile<Isa>};
 }

@@ -212,10 +212,12 @@ class SgdLoop {
   const ClassWeight class_weight_ = params_.class_weight[0];
   const float lookahead_ = static_cast<float>(params_.lookahead);
   const double growth_per_update_ = params_.lambda * params_.lookahead;
+  // NOLINTBEGIN(misc-redundant-expression): the check overlooks the template arguments.
   /// The dot products with or without soft-thresholding. The pointer keeps them from being inlined.
   void (Groups::*const compute_dots_)(RowRange, float, float*) const =
       params_.l1 > 0.0 ? &Groups::template dot_single_output<true>
                        : &Groups::template dot_single_output<false>;
+  // NOLINTEND(misc-redundant-expression)
 };
 
 /// Implements Kernels::train_window for a model with one output.

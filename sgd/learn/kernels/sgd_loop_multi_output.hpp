@@ -148,8 +148,10 @@ template <class Groups, class LossType>
                                          WindowStats& stats) {
   const Groups groups(rows.matrix(), model, stats);
   const std::size_t outputs = params.bias.size();
+  // NOLINTBEGIN(misc-redundant-expression): the check overlooks the template arguments.
   const auto compute_dots = params.l1 > 0.0 ? &Groups::template dot_multi_output<true>
                                             : &Groups::template dot_multi_output<false>;
+  // NOLINTEND(misc-redundant-expression)
 
   // The first `outputs` floats of the scratch serve the losses. Two [rows, outputs] arrays follow.
   const std::uint32_t group_size = groups.group_size();
