@@ -1,16 +1,19 @@
 #!/bin/sh
-# Installs, upgrades, removes and purges the Debian package: sh tests/release/check_package.sh [PACKAGE.deb]
+# Installs, uses, upgrades, removes and purges the Debian package: sh tests/release/check_package.sh PACKAGE.deb SYSTEM
 #
-# The default is the package in ./release. The script works in an overlay of this Debian system, which disappears with its
-# mount namespace. It needs root. test_released_files.py runs it.
+# SYSTEM is the root directory of a Debian system, such as /. The script works in an overlay of it, which disappears with
+# the script's mount namespace. It needs root. test_released_files.py runs it.
 # shellcheck disable=SC2015,SC2016 # in A && B || C, a failure of B should also run C; ${Version} is for dpkg-query
 set -eu
 
 [ "$(id -u)" -eq 0 ] || { echo 'needs root'; exit 77; }
-# Run this script again, in a mount namespace of its own.
-if [ "${2:-}" != isolated ]; then exec unshare --mount sh "$0" "${1:-$(echo release/hogwild_*.deb)}" isolated; fi
-
+[ $# -ge 2 ] || { echo "usage: sh $0 PACKAGE.deb SYSTEM" >&2; exit 2; }
 package=$1
+system=$2
+
+# Run this script again, in a mount namespace of its own.
+if [ "${3:-}" != isolated ]; then exec unshare --mount sh "$0" "$package" "$system" isolated; fi
+
 work=/mnt
 root=$work/root
 
@@ -23,7 +26,7 @@ inside() { chroot "$root" env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin DEBIAN_FRONT
 [ -f "$package" ] || fail "$package does not exist; build it with sh daemon/packaging/release.sh"
 mount -t tmpfs tmpfs "$work"
 mkdir "$work/changes" "$work/overlay" "$root"
-mount -t overlay overlay -o "lowerdir=/,upperdir=$work/changes,workdir=$work/overlay" "$root"
+mount -t overlay overlay -o "lowerdir=$system,upperdir=$work/changes,workdir=$work/overlay" "$root"
 mount -t proc proc "$root/proc"
 mount --bind /dev "$root/dev"
 
@@ -50,6 +53,10 @@ inside setpriv --reuid=hogwild --regid=hogwild --init-groups timeout 5 hogwild n
   --train 'synth:rcv1?n=2000' --test 'synth:rcv1?n=500&part=test' --on-finish exit --http 127.0.0.1:0 --gossip 127.0.0.1:0 \
   >"$work/node" 2>&1 || { cat "$work/node"; fail "the service's command failed"; }
 [ -f "$root/var/lib/hogwild/out/model.bin" ] || fail 'no model in /var/lib/hogwild/out'
+
+# Predict with the service's model. Its accuracy is about 93 %, and guessing gives 51 %.
+inside hogwild predict /var/lib/hogwild/out/model.bin 'synth:rcv1?n=500&part=test' >/dev/null 2>"$work/predict" &&
+  grep -q '^accuracy  *9[0-9]\.' "$work/predict" || { cat "$work/predict"; fail 'the model does not predict well'; }
 
 # An upgrade keeps the configuration and the results.
 echo '# a line of the administrator' >>"$root/etc/hogwild/hogwild.toml"

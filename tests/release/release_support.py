@@ -32,11 +32,21 @@ def check_output(*command, **variables):
     return result.stdout
 
 
-def assert_trains(*hogwild, **variables):
-    """Checks that the command `hogwild` trains a good model."""
-    data = ["--train", "synth:rcv1?n=20000", "--test", "synth:rcv1?n=2000&part=test"]
-    output = check_output(*hogwild, "train", *data, **variables)
-    assert re.search(r"(?m)^accuracy +9\d\.\d+ % on 2000 test rows", output), output
+def assert_trains_and_predicts(*hogwild, directory, **variables):
+    """Checks that the command `hogwild` trains a good model, and that the saved model predicts equally well.
+
+    The model is written to `directory`, which is a path as the command sees it.
+    """
+    model = f"{directory}/trained.model"
+    training_rows, test_rows = "synth:rcv1?n=20000", "synth:rcv1?n=2000&part=test"
+
+    trained = check_output(*hogwild, "train", training_rows, "--test", test_rows, "--model", model, **variables)
+    accuracy = re.search(r"(?m)^accuracy +9\d\.\d+ % on 2000 test rows", trained)
+    assert accuracy, trained
+
+    predicted = check_output(*hogwild, "predict", model, test_rows, **variables)
+    assert len(re.findall(r"(?m)^-?1$", predicted)) == 2000
+    assert accuracy[0] in predicted
 
 
 def create_venv(directory):

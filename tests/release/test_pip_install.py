@@ -4,7 +4,7 @@ import os
 import re
 
 import pytest
-from release_support import assert_trains, check_output, create_venv, run
+from release_support import assert_trains_and_predicts, check_output, create_venv, run
 
 from support import REPOSITORY
 
@@ -17,10 +17,10 @@ def scripts(tmp_path_factory):
     return create_venv(tmp_path_factory.mktemp("venv"))
 
 
-def test_pip_installs_the_checkout(scripts):
+def test_pip_installs_the_checkout(scripts, tmp_path):
     # Without git, so that the test also sees the version of a build from a source archive.
     check_output(scripts / "pip", "install", *WERROR, REPOSITORY, GIT_OBJECT_DIRECTORY="/nonexistent")
-    assert_trains(scripts / "hogwild")
+    assert_trains_and_predicts(scripts / "hogwild", directory=tmp_path)
     code = "import hogwild, importlib.metadata as m; print('hogwild', m.version('hogwild'))"
     assert check_output(scripts / "hogwild", "--version") == check_output(scripts / "python", "-I", "-c", code)
 

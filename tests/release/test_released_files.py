@@ -10,7 +10,7 @@ import sys
 import zipfile
 
 import pytest
-from release_support import assert_trains, check_output, create_venv
+from release_support import assert_trains_and_predicts, check_output, create_venv
 
 from support import REPOSITORY
 from support.markdown import parse_sections
@@ -40,9 +40,9 @@ def test_the_checksums_cover_all_files(release):
     assert set((release / "SHA256SUMS").read_text().splitlines()) == expected
 
 
-def test_the_program_trains_in_an_empty_root(program, tmp_path):
+def test_the_program_trains_and_predicts_in_an_empty_root(program, tmp_path):
     shutil.copy(program, tmp_path / "hogwild")
-    assert_trains("chroot", tmp_path, "/hogwild")
+    assert_trains_and_predicts("chroot", tmp_path, "/hogwild", directory=".")
 
 
 @pytest.fixture
@@ -54,10 +54,13 @@ def buildah(release, tmp_path):
     return buildah
 
 
-def test_the_image_trains(buildah, tmp_path):
+def test_the_image_trains_and_predicts(buildah, tmp_path):
     config = json.loads(check_output(*buildah, "--log-level=error", "inspect", "test"))["OCIv1"]["config"]
     assert config["User"] == "65532:65532"
-    assert_trains(*buildah, "run", "--isolation=chroot", "test", "--", *config["Entrypoint"])
+    assert_trains_and_predicts(
+        *buildah, "run", "--isolation=chroot", "test", "--", *config["Entrypoint"], directory="."
+    )
+
     (tmp_path / "t.csv").write_text("t,label\n" + "2026-01-01T08:00Z,0\n2026-07-01T08:00Z,1\n" * 10)
     check_output(*buildah, "copy", "test", tmp_path / "t.csv", "/")
     train = ["/hogwild", "train", "/t.csv", "--columns=t=date@Europe/Rome"]
@@ -79,9 +82,36 @@ def test_the_image_uploads_over_https_only_to_a_server_that_its_roots_cover(buil
     assert "report.json" in target.stored, output
 
 
-def test_the_debian_package_installs_upgrades_and_purges(release):
+@pytest.fixture(scope="module")
+def minimal_debian(release, tmp_path_factory):
+    """The root of a new Debian 12 with Python and the package's dependencies, but without the packages of the build."""
+    if not shutil.which("mmdebstrap"):
+        pytest.skip("mmdebstrap is not installed")
+    root = tmp_path_factory.mktemp("debian")
+    root.chmod(0o755)
+    check_output("mmdebstrap", "--variant=minbase", "--include=adduser,procps,python3", "bookworm", root)
+    yield root
+    shutil.rmtree(root)
+
+
+def test_the_debian_package_installs_trains_predicts_upgrades_and_purges(release, minimal_debian):
     (package,) = release.glob("*.deb")
-    check_output("sh", REPOSITORY / "tests/release/check_package.sh", package)
+    check_output("sh", REPOSITORY / "tests/release/check_package.sh", package, minimal_debian)
+
+
+def test_the_wheel_trains_and_predicts_in_a_minimal_debian(wheel, minimal_debian):
+    # The host's pip downloads for Debian 12's Python, so the new system needs no network.
+    target = f"--target={minimal_debian}/opt/packages", "--python-version=3.11", "--only-binary=:all:"
+    check_output(sys.executable, "-m", "pip", "install", "--no-compile", *target, f"{wheel}[sklearn]")
+    inside = "unshare", f"--root={minimal_debian}", "--mount-proc", "env", "-i", "PYTHONPATH=/opt/packages"
+
+    assert_trains_and_predicts(*inside, "/usr/bin/python3", "-m", "hogwild", directory="/tmp")
+
+    code = """
+from hogwild import HogwildClassifier
+print(HogwildClassifier().fit([[0], [1], [8], [9]], ["low", "low", "high", "high"]).predict([[9], [0]]))
+"""
+    assert check_output(*inside, "/usr/bin/python3", "-W", "ignore", "-c", code) == "['high' 'low']\n"
 
 
 def test_the_wheel_holds_the_same_program_and_its_licence_notices(wheel, program):
@@ -102,7 +132,7 @@ def scripts(wheel, tmp_path_factory):
     """The bin directory of a virtual environment with the wheel, which works before it gets its extras."""
     scripts = create_venv(tmp_path_factory.mktemp("venv"))
     check_output(scripts / "pip", "install", "--no-index", wheel)
-    assert_trains(scripts / "hogwild")
+    assert_trains_and_predicts(scripts / "hogwild", directory=tmp_path_factory.mktemp("model"))
     check_output(scripts / "python", "-I", "-c", "import hogwild")
 
     check_output(scripts / "pip", "install", "--no-compile", f"{wheel}[dataframe]", "scikit-learn==1.9.*", "pandas")
@@ -125,7 +155,9 @@ sys.path.insert(0, "{libraries}")
 print(hogwild.__file__, hogwild.HogwildClassifier().fit([[0], [1], [8], [9]], [0, 0, 1, 1]).predict([[9]]))
 """
     assert re.fullmatch(rf"{tmp_path}/\S+ \[1\]\n", check_output(python, "-W", "ignore", "-c", code, **variables))
-    assert_trains(shutil.which("env"), f"PYTHONPATH={':'.join(search_path)}", tmp_path / "bin/hogwild", **variables)
+
+    command = shutil.which("env"), f"PYTHONPATH={':'.join(search_path)}", tmp_path / "bin/hogwild"
+    assert_trains_and_predicts(*command, directory=tmp_path, **variables)
 
 
 def test_the_examples_of_the_guides_run_from_the_wheel(wheel, scripts, tmp_path, monkeypatch):
