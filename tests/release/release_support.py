@@ -45,7 +45,9 @@ def assert_trains_and_predicts(*hogwild, directory, **variables):
     assert accuracy, trained
 
     predicted = check_output(*hogwild, "predict", model, test_rows, **variables)
-    assert len(re.findall(r"(?m)^-?1$", predicted)) == 2000
+    classes = re.findall(r"(?m)^-?1$", predicted)
+    assert len(classes) == 2000
+    assert 900 < classes.count("1") < 1100  # 973 rows have this label.
     assert accuracy[0] in predicted
 
 

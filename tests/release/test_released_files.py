@@ -89,7 +89,10 @@ def minimal_debian(release, tmp_path_factory):
         pytest.skip("mmdebstrap is not installed")
     root = tmp_path_factory.mktemp("debian")
     root.chmod(0o755)
-    check_output("mmdebstrap", "--variant=minbase", "--include=adduser,procps,python3", "bookworm", root)
+
+    # mmdebstrap mounts parts of the host's /dev. Its own namespace ensures that they are gone when the root is deleted.
+    isolated = "unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"
+    check_output(*isolated, "mmdebstrap", "--variant=minbase", "--include=adduser,procps,python3", "bookworm", root)
     yield root
     shutil.rmtree(root)
 
