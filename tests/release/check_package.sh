@@ -49,14 +49,14 @@ inside hogwild --version | grep -q '^hogwild ' || fail 'the program does not run
 inside getent passwd hogwild | grep -q nologin || fail 'the user hogwild is missing or has a login shell'
 
 # Run the service's command as the service's user, with the packaged configuration file and some data.
-inside setpriv --reuid=hogwild --regid=hogwild --init-groups timeout 60 hogwild node --config /etc/hogwild/hogwild.toml \
+inside setpriv --reuid=hogwild --regid=hogwild --init-groups timeout 5 hogwild node --config /etc/hogwild/hogwild.toml \
   --train 'synth:rcv1?n=2000' --test 'synth:rcv1?n=500&part=test' --on-finish exit --http 127.0.0.1:0 --gossip 127.0.0.1:0 \
   >"$work/node" 2>&1 || { cat "$work/node"; fail "the service's command failed"; }
 [ -f "$root/var/lib/hogwild/out/model.bin" ] || fail 'no model in /var/lib/hogwild/out'
 
 # Predict with the service's model. Its accuracy is about 93 %, and guessing gives 51 %.
 inside hogwild predict /var/lib/hogwild/out/model.bin 'synth:rcv1?n=500&part=test' >/dev/null 2>"$work/predict" &&
-  grep -q '^accuracy  *[89][0-9]\.' "$work/predict" || { cat "$work/predict"; fail 'the model does not predict well'; }
+  grep -q '^accuracy  *9[0-9]\.' "$work/predict" || { cat "$work/predict"; fail 'the model does not predict well'; }
 
 # An upgrade keeps the configuration and the results.
 echo '# a line of the administrator' >>"$root/etc/hogwild/hogwild.toml"
