@@ -212,7 +212,7 @@ def format_predictions(store: Store) -> str:
         fitted = "yes" if run in FITTED_RUNS else "no"
         return [name, run.machines, fitted, f"{measured:.1f}", f"{predicted:.1f}", error, overheads]
 
-    runs = [*FITTED_RUNS, *HELD_OUT_RUNS, *filter(store.count, LINK_RUNS)]
+    runs = [*FITTED_RUNS, *HELD_OUT_RUNS, *LINK_RUNS]
     names = ["", "machines", "fitted", "measured, s", "predicted, s", "error", "overheads, s"]
     return format_table(names, map(make_row, runs))
 

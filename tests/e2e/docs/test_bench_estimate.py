@@ -58,10 +58,9 @@ def test_the_fit_recovers_known_costs_from_the_paths_alone(tmp_path):
     assert tuple(estimate.fit_costs(store)) == pytest.approx(tuple(COSTS))
 
 
-def test_a_limited_link_is_shown_only_once_it_is_measured():
-    store = Store(RESULTS)
-    store.discard(lambda result: result["run"].link_gbit)
-    assert "Gbit/s" not in tables.format_predictions(store)
+def test_a_limited_link_is_shown_in_seconds_of_a_whole_core():
+    store, run = Store(RESULTS), Run("paths", link_gbit=1)
+    store.discard(lambda result: result["run"] == run)
+    store.results.append({"run": run, "seconds": 12 / store.setup["cores"]})
 
-    store.results.append({"run": Run("paths", link_gbit=1), "seconds": 12 / store.setup["cores"]})
     assert "| paths, 1 Gbit/s | 8 | no | 12.0 |" in tables.format_predictions(store)
