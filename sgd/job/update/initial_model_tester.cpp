@@ -9,6 +9,7 @@
 
 #include "sgd/base/decimal.hpp"
 #include "sgd/base/parallel.hpp"
+#include "sgd/learn/metrics/evaluate.hpp"
 
 namespace hogwild::sgd {
 namespace {
