@@ -125,7 +125,7 @@ class ColumnFitter {
   /// strings in another.
   [[nodiscard]] std::optional<std::string> find_disagreement() const {
     std::optional<WriterType> first;
-    for (std::size_t i = 1; i < kWriterTypes; ++i) {  // Skips WriterType::kUnknown.
+    for (std::size_t i = 1; i < kWriterTypes; ++i) {  // Skips WriterType::kUntyped.
       const auto type = static_cast<WriterType>(i);
       if (!has_values(type)) continue;
       if (!first) first = type;
@@ -178,7 +178,7 @@ class ColumnFitter {
         if (has_values(WriterType::kTime) && is_mostly_valid(dates_.valid)) return "times";
         [[fallthrough]];
       case WriterType::kCategory:
-      case WriterType::kUnknown:
+      case WriterType::kUntyped:
         break;
     }
     return "strings or categories";

@@ -94,7 +94,7 @@ class ChunkSample {
 
   /// Records in `column` which type `file` gives to `values`, and a lower bound on their number.
   static void count_types(const ValueArray& values, const std::string& file, Column& column) {
-    if (values.writer_type == WriterType::kUnknown) return;
+    if (values.writer_type == WriterType::kUntyped) return;
 
     TypeCounts& type = column.types[static_cast<std::size_t>(values.writer_type)];
     type.is_present = true;

@@ -55,7 +55,7 @@ class ArrowBatch {
     std::string_view name{};
     const Format* format = nullptr;
     std::string_view zone{};
-    WriterType writer_type = WriterType::kUnknown;
+    WriterType writer_type = WriterType::kUntyped;
     bool is_nested = false;
     std::size_t offset = 0;
     std::string_view validity{};  ///< Empty if no value is missing.

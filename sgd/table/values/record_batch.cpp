@@ -164,7 +164,7 @@ void ValueArray::append_text(std::size_t row, char decimal_separator, std::strin
 
 void ValueArray::assign_missing(std::size_t rows) {
   type = Type::kStrings;
-  writer_type = WriterType::kUnknown;
+  writer_type = WriterType::kUntyped;
   strings.assign(rows, {});
   list_rows.clear();
   object_rows.clear();

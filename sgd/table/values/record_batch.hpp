@@ -22,7 +22,7 @@ namespace hogwild::sgd {
 /// The type that the program which wrote a table has given to a column. fit_column() takes it into
 /// account when it chooses the kind of the column.
 enum class WriterType : std::uint8_t {
-  kUnknown,     ///< A field of CSV, or a column without a type.
+  kUntyped,     ///< A field of CSV, or a column without a type.
   kString,      ///< Categories, texts or formatted values, but not plain numbers.
   kCategory,    ///< Categories, whatever their values look like.
   kNumberOrId,  ///< Numbers in a file, where they may also be ids or row numbers.
@@ -51,7 +51,7 @@ struct ValueArray {
   };
 
   Type type = Type::kStrings;
-  WriterType writer_type = WriterType::kUnknown;
+  WriterType writer_type = WriterType::kUntyped;
   std::vector<std::string_view> strings{};  ///< For kStrings: trimmed, and empty if missing.
   std::vector<double> numbers{};            ///< For all other types: NaN if missing.
   std::vector<std::int64_t> integers{};     ///< For kIntegers: `numbers` without rounding.

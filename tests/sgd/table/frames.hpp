@@ -15,7 +15,7 @@ namespace hogwild::sgd {
 struct WireColumn {
   std::string name{};
   std::string format{};
-  WriterType writer_type = WriterType::kUnknown;
+  WriterType writer_type = WriterType::kUntyped;
   std::string values{};
   std::string offsets{};
   std::string validity{};
