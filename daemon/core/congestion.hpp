@@ -14,6 +14,14 @@ struct DeliveryReceipt {
   std::uint32_t arrived = 0;
 };
 
+/// Delivery counters for congestion control. They follow the payload of each replication datagram
+/// that is addressed to a single peer.
+struct UnicastTrailer {
+  std::uint32_t sent = 0;   ///< Datagrams sent to the recipient, including this datagram.
+  DeliveryReceipt receipt;  ///< The receipt for the recipient's datagrams.
+};
+static_assert(sizeof(UnicastTrailer) == 12);
+
 /// Measures how many of this node's datagrams reach one peer, from the peer's cumulative receipts.
 class DeliveryTracker {
  public:

@@ -39,14 +39,6 @@ constexpr std::size_t kMaxRefusedByEntries = 16;
 constexpr std::chrono::minutes kRefusalReportInterval{1};
 constexpr std::chrono::minutes kRefusedByLifetime{1};  // Counted from the last hint.
 
-/// Delivery counters for congestion control. They follow the payload of each replication datagram
-/// that is addressed to a single peer.
-struct UnicastTrailer {
-  std::uint32_t sent = 0;   ///< Datagrams sent to the recipient, including this datagram.
-  DeliveryReceipt receipt;  ///< The receipt for the recipient's datagrams.
-};
-static_assert(sizeof(UnicastTrailer) == 12);
-
 /// Returns true for a nack or a retransmitted delta. Both may be dropped, because nacks repeat.
 bool is_repair(const sgd::PeerDatagram& datagram) {
   const auto type = static_cast<sgd::MessageType>(datagram.bytes.front());
