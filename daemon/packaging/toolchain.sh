@@ -368,6 +368,12 @@ is_configured() {
   [ -f "$1/build.ninja" ] && [ "$(cat "$1/toolchain" 2>/dev/null)" = "$toolchain" ]
 }
 
+# Succeeds if the user has run `meson setup build` with the system's toolchain. Setting that directory up again would
+# discard the user's options, and compile everything again. Only configure_build writes native.ini.
+is_configured_by_user() {
+  [ "$toolchain" = system ] && [ -f "$build/build.ninja" ] && ! [ -f "$build/native.ini" ]
+}
+
 # Prints a native file for Meson, which says where Boost is unless it is installed in the system.
 print_native_file() {
   say '[properties]'
@@ -439,7 +445,7 @@ build_targets() {
   fi
 
   prepare_toolchain
-  if ! is_configured "$build"; then
+  if ! is_configured "$build" && ! is_configured_by_user; then
     static=false
     if can_link_statically; then static=true; fi
     configure_build "$build" "-Dprefer_static=$static" || exit

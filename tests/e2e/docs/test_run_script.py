@@ -353,6 +353,32 @@ def test_the_first_build_installs_curl_and_certificates_even_if_it_has_all_libra
     assert completed.stdout == "curl ca-certificates\n"
 
 
+@pytest.mark.parametrize(
+    ("files", "toolchain", "is_kept"),
+    [
+        pytest.param(["build.ninja"], "system", True, id="by_user"),
+        pytest.param(["build.ninja"], "conda", False, id="for_another_toolchain"),
+        pytest.param(["build.ninja", "native.ini"], "system", False, id="interrupted"),
+    ],
+)
+def test_it_keeps_a_build_directory_that_the_user_has_set_up(swarm, tmp_path, files, toolchain, is_kept):
+    (tmp_path / "build").mkdir()
+    for name in files:
+        (tmp_path / "build" / name).touch()
+    script = """
+        repository=$2 toolchain=$3
+        . "$1/daemon/packaging/toolchain.sh"
+        prepare_toolchain() { :; }
+        can_link_statically() { :; }
+        announce_build() { :; }
+        configure_build() { echo configure; }
+        compile() { echo compile; }
+        build_targets daemon/hogwild
+    """
+    completed = run_script(swarm, REPOSITORY, tmp_path, toolchain, script=swarm.write("build.sh", script))
+    assert completed.stdout.split() == (["compile"] if is_kept else ["configure", "compile"])
+
+
 def test_a_package_that_apt_does_not_list_is_not_taken_for_another_one():
     """A new system has no package lists. As a regular expression, this name would match dpkg."""
     script = "repository=. && . daemon/packaging/toolchain.sh && check_offer dpkg++ 12"
