@@ -401,7 +401,7 @@ configure_build() (
   set -- "-Dunity_size=$(choose_unit_size)" "$@"
 
   print_native_file >"$directory/native.ini"
-  meson setup --unity=on --native-file "$directory/native.ini" "-Dchart_js=$chart_js" "$@" "$directory" "$repository" \
+  meson setup --native-file "$directory/native.ini" "-Dchart_js=$chart_js" "$@" "$directory" "$repository" \
     >"$directory/setup.log" 2>&1 || {
     cat "$directory/setup.log" >&2
     die 1 'meson setup failed'

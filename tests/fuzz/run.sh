@@ -23,7 +23,7 @@ fi
 if command -v ccache >/dev/null; then CXX="ccache $CXX"; fi
 
 [ -f "$build/build.ninja" ] ||
-  CXX=$CXX meson setup "$build" --unity=on -Dbuildtype=plain -Doptimization=1 -Dwerror=false -Db_sanitize=address -Db_lundef=false \
+  CXX=$CXX meson setup "$build" -Dbuildtype=plain -Doptimization=1 -Dwerror=false -Db_sanitize=address -Db_lundef=false \
     -Dcpp_args=-fsanitize=fuzzer-no-link >"$build.log" 2>&1 || { cat "$build.log" >&2 && exit 1; }
 set --
 for target in $targets; do set -- "$@" "tests/fuzz/$target"; done

@@ -45,13 +45,12 @@ cpu_family = 'aarch64'
 cpu = 'armv8-a'
 endian = 'little'
 CROSS
-  meson setup --cross-file "$arm_build/cross.ini" --unity=on -Dprefer_static=true "$arm_build"
+  meson setup --cross-file "$arm_build/cross.ini" -Dprefer_static=true "$arm_build"
 fi
 
 compile "$arm_build" daemon/hogwild
 # Emulation takes 20 times as long.
-meson test -C "$arm_build" --print-errorlogs --timeout-multiplier 20 --test-args='--run_test=!@real_kernel' \
-  cluster learning learning_expensive run daemon
+meson test -C "$arm_build" --print-errorlogs --timeout-multiplier 20 --test-args='--run_test=!@real_kernel' --suite arm
 
 # This wrapper lets the tests start the emulated program like a native one.
 cat >"$arm_build/hogwild" <<PROGRAM
