@@ -38,4 +38,16 @@ jobs:
             --volume "$PWD:$PWD" --workdir "$PWD" --volume "$(command -v kubectl):/usr/local/bin/kubectl:ro" \
             --volume "$RUNNER_TEMP/bin/micromamba:/usr/local/bin/micromamba:ro" \
             debian:12 sh -ec 'apt-get update; apt-get install -y ca-certificates git
-              git config --system --add safe.directory "$PWD"; sh tests/run.sh full'
+              git config --system --add safe.directory "$PWD"; sh tests/run.sh --skip=separate full'
+
+  separate:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    container:
+      image: debian:12
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - name: Compile each file alone
+        run: sh tests/run.sh separate

@@ -140,6 +140,16 @@ sanitize() {
   meson_test "$directory" "$@"
 }
 
+# compile_separately TARGET...: builds the targets in build/separate, where each file is a unit and warnings are errors.
+compile_separately() {
+  prepare_toolchain
+  configure_build "$build/separate" --unity=off --werror -Doptimization=0 || return
+  # Meson looks for new headers only when it configures.
+  meson setup --reconfigure "$build/separate" "$repository" >"$build/separate/setup.log" 2>&1 ||
+    die 1 "meson setup failed; see $build/separate/setup.log"
+  compile "$build/separate" -k 0 "$@"
+}
+
 run_pytest() {
   in_test_environment "$venv/bin/python" -m pytest "--junitxml=$reports/pytest.xml" "$@"
 }
