@@ -14,7 +14,14 @@
 // The target of a classification is +1 or −1; multiclass.hpp extends these losses to more classes.
 // Under the identity link, regression targets are normalized by their TargetScale.
 //
-// To add a loss, write its file, and list it in Loss and in LossTypes.
+// To add a loss, write its file, and list it in Loss and in LossTypes. Other code makes three
+// assumptions that the traits do not express. Change that code if the new loss breaks one of them:
+//
+// * A loss has no parameter that the user sets. evaluate_target() constructs `LossType()`, so no
+//   such parameter can reach SGD.
+// * Under the identity link, a regression loss grows with the square of the target's unit.
+//   RunSpec::loss_scale() relies on this, for the training loss and the penalty in has_diverged().
+// * Such a loss also aims at a low RMSE, by which describe_poor_figures() judges the model.
 
 #include <array>
 #include <cstddef>
