@@ -3,6 +3,7 @@
 #
 #   sudo sh tests/release/fresh_debian.sh SUITE root    as root
 #   sudo sh tests/release/fresh_debian.sh SUITE user    as a user with sudo, who has python3-sklearn installed
+#   sudo sh tests/release/fresh_debian.sh SUITE meson   as a user with sudo, who first follows "With Meson" in install.md
 #
 # SUITE is bookworm (Debian 12) or trixie (Debian 13). The new system gets the files of the commit HEAD, without .git.
 # MIRROR replaces Debian's archive, and PIP_INDEX_URL replaces PyPI.
@@ -12,9 +13,10 @@ set -eu
 case ${2:-} in
   root) user=root packages= ;;
   user) user=ada packages='sudo python3-sklearn' ;;
-  *) echo "usage: sudo sh $0 SUITE root|user" >&2 && exit 2 ;;
+  meson) user=ada packages=sudo ;;
+  *) echo "usage: sudo sh $0 SUITE root|user|meson" >&2 && exit 2 ;;
 esac
-suite=$1
+suite=$1 scenario=$2
 repository=$(CDPATH='' cd -- "$(dirname -- "$0")/../.." && pwd)
 root=$(mktemp -d "${TMPDIR:-/var/tmp}/hogwild-debian.XXXXXX")
 trap 'rm -rf --one-file-system -- "$root"' EXIT
@@ -42,6 +44,19 @@ timed() {
   echo "== $1: $(($(date +%s) - began)) s"
 }
 
+# Runs the commands that install.md gives for Meson, and trains with the installed program.
+follow_meson_guide() {
+  # shellcheck disable=SC2016 # the backticks are Markdown
+  sed -n '/^## With Meson$/,/^## /p' "$root/srv/hogwild/docs/how-to/install.md" |
+    sed -n '/^```sh$/,/^```$/{/^```/!p}' >"$root/srv/guide.sh"
+  if [ "$suite" != bookworm ]; then sed -i 's/1\.81//g' "$root/srv/guide.sh"; fi
+  echo 'APT::Get::Assume-Yes "true";' >"$root/etc/apt/apt.conf.d/assume-yes"
+
+  timed 'sh -ex /srv/guide.sh'
+  timed 'hogwild local 4 --train docs/examples/bikes.csv --label rentals && test -s hogwild-out/node-4/model.bin'
+  rm "$root/etc/apt/apt.conf.d/assume-yes"
+}
+
 chmod 755 "$root"
 mmdebstrap --quiet --variant=minbase ${packages:+"--include=$packages"} "$suite" "$root" ${MIRROR:+"$MIRROR"} </dev/null
 
@@ -61,6 +76,7 @@ inside root "chown -R $user /srv/hogwild"
 list_packages >"$root/packages-before"
 services_before=$(list_services)
 
+if [ "$scenario" = meson ]; then follow_meson_guide; fi
 for mode in async sync; do timed "UPLOAD=none sh run.sh $mode 4 1 && test -s build/wordnet-nouns.txt"; done
 timed 'sh tests/run.sh'
 

@@ -34,7 +34,8 @@ THIRD_PARTY_OPTIONS = {
     "--buffer-size",
     "--vfs-read-chunk-size",
     "--cpus-per-task",
-}  # curl, kubectl, pip, podman, systemctl, rclone, sbatch
+    "--no-install-recommends",
+}  # apt-get, curl, kubectl, pip, podman, systemctl, rclone, sbatch
 
 
 def read(document):

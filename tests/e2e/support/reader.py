@@ -22,6 +22,9 @@ NOT_RUN = {
     "sh daemon/packaging/release.sh": "tests/release",
     "sudo install": "tests/release",
     "sudo apt install": "tests/release",
+    "sudo apt-get": "tests/release/fresh_debian.sh",
+    "meson ": "tests/release/fresh_debian.sh",
+    "sudo meson install": "tests/release/fresh_debian.sh",
     "podman load": "tests/release",
 }
 # Commands that a user leaves running in another terminal.
