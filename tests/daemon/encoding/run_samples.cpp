@@ -169,8 +169,9 @@ SolverPass make_pass(PassKind kind) {
                   .parameters = PassVector(count_from(1.0, kParameters)),
                   .computes_in_floats = true,
                   .hessian = {2, 3, 4}};
-  if (kind == PassKind::kCovariance)
+  if (kind == PassKind::kCovariance) {
     pass.request.directions = PassVector(count_from(5.0, kParameters - 1));
+  }
 
   pass.state = {.stage = SolverStage::kLastSteps,
                 .passes = 1,
