@@ -84,5 +84,5 @@ removed=$(list_packages | comm -13 - "$root/packages-before")
 echo "== $(list_packages | comm -23 - "$root/packages-before" | wc -l) packages were installed, and these were removed: ${removed:-none}"
 enabled=$(list_services | grep -vxF "$services_before" || :)
 echo "== services that were enabled: ${enabled:-none}"
-if [ "$user" != root ]; then inside "$user" 'python3 -c "import sklearn"'; fi
+if [ "$scenario" = user ]; then inside "$user" 'python3 -c "import sklearn"'; fi
 [ -z "$removed$enabled" ]
