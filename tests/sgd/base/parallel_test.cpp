@@ -1,6 +1,7 @@
 #include "sgd/base/parallel.hpp"
 
 #include <boost/test/unit_test.hpp>
+#include <expected>
 #include <latch>
 #include <new>
 
