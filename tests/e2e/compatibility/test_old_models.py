@@ -23,7 +23,7 @@ def for_models(models):
 
 def close_to(expected):
     """Allows for the rounding of other CPUs and libraries: a score adds many features, which have 7 digits each."""
-    return pytest.approx(expected, rel=2e-5, abs=2e-5)
+    return expected if isinstance(expected, str) else pytest.approx(expected, rel=2e-5, abs=2e-5)
 
 
 def read_record(model, suffix=".json"):
