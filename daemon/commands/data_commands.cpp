@@ -1,4 +1,5 @@
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <boost/json.hpp>
@@ -8,9 +9,10 @@
 
 #include "daemon/commands/commands.hpp"
 #include "daemon/load/input.hpp"
+#include "daemon/load/memory_budget.hpp"
 #include "daemon/log/console.hpp"
 #include "daemon/log/errors.hpp"
-#include "daemon/log/load_display.hpp"
+#include "daemon/log/progress_display.hpp"
 #include "daemon/options/feature_options.hpp"
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/memory_limits.hpp"
@@ -60,7 +62,7 @@ struct RowFacts {
   /// Counts the rows of `batch`. Threads hash their batches in parallel, and then wait for their
   /// `turn`, so that the batches are added one at a time, in the order of the input.
   void add(const sgd::RowBatch& batch, const sgd::OrderedTicket& turn) {
-    const std::vector<std::uint64_t> hashes = sgd::hash_rows(batch);
+    const sgd::RowVector<std::uint64_t> hashes = sgd::hash_rows(batch);
     if (!turn.wait()) return;
 
     fingerprint.add(hashes);
@@ -78,12 +80,13 @@ struct RowFacts {
 
 /// Streams all rows of `source` and counts them. Starts over if the source does not confirm the
 /// rows that it has delivered; see sgd::stream_rows().
-sgd::Result<RowFacts> count_rows(sgd::Source& source, const std::string& name, unsigned threads) {
-  LoadDisplay display;
+sgd::Result<RowFacts> count_rows(sgd::Source& source, const std::string& name, unsigned threads,
+                                 sgd::ProgressMeter* progress) {
   for (;;) {
+    progress->begin(sgd::JobStage::kLoading);
     RowFacts facts;
     const auto is_confirmed =
-        sgd::stream_rows(source, name, {threads, display.progress()},
+        sgd::stream_rows(source, name, {threads, progress},
                          [&](const sgd::RowBatch& batch, const sgd::OrderedTicket& turn) {
                            facts.add(batch, turn);
                            return sgd::Result<void>();
@@ -113,8 +116,8 @@ std::string format_row_fact(const boost::json::value& value) {
   return http::format_json_value(value);
 }
 
-/// Prints the `facts` about the data set `name`, as JSON or as `KEY VALUE` lines. Returns kDone.
-int print_info(const std::string& name, const RowFacts& facts, bool as_json) {
+/// Prints the `facts` about the data set `name`, as JSON or as `KEY VALUE` lines.
+void print_info(const std::string& name, const RowFacts& facts, bool as_json) {
   const auto& labels = facts.labels;
   const std::uint64_t rows = facts.schema.rows;
   const std::uint64_t nonzeros = facts.schema.nonzeros;
@@ -144,12 +147,11 @@ int print_info(const std::string& name, const RowFacts& facts, bool as_json) {
   if (as_json) {
     info["label_counts"] = label_counts_to_json(labels);
     print_to(stdout, "{}\n", http::format_json_value(info));
-    return kDone;
+    return;
   }
   for (const auto& [key, value] : info) {
     print_to(stdout, "{} {}\n", std::string_view(key), format_row_fact(value));
   }
-  return kDone;
 }
 
 /// Prints the number assigned to each class, if the labels were names.
@@ -184,8 +186,11 @@ std::expected<std::unique_ptr<OutputFile>, std::string> open_recipe_output(
 }
 
 /// Prints on standard error how the input was interpreted, and then the warnings about it.
-void print_findings(const sgd::SourceFindings& findings) {
-  for (const std::string& line : findings.summary) print_prose(stderr, line);
+void print_findings(const sgd::SourceFindings& findings, ProgressDisplay& display) {
+  const auto paused = display.pause();
+  for (const std::string& line : findings.summary) {
+    if (display.progress()->claim_note(line)) print_prose(stderr, line);
+  }
   if (!findings.summary.empty() && findings.recipe->has_auto_features) {
     print_prose(stderr, describe_chosen_features(*findings.recipe));
   }
@@ -204,21 +209,36 @@ void print_findings(const sgd::SourceFindings& findings) {
 /// and prints its classes. The files are committed last, so a failed write leaves the old files
 /// in place.
 sgd::WriteResult write_rows(const sgd::Batches& batches, const sgd::SourceFindings& findings,
-                            const Options& options, OutputFile& output, OutputFile* recipe_output) {
+                            const Options& options, OutputFile& output, OutputFile* recipe_output,
+                            ProgressDisplay& display) {
   if (recipe_output != nullptr) {
     if (auto written = recipe_output->write(sgd::format_recipe(*findings.recipe)); !written) {
       return written;
     }
+    const auto paused = display.pause();
     print_classes(*findings.recipe);
   }
 
-  const auto write = [&](std::string_view bytes) { return output.write(bytes); };
+  // Rows on a terminal show their own progress.
+  if (options.output == "-" && terminal_width(STDOUT_FILENO)) display.finish();
+  sgd::ProgressMeter& progress = *display.progress();
+  progress.begin(sgd::JobStage::kWriting);
+
   sgd::WriteResult written;
   if (options.output.extension() == ".hwd") {
-    written = sgd::RowFileImage(batches, findings.names).write(options.learn.threads, write);
+    const sgd::RowFileImage image(batches, findings.names);
+    progress.add_work(image.file_bytes());
+    written = image.write(options.learn.threads, [&](std::string_view bytes) {
+      progress.advance(bytes.size());
+      return output.write(bytes);
+    });
   } else {
-    written = validate_svmlight_weights(batches, output.path());
-    if (written) written = sgd::write_svmlight(batches, options.learn.threads, write);
+    if (auto valid = validate_svmlight_weights(batches, output.path()); !valid) return valid;
+    progress.add_work(batches.size());
+    written = sgd::write_svmlight(batches, options.learn.threads, [&](std::string_view batch) {
+      progress.advance(1);
+      return output.write(batch);
+    });
   }
   if (!written) return written;
 
@@ -227,23 +247,15 @@ sgd::WriteResult write_rows(const sgd::Batches& batches, const sgd::SourceFindin
   return {};
 }
 
-/// Reports `error` as the failure of a `data` command, and returns the exit code.
-int fail_data_command(const sgd::DataError& error) {
-  return report_error("data", error.message(), to_exit_code(error));
-}
-
-}  // namespace
-
-// Runs `hogwild data info`, which describes a data set, or `data convert` or `data synth`, which
-// write a data set as svmlight text or as a binary row file (.hwd).
-int run_data(const Options& options) {
+/// Does the work of run_data(), and shows it on `display`.
+DataResult<void> describe_or_convert(const Options& options, ProgressDisplay& display) {
   const unsigned threads = options.learn.threads;
   const bool writes_row_file = options.output.extension() == ".hwd";
 
   // Rows that do not fit into memory go to a temporary file. The disk that takes a row file is the
   // most likely one to have room for them.
-  const sgd::StorageLimits limits =
-      find_storage_limits(writes_row_file ? std::filesystem::absolute(options.output).parent_path()
+  const sgd::StorageLimits limits = find_storage_limits(
+      display.progress(), writes_row_file ? std::filesystem::absolute(options.output).parent_path()
                                           : temporary_directory());
 
   // A recipe converts tables and text to features. It comes from --recipe, or is newly fitted.
@@ -252,49 +264,62 @@ int run_data(const Options& options) {
                              .use = sgd::TableUse::kTrainShare,
                              .finds_names = writes_row_file,
                              .threads = threads,
-                             .create_file = limits.create_file};
+                             .storage = limits,
+                             .progress = display.progress()};
   std::optional<sgd::InputFormat> format = options.learn.job.table.format;
   if (!options.learn.recipe.empty()) {
     auto recipe =
         read_with_retries([&] { return sgd::load_recipe(options.learn.recipe.string()); });
-    if (!recipe) return fail_data_command(recipe.error());
+    if (!recipe) return bad_data(recipe.error());
     format = format.value_or((*recipe)->format);
     reading.recipe = *recipe;
   }
 
   const auto located = locate_input(options.data, format, sgd::DataSplit::kTrain);
-  if (!located) return report_error("data", located.error().message, located.error().exit_code);
+  if (!located) return std::unexpected(located.error());
   const sgd::DataSource& input = located->source;
 
   // Open the outputs before the rows are read, so that a wrong path is reported early.
   const bool has_output = options.command != kDataInfoCommand;
   const auto output = OutputFile::open(has_output ? options.output : std::filesystem::path(),
                                        OutputFile::CompressionMode::kByExtension);
-  if (!output) return report_error("data", output.error(), kFailed);
+  if (!output) return data_failure(kFailed, output.error());
   const auto recipe_output = open_recipe_output(options, input);
-  if (!recipe_output) return report_error("data", recipe_output.error(), kFailed);
+  if (!recipe_output) return data_failure(kFailed, recipe_output.error());
 
   const auto source = open_input(*located, reading);
-  if (!source) return fail_data_command(source.error());
+  if (!source) return bad_data(source.error());
 
   // `data info` only counts the rows, so it need not keep them.
   if (!has_output) {
-    const auto facts = count_rows(**source, input.path, threads);
-    if (!facts) return fail_data_command(facts.error());
-    print_findings((*source)->findings());
-    return print_info(input.name(), *facts, options.format == OutputFormat::kJson);
+    const auto facts = count_rows(**source, input.path, threads, display.progress());
+    display.finish();
+    if (!facts) return bad_data(facts.error());
+    print_findings((*source)->findings(), display);
+    print_info(input.name(), *facts, options.format == OutputFormat::kJson);
+    return {};
   }
 
   // `data convert` and `data synth` read all rows, and then write them.
-  LoadDisplay display;
   const auto batches = sgd::read_all_rows(**source, input.path, sgd::RowStore(limits),
                                           {threads, display.progress()});
-  display.finish();
-  if (!batches) return fail_data_command(batches.error());
-  print_findings((*source)->findings());
+  if (!batches) return bad_data(batches.error());
+  print_findings((*source)->findings(), display);
   const auto written =
-      write_rows(*batches, (*source)->findings(), options, **output, recipe_output->get());
-  return written ? kDone : report_error("data", written.error(), kFailed);
+      write_rows(*batches, (*source)->findings(), options, **output, recipe_output->get(), display);
+  if (!written) return data_failure(kFailed, written.error());
+  return {};
+}
+
+}  // namespace
+
+// Runs `hogwild data info`, which describes a data set, or `data convert` or `data synth`, which
+// write a data set as svmlight text or as a binary row file (.hwd).
+int run_data(const Options& options) {
+  ProgressDisplay display(choose_display(options.log));
+  const DataResult<void> done = describe_or_convert(options, display);
+  display.finish();
+  return done ? kDone : report_error("data", done.error().message, done.error().exit_code);
 }
 
 }  // namespace hogwild::daemon

@@ -21,7 +21,7 @@
 #include "daemon/load/warm_start.hpp"
 #include "daemon/log/console.hpp"
 #include "daemon/log/errors.hpp"
-#include "daemon/log/load_display.hpp"
+#include "daemon/log/progress_display.hpp"
 #include "daemon/node/context/join_command.hpp"
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/memory_limits.hpp"
@@ -215,7 +215,8 @@ class LocalCluster {
   DataResult<void> load_rows() {
     const auto start = std::chrono::steady_clock::now();
     const auto watchdog = start_memory_watchdog();
-    LoadDisplay display;
+    ProgressDisplay display({.prints_lines = options_.log.level > 0,
+                             .notes = options_.log.level > 0 ? stdout : nullptr});
     auto inputs = load_job_inputs(options_.learn);
     if (!inputs) return std::unexpected(inputs.error());
     RowLoader loader(options_.learn, *inputs,

@@ -13,7 +13,7 @@
 #include "daemon/load/input.hpp"
 #include "daemon/log/console.hpp"
 #include "daemon/log/errors.hpp"
-#include "daemon/log/load_display.hpp"
+#include "daemon/log/progress_display.hpp"
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/messages.hpp"
 #include "daemon/os/output_file.hpp"
@@ -178,7 +178,8 @@ sgd::Result<sgd::PredictionStats> predict_input(const Options& options, const Lo
     static_cast<void>(write(sgd::kByteOrderMark));
   }
 
-  LoadDisplay display("predicting");
+  ProgressDisplay display(choose_display(options.log));
+  display.progress()->begin(sgd::JobStage::kPredicting);
   if (is_terminal(options.output)) display.finish();  // The predictions show the progress.
   const sgd::ReadOptions reading{options.learn.threads, display.progress()};
   const sgd::PredictionOptions prediction{.table = table,

@@ -20,8 +20,8 @@
 #include "daemon/load/warm_start.hpp"
 #include "daemon/log/console.hpp"
 #include "daemon/log/errors.hpp"
-#include "daemon/log/load_display.hpp"
 #include "daemon/log/logging.hpp"
+#include "daemon/log/progress_display.hpp"
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/memory_limits.hpp"
 #include "daemon/os/messages.hpp"
@@ -33,6 +33,7 @@
 #include "http/api/text_views.hpp"
 #include "http/util/json.hpp"
 #include "sgd/job/advice/advice.hpp"
+#include "sgd/job/exact_finish.hpp"
 #include "sgd/job/stages/export_model.hpp"
 #include "sgd/job/stages/plan.hpp"
 #include "sgd/job/update/update_check.hpp"
@@ -130,6 +131,7 @@ struct TrainJob {
   std::optional<sgd::Fold> fold{};     ///< Set if the job is one part of --cv.
   double max_row_norm = 0;             ///< In the units of the input.
   std::unique_ptr<Logging> log{};      ///< Null without --log-file, and for a fold.
+  ProgressDisplay* display = nullptr;  ///< Set before the data are loaded.
   TrainingData data{};
   sgd::RunSpec spec;  ///< The settings and the constants of the run.
   std::optional<CrossValidationReport> cross_validation{};
@@ -152,6 +154,17 @@ EventSink make_event_sink(const TrainJob& job, std::FILE* stream) {
 /// Returns the sink for the progress of `job`, which is printed if its format is JSON.
 EventSink make_event_sink(const TrainJob& job) {
   return make_event_sink(job, job.progress_format == ProgressFormat::kJson ? stdout : nullptr);
+}
+
+/// Returns where `job` shows its progress.
+DisplayOptions choose_train_display(const TrainJob& job) {
+  const bool prints_progress =
+      job.options.log.format == LogFormat::kText && job.options.log.level > 0;
+  std::FILE* const stream = job.prints_text(1) ? stdout : stderr;
+  return {.has_live_line = prints_progress,
+          .prints_lines = prints_progress,
+          .notes = prints_progress ? stream : nullptr,
+          .log = make_event_sink(job)};
 }
 
 /// Returns the loss and the regularization that the run starts with, for the user.
@@ -220,6 +233,7 @@ std::string name_positive_class_of_job(const TrainJob& job) {
 /// Tells the user what is about to be trained.
 void print_start(const TrainJob& job) {
   if (!job.prints_text(1)) return;
+  const auto paused = job.display->pause();
   print_prose(stdout, describe_job_size(job));
   print_prose(stdout, describe_objective(job));
 
@@ -240,11 +254,7 @@ void print_start(const TrainJob& job) {
             job.learn.init.string(), initial->model.nonzero_weights(),
             initial->weigh(job.spec.constants.total_weight())));
   }
-}
-
-/// Replaces the status line of a terminal by `text`.
-void show_status(const TrainJob& job, std::string_view text) {
-  if (job.prints_text(1)) draw_status_line(text);
+  std::fflush(stdout);
 }
 
 /// Prints the progress of a job, and passes interruptions on to it.
@@ -266,20 +276,19 @@ class ProgressPrinter final : public sgd::TrainingObserver {
     if (!job_.prints_text(1)) return;
 
     const http::HistoryRow row = make_history_row(job_.spec, history.back());
-    if (row.exact_passes > 0) show_status(job_, "");
     if (job_.prints_text(2) || !terminal_width(STDOUT_FILENO)) {
+      const auto paused = job_.display->pause();
       print_to(stdout, "{}", table_.format({&row, 1}));
       std::fflush(stdout);
     } else if (row.exact_passes == 0) {
-      draw_status_line(fmt::format("training  epoch {:.0f}, {}", *row.epoch, format_quality(row)));
+      job_.display->set_detail(fmt::format("epoch {:.0f}, {}", *row.epoch, format_quality(row)));
     }
   }
 
-  void on_pass(std::uint64_t pass) override {
-    show_status(job_, fmt::format("finishing  exact pass {}", pass));
+  void on_failure(const std::exception& error) override {
+    const auto paused = job_.display->pause();
+    Interruption::fail(error);
   }
-
-  void on_failure(const std::exception& error) override { Interruption::fail(error); }
 
  private:
   const TrainJob& job_;
@@ -310,9 +319,8 @@ StageResult load_data(TrainJob& job) {
   auto inputs = load_job_inputs(job.learn);
   if (!inputs) return std::unexpected(inputs.error());
 
-  LoadDisplay display;
   RowLoader loader(job.learn, std::move(*inputs),
-                   {.progress = display.progress(),
+                   {.progress = job.display->progress(),
                     .fold = job.fold,
                     .needs_fingerprint = false,
                     .files = job.options.optional_files()});
@@ -331,6 +339,7 @@ StageResult load_data(TrainJob& job) {
 StageResult prepare_run(TrainJob& job) {
   if (const StageResult loaded = load_data(job); !loaded) return loaded;
 
+  const auto paused = job.display->pause();
   TrainingData& data = job.data;
   if (!data.feature_warning.text.empty() && !use_json_errors && !job.fold) {
     print_prose(stderr,
@@ -339,6 +348,7 @@ StageResult prepare_run(TrainJob& job) {
   for (const SensitiveText& note : job.prints_text(1) ? data.notes : data.warnings) {
     if (job.prints_text(0)) print_prose(stdout, note.text);
   }
+  std::fflush(stdout);
 
   auto planned = sgd::plan_job(std::move(job.spec));
   if (!planned) return data_failure(kBadData, planned.error());
@@ -361,10 +371,15 @@ DataResult<sgd::TrainedModel> train_job(const TrainJob& job) {
                                          .instructions = learn.instructions,
                                          .set_up_worker = make_pinner(learn.pin, workers),
                                          .memory_bytes = available_memory_bytes(),
-                                         .read_clock = std::chrono::steady_clock::now};
+                                         .read_clock = std::chrono::steady_clock::now,
+                                         .progress = job.display->progress()};
+  if (resources.memory_bytes < sgd::estimate_finish_bytes(job.spec) && !job.fold) {
+    const auto paused = job.display->pause();
+    report_data_warning(sgd::describe_memory_shortage(job.spec));
+  }
+
   ProgressPrinter printer(job);
   auto trained = sgd::train(job.spec, to_job_rows(job.data), resources, printer);
-  show_status(job, "");
   if (trained) return std::move(*trained);
 
   if (!trained.error().has_overflowed) {
@@ -381,6 +396,7 @@ DataResult<sgd::EvaluationReport> evaluate_fold(const TrainJob& job, sgd::Fold f
   TrainJob fold_job(job.options);
   fold_job.progress_format = ProgressFormat::kNone;
   fold_job.fold = fold;
+  fold_job.display = job.display;
 
   // Keep the loss and the positive class of the whole job. From fewer rows, the fold might infer
   // other ones.
@@ -403,10 +419,10 @@ DataResult<sgd::EvaluationReport> evaluate_fold(const TrainJob& job, sgd::Fold f
   return std::move(trained->evaluation);
 }
 
-/// Returns the distinct groups of all rows in `data`, in ascending order.
-std::vector<std::uint32_t> list_groups(const TrainingData& data, unsigned threads) {
+/// Returns the distinct groups of all rows in `data`, or a sample of very many, in ascending order.
+std::vector<std::uint32_t> list_groups(const TrainingData& data) {
   const auto list = [&](const auto& rows) {
-    return rows ? rows->labels().list_groups(threads) : std::vector<std::uint32_t>();
+    return rows ? rows->labels().list_groups() : std::vector<std::uint32_t>();
   };
   std::vector<std::uint32_t> groups;
   std::ranges::set_union(list(data.train), list(data.test), std::back_inserter(groups));
@@ -420,7 +436,7 @@ StageResult cross_validate(TrainJob& job) {
   if (fold_count == 0) return {};
 
   // If the rows belong to groups, such as the rows of one customer, each group stays in one fold.
-  const std::vector<std::uint32_t> groups = list_groups(job.data, job.learn.threads);
+  const std::vector<std::uint32_t> groups = list_groups(job.data);
   const std::uint64_t rows_or_groups = groups.empty() ? job.spec.constants.rows : groups.size();
   if (rows_or_groups < fold_count) {
     return data_failure(
@@ -432,9 +448,9 @@ StageResult cross_validate(TrainJob& job) {
   std::vector<sgd::EvaluationReport> results;
   for (unsigned index = 0; index < fold_count; ++index) {
     const std::string name = fmt::format("fold {} of {}", index + 1, fold_count);
-    show_status(job, "training  " + name);
+    job.display->set_prefix(name + ": ");
     auto result = evaluate_fold(job, sgd::Fold::create(index, fold_count, groups));
-    show_status(job, "");
+    job.display->set_prefix("");
     if (!result) {
       return data_failure(result.error().exit_code, name + ": " + result.error().message.text);
     }
@@ -449,10 +465,11 @@ StageResult cross_validate(TrainJob& job) {
 // ── After training ──
 
 /// Returns the policy that waits for up to kMaxFullDiskWait, or until an interruption.
-ResultWriter::FullDiskPolicy wait_briefly_for_room() {
+ResultWriter::FullDiskPolicy wait_briefly_for_room(const TrainJob& job) {
   using Clock = std::chrono::steady_clock;
   const auto deadline = std::make_shared<Clock::time_point>(Clock::time_point::max());
-  const auto begin_wait = [deadline](const std::string& reason) {
+  const auto begin_wait = [deadline, &job](const std::string& reason) {
+    job.display->finish();
     *deadline = Clock::now() + kMaxFullDiskWait;
     report_error("train", fmt::format("{}; retrying for {} s", reason, kMaxFullDiskWait.count()),
                  kFailed);
@@ -545,8 +562,13 @@ int save(const TrainJob& job, const sgd::TrainedModel& trained, ResultWriter& wr
   // Write the files, after moving those of an earlier run out of the way.
   if (!job.options.out.empty()) {
     if (const auto moved = archive_earlier_files(job.options.out); !moved) {
+      const auto paused = job.display->pause();
       report_error("train", moved.error(), kDone);  // Not fatal: the model must still be saved.
     }
+  }
+  job.display->progress()->begin(sgd::JobStage::kWriting);
+  if (job.progress_format == ProgressFormat::kNone) {
+    job.display->finish();  // A file goes to stdout.
   }
   writer.write_model(sgd::to_linear_model(trained.state, job.spec, trained.rule,
                                           &job.data.encoding->index, job.learn.threads),
@@ -555,6 +577,7 @@ int save(const TrainJob& job, const sgd::TrainedModel& trained, ResultWriter& wr
   NodeReport report = make_train_report(job, trained, outcome, result);
   writer.write_statistics(report.history);
   writer.write_reports(report);
+  job.display->finish();
   report_unsaved_files(result);
 
   // Print the summary. If the new rows contradict the --init model (kUpdateRefused), leave out the
@@ -590,7 +613,9 @@ int run_train(const Options& options) {
   mallopt(M_TRIM_THRESHOLD, kNever);
 
   Interruption::install_handlers();
-  const auto fail = [](const DataFailure& failure) {
+  TrainJob job(options);
+  const auto fail = [&job](const DataFailure& failure) {
+    if (job.display != nullptr) job.display->finish();
     return report_error("train", failure.message, failure.exit_code);
   };
 
@@ -601,15 +626,17 @@ int run_train(const Options& options) {
   if (const auto valid = validate_output_names(options); !valid) {
     return fail({kUsage, valid.error()});
   }
-  ResultWriter writer(options, wait_briefly_for_room());
+  ResultWriter writer(options, wait_briefly_for_room(job));
   if (const auto opened = writer.open(); !opened) return fail({kFailed, opened.error()});
 
-  TrainJob job(options);
   if (!options.log.file.empty()) {
     auto log = Logging::open(options.log);
     if (!log) return fail({kUsage, log.error()});
     job.log = std::move(*log);
   }
+
+  ProgressDisplay display(choose_train_display(job));
+  job.display = &display;
 
   const auto start = std::chrono::steady_clock::now();
   if (const StageResult done = prepare_run(job); !done) return fail(done.error());

@@ -16,7 +16,7 @@
 #include "daemon/commands/commands.hpp"
 #include "daemon/log/console.hpp"
 #include "daemon/log/errors.hpp"
-#include "daemon/log/load_display.hpp"
+#include "daemon/log/progress_display.hpp"
 #include "daemon/net/addresses.hpp"
 #include "daemon/os/clocks.hpp"
 #include "daemon/os/exit_code.hpp"
@@ -70,10 +70,18 @@ std::string describe_departure(const http::MemberStatus& member) {
 /// Formats the live status line of a terminal. `history` has the evaluations so far.
 std::string format_live_line(const http::NodeStatus& status,
                              std::span<const http::HistoryRow> history) {
+  const std::optional<http::ProgressInfo>& progress = status.node.progress;
+  if (progress && status.node.state == http::NodeState::kLoading &&
+      status.node.wait_reason != http::WaitReason::kFile) {
+    return format_progress(*progress);
+  }
   if (status.node.waiting_for) return status.node.name + " waits for " + *status.node.waiting_for;
 
   const http::TrainingInfo& training = status.training;
   std::string text = to_display(status.node.state);
+  // The bar of a brief pass would only flicker.
+  const bool has_long_pass = training.finishing && progress && progress->seconds >= 1;
+  if (has_long_pass) return text + "  " + format_progress(*progress);
   if (training.finishing) return text + "  " + http::format_finishing(*training.finishing);
 
   if (training.epoch) text += "  epoch " + format_fixed(training.epoch, 2);
@@ -246,9 +254,7 @@ class RunWatcher {
   }
 
   void update_live_line(const http::NodeStatus& status) {
-    const std::optional<double> loaded = status.node.loaded_ratio;
-    live_line_ =
-        loaded ? "loading " + format_progress_bar(*loaded) : format_live_line(status, history_);
+    live_line_ = format_live_line(status, history_);
     is_waiting_ = status.node.wait_reason.has_value();
   }
 
@@ -358,6 +364,7 @@ class RunWatcher {
     announce_resumption(status);
     handle_coordinator(status.cluster.coordinator);
     if (!status.result) {
+      announce_progress(status.node.progress);
       announce_wait(status);
       return;
     }
@@ -371,10 +378,19 @@ class RunWatcher {
     if (is_uploading_or_done) handle_finished(node, {status, report});
   }
 
+  /// Prints the `progress` of a long job from time to time, unless a live line shows it.
+  void announce_progress(const std::optional<http::ProgressInfo>& progress) {
+    if (options_.log.level == 0 || find_live_terminal()) return;
+    if (progress_schedule_.is_due(progress, Clock::now())) {
+      print_prose(stderr, format_progress(*progress));
+    }
+  }
+
   /// Prints once what the node waits for, if two consecutive statuses report the same wait.
   void announce_wait(const http::NodeStatus& status) {
     // The live line shows what the node waits for, but is too short to say why a join fails.
     if (!live_line_.empty() && status.node.wait_reason != http::WaitReason::kJoin) return;
+    if (status.node.wait_reason == http::WaitReason::kLoading) return;  // That is progress.
 
     const auto& wait_reason = status.node.waiting_for;
     const bool is_persistent = wait_reason && wait_reason == last_wait_reason_;
@@ -511,6 +527,7 @@ class RunWatcher {
   bool is_waiting_ = false;               ///< True if the last status had a wait reason.
   std::optional<std::string> last_wait_reason_;
   std::string printed_wait_reason_;
+  ProgressSchedule progress_schedule_;
 };
 
 }  // namespace

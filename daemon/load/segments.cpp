@@ -7,7 +7,6 @@
 #include <ranges>
 #include <vector>
 
-#include "daemon/os/memory_limits.hpp"
 #include "sgd/base/mix64.hpp"
 #include "sgd/data/io/line_reader.hpp"
 #include "sgd/data/training/rare_features.hpp"
@@ -15,18 +14,6 @@
 #include "sgd/job/update/initial_model_tester.hpp"
 
 namespace hogwild::daemon {
-namespace {
-
-/// Returns the limits for the rows that a node keeps with --split.
-sgd::StorageLimits find_split_limits(const ReadHandlers& handlers) {
-  sgd::StorageLimits limits = find_storage_limits();
-  // The rest is for the solver, and for the segments that are being read.
-  limits.memory_bytes /= 2;
-  limits.on_disk_full = handlers.on_disk_full;
-  return limits;
-}
-
-}  // namespace
 
 /// Encodes segments on demand for one run. Thread safety: load() may be called concurrently.
 class SplitSegments::Encoder {
@@ -110,13 +97,15 @@ class SplitSegments::Encoder {
 
 SplitSegments::SplitSegments(std::unique_ptr<sgd::Source> source, std::string name,
                              unsigned threads, std::optional<sgd::Holdout> holdout,
-                             ReadHandlers handlers)
+                             ReadHandlers handlers, sgd::StorageLimits limits,
+                             sgd::ProgressMeter& progress)
     : source_(std::move(source)),
       name_(std::move(name)),
       threads_(threads),
       holdout_(holdout),
       handlers_(std::move(handlers)),
-      store_(find_split_limits(handlers_)),
+      progress_(progress),
+      store_(std::move(limits)),
       total_bytes_(std::reduce(source_->segment_bytes().begin(), source_->segment_bytes().end())),
       read_mutexes_(source_->segment_bytes().size()) {}
 
@@ -135,20 +124,30 @@ void SplitSegments::describe(sgd::LocalData& data) const {
   }
 }
 
+std::uint64_t SplitSegments::count_resident_bytes() {
+  const std::lock_guard lock(mutex_);
+  std::uint64_t bytes = 0;
+  for (const auto& [index, segment] : kept_) bytes += sgd::count_resident_bytes(segment.batches);
+  return bytes;
+}
+
 double SplitSegments::compute_byte_fraction(std::span<const std::uint32_t> indices) const {
   std::uint64_t bytes = 0;
   for (const std::uint32_t index : indices) bytes += source_->segment_bytes()[index];
   return static_cast<double>(bytes + 1) / static_cast<double>(total_bytes_ + 1);
 }
 
-sgd::Result<bool> SplitSegments::read_and_keep(std::span<const std::uint32_t> indices,
-                                               sgd::LoadProgress* progress) {
+sgd::Result<bool> SplitSegments::read_and_keep(std::span<const std::uint32_t> indices) {
   // Read the segments that `kept_` lacks. If memory and disk fill up, only the first of them may be
   // read, and the result is false.
   std::vector<std::uint32_t> missing(indices.begin(), indices.end());
   std::erase_if(missing, [this](std::uint32_t index) { return kept_.contains(index); });
+  if (missing.empty()) return true;
+
+  progress_.resume(sgd::JobStage::kLoading);
   sgd::RowStore store = store_.share(compute_byte_fraction(missing));
-  auto segments = sgd::read_segments(*source_, missing, store, {threads_, progress});
+  auto segments = sgd::read_segments(
+      *source_, missing, store, {.threads = threads_, .progress = &progress_, .hashes_rows = true});
   if (!segments) return std::unexpected(segments.error());
 
   for (std::size_t i = 0; i < segments->size(); ++i) {
@@ -164,7 +163,9 @@ sgd::Result<bool> SplitSegments::read_and_keep(std::span<const std::uint32_t> in
                .fingerprint = sgd::compute_fingerprint(batches, /*threads=*/1),
                .index = missing[i]};
     if (rows.has_groups()) {
-      summary.test_rows = sgd::RowSelection(batches, holdout_, sgd::DataSplit::kTest).row_count();
+      summary.test_rows = sgd::RowSelection(batches, holdout_, sgd::DataSplit::kTest,
+                                            /*first_row=*/0, /*threads=*/1, store_)
+                              .row_count();
     }
   });
 
@@ -172,30 +173,28 @@ sgd::Result<bool> SplitSegments::read_and_keep(std::span<const std::uint32_t> in
   return has_room;
 }
 
-sgd::Result<void> SplitSegments::read(std::span<const std::uint32_t> indices,
-                                      sgd::LoadProgress* progress) {
+sgd::Result<void> SplitSegments::read(std::span<const std::uint32_t> indices, std::size_t readers) {
+  progress_.resume(sgd::JobStage::kLoading, total_bytes_ / readers);
   const std::lock_guard lock(mutex_);
-  const auto has_room = read_and_keep(indices, progress);
+  const auto has_room = read_and_keep(indices);
   if (!has_room) return std::unexpected(has_room.error());
   if (*has_room) return {};
   for (const std::uint32_t index : indices) kept_.erase(index);
   return {};
 }
 
-sgd::Result<sgd::DataSummary> SplitSegments::count_rows(std::span<const std::uint32_t> indices,
-                                                        sgd::LoadProgress* progress) {
+sgd::Result<sgd::DataSummary> SplitSegments::count_rows(std::span<const std::uint32_t> indices) {
   const auto count_kept = [this](std::span<const std::uint32_t> added) {
     sgd::DataSummary summary;
     for (const std::uint32_t index : added) summary.columns.rows += kept_[index].summary.rows;
     return summary;
   };
-  return summarize_in_rounds(indices, count_kept, progress);
+  return summarize_in_rounds(indices, count_kept);
 }
 
 sgd::Result<sgd::DataSummary> SplitSegments::summarize(std::span<const std::uint32_t> indices,
                                                        std::span<const std::uint64_t> starts,
-                                                       sgd::LabelKind kind,
-                                                       sgd::LoadProgress* progress) {
+                                                       sgd::LabelKind kind) {
   // The segments may not all fit at once. So summarize_in_rounds() reads some of them into `kept_`
   // at a time, and calls this function with the indices that it has `added`.
   const auto summarize_kept = [&](std::span<const std::uint32_t> added) {
@@ -204,8 +203,9 @@ sgd::Result<sgd::DataSummary> SplitSegments::summarize(std::span<const std::uint
     for (const std::uint32_t index : added) {
       std::ranges::move(kept_[index].batches, std::back_inserter(batches));
     }
+    progress_.begin(sgd::JobStage::kSummarizing, batches.size());
     auto summary = sgd::summarize_rows(sgd::RowSelection(batches), kind, threads_,
-                                       compute_byte_fraction(added));
+                                       compute_byte_fraction(added), &progress_);
 
     // Give the batches back.
     std::size_t next = 0;
@@ -219,17 +219,16 @@ sgd::Result<sgd::DataSummary> SplitSegments::summarize(std::span<const std::uint
     std::vector<sgd::RowSelection> held_out;
     for (const std::uint32_t index : added) {
       held_out.emplace_back(kept_[index].batches, holdout_, sgd::DataSplit::kTest, starts[index],
-                            threads_);
+                            threads_, store_.share(compute_byte_fraction({&index, 1})));
     }
     sgd::subtract_counts(held_out, threads_, summary->columns);
     return summary;
   };
-  return summarize_in_rounds(indices, summarize_kept, progress);
+  return summarize_in_rounds(indices, summarize_kept);
 }
 
 sgd::Result<sgd::DataSummary> SplitSegments::summarize_in_rounds(
-    std::span<const std::uint32_t> indices, const Summarizer& summarize_kept,
-    sgd::LoadProgress* progress) {
+    std::span<const std::uint32_t> indices, const Summarizer& summarize_kept) {
   const std::lock_guard lock(mutex_);
   std::optional<sgd::DataSummary> all;
   std::vector<sgd::SegmentSummary> summaries;
@@ -237,7 +236,7 @@ sgd::Result<sgd::DataSummary> SplitSegments::summarize_in_rounds(
   // This takes one round, unless the rows fit neither into memory nor on disk.
   while (summaries.size() < indices.size()) {
     const auto rest = indices.subspan(summaries.size());
-    const auto has_room = read_and_keep(rest, progress);
+    const auto has_room = read_and_keep(rest);
     if (!has_room) return std::unexpected(has_room.error());
 
     // Summarize the leading segments that were read.
@@ -280,6 +279,12 @@ sgd::Result<sgd::Batches> SplitSegments::take(const sgd::SegmentSummary& expecte
   }
   lock.unlock();
 
+  constexpr std::uint64_t kLargeInputBytes = 1'000'000'000;  // A share of less is read in seconds.
+  if (total_bytes_ >= kLargeInputBytes) {
+    progress_.post_note(
+        "this node takes over rows of other nodes; training is slower until it has read them");
+  }
+
   // Read on another thread, which can be left behind if the storage hangs.
   const auto read = [self = shared_from_this(), expected](const sgd::CancelCheck& is_abandoned) {
     return self->read_verified(expected, is_abandoned);
@@ -296,15 +301,36 @@ sgd::Result<sgd::Batches> SplitSegments::take(const sgd::SegmentSummary& expecte
 sgd::Result<sgd::Batches> SplitSegments::read_verified(const sgd::SegmentSummary& expected,
                                                        const sgd::CancelCheck& is_cancelled) {
   const std::lock_guard lock(read_mutexes_[expected.index]);
-  // All threads may be reading at once, and together get half of the memory for rows.
-  sgd::RowStore store = store_.share(0.5 / threads_);
-  auto segments = sgd::read_segments(*source_, {&expected.index, 1}, store,
-                                     {.is_cancelled = is_cancelled, .is_verified = true});
+  // A segment of another node gets the same share of the memory as the segments of this node.
+  sgd::RowStore store = store_.share(compute_byte_fraction({&expected.index, 1}));
+  auto segments =
+      sgd::read_segments(*source_, {&expected.index, 1}, store,
+                         {.is_cancelled = is_cancelled, .is_verified = true, .hashes_rows = true});
   if (!segments) return std::unexpected(segments.error());
   if (sgd::compute_fingerprint(segments->front(), 1) != expected.fingerprint) {
     return mismatch_error(segments->front());
   }
   return std::move(segments->front());
+}
+
+sgd::Result<void> SplitSegments::encode_kept(Encoder& encoder) {
+  std::vector<std::uint32_t> indices;
+  std::unique_lock lock(mutex_);
+  for (const auto& [index, segment] : kept_) indices.push_back(index);
+  lock.unlock();
+
+  progress_.begin(sgd::JobStage::kEncoding, indices.size());
+  std::vector<sgd::Result<void>> results(indices.size());
+  sgd::parallel_for(indices.size(), threads_, [&](std::size_t i) {
+    const auto encoded = encoder.load(indices[i], /*is_cancelled=*/{});
+    if (!encoded) results[i] = std::unexpected(encoded.error());
+    progress_.advance(1);
+  });
+
+  for (const sgd::Result<void>& result : results) {
+    if (!result) return result;
+  }
+  return {};
 }
 
 sgd::Result<sgd::EncodedRows> SplitSegments::encode(const sgd::RunSpec& spec,
@@ -316,12 +342,12 @@ sgd::Result<sgd::EncodedRows> SplitSegments::encode(const sgd::RunSpec& spec,
       std::ranges::equal(segments, own_indices, {}, &sgd::SegmentSummary::index);
   if (!has_same_segments) return mismatch_error({});
 
-  // Nothing is read here: the result loads each segment on its first use. Encoding zero rows gives
-  // a prototype, from which the result knows its features and labels until then.
+  // Encoding zero rows gives a prototype, from which the result knows its features and labels.
   sgd::RowStore unlimited;
   const sgd::EncodedRows empty = sgd::encode_rows({}, *encoding, unlimited).value();
   const auto encoder =
       std::make_shared<Encoder>(shared_from_this(), spec, std::move(encoding), memory_bytes);
+  if (const auto done = encode_kept(*encoder); !done) return std::unexpected(done.error());
 
   // Returns the training or the held-out rows, which load each segment on its first use.
   // `rows_member` selects them in EncodedRows, and `count_member` their number in SegmentSummary.

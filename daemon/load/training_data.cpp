@@ -1,25 +1,19 @@
 #include "daemon/load/training_data.hpp"
 
 #include <fmt/core.h>
-#include <malloc.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <array>
 #include <cassert>
-#include <cmath>
 #include <expected>
 
-#include "daemon/options/feature_options.hpp"
-#include "daemon/os/messages.hpp"
 #include "daemon/os/thread_limits.hpp"
 #include "sgd/base/block_hash.hpp"
 #include "sgd/data/io/input_file.hpp"
+#include "sgd/data/training/row_sampler.hpp"
 #include "sgd/input/formats/row_file.hpp"
-#include "sgd/job/advice/advice.hpp"
 #include "sgd/job/advice/outlier_warning.hpp"
-#include "sgd/job/defaults.hpp"
-#include "sgd/job/exact_finish.hpp"
 #include "sgd/job/stages/plan.hpp"
 #include "sgd/job/update/initial_model_tester.hpp"
 #include "sgd/job/update/update_check.hpp"
@@ -28,43 +22,7 @@
 namespace hogwild::daemon {
 namespace {
 
-/// The test rows may take this share of the memory for rows, in addition to the training rows.
-constexpr double kTestMemoryShare = 0.25;
 constexpr const char* kChangedRowsMessage = "the rows have changed since they were first read";
-
-double choose_memory_share(sgd::DataSplit split) {
-  return split == sgd::DataSplit::kTrain ? 1.0 : kTestMemoryShare;
-}
-
-/// Returns a note on how the labels of `spec` were interpreted, if that was a guess or looks like a
-/// mistake. The note names the option that changes it.
-std::optional<std::string> describe_task(const sgd::RunSpec& spec, bool is_loss_given) {
-  const sgd::LabelEncoding& labels = spec.constants.labels;
-  const bool has_numbered_classes = labels.output_count() > 1 && !labels.is_multilabel &&
-                                    sgd::list_class_names(spec.recipe).empty();
-  const auto has_fraction = [](float label) { return label != std::nearbyint(label); };
-  if (has_numbered_classes &&
-      (!is_loss_given || std::ranges::any_of(labels.labels, has_fraction))) {
-    return fmt::format(
-        "the labels are {} different numbers, each taken for a class; use --loss squared to "
-        "predict numbers, or --loss poisson to predict counts",
-        labels.labels.size());
-  }
-
-  if (is_loss_given) return std::nullopt;
-  if (!labels.is_regression()) {
-    return "the labels are classes, so this is a logistic regression; use --loss to choose another "
-           "model";
-  }
-
-  // Without curves, a Poisson model grows exponentially along a skewed column. Only tables have
-  // them.
-  const bool is_table = spec.recipe && spec.recipe->format == sgd::InputFormat::kTable;
-  return fmt::format(
-      "the labels are many different numbers, so this is a regression with the squared loss; "
-      "use --loss poisson {}, or --loss logistic for classes",
-      is_table ? "--splines for counts, prices and amounts" : "for counts");
-}
 
 /// Fails if the model has several outputs, and none of the labels in the test rows `batches` is
 /// among its classes. Such labels are probably regression targets, or come from the wrong file.
@@ -94,24 +52,6 @@ sgd::Result<void> validate_known_labels(const sgd::Batches& batches,
                   sgd::format_label(static_cast<float>(batch->label[row])), known.size(),
                   sgd::format_label(known.front()), sgd::format_label(known.back()),
                   sgd::kRegressionHint));
-}
-
-/// Returns the memory that each training process will need for the run `spec`, beside its rows.
-ModelMemory estimate_model_memory(const sgd::RunSpec& spec, const LoadContext& context) {
-  constexpr std::uint64_t kNewNodeBytes = 12U << 20U;  // An allowance for a node without a model.
-  const sgd::ModelShape model = spec.model_shape();
-  const bool is_node = context.handlers || context.local_nodes;
-
-  // A node with all rows encodes them by a spec of its own, before there is a run.
-  std::uint64_t startup_bytes = context.local_nodes ? kNewNodeBytes : 0;
-  if (is_node && spec.id == 0) startup_bytes += sgd::estimate_joining_bytes(model);
-
-  const std::uint64_t learner_bytes = sgd::estimate_learner_bytes(model, /*threads=*/1);
-  const bool is_cluster = spec.settings.expect > 1 || spec.initial_members.size() > 1;
-  return {
-      .base_bytes = startup_bytes + learner_bytes + sgd::estimate_file_bytes(model, context.files),
-      .finish_bytes = sgd::estimate_finish_bytes(spec, sgd::choose_finish(spec), is_cluster),
-      .thread_bytes = sgd::estimate_learner_bytes(model, /*threads=*/2) - learner_bytes};
 }
 
 /// Checks that the labels of the test rows `batches` suit the classes and the loss of `spec`.
@@ -200,22 +140,8 @@ DataResult<std::optional<sgd::RunSpec>> RowLoader::open() {
   if (const auto done = encode(*spec); !done) return std::unexpected(done.error());
   spec->update_test = description_.update_test;
 
-  if (is_node) add_note_on_split(*spec);
+  if (is_node) add_notes(list_notes_on_split(*spec, can_divide()));
   return std::move(*spec);
-}
-
-/// Tells the user of a node that has read all rows why --split had no effect,
-/// or that it would help.
-void RowLoader::add_note_on_split(const sgd::RunSpec& spec) {
-  constexpr std::uint64_t kManyValues = 10'000'000;  // Parsing them takes about a second.
-  if (settings_.is_split) {
-    data_.notes.emplace_back(
-        "--split: each node reads all rows, because the data are not in regular files, or in too "
-        "many; see hogwild data convert");
-  } else if (settings_.expect > 1 && spec.nonzeros >= kManyValues && can_divide()) {
-    data_.notes.emplace_back(
-        "each node reads all rows; with --split, each reads and keeps only its share");
-  }
 }
 
 DataResult<void> RowLoader::locate(sgd::DataSplit split) {
@@ -258,7 +184,8 @@ DataResult<std::unique_ptr<sgd::Source>> RowLoader::open_source(sgd::DataSplit s
                              .use = is_train ? sgd::TableUse::kTrain : sgd::TableUse::kTest,
                              .finds_names = is_train && !is_divided && !settings_.is_sharded,
                              .threads = options_.threads,
-                             .create_file = limits_.create_file};
+                             .storage = budget_.limits(),
+                             .progress = context_.progress};
   options.fitting.holdout = find_holdout(settings_);
 
   // With --init, the model's recipe may take up columns whose type the earlier rows left undecided.
@@ -271,6 +198,7 @@ DataResult<std::unique_ptr<sgd::Source>> RowLoader::open_source(sgd::DataSplit s
   }
   if (settings_.is_sharded && !recipe) options.shard = shard_round_;
 
+  sgd::begin_stage(context_.progress, sgd::JobStage::kExamining);
   auto source = open_input(located, options, handlers_);
   if (!source) return explain(source.error(), split);
   located.was_present = true;
@@ -284,21 +212,25 @@ DataResult<sgd::Batches> RowLoader::read(sgd::DataSplit split, sgd::SharedRecipe
   const auto source = open_source(split, recipe, /*is_divided=*/false);
   if (!source) return std::unexpected(source.error());
 
-  auto batches = sgd::read_all_rows(**source, located_.at(split).source.path,
-                                    sgd::RowStore(limits_).share(choose_memory_share(split)),
-                                    {options_.threads, context_.progress});
+  auto batches = sgd::read_all_rows(
+      **source, located_.at(split).source.path, budget_.make_store(split),
+      {.threads = options_.threads,
+       .progress = context_.progress,
+       .hashes_rows = context_.needs_fingerprint || split == sgd::DataSplit::kTest});
   if (!batches) return explain(batches.error(), split);
+  sgd::begin_stage(context_.progress, sgd::JobStage::kSummarizing, batches->size());
   adopt_findings((*source)->findings(), split);
   return std::move(*batches);
 }
 
 /// Opens the training files of a --split run, and lists their segments for later reading.
 DataResult<void> RowLoader::open_segments() {
-  if (::access(limits_.directory.c_str(), W_OK | X_OK) != 0) {
+  const std::string& directory = budget_.limits().directory;
+  if (::access(directory.c_str(), W_OK | X_OK) != 0) {
     return data_failure(
         kFailed,
         fmt::format("this node's share of {} is kept in {}, which is not writable; set TMPDIR",
-                    options_.train, limits_.directory));
+                    options_.train, directory));
   }
 
   auto source = open_source(sgd::DataSplit::kTrain, given_recipe_, /*is_divided=*/true);
@@ -309,11 +241,18 @@ DataResult<void> RowLoader::open_segments() {
   }
   adopt_findings((*source)->findings(), sgd::DataSplit::kTrain);
 
-  segments_ = std::make_shared<SplitSegments>(std::move(*source), options_.train, options_.threads,
-                                              find_holdout(settings_), *context_.handlers);
+  segments_ = std::make_shared<SplitSegments>(
+      std::move(*source), options_.train, options_.threads, find_holdout(settings_), handlers_,
+      budget_.make_split_limits(handlers_.on_disk_full), *context_.progress);
   segments_->describe(description_);
   description_.has_test = settings_.holdout > 0;
   return fingerprint_test_file(description_.recipe, /*is_read_in_parts=*/true);
+}
+
+/// Returns the rows of `raw_train_` that are not held out.
+sgd::RowSelection RowLoader::select_training_rows() const {
+  return sgd::RowSelection(raw_train_, find_holdout(settings_), sgd::DataSplit::kTrain,
+                           /*first_row=*/0, options_.threads, sgd::RowStore(budget_.limits()));
 }
 
 /// Reads, validates and summarizes the training rows of this process: all rows, or its shard.
@@ -338,8 +277,7 @@ DataResult<void> RowLoader::read_own_rows() {
   // Check the number of held-out rows.
   // A small shard may have none, and leave testing to the others.
   const auto holdout = find_holdout(settings_);
-  const sgd::RowSelection rows(raw_train_, holdout, sgd::DataSplit::kTrain, /*first_row=*/0,
-                               options_.threads);
+  const sgd::RowSelection rows = select_training_rows();
   description_.has_test = rows.row_count() < schema.rows;
   if (holdout && (description_.has_test || !is_shard)) {
     const std::uint64_t test_rows = schema.rows - rows.row_count();
@@ -354,7 +292,8 @@ DataResult<void> RowLoader::read_own_rows() {
 /// (hashes) by which nodes compare their training data and their test data.
 DataResult<void> RowLoader::summarize_own_rows(const sgd::RowSelection& rows) {
   const bool is_shard = settings_.is_sharded;
-  auto summary = sgd::summarize_rows(rows, label_kind(), options_.threads);
+  auto summary =
+      sgd::summarize_rows(rows, label_kind(), options_.threads, /*share=*/1, context_.progress);
   if (!summary) return explain(summary.error(), sgd::DataSplit::kTrain);
   if (summary->columns.features.empty() && !is_shard) {  // Other shards may have features.
     auto failure = bad_data({.file = options_.train, .reason = sgd::kNoFeaturesMessage});
@@ -385,10 +324,9 @@ DataResult<void> RowLoader::summarize_own_rows(const sgd::RowSelection& rows) {
 
 /// Names the held-out values that lie far from those of the training `rows`.
 void RowLoader::warn_of_held_out_outliers(const sgd::RowSelection& rows) {
-  const auto holdout = find_holdout(settings_);
-  if (!holdout) return;
+  if (!find_holdout(settings_)) return;
   for (const std::string& text :
-       sgd::describe_held_out_outliers(rows, *holdout, description_.recipe, options_.threads)) {
+       sgd::describe_held_out_outliers(rows, description_.recipe, options_.threads)) {
     add_warning(text);
   }
 }
@@ -447,9 +385,9 @@ DataResult<void> RowLoader::read_shard_again(const sgd::SharedRecipe& recipe) {
     return bad_data({.file = options_.train, .reason = kChangedRowsMessage});
   }
 
-  const sgd::RowSelection rows(raw_train_, find_holdout(settings_), sgd::DataSplit::kTrain,
-                               /*first_row=*/0, options_.threads);
-  auto summary = sgd::summarize_rows(rows, label_kind(), options_.threads);
+  const sgd::RowSelection rows = select_training_rows();
+  auto summary =
+      sgd::summarize_rows(rows, label_kind(), options_.threads, /*share=*/1, context_.progress);
   if (!summary) return explain(summary.error(), sgd::DataSplit::kTrain);
   warn_of_held_out_outliers(rows);
 
@@ -512,22 +450,17 @@ DataResult<void> RowLoader::validate_schema(const sgd::InputSchema& given, sgd::
 
 /// Moves the messages for the user from `findings` to `data_`.
 void RowLoader::collect_notes(sgd::SourceFindings& findings) {
-  // End the description of a table with the result of --auto-features,
-  // or with a hint at that option.
-  if (!findings.summary.empty() && !settings_.is_sharded) {
-    const sgd::Recipe& recipe = *findings.recipe;
-    if (recipe.has_auto_features) {
-      findings.summary.push_back(describe_chosen_features(recipe));
-    } else if (list_feature_options(recipe).empty() &&
-               std::ranges::any_of(recipe.columns, &sgd::ColumnTraits::is_input,
-                                   &sgd::Column::traits)) {
-      findings.summary.emplace_back("--auto-features often finds a better model, but takes longer");
+  // If the reading took long, the user has seen the columns already.
+  const std::vector<std::string> columns = std::exchange(findings.summary, {});
+  for (const std::string& line : columns) {
+    if (context_.progress == nullptr || context_.progress->claim_note(line)) {
+      data_.notes.emplace_back(line);
     }
   }
-
-  for (const std::string& line : std::exchange(findings.summary, {})) {
-    data_.notes.emplace_back(line);
+  if (!columns.empty() && !settings_.is_sharded) {
+    add_notes(list_notes_on_features(*findings.recipe));
   }
+
   for (const std::string& line : std::exchange(findings.warnings, {})) add_warning(line);
   for (const std::string& line : std::exchange(findings.suspicious_values, {})) {
     add_suspicious_value(line);
@@ -557,9 +490,15 @@ void RowLoader::adopt_findings(sgd::SourceFindings& findings, sgd::DataSplit spl
   if (!description_.guesses_task) description_.loss = settings_.loss;
 }
 
+void RowLoader::add_notes(const std::vector<DataNote>& notes) {
+  for (const DataNote& note : notes) {
+    data_.notes.emplace_back(note.text);
+    if (note.is_warning) data_.warnings.emplace_back(note.text);
+  }
+}
+
 void RowLoader::add_warning(const std::string& text) {
-  data_.notes.emplace_back(text);
-  data_.warnings.push_back(data_.notes.back());
+  add_notes({{.text = text, .is_warning = true}});
 }
 
 void RowLoader::add_suspicious_value(const std::string& text) {
@@ -576,8 +515,9 @@ std::unexpected<DataFailure> RowLoader::explain(const sgd::DataError& error,
 
 // ── Summarizing and deciding ──
 
-DataResult<void> RowLoader::read_ahead(std::span<const std::uint32_t> segments) {
-  const auto done = segments_->read(segments, context_.progress);
+DataResult<void> RowLoader::read_ahead(std::span<const std::uint32_t> segments,
+                                       std::size_t readers) {
+  const auto done = segments_->read(segments, readers);
   if (!done) return explain(done.error(), sgd::DataSplit::kTrain);
   return {};
 }
@@ -586,8 +526,8 @@ DataResult<void> RowLoader::summarize(std::span<const std::uint32_t> segments,
                                       const std::vector<std::uint64_t>& starts) {
   description_.segment_starts = starts;
   auto summary = settings_.needs_segment_starts() && starts.empty()
-                     ? segments_->count_rows(segments, context_.progress)
-                     : segments_->summarize(segments, starts, label_kind(), context_.progress);
+                     ? segments_->count_rows(segments)
+                     : segments_->summarize(segments, starts, label_kind());
   if (!summary) return explain(summary.error(), sgd::DataSplit::kTrain);
 
   adopt_findings(segments_->source().findings(), sgd::DataSplit::kTrain);
@@ -641,17 +581,28 @@ DataResult<void> RowLoader::encode(const sgd::RunSpec& spec) {
 
   // Drop the rows of any earlier encoding. Input that is read from now on must fit this run.
   data_.train = data_.test = std::nullopt;
+  data_.majority_accuracy.reset();
   data_.encoding =
       std::make_shared<const sgd::Encoding>(sgd::make_encoding(constants, options_.threads));
   expected_schema_ = {.array_columns = constants.array_columns,
                       .feature_count = data_.encoding->index.id_count()};
 
+  // Check that the model fits into memory, before any time goes into the rows. Even a node without
+  // rows will train, after downloading them, unless the rows are divided among the nodes.
+  const bool has_training_rows = reads_segments_on_demand() || description_.summary != nullptr;
+  const bool will_train = has_training_rows || !spec.is_read_in_parts();
+  budget_.set_model(spec);
+  if (will_train) {
+    const auto fits = budget_.validate_model(
+        spec, has_training_rows ? options_.train : "the run's data", count_unencoded_bytes());
+    if (!fits) return data_failure(kFailed, fits.error());
+  }
+
   // Segments that are read on demand get the memory that the threads leave. Other rows come first.
-  if (reads_segments_on_demand()) choose_threads(spec);
+  if (reads_segments_on_demand()) choose_threads();
 
   // Encode the rows that this process has, and note in the description which kinds these are.
-  const bool has_read_training_rows = description_.summary != nullptr;
-  if (reads_segments_on_demand() || has_read_training_rows) {
+  if (has_training_rows) {
     if (auto done = encode_training_rows(spec); !done) return done;
   }
   if (has_test_file()) {
@@ -660,14 +611,7 @@ DataResult<void> RowLoader::encode(const sgd::RunSpec& spec) {
   description_.has_train = data_.train.has_value();
   description_.has_test = data_.test.has_value();
 
-  // Check that the model fits into memory. Even a node without rows will train, after downloading
-  // them, unless the rows are divided among the nodes.
-  const bool will_train = data_.train || !spec.is_read_in_parts();
-  if (will_train) {
-    if (!reads_segments_on_demand()) choose_threads(spec);
-    if (auto fits = validate_model_memory(spec); !fits) return fits;
-  }
-
+  if (will_train && !reads_segments_on_demand()) choose_threads();
   description_.encoding_key = key;
   return {};
 }
@@ -676,7 +620,7 @@ DataResult<std::shared_ptr<const sgd::TrainingSums>> RowLoader::test_initial_mod
     const sgd::RunSpec& spec) {
   if (!spec.initial || reads_segments_on_demand()) return nullptr;
   const sgd::InitialModelTester tester(spec);
-  auto sums = tester.measure(raw_train_, options_.threads);
+  auto sums = tester.measure(raw_train_, options_.threads, context_.progress);
   if (!sums) return bad_data(sums.error());
 
   // With shards, the sums of all shards decide on a refusal. A shard's own verdict serves only to
@@ -707,15 +651,21 @@ DataResult<sgd::EncodedRows> RowLoader::encode_own_rows(const sgd::RunSpec& spec
   const auto initial_sums = test_initial_model(spec);
   if (!initial_sums) return std::unexpected(initial_sums.error());
 
-  // Segments are encoded on their first use, and other rows now.
-  sgd::RowStore store(limits_);
-  const auto holdout = find_holdout(spec.settings);
-  auto encoded =
-      reads_segments_on_demand()
-          ? segments_->encode(spec, data_.encoding, find_memory_for_rows(spec))
-          : sgd::encode_rows(
-                std::exchange(raw_train_, {}), *data_.encoding, store,
-                {.holdout = holdout, .threads = options_.threads, .progress = context_.progress});
+  const auto encode_batches = [&] {
+    sgd::RowStore store =
+        budget_.make_store(sgd::DataSplit::kTrain, sgd::count_resident_bytes(raw_train_));
+    return sgd::encode_rows(std::exchange(raw_train_, {}), *data_.encoding, store,
+                            {.holdout = find_holdout(spec.settings),
+                             .threads = options_.threads,
+                             .progress = context_.progress});
+  };
+  const auto encode_segments = [&] {
+    const unsigned threads = data_.limit_threads(options_.threads);
+    return segments_->encode(
+        spec, data_.encoding,
+        budget_.find_memory_for_rows(threads, segments_->count_resident_bytes()));
+  };
+  auto encoded = reads_segments_on_demand() ? encode_segments() : encode_batches();
   if (!encoded) return bad_data(encoded.error());
 
   if (!description_.shard && encoded->rows.row_count() != spec.constants.rows) {
@@ -735,37 +685,20 @@ DataResult<void> RowLoader::encode_training_rows(const sgd::RunSpec& spec) {
   }
 
   data_.train = std::move(encoded->rows);
-  if (encoded->held_out.row_count() > 0) data_.test = std::move(encoded->held_out);
+  if (encoded->held_out.row_count() > 0) set_test_rows(std::move(encoded->held_out), spec);
   data_.unknown_test_entries = encoded->unknown_entries;
-  add_notes_on_run(spec);
+  data_.feature_warning =
+      sgd::describe_outliers(spec.constants.outliers, spec.constants.feature_ids, spec.recipe);
+  add_notes(list_notes_on_run(spec, options_.job.table));
   return {};
 }
 
-/// Tells the user about the guesses behind `spec`, and about data that may spoil the model.
-void RowLoader::add_notes_on_run(const sgd::RunSpec& spec) {
-  data_.feature_warning =
-      sgd::describe_outliers(spec.constants.outliers, spec.constants.feature_ids, spec.recipe);
-  if (const auto note = describe_task(spec, !spec.settings.is_loss_automatic)) {
-    data_.notes.emplace_back(*note);
-  }
-
-  // The second class is positive by default. If the first is, and neither --positive nor the names
-  // of the classes have chosen it, then it was chosen for being rarer.
-  const std::vector<std::string> classes = sgd::list_class_names(spec.recipe);
-  const bool is_new_guess = spec.constants.is_positive_guessed && spec.settings.init.empty();
-  if (is_new_guess && spec.constants.positive == 0 && !classes.empty()) {
-    data_.notes.emplace_back(
-        fmt::format("\"{}\" is the positive class, because it is rarer; use --positive to choose "
-                    "the other class",
-                    classes[0]));
-  }
-
-  if (const auto hint = sgd::suggest_min_count(spec)) add_warning(*hint);
-  if (inputs_.initial && !inputs_.initial->model.state) {
-    add_warning(
-        "the model of --init has no summary of its rows, because it was exported or had no exact "
-        "finish; they are assumed to resemble the new rows");
-  }
+void RowLoader::set_test_rows(sgd::TrainingRows rows, const sgd::RunSpec& spec) {
+  // Test rows that are spread over many segments have no labels in one place.
+  const sgd::RowLabels& labels = rows.labels();
+  const bool has_classes = !spec.constants.labels.is_regression() && !labels.is_multilabel();
+  if (has_classes && labels.row_count() > 0) data_.majority_accuracy = labels.majority_fraction();
+  data_.test = std::move(rows);
 }
 
 /// Validates the rows of the test file, and encodes them for the run `spec`.
@@ -788,15 +721,17 @@ DataResult<void> RowLoader::encode_test_rows(const sgd::RunSpec& spec) {
     return bad_data(valid.error());
   }
 
-  sgd::RowStore store = sgd::RowStore(limits_).share(kTestMemoryShare);
-  auto encoded = sgd::encode_rows(std::move(*batches), *data_.encoding, store,
-                                  {.split = sgd::DataSplit::kTest, .threads = options_.threads});
+  sgd::RowStore store =
+      budget_.make_store(sgd::DataSplit::kTest, sgd::count_resident_bytes(*batches));
+  auto encoded = sgd::encode_rows(
+      std::move(*batches), *data_.encoding, store,
+      {.split = sgd::DataSplit::kTest, .threads = options_.threads, .progress = context_.progress});
   if (!encoded) return bad_data(encoded.error());
   if (encoded->rows.labels().mean_weight() == 0) {
     return bad_data({.file = options_.test, .reason = sgd::kNoWeightMessage});
   }
 
-  data_.test = std::move(encoded->rows);
+  set_test_rows(std::move(encoded->rows), spec);
   data_.unknown_test_entries = encoded->unknown_entries;
   return {};
 }
@@ -811,9 +746,9 @@ DataResult<void> RowLoader::add_download(const std::string& path, sgd::DataSplit
                          make_download_id(constants, sgd::hash_encoding(constants), split));
   if (!source) return bad_data(source.error());
 
-  const std::uint64_t spare_bytes = find_memory_for_rows(spec);
-  sgd::RowStore store =
-      sgd::RowStore(limits_).limit_to(spare_bytes).share(choose_memory_share(split));
+  budget_.set_model(spec);
+  const unsigned threads = data_.limit_threads(options_.threads);
+  sgd::RowStore store = budget_.make_store(split).limit_to(budget_.find_memory_for_rows(threads));
   auto batches = sgd::read_all_rows(**source, path, store, {options_.threads, context_.progress});
   if (!batches) return bad_data(batches.error());
 
@@ -825,9 +760,11 @@ DataResult<void> RowLoader::add_download(const std::string& path, sgd::DataSplit
       .labels = {constants.labels.labels, constants.labels.is_multilabel},
       .mean_weight = constants.mean_weight,
       .mean_squared_weight = constants.mean_squared_weight};
-  auto encoded =
-      sgd::encode_rows(std::move(*batches), identity, store,
-                       {.split = split, .is_shuffled = true, .threads = options_.threads});
+  auto encoded = sgd::encode_rows(std::move(*batches), identity, store,
+                                  {.split = split,
+                                   .is_shuffled = true,
+                                   .threads = options_.threads,
+                                   .progress = context_.progress});
   if (!encoded) return bad_data(encoded.error());
 
   if (split == sgd::DataSplit::kTrain) {
@@ -837,57 +774,26 @@ DataResult<void> RowLoader::add_download(const std::string& path, sgd::DataSplit
     data_.train = std::move(encoded->rows);
     description_.has_train = true;
   } else {
-    data_.test = std::move(encoded->rows);
+    set_test_rows(std::move(encoded->rows), spec);
     description_.has_test = true;
   }
   return {};
 }
 
-// ── Memory for the model ──
+/// Returns the memory that the rows take until they are encoded.
+std::uint64_t RowLoader::count_unencoded_bytes() const {
+  return sgd::count_resident_bytes(raw_train_) + sgd::count_resident_bytes(raw_test_) +
+         (segments_ ? segments_->count_resident_bytes() : 0);
+}
 
-/// Sets TrainingData::max_threads for the run `spec`, and warns if not all threads fit into memory.
-void RowLoader::choose_threads(const sgd::RunSpec& spec) {
-  const auto [processes, requested] =
-      context_.local_nodes.value_or(LocalNodes{.threads = options_.threads});
-  const ModelMemory model = estimate_model_memory(spec, context_);
-
-  // The heap keeps the buffers of the reading threads for reuse, so they do not count as available.
-  // Releasing them costs time, which pays only if the model takes a large part of the memory.
-  // A node keeps them: its estimate has been measured with these gaps in the heap as a reserve.
-  const bool is_node = context_.handlers.has_value();
-  const std::uint64_t peak_bytes =
-      std::max(model.base_bytes, model.finish_bytes) + requested * model.thread_bytes;
-  if (!is_node && processes * peak_bytes > available_memory_bytes() / 2) ::malloc_trim(0);
-
-  const ThreadCount threads = fit_threads_to_model(requested, model, measure_headroom(processes));
+/// Sets TrainingData::max_threads, and warns if not all threads fit into memory.
+void RowLoader::choose_threads() {
+  const ThreadCount threads = budget_.choose_threads();
   data_.max_threads.reset();
   if (threads.is_reduced()) {
     data_.max_threads = threads.count();
     add_warning(threads.describe_reduction());
   }
-}
-
-/// Fails if the model of the run `spec` does not fit into memory even with one thread.
-DataResult<void> RowLoader::validate_model_memory(const sgd::RunSpec& spec) const {
-  const unsigned processes = context_.local_nodes ? context_.local_nodes->count : 1;
-  std::string purpose = fmt::format("training on {} with {} features",
-                                    data_.train ? options_.train : "the run's data",
-                                    spec.constants.feature_ids.size());
-  if (processes > 1) purpose += " and " + format_count(processes, "node");
-
-  const std::uint64_t needed_bytes = processes * estimate_model_memory(spec, context_).base_bytes;
-  const auto fits = validate_memory(purpose, needed_bytes, available_memory_bytes());
-  if (fits) return {};
-  return data_failure(kFailed, fmt::format("{}; add memory, or use fewer {}", fits.error(),
-                                           processes > 1 ? "nodes or features" : "features"));
-}
-
-/// Returns the free memory that remains beside the model of the run `spec` and its threads.
-std::uint64_t RowLoader::find_memory_for_rows(const sgd::RunSpec& spec) const {
-  const ModelMemory model = estimate_model_memory(spec, context_);
-  const unsigned further_threads = data_.limit_threads(options_.threads) - 1;
-  const std::uint64_t model_bytes = model.base_bytes + further_threads * model.thread_bytes;
-  return std::max(available_memory_bytes(), model_bytes) - model_bytes;
 }
 
 }  // namespace hogwild::daemon

@@ -6,11 +6,12 @@
 //                  reads and summarizes   decides                 encodes
 //   all rows       all segments           alone                   at once
 //   --shard        its private segments   the creator of the run  when the run exists
-//   --split        its share              the creator of the run  each segment on first use
+//   --split        its share              the creator of the run  its share, and others later
 //   without rows   nothing                the creator of the run  downloads the encoded rows
 //
 // The formats are in sgd/input/ and sgd/table/. Here, input.hpp opens them with the retries of
 // read_retry.hpp, segments.hpp holds the rows of --split, and warm_start.hpp loads an --init model.
+// memory_budget.hpp decides what stays in memory, and data_notes.hpp words the notes for the user.
 
 #include <algorithm>
 #include <cstdint>
@@ -22,10 +23,11 @@
 #include <utility>
 #include <vector>
 
+#include "daemon/load/data_notes.hpp"
 #include "daemon/load/input.hpp"
+#include "daemon/load/memory_budget.hpp"
 #include "daemon/load/segments.hpp"
 #include "daemon/load/warm_start.hpp"
-#include "daemon/os/memory_limits.hpp"
 #include "sgd/input/data_source.hpp"
 #include "sgd/job/stages/job_rows.hpp"
 #include "sgd/table/recipe/input_schema.hpp"
@@ -38,6 +40,8 @@ struct TrainingData {
   std::shared_ptr<const sgd::Encoding> encoding{};  ///< Null until the rows are encoded.
   std::optional<sgd::TrainingRows> train{};
   std::optional<sgd::TrainingRows> test{};
+  /// The accuracy of always predicting the largest class of `test`, if that is known.
+  std::optional<double> majority_accuracy{};
   double reading_s = 0;  ///< The time that `hogwild local` took to load them.
   /// The number of threads whose copies of the model fit into memory, if that is below --threads.
   std::optional<unsigned> max_threads{};
@@ -71,15 +75,9 @@ struct TrainingData {
 [[nodiscard]] std::uint64_t make_download_id(const sgd::RunConstants& constants,
                                              std::uint64_t encoding_key, sgd::DataSplit split);
 
-/// The nodes that `hogwild local` starts after loading. They share the rows, but not the model.
-struct LocalNodes {
-  unsigned count = 1;
-  unsigned threads = 1;  ///< The most threads that any of the nodes asks for.
-};
-
 /// Holds the parameters of a RowLoader that do not belong to the job.
 struct LoadContext {
-  sgd::LoadProgress* progress = nullptr;
+  sgd::ProgressMeter* progress = nullptr;  ///< A node must set it, and keep it alive with its rows.
   /// Set by a node, which can read segments while it trains. Otherwise even --split reads all rows.
   std::optional<ReadHandlers> handlers{};
   std::optional<sgd::Fold> fold{};  ///< If set, these are the test rows, whatever --test says.
@@ -104,8 +102,10 @@ class RowLoader {
   /// Otherwise it reads and summarizes the rows. If this process has all rows, it also encodes
   /// them, and returns the result of sgd::derive_spec().
   [[nodiscard]] DataResult<std::optional<sgd::RunSpec>> open();
-  /// Reads some segments ahead of summarize(). REQUIRES: open() has listed them.
-  [[nodiscard]] DataResult<void> read_ahead(std::span<const std::uint32_t> segments);
+  /// Reads some segments ahead of summarize(), as one of `readers` nodes.
+  /// REQUIRES: open() has listed them.
+  [[nodiscard]] DataResult<void> read_ahead(std::span<const std::uint32_t> segments,
+                                            std::size_t readers);
   /// Reads and summarizes some segments. If the job needs the `starts` of all segments and they are
   /// empty, the summary only counts the rows; see sgd::RunSettings::needs_segment_starts().
   /// REQUIRES: open() has listed the segments, and `segments` is not empty.
@@ -142,6 +142,7 @@ class RowLoader {
       sgd::DataSplit split, const sgd::SharedRecipe& recipe, bool is_divided);
   [[nodiscard]] DataResult<sgd::Batches> read(sgd::DataSplit split, sgd::SharedRecipe recipe);
   [[nodiscard]] DataResult<void> open_segments();
+  [[nodiscard]] sgd::RowSelection select_training_rows() const;
   [[nodiscard]] DataResult<void> read_own_rows();
   [[nodiscard]] DataResult<void> summarize_own_rows(const sgd::RowSelection& rows);
   void warn_of_held_out_outliers(const sgd::RowSelection& rows);
@@ -158,8 +159,7 @@ class RowLoader {
 
   // Messages for the user.
   void collect_notes(sgd::SourceFindings& findings);
-  void add_note_on_split(const sgd::RunSpec& spec);
-  void add_notes_on_run(const sgd::RunSpec& spec);
+  void add_notes(const std::vector<DataNote>& notes);
   void add_warning(const std::string& text);
   void add_suspicious_value(const std::string& text);
   [[nodiscard]] std::unexpected<DataFailure> explain(const sgd::DataError& error,
@@ -175,11 +175,9 @@ class RowLoader {
   [[nodiscard]] DataResult<sgd::EncodedRows> encode_own_rows(const sgd::RunSpec& spec);
   [[nodiscard]] DataResult<void> encode_training_rows(const sgd::RunSpec& spec);
   [[nodiscard]] DataResult<void> encode_test_rows(const sgd::RunSpec& spec);
-
-  // Memory for the model.
-  void choose_threads(const sgd::RunSpec& spec);
-  [[nodiscard]] DataResult<void> validate_model_memory(const sgd::RunSpec& spec) const;
-  [[nodiscard]] std::uint64_t find_memory_for_rows(const sgd::RunSpec& spec) const;
+  void set_test_rows(sgd::TrainingRows rows, const sgd::RunSpec& spec);
+  [[nodiscard]] std::uint64_t count_unencoded_bytes() const;
+  void choose_threads();
 
   const LearnOptions options_;
   const sgd::RunSettings settings_ = options_.settings();
@@ -192,7 +190,11 @@ class RowLoader {
   TrainingData data_;
   /// The facts about these rows from which a run is planned, and by which nodes compare their data.
   sgd::LocalData& description_ = data_.description;
-  sgd::StorageLimits limits_ = find_storage_limits();
+  MemoryBudget budget_{{.threads = options_.threads,
+                        .is_node = context_.handlers.has_value(),
+                        .files = context_.files,
+                        .local_nodes = context_.local_nodes},
+                       context_.progress};
   /// The input of the --init model or of the run, which further rows must fit.
   std::optional<sgd::InputSchema> expected_schema_;
 

@@ -3,6 +3,7 @@
 #include <concepts>
 #include <cstdint>
 #include <filesystem>
+#include <functional>
 #include <optional>
 #include <span>
 #include <string>
@@ -77,6 +78,9 @@ struct LogField {
   std::string_view key;  ///< In snake_case. It is not escaped, so it must not come from a peer.
   LogValue value;
 };
+
+/// Writes one event to a log.
+using EventSink = std::function<void(LogLevel, std::string_view event, std::span<const LogField>)>;
 
 /// One log entry before formatting. `event` is a snake_case name such as `member_joined`.
 struct LogRecord {

@@ -14,8 +14,8 @@
 // SensitiveText, and goes only to the console.
 //
 // Commands print errors with report_error() (errors.hpp), sentences with print_prose()
-// (console.hpp), and data with print_to() (daemon/os/messages.hpp). LoadDisplay shows a progress
-// line while data is loading.
+// (console.hpp), and data with print_to() (daemon/os/messages.hpp). ProgressDisplay shows how far
+// the stages of a long command are.
 
 #include <atomic>
 #include <cstdint>

@@ -171,7 +171,8 @@ class EventHandler {
     return {.threads = data ? data->limit_threads(learn.threads) : learn.threads,
             .instruction_set = learn.instructions,
             .is_cancelled = [&flag = context_.cancels_finish] { return flag.load(); },
-            .pool = context_.run().joined()->pass_vectors()};
+            .pool = context_.run().joined()->pass_vectors(),
+            .progress = &context_.reduce_progress};
   }
 
   /// Starts an evaluation of the model in the background. During training, it only computes
@@ -337,7 +338,7 @@ class EventHandler {
                         {"updates", replica.sums().updates()},
                         {"seed", spec.settings.seed}});
     if (context_.run().joined()->lacks_memory()) {
-      context_.log.warning("memory_low", {{"reason", sgd::kMemoryWarning},
+      context_.log.warning("memory_low", {{"reason", sgd::describe_memory_shortage(spec)},
                                           {"hint", "one node with enough memory suffices"}});
     }
   }

@@ -178,6 +178,7 @@ int Node::run() {
   services_.address_monitor.start();
   services_.wait_monitor.start();
   services_.loader.start();
+  services_.progress_monitor.poll();
   wait_for_signal();  // Asynchronous: it only installs the handler.
 
   // Load the data now, unless this node must first learn from the cluster how to parse them.

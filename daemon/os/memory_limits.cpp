@@ -6,19 +6,16 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <cerrno>
 #include <chrono>
 #include <condition_variable>
 #include <fstream>
 #include <limits>
 #include <mutex>
 #include <optional>
-#include <system_error>
 
 #include "daemon/os/cgroups.hpp"
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/messages.hpp"
-#include "daemon/os/output_file.hpp"
 #include "http/util/strings.hpp"
 
 namespace hogwild::daemon {
@@ -68,11 +65,6 @@ std::uint64_t private_resident_bytes() {
   return (resident - std::min(resident, shared)) * static_cast<std::uint64_t>(::getpagesize());
 }
 
-bool is_tmpfs(const std::filesystem::path& directory) {
-  struct statfs system {};
-  return ::statfs(directory.c_str(), &system) == 0 && system.f_type == TMPFS_MAGIC;
-}
-
 /// Polls the memory of this process until `stop` is requested, and exits with a message if memory
 /// is about to run out. `limit` is the expected maximum of private_resident_bytes().
 void watch_resident_memory(std::uint64_t limit, const std::stop_token& stop) {
@@ -119,23 +111,9 @@ std::filesystem::path temporary_directory() {
   return http::get_env("TMPDIR").empty() ? "/var/tmp" : http::get_env("TMPDIR");
 }
 
-sgd::StorageLimits find_storage_limits(const std::filesystem::path& directory) {
-  const auto new_file = [directory] {
-    const int file = open_anonymous_file(directory, 0600);
-    if (file >= 0) return file;
-    throw std::system_error(
-        errno, std::generic_category(),
-        "cannot spill rows that do not fit into memory to " + directory.string() + "; set TMPDIR");
-  };
-
-  // Rows get two thirds of the memory beyond a reserve. The rest is for input buffers, per-row
-  // metadata and the model. A file on a tmpfs takes memory too, so its size is limited.
-  constexpr std::uint64_t kReservedBytes = std::uint64_t{32} << 20U;
-  const std::uint64_t available = available_memory_bytes();
-  return {.memory_bytes = (available - std::min(available, kReservedBytes)) / 3 * 2,
-          .file_bytes = is_tmpfs(directory) ? available / 4 : kUnlimited,
-          .create_file = new_file,
-          .directory = directory};
+bool is_tmpfs(const std::filesystem::path& directory) {
+  struct statfs system {};
+  return ::statfs(directory.c_str(), &system) == 0 && system.f_type == TMPFS_MAGIC;
 }
 
 std::expected<void, std::string> validate_memory(const std::string& purpose,

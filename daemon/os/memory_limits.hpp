@@ -6,8 +6,6 @@
 #include <string>
 #include <thread>
 
-#include "sgd/data/dataset/row_store.hpp"
-
 namespace hogwild::daemon {
 
 /// Returns how many more bytes this process can use: the minimum of the machine's MemAvailable and
@@ -21,10 +19,8 @@ namespace hogwild::daemon {
 /// since /tmp may be a tmpfs.
 [[nodiscard]] std::filesystem::path temporary_directory();
 
-/// Returns limits that let rows use about two thirds of the available memory,
-/// and put the rest into `directory`.
-[[nodiscard]] sgd::StorageLimits find_storage_limits(
-    const std::filesystem::path& directory = temporary_directory());
+/// Returns true if the files in `directory` take memory instead of disk space.
+[[nodiscard]] bool is_tmpfs(const std::filesystem::path& directory);
 
 /// Checks that `needed_bytes` does not exceed `available` bytes of memory. The error message gives
 /// `purpose` and both sizes.

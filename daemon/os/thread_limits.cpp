@@ -133,7 +133,7 @@ std::string ThreadCount::describe_reduction() const {
 
 ThreadCount fit_threads_to_host(unsigned requested, const Headroom& headroom) {
   // A reading thread holds a chunk of 1 MiB of text, with its fields and its rows. These buffers
-  // get an eighth of the memory, because the rows may take two thirds; see find_storage_limits().
+  // get an eighth of the memory, because the rows may take two thirds; see memory_budget.hpp.
   constexpr std::uint64_t kBufferBytes = 8U << 20U;
   ThreadCount threads(requested);
   threads.limit_to(headroom.memory_bytes / 8 / kBufferBytes, kMemoryLimitName);

@@ -14,9 +14,6 @@
 
 namespace hogwild::daemon {
 
-/// Writes one event to a log.
-using EventSink = std::function<void(LogLevel, std::string_view event, std::span<const LogField>)>;
-
 /// Logs the last point of `history` as the event `evaluation`. REQUIRES: `history` is not empty.
 void log_last_evaluation(const sgd::RunSpec& spec, std::span<const sgd::HistoryPoint> history,
                          const EventSink& sink);

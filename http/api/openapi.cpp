@@ -150,6 +150,8 @@ constexpr std::pair<std::string_view, std::string_view> kFieldDescriptions[] = {
     {"threshold", "If set, the last class is predicted if its probability exceeds this value."},
     {"gossip", "The HOST:PORT at which other nodes reach the node."},
     {"loaded_ratio", "The fraction of its data that the node has read; null unless it is loading."},
+    {"progress", "How far the current stage of the work of this node is; null if it has no work."},
+    {"done_ratio", "The finished fraction of the stage; null if its size is unknown."},
     {"interval_seconds", "The length of each interval of the timeline. It doubles as a run grows."},
     {"keys", "The ids of the member's cluster keys. It encrypts with the first key."},
     {"lambda", "The L2 regularization strength."},

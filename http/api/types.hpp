@@ -70,6 +70,21 @@ template <typename State>
   return index < enum_names(state).size() ? enum_names(state)[index] : "-";
 }
 
+/// How far the current stage of a job is: the `node.progress` field of `GET /v1/status`.
+struct ProgressInfo {
+  std::string stage{};                  ///< Such as "loading", "shuffling" or "exact pass".
+  std::optional<std::uint64_t> pass{};  ///< The number of an exact pass.
+  std::optional<double> done_ratio{};   ///< From 0 to 1. It never falls within a stage.
+  double seconds = 0;                   ///< The time since the stage began.
+  std::optional<double> eta_seconds{};
+  // These fields are set while input is read, as far as they are known.
+  std::optional<std::uint64_t> bytes{};
+  std::optional<std::uint64_t> total_bytes{};
+  std::optional<std::uint64_t> rows{};
+};
+BOOST_DESCRIBE_STRUCT(ProgressInfo, (),
+                      (stage, pass, done_ratio, seconds, eta_seconds, bytes, total_bytes, rows))
+
 /// The identity and the state of the responding node: the `node` field of `GET /v1/status`.
 struct NodeInfo {
   std::string id;
@@ -87,10 +102,11 @@ struct NodeInfo {
   std::string http;    ///< The HOST:PORT that the HTTP server is bound to.
   /// The fraction of its data that the node has read, while it loads data of a known size.
   std::optional<double> loaded_ratio{};
+  std::optional<ProgressInfo> progress{};  ///< Empty if the node has no work.
 };
 BOOST_DESCRIBE_STRUCT(NodeInfo, (),
                       (id, name, version, state, waiting_for, wait_reason, join_error,
-                       uptime_seconds, gossip, http, loaded_ratio))
+                       uptime_seconds, gossip, http, loaded_ratio, progress))
 
 /// The number of cluster members in each state.
 struct MemberCounts {

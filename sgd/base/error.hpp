@@ -112,13 +112,4 @@ class UnreadableRows : public std::runtime_error {
 /// An empty function means that the operation is never cancelled.
 using CancelCheck = std::function<bool()>;
 
-/// Counters that a loader updates and a progress display reads.
-/// Thread safety: any thread may access them, but they do not form a consistent snapshot.
-struct LoadProgress {
-  std::atomic<std::uint64_t> bytes{0};          ///< read so far, before decompression
-  std::atomic<std::uint64_t> total_bytes{0};    ///< size of the input; 0 if unknown
-  std::atomic<std::uint64_t> rows{0};           ///< parsed so far
-  std::atomic<std::uint64_t> laid_out_rows{0};  ///< shuffled into training order so far
-};
-
 }  // namespace hogwild::sgd

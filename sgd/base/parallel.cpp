@@ -2,7 +2,6 @@
 
 #include <exception>
 #include <mutex>
-#include <numeric>
 #include <system_error>
 #include <thread>
 
@@ -122,22 +121,6 @@ void parallel_for_ranges(std::size_t size, std::size_t step, unsigned threads,
                          const std::function<void(std::size_t, std::size_t)>& work) {
   parallel_for((size + step - 1) / step, threads,
                [&](std::size_t task) { work(task * step, std::min(size, (task + 1) * step)); });
-}
-
-void parallel_partial_sum(std::span<std::uint64_t> values, unsigned threads) {
-  // Each thread takes one range, and starts from the total of the earlier ranges.
-  const std::size_t step = std::max(kCheapItemsPerTask, values.size() / threads + 1);
-  std::uint64_t* const data = values.data();
-  auto offsets =
-      parallel_map_ranges(values.size(), step, threads, [&](std::size_t first, std::size_t last) {
-        return last < values.size() ? std::reduce(data + first, data + last) : 0;
-      });
-  std::partial_sum(offsets.begin(), offsets.end(), offsets.begin());
-
-  parallel_for_ranges(values.size(), step, threads, [&](std::size_t first, std::size_t last) {
-    if (first > 0) data[first] += offsets[first / step - 1];
-    std::partial_sum(data + first, data + last, data + first);
-  });
 }
 
 bool OrderedTicket::wait() const {

@@ -52,9 +52,6 @@ void parallel_for_items(std::size_t size, unsigned threads, const Work& work) {
   });
 }
 
-/// Replaces each of `values` by the sum of all values up to it, on up to `threads` threads.
-void parallel_partial_sum(std::span<std::uint64_t> values, unsigned threads);
-
 /// A work item's ticket for the ordered critical section of parallel_for_ordered().
 ///
 /// From wait() until its work ends, the holder has exclusive access to state that all items share.

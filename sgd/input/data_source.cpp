@@ -177,7 +177,8 @@ std::vector<std::string> list_source_files(const std::string& text) {
 Result<std::unique_ptr<Source>> open_source(const DataSource& input, const SourceOptions& options) {
   switch (input.kind) {
     case Kind::kSvmlight:
-      return open_svmlight(list_files(input.path), options.is_divided);
+      return open_svmlight(list_files(input.path), options.is_divided, parse_svmlight_lines,
+                           options.storage);
     case Kind::kTableOrText:
       return open_table(input.path, *input.format, options);
     case Kind::kRowFile:

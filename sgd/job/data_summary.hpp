@@ -87,11 +87,12 @@ struct DataSummary {
 void code(Codec& codec, DataSummary& summary);
 
 /// Returns the statistics of `rows`, without fingerprints, segments and ranges; see
-/// summarize_columns() for `share`. Classes that only the held-out rows of their batches have are
-/// listed too, because the model needs an output for each. Fails at the first label that does not
-/// suit `kind`, and at an invalid weight.
+/// summarize_columns() for `share` and `progress`. Classes that only the held-out rows of their
+/// batches have are listed too, because the model needs an output for each. Fails at the first
+/// label that does not suit `kind`, and at an invalid weight.
 [[nodiscard]] Result<DataSummary> summarize_rows(const RowSelection& rows, LabelKind kind,
-                                                 unsigned threads, double share = 1.0);
+                                                 unsigned threads, double share = 1.0,
+                                                 ProgressMeter* progress = nullptr);
 
 /// Checks that all classes in `labels` are among the ascending `declared` ones, if there are any.
 [[nodiscard]] std::expected<void, std::string> validate_declared_labels(

@@ -162,10 +162,15 @@ std::uint64_t estimate_finish_bytes(const RunSpec& spec, Finish finish, bool is_
   // FeatureInfo needs no room here, because it is built only after the solver has freed its memory.
   const std::uint64_t name_bytes = is_cluster ? 2 * spec.feature_names->size_bytes() : 0;
 
-  // Add the solver itself and the state of SGD.
-  const std::uint64_t bytes_per_parameter = message_bytes + prior_bytes + tuning_bytes;
+  // SGD leaves its sums (4 bytes), which give the first weights (8), and a thread sums a pass (12).
+  // The UpdateRule and the penalty groups have up to six numbers per feature. Writing the model
+  // needs no room here, because it begins only after the solver has freed its memory.
+  constexpr std::uint64_t kSgdBytesPerParameter = 24;
+  constexpr std::uint64_t kBytesPerFeature = 24;
+  const std::uint64_t bytes_per_parameter =
+      message_bytes + prior_bytes + tuning_bytes + kSgdBytesPerParameter;
   return estimate_solver_bytes(problem) + bytes_per_parameter * size.parameters() +
-         estimate_learner_bytes({spec.layout()}, /*threads=*/1) + name_bytes;
+         kBytesPerFeature * size.features + name_bytes;
 }
 
 std::string describe_finish(const RunSpec& spec, const Solution& solution) {

@@ -106,7 +106,9 @@ Result<std::optional<std::vector<ClassCount>>> count_classes(const RowSelection&
 /// a row with a short exposure has a very noisy rate.
 ValueSketch sketch_targets(const RowSelection& rows, std::span<const ClassCount> classes,
                            LabelKind kind, unsigned threads) {
-  const auto sketch_range = [&](std::size_t first, std::size_t last) {
+  constexpr std::size_t kMaxPooledValues = 1U << 19U;  // 8 MiB
+  ValueSketch targets;
+  const auto add_range = [&](std::size_t first, std::size_t last, OrderedTicket& turn) {
     ValueSketch part;
     rows.for_each_row_in(first, last, [&](const RowBatch& batch, std::size_t row, std::uint64_t) {
       const double sample_weight = batch.row_weight(row);
@@ -116,17 +118,19 @@ ValueSketch sketch_targets(const RowSelection& rows, std::span<const ClassCount>
     if (last - first < rows.row_count()) {
       part = compress_values(std::move(part), 2 * kTargetResolution);
     }
-    return part;
+
+    if (!turn.wait()) return Result<void>();
+    if (targets.size() + part.size() > kMaxPooledValues) {
+      targets = compress_values(std::move(targets), 2 * kTargetResolution);
+    }
+    targets.insert(targets.end(), part.begin(), part.end());
+    return Result<void>();
   };
 
-  ValueSketch targets;
   if (!classes.empty() && !rows.has_weights()) {
     for (const ClassCount& count : classes) targets.push_back({count.label, count.weight});
   } else {
-    for (const ValueSketch& part :
-         parallel_map_ranges(rows.row_count(), kCheapItemsPerTask, threads, sketch_range)) {
-      targets.insert(targets.end(), part.begin(), part.end());
-    }
+    parallel_for_ranges_ordered(rows.row_count(), kCheapItemsPerTask, threads, add_range).value();
   }
 
   // Rescale the weights of the sketch, so that they add up to the number of rows.
@@ -170,11 +174,11 @@ Result<LabelSummary> summarize_labels(const RowSelection& rows, LabelKind kind, 
 }  // namespace
 
 Result<DataSummary> summarize_rows(const RowSelection& rows, LabelKind kind, unsigned threads,
-                                   double share) {
+                                   double share, ProgressMeter* progress) {
   auto labels = summarize_labels(rows, kind, threads);
   if (!labels) return std::unexpected(labels.error());
   DataSummary summary{
-      .columns = summarize_columns(rows, threads, share),
+      .columns = summarize_columns(rows, threads, share, progress),
       .labels = std::move(*labels),
       .array_columns = rows.batches().empty() ? 0 : rows.batches().front().array_columns};
   if (!rows.has_groups()) return summary;

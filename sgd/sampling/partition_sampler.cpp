@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cassert>
+#include <functional>
 #include <map>
 #include <numeric>
 #include <set>
@@ -113,12 +114,12 @@ void PartitionSampler::limit_lead(double rows) {
 
 // The member that is furthest behind is never ahead of the mean, so some member can always go on.
 bool PartitionSampler::has_due_block() const {
-  if (queued_.empty()) return false;
+  if (queued_blocks_ == 0) return false;
   if (!max_lead_blocks_) return true;
 
   // Compare the cluster's trained blocks with the number it would have at this member's pace.
   const double taken_fraction =
-      1 - static_cast<double>(queued_.size()) / static_cast<double>(scheduled_blocks_);
+      1 - static_cast<double>(queued_blocks_) / static_cast<double>(scheduled_blocks_);
   return taken_fraction * static_cast<double>(block_count()) <=
          static_cast<double>(progress_->blocks) + *max_lead_blocks_;
 }
@@ -213,10 +214,11 @@ void PartitionSampler::schedule_blocks(const MemberKeys& members) {
   queue_blocks(owned, epoch_seed);
 }
 
-void PartitionSampler::set_rows_in_memory(double rows) {
-  const double share = std::min(1.0, rows / static_cast<double>(rows_));
-  const double segments = share * static_cast<double>(slots_.size());
-  segments_in_memory_ = static_cast<std::uint32_t>(std::max(1.0, segments));
+void PartitionSampler::limit_memory(double memory_bytes, double total_bytes) {
+  const auto segments = static_cast<double>(slots_.size());
+  const double bytes_per_segment = std::min(kStreamBytes, total_bytes / segments);
+  max_mixed_segments_ =
+      static_cast<std::size_t>(std::clamp(memory_bytes / bytes_per_segment, 1.0, segments));
 }
 
 /// Returns the number of groups in which this member visits its partitions.
@@ -226,12 +228,10 @@ void PartitionSampler::set_rows_in_memory(double rows) {
 /// Shuffled rows need no mixing, so each of their partitions is a group of its own.
 std::size_t PartitionSampler::count_groups(std::size_t owned_partitions) const {
   if (is_shuffled_) return owned_partitions;
-
-  const std::size_t needed = (owned_partitions + segments_in_memory_ - 1) / segments_in_memory_;
-  return std::max<std::size_t>(1, std::min(needed, owned_partitions / kMinMixedSegments));
+  return (owned_partitions + max_mixed_segments_ - 1) / max_mixed_segments_;
 }
 
-/// Replaces queued_ by the blocks of the `owned` partitions,
+/// Replaces the queued blocks by the blocks of the `owned` partitions,
 /// which are keyed by their order in this epoch.
 ///
 /// The partitions are dealt into groups. The groups are visited one after another, and the blocks
@@ -240,34 +240,59 @@ void PartitionSampler::queue_blocks(const std::map<std::uint64_t, const Slot*>& 
                                     std::uint64_t epoch_seed) {
   const std::size_t groups = count_groups(owned.size());
   // A single partition starts at a random block, or it would have the same order in every epoch.
-  const std::uint64_t rotation = owned.size() == 1 ? mix64(epoch_seed) / 2 : 0;
+  rotation_ = owned.size() == 1 ? mix64(epoch_seed) / 2 : 0;
 
-  // Spread the blocks of each partition of group g evenly over the positions [g, g + 1).
-  std::vector<std::pair<double, std::uint64_t>> schedule;  // Pairs of (position, block).
+  cursors_.clear();
+  requeued_.clear();
+  queued_blocks_ = 0;
   std::size_t dealt = 0;
   for (const auto& [key, slot] : owned) {
-    const auto group = static_cast<double>(dealt++ % groups);
-    const double offset = static_cast<double>(mix64(key)) * 0x1p-64;  // Random, from 0 to 1.
-    const std::uint64_t blocks = slot->end_block - slot->first_block;
-    for (std::uint64_t block = 0; block < blocks; ++block) {
-      const double position =
-          group + (static_cast<double>(block) + offset) / static_cast<double>(blocks);
-      schedule.emplace_back(position, slot->first_block + (block + rotation) % blocks);
-    }
+    push_cursor({.slot = static_cast<std::size_t>(slot - slots_.data()),
+                 .group = static_cast<double>(dealt % groups),
+                 .offset = static_cast<double>(mix64(key)) * 0x1p-64});
+    queued_blocks_ += slot->end_block - slot->first_block;
+    ++dealt;
+  }
+  scheduled_blocks_ = std::max<std::size_t>(1, queued_blocks_);
+}
+
+/// Queues `cursor`, unless it has passed all of its blocks. The blocks of each partition of group g
+/// are spread evenly over the positions [g, g + 1).
+void PartitionSampler::push_cursor(Cursor cursor) {
+  const std::uint64_t blocks = slots_[cursor.slot].end_block - slots_[cursor.slot].first_block;
+  if (cursor.step == blocks) return;
+
+  cursor.position = cursor.group + (static_cast<double>(cursor.step) + cursor.offset) /
+                                       static_cast<double>(blocks);
+  cursors_.push_back(cursor);
+  std::push_heap(cursors_.begin(), cursors_.end(), std::greater());
+}
+
+/// Removes and returns the next queued block. REQUIRES: queued_blocks_ > 0.
+std::uint64_t PartitionSampler::pop_block() {
+  --queued_blocks_;
+  if (!requeued_.empty()) {
+    const std::uint64_t block = requeued_.back();
+    requeued_.pop_back();
+    return block;
   }
 
-  // Sort in descending order, because next() pops from the back.
-  std::ranges::sort(schedule, std::ranges::greater{});
-  queued_.clear();
-  for (const auto& [position, block] : schedule) queued_.push_back(block);
-  scheduled_blocks_ = std::max<std::size_t>(1, queued_.size());
+  std::pop_heap(cursors_.begin(), cursors_.end(), std::greater());
+  Cursor cursor = cursors_.back();
+  cursors_.pop_back();
+
+  const Slot& slot = slots_[cursor.slot];
+  const std::uint64_t block =
+      slot.first_block + (cursor.step + rotation_) % (slot.end_block - slot.first_block);
+  ++cursor.step;
+  push_cursor(cursor);
+  return block;
 }
 
 std::optional<RowRange> PartitionSampler::next(const BlockCounts& counts) {
   const std::uint64_t rows_per_block = BlockSampler::rows_per_block(rows_);
   while (has_due_block()) {
-    const std::uint64_t block = queued_.back();
-    queued_.pop_back();
+    const std::uint64_t block = pop_block();
     const Slot& slot = *std::ranges::upper_bound(slots_, block, {}, &Slot::end_block);
     if (!slot.is_owned || is_taken_[block] || counts.is_trained(progress_->epoch, block)) continue;
 
@@ -292,7 +317,8 @@ void PartitionSampler::requeue(std::span<const RowRange> rows) {
     // A block of an earlier epoch is no longer needed.
     if (taken->epoch == progress_->epoch) {
       is_taken_[taken->block] = false;
-      queued_.push_back(taken->block);
+      requeued_.push_back(taken->block);
+      ++queued_blocks_;
     }
     taken = taken_.erase(taken);
     rows = rows.first(rows.size() - 1);

@@ -52,8 +52,9 @@ class PartitionSampler {
   /// The time added to kStallTimeout per row of the largest partition, if the data are text. A
   /// worker may read 32 partitions, at about 200,000 rows per second, before it reports any work.
   static constexpr std::chrono::microseconds kReadTimePerRow{160};
-  /// The number of segments whose rows are mixed even if they do not fit into memory.
-  static constexpr std::uint32_t kMinMixedSegments = 64;
+  /// The cache that a segment needs while it is read from the disk: the kernel reads ahead in each
+  /// of its arrays, usually by up to a megabyte.
+  static constexpr double kStreamBytes = 4 << 20;
 
   /// Creates a sampler for the member with the unique key `self`, which holds `shard`, if any.
   /// `is_shuffled` is true if each partition is a random sample of the rows. `seed` determines the
@@ -66,9 +67,9 @@ class PartitionSampler {
   /// the fraction of the epoch that the cluster will have finished after `rows` more rows.
   /// REQUIRES: this member can read only one partition.
   void limit_lead(double rows);
-  /// Declares that `rows` rows fit into memory. The sampler then mixes as many segments at a time
-  /// as have about that many rows. Call it before update().
-  void set_rows_in_memory(double rows);
+  /// Declares that there are `memory_bytes` for rows, which take `total_bytes` in all. The sampler
+  /// then mixes as many segments at a time as fit, whole or as streams. Call it before update().
+  void limit_memory(double memory_bytes, double total_bytes);
 
   /// Reassigns the partitions to members if the members changed, a new epoch began
   /// or training has stalled. `readers` are the members that can read these rows, including this
@@ -101,6 +102,16 @@ class PartitionSampler {
     bool is_readable = false;
     bool is_owned = false;
   };
+  /// The next block of one owned partition. The cursor with the least position is served first.
+  struct Cursor {
+    double position = 0;
+    std::size_t slot = 0;
+    std::uint64_t step = 0;  ///< The number of blocks that it has passed.
+    double group = 0;
+    double offset = 0;  ///< Random, from 0 to 1.
+
+    friend auto operator<=>(const Cursor&, const Cursor&) = default;
+  };
   struct TakenBlock {
     std::uint64_t epoch = 0;
     std::uint64_t block = 0;
@@ -111,16 +122,18 @@ class PartitionSampler {
   [[nodiscard]] std::uint64_t block_count() const { return slots_.back().end_block; }
   /// Returns true if a block is queued, and limit_lead() allows this member to take it.
   [[nodiscard]] bool has_due_block() const;
-  /// Assigns the partitions to `members`, and fills queued_ with this member's blocks.
+  /// Assigns the partitions to `members`, and queues this member's blocks.
   void schedule_blocks(const MemberKeys& members);
   [[nodiscard]] std::size_t count_groups(std::size_t owned_partitions) const;
   void queue_blocks(const std::map<std::uint64_t, const Slot*>& owned, std::uint64_t epoch_seed);
+  void push_cursor(Cursor cursor);
+  [[nodiscard]] std::uint64_t pop_block();
 
   // Fixed before the first update().
   std::vector<Partition> partitions_;
   std::uint64_t rows_;
   bool is_shuffled_;
-  std::uint32_t segments_in_memory_ = 1;
+  std::size_t max_mixed_segments_ = partitions_.size();
   std::uint64_t seed_;
   std::uint64_t self_key_;
   std::chrono::microseconds stall_timeout_ = kStallTimeout;
@@ -128,13 +141,16 @@ class PartitionSampler {
   std::vector<Slot> slots_;
   MemberKeys members_;
   std::optional<double> max_lead_blocks_;
-  std::size_t scheduled_blocks_ = 0;  ///< the size of queued_ after schedule_blocks()
+  std::size_t scheduled_blocks_ = 0;  ///< the value of queued_blocks_ after schedule_blocks()
   std::optional<BlockCounts::Progress> progress_;
   Instant progress_at_{};
-  std::vector<std::uint64_t> queued_;  ///< candidate blocks; next() pops from the back
-  std::vector<bool> is_taken_;         ///< per block: next() returned it in this epoch
-  std::deque<TakenBlock> taken_;       ///< returned by next(), but not yet finished
-  std::uint64_t trained_rows_ = 0;     ///< trained rows that do not yet complete a block
+  std::size_t queued_blocks_ = 0;        ///< the candidate blocks in cursors_ and requeued_
+  std::vector<Cursor> cursors_;          ///< a heap
+  std::uint64_t rotation_ = 0;           ///< the block of its partition at which each cursor starts
+  std::vector<std::uint64_t> requeued_;  ///< served first, from the back
+  std::vector<bool> is_taken_;           ///< per block: next() returned it in this epoch
+  std::deque<TakenBlock> taken_;         ///< returned by next(), but not yet finished
+  std::uint64_t trained_rows_ = 0;       ///< trained rows that do not yet complete a block
 };
 
 }  // namespace hogwild::sgd

@@ -145,7 +145,10 @@ class TableSource final : public Source {
       // Taking a sample means reading twice, so a pipe must be copied first.
       const bool will_sample = !options_.recipe || may_extend_recipe();
       if (will_sample) {
-        if (auto copied = input_.make_seekable(options_.create_file); !copied) return copied;
+        if (auto copied = input_.make_seekable(options_.storage.create_file, options_.progress);
+            !copied) {
+          return copied;
+        }
       }
       reader_ = make_text_reader(input_, {hints.format, hints.csv, options_.recipe.get()},
                                  options_.is_divided, options_.threads);
@@ -319,6 +322,7 @@ class TableSource final : public Source {
                                   .kept_columns = options_.kept_columns};
     converter_.emplace(*recipe_, fitter_ ? fitter_->conversion_options() : given);
     keys_ = JsonKeys(converter_->list_needed_columns());
+    if (fitter_ && !options_.shard) findings().summary = fitter_->summary();
     if (options_.finds_names) names_.emplace(*recipe_);
   }
 

@@ -48,7 +48,7 @@ struct ShardRound {
 /// Says which undecided columns of a given recipe are taken up; see take_up_columns().
 enum class Extension : std::uint8_t { kNone, kDeclared, kByValues };
 
-/// How an input is to be read. Formats with numeric features need only `is_divided`.
+/// How an input is to be read. Formats with numeric features need only `is_divided` and `storage`.
 struct SourceOptions {
   /// True if each node reads only some segments. Large files are then cut into several, and the
   /// rows cannot correct a recipe, because all nodes must have the same.
@@ -61,7 +61,10 @@ struct SourceOptions {
   bool keeps_terms = false;         ///< If true, RowBatch::term_entries is filled in.
   bool finds_names = false;         ///< If true, SourceFindings::names is filled in.
   unsigned threads = 1;             ///< For fitting.
-  TempFileFactory create_file{};  ///< Stores a large pipe, which fitting must read more than once.
+  /// For a large pipe, which fitting must read more than once, and for the weights of svmlight
+  /// files.
+  StorageLimits storage{};
+  ProgressMeter* progress = nullptr;  ///< Follows the copying of a pipe.
   std::optional<std::span<const std::uint32_t>> model_features{};  ///< See ConversionOptions.
   std::optional<ShardRound> shard{};  ///< Set if the recipe is fitted together with other shards.
   Extension extension = Extension::kNone;  ///< For the training rows of an update.

@@ -11,6 +11,7 @@
 
 #include "sgd/job/defaults.hpp"
 #include "sgd/job/run_spec.hpp"
+#include "sgd/job/stages/stop_rule.hpp"
 #include "sgd/learn/metrics/history.hpp"
 
 namespace hogwild::sgd {
@@ -24,9 +25,10 @@ std::size_t max_ranges_per_epoch(std::uint64_t rows) {
   return static_cast<std::size_t>(rows / BlockSampler::rows_per_block(rows) + 3);
 }
 
-/// Returns a power of two that holds at least one epoch, and many epochs of small data.
+/// Returns a power of two that holds many epochs of small data, and otherwise one epoch or four
+/// million rows. The sums are checked whenever the queue is empty.
 std::size_t queue_capacity(std::uint64_t rows) {
-  return std::bit_ceil(std::max<std::size_t>(max_ranges_per_epoch(rows), 4096));
+  return std::bit_ceil(std::clamp<std::size_t>(max_ranges_per_epoch(rows), 4096, 16'384));
 }
 
 /// Returns the update limit of `spec` as an integer, or UINT64_MAX if there is no limit.
@@ -39,11 +41,11 @@ std::uint64_t max_updates(const RunSpec& spec) {
 
 LocalTrainer::LocalTrainer(const TrainingRows& rows, UpdateRule rule, const RunSpec& spec,
                            const Kernels& kernels, unsigned threads, WorkerSetup set_up_worker,
-                           CancelCheck is_interrupted, ClockReader read_clock)
+                           CancelCheck is_interrupted, ClockReader read_clock, ProgressMeter* meter)
     : row_count_(rows.row_count()),
       is_small_(default_epochs(rows.nonzero_count(), rows.output_count()) > kMinDefaultEpochs),
       rule_(std::move(rule)),
-      settings_(spec.settings),
+      spec_(spec),
       is_interrupted_(std::move(is_interrupted)),
       max_updates_(max_updates(spec)),
       sampler_(row_count_, settings_.seed, /*self=*/0),
@@ -53,19 +55,21 @@ LocalTrainer::LocalTrainer(const TrainingRows& rows, UpdateRule rule, const RunS
       pool_(std::in_place,
             WorkerContext{rows, rule_, *sums_, *pending_, queue_, control_, kernels, threads},
             /*on_all_exited=*/nullptr, std::move(set_up_worker)),
-      read_clock_(std::move(read_clock)) {
+      read_clock_(std::move(read_clock)),
+      meter_(meter) {
+  begin_stage(meter_, JobStage::kTraining, count_sgd_work(spec));
   sampler_.start(0, {});
 }
 
 /// Queues the rows up to the end of `epoch`, as far as the queue and the update limit allow.
 void LocalTrainer::fill_queue(std::uint64_t epoch) {
   const std::uint64_t epochs_that_fit =
-      queue_capacity(row_count_) / max_ranges_per_epoch(row_count_);
+      std::max<std::size_t>(1, queue_.capacity() / max_ranges_per_epoch(row_count_));
   const std::uint64_t last_epoch = std::min(epoch, pushed_updates_ / row_count_ + epochs_that_fit);
   const std::uint64_t end_updates =
       last_epoch <= max_updates_ / row_count_ ? last_epoch * row_count_ : max_updates_;
 
-  while (pushed_updates_ < end_updates) {
+  while (pushed_updates_ < end_updates && queue_.pushed() < queue_.capacity()) {
     auto range = *sampler_.next();
     range.count = static_cast<std::uint32_t>(
         std::min<std::uint64_t>(range.count, end_updates - pushed_updates_));
@@ -85,6 +89,9 @@ void LocalTrainer::run_workers() {
   // join() has no timeout. So another thread joins, while this one polls for a reason to stop.
   const auto ended = std::async(std::launch::async, [this] { pool_->join(); });
   for (;;) {
+    if (meter_ != nullptr) {
+      meter_->advance_to(measure_sgd_work(spec_, {pending_->merged_updates(), elapsed_s()}));
+    }
     if (should_stop()) {
       pool_->stop();
       ended.wait();
@@ -111,7 +118,8 @@ bool LocalTrainer::should_stop() const {
 }
 
 bool LocalTrainer::is_done() const {
-  return sums_->updates() >= max_updates_ || control_.has_overflowed.load() || should_stop();
+  return sums_->updates() >= max_updates_ || sums_->is_full() || control_.has_overflowed.load() ||
+         should_stop();
 }
 
 std::uint64_t LocalTrainer::next_evaluation_epoch() const {
@@ -132,7 +140,11 @@ LocalProgress LocalTrainer::train_to_next_evaluation() {
 
   LocalProgress progress{
       .train_s = elapsed_s(), .updates = sums_->updates(), .nonzeros = pool_->nonzeros()};
-  progress.has_overflowed = control_.has_overflowed.load();
+
+  // The workers stop at kMaxSum, where the sums are still exact. So it does no harm if full sums
+  // have got that far between two checks.
+  progress.are_sums_full = sums_->is_full();
+  progress.has_overflowed = control_.has_overflowed.load() && !progress.are_sums_full;
   progress.is_done = is_done();
   if (progress.is_done) pool_.reset();  // Makes room for the caller's last snapshot.
   return progress;

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <optional>
 
+#include "sgd/data/io/progress.hpp"
 #include "sgd/sampling/block_sampler.hpp"
 #include "sgd/train/worker_pool.hpp"
 
@@ -20,6 +21,7 @@ struct LocalProgress {
   bool is_done = false;        ///< True if training has ended, for any reason.
   /// True if training ended because the accumulated gradients overflowed.
   bool has_overflowed = false;
+  bool are_sums_full = false;  ///< See SharedSums::is_full().
 };
 
 /// Trains a model on one machine, with the same worker threads as a node but without a cluster.
@@ -35,7 +37,8 @@ class LocalTrainer {
   /// outlive the trainer.
   LocalTrainer(const TrainingRows& rows, UpdateRule rule, const RunSpec& spec,
                const Kernels& kernels, unsigned threads, WorkerSetup set_up_worker = {},
-               CancelCheck is_interrupted = {}, ClockReader read_clock = {});
+               CancelCheck is_interrupted = {}, ClockReader read_clock = {},
+               ProgressMeter* meter = nullptr);
 
   /// Trains until the next evaluation is due or a limit is reached, and blocks meanwhile. An
   /// evaluation is due after each epoch. For small data, which get hundreds of epochs, it is due
@@ -67,7 +70,8 @@ class LocalTrainer {
   std::uint64_t row_count_;  ///< Rows per epoch.
   bool is_small_;            ///< True if epochs are so short that only some are evaluated.
   UpdateRule rule_;
-  const RunSettings& settings_;
+  const RunSpec& spec_;
+  const RunSettings& settings_ = spec_.settings;
   CancelCheck is_interrupted_;  ///< May be empty.
   std::uint64_t max_updates_;
   BlockSampler sampler_;
@@ -78,6 +82,7 @@ class LocalTrainer {
   std::uint64_t pushed_updates_ = 0;
   std::optional<WorkerPool> pool_;
   ClockReader read_clock_;
+  ProgressMeter* meter_;  ///< May be null.
   Instant started_at_ = read_clock_ ? read_clock_() : Instant();
 };
 

@@ -76,6 +76,7 @@ class Training {
     observer_.on_evaluation(history);
 
     stop_reason_ = find_stop_reason(spec_, {progress.updates, trainer_.elapsed_s()}, history);
+    if (!stop_reason_ && progress.are_sums_full) stop_reason_ = StopReason::kSumLimit;
   }
 
   /// Runs the final evaluation, which includes the exact finish.
@@ -85,10 +86,11 @@ class Training {
         .sums = trained_.state.sums,
         .skips_finish = is_interrupted_(),
         .lacks_memory = resources_.memory_bytes < estimate_finish_bytes(spec_)};
-    const EvaluationOptions options{
-        .resources = {resources_.threads, resources_.instructions, is_interrupted_},
-        .is_out_of_time = [this] { return trainer_.is_out_of_time(); },
-        .on_pass = [this](std::uint64_t pass) { observer_.on_pass(pass); }};
+    const EvaluationOptions options{.resources = {.threads = resources_.threads,
+                                                  .instruction_set = resources_.instructions,
+                                                  .is_cancelled = is_interrupted_,
+                                                  .progress = resources_.progress},
+                                    .is_out_of_time = [this] { return trainer_.is_out_of_time(); }};
 
     // Without training rows, finish_training() makes no pass over them, not even for the metrics.
     JobRows rows = rows_;
@@ -113,7 +115,8 @@ class Training {
                         choose_worker_count(*rows_.train, spec_, /*nodes=*/1, resources_.threads),
                         resources_.set_up_worker,
                         is_interrupted_,
-                        resources_.read_clock};
+                        resources_.read_clock,
+                        resources_.progress};
   /// SumsSnapshot::scalars at the last evaluation.
   std::vector<std::int64_t> scalars_ = std::vector<std::int64_t>(spec_.layout().scalar_count());
   std::optional<StopReason> stop_reason_;

@@ -42,8 +42,6 @@ class TrainingObserver {
   [[nodiscard]] virtual Interrupt check_interrupt() const { return Interrupt::kNone; }
   /// Is called after each evaluation, with all evaluations so far.
   virtual void on_evaluation(std::span<const HistoryPoint> /*history*/) {}
-  /// Is called before each exact pass, which are numbered from 1.
-  virtual void on_pass(std::uint64_t /*pass*/) {}
   /// Is called while `error` is being handled. If it returns, check_interrupt() must interrupt.
   virtual void on_failure(const std::exception& /*error*/) { throw; }
 };
@@ -55,6 +53,7 @@ struct TrainingResources {
   WorkerSetup set_up_worker{};
   std::uint64_t memory_bytes = UINT64_MAX;  ///< The exact finish is skipped if it needs more.
   ClockReader read_clock{};                 ///< For --max-time, and for the times in the history.
+  ProgressMeter* progress = nullptr;
 };
 
 /// The result of train().

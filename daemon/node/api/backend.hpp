@@ -162,7 +162,6 @@ class NodeBackend final : public http::Backend {
   [[nodiscard]] http::NodeState state() const;
   [[nodiscard]] std::optional<http::RoundsInfo> rounds_info() const;
   [[nodiscard]] http::RunOverview run_overview() const;
-  [[nodiscard]] std::optional<double> majority_accuracy() const;
   [[nodiscard]] http::TrainingInfo training() const;
   [[nodiscard]] http::ClusterInfo cluster() const;
   void add_membership_metrics(http::MetricsWriter& out) const;
@@ -189,9 +188,6 @@ class NodeBackend final : public http::Backend {
   /// Counts the member events, indexed by their type, up to kLeft.
   LabeledCounts member_changes_{{"joined", 0}, {"suspect", 0},  {"refuted", 0},
                                 {"failed", 0}, {"returned", 0}, {"left", 0}};
-
-  /// Caches the encoding key of the loaded data, and the share of their largest test class.
-  mutable std::pair<std::uint64_t, double> majority_accuracy_{0, 0.0};
   std::size_t published_points_ = 0;  ///< History points already sent.
   sgd::PeerId published_coordinator_ = 0;
   std::shared_ptr<CachedModel> cached_model_;  ///< The model that serves predictions.

@@ -7,7 +7,6 @@
 #include <set>
 #include <string_view>
 
-#include "daemon/log/load_display.hpp"
 #include "daemon/net/addresses.hpp"
 #include "daemon/node/api/backend.hpp"
 #include "daemon/os/clocks.hpp"
@@ -139,23 +138,6 @@ http::NodeState NodeBackend::state() const {
   return run.joined() == nullptr ? State::kWaiting : State::kFollowing;
 }
 
-// Returns the test accuracy of always predicting the largest class. The result is cached, because
-// computing it scans the test labels on the network thread.
-std::optional<double> NodeBackend::majority_accuracy() const {
-  const auto data = services_.loader.loaded();
-  if (!data || !data->test || data->test->labels().is_multilabel()) return std::nullopt;
-  if (sgd::is_regression(context_.run().spec()->settings.loss)) return std::nullopt;
-  // Test rows that are spread over many segments have no labels in one place.
-  if (data->test->labels().row_count() == 0) return std::nullopt;
-
-  auto& [cached_key, cached_accuracy] = majority_accuracy_;
-  if (cached_key != data->description.encoding_key) {
-    cached_accuracy = data->test->labels().majority_fraction();
-    cached_key = data->description.encoding_key;
-  }
-  return cached_accuracy;
-}
-
 // Returns the progress and the speed of the run, the quality of its model, and how it ends. An
 // update is one processed training row.
 http::TrainingInfo NodeBackend::training() const {
@@ -177,7 +159,9 @@ http::TrainingInfo NodeBackend::training() const {
   }
   training.sampling = to_sampling_info(*run.replica());
 
-  training.majority_accuracy = majority_accuracy();
+  if (const auto& data = services_.loader.loaded()) {
+    training.majority_accuracy = data->majority_accuracy;
+  }
   fill_latest_quality(run, training);
 
   training.finishing = describe_finishing(run);
@@ -275,7 +259,9 @@ http::NodeInfo NodeBackend::node_info() const {
     info.wait_reason = wait->reason;
     info.join_error = wait->join_error;
   }
-  if (services_.loader.is_loading()) info.loaded_ratio = loaded_ratio(services_.loader.progress());
+
+  info.progress = services_.progress_monitor.observe();
+  if (info.progress && info.progress->total_bytes) info.loaded_ratio = info.progress->done_ratio;
   return info;
 }
 

@@ -35,6 +35,7 @@
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/process.hpp"
 #include "daemon/os/task.hpp"
+#include "sgd/data/io/progress.hpp"
 
 namespace hogwild::daemon {
 
@@ -65,6 +66,7 @@ struct NodeContext {
   bool is_closed = false;                ///< True after shutdown. Scheduled actions no longer run.
   /// True once reductions should make no exact pass and load no rows. Any thread may read it.
   std::atomic<bool> cancels_finish{false};
+  sgd::ProgressMeter reduce_progress{};  ///< Follows this node's part of the latest reduction.
 
   // Five threads, so that a long evaluation or a slow disk delays no joiner and no prediction.
   boost::asio::thread_pool background{1};       ///< Evaluates and writes the model.

@@ -9,7 +9,6 @@
 
 #include "daemon/load/joiner_options.hpp"
 #include "daemon/log/console.hpp"
-#include "daemon/log/load_display.hpp"
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/memory_limits.hpp"
 #include "daemon/os/messages.hpp"
@@ -19,10 +18,6 @@
 namespace hogwild::daemon {
 namespace {
 
-using std::chrono::seconds;
-
-/// The interval between log lines about a slow load.
-constexpr seconds kProgressLogInterval{3};
 /// The number of invalid downloads after which the node gives up.
 constexpr std::uint32_t kMaxBadDownloads = 5;
 constexpr std::array kSplits = {sgd::DataSplit::kTrain, sgd::DataSplit::kTest};
@@ -91,7 +86,6 @@ void DataLoader::start_loading(LoadStep step) {
 void DataLoader::run_next_step() {
   if (is_loading() || steps_.empty()) return;
   loading_since_ = Clock::now();
-  log_progress(*loading_since_);
 
   load_thread_ = std::jthread([this, step = std::move(steps_.front())] {
     const auto load = [&]() -> DataResult<TrainingData> {
@@ -106,25 +100,26 @@ void DataLoader::run_next_step() {
   steps_.pop_front();
 }
 
-// Logs the progress periodically, until the load that began at `start` has ended.
-void DataLoader::log_progress(Instant start) {
-  context_.schedule(kProgressLogInterval, [this, start] {
-    if (loading_since_ != start) return;
-    const double seconds = sgd::seconds_between(start, Clock::now());
-    context_.log.event(LogLevel::kEvaluations, "data_loading",
-                       {{"bytes", progress_.bytes.load()},
-                        {"total_bytes", progress_.total_bytes.load()},
-                        {"percent", format_percent_loaded(progress_)},
-                        {"rows", progress_.rows.load()},
-                        {"seconds", seconds}});
-    log_progress(start);
-  });
-}
-
 void DataLoader::reject_data(const DataFailure& failure) {
   if (is_failure(context_.exit_code)) return;  // The first failure has been reported.
   context_.log.log_sensitive(LogLevel::kMinimal, "data_unusable", "reason", failure.message);
   context_.leave(failure.exit_code, redact_data_failure(failure));
+}
+
+void DataLoader::log_note(const SensitiveText& note) {
+  // A user who watches the progress display gets plain sentences in place of log lines.
+  if (!context_.options.log.is_watched) {
+    context_.log.log_sensitive(LogLevel::kEvaluations, "raw_data", "note", note);
+  } else if (context_.options.log.level > 0) {
+    // On a terminal, the note overwrites the live status line.
+    if (terminal_width(STDOUT_FILENO)) redraw_line(stdout);
+    print_prose(stdout, note.text);
+    std::fflush(stdout);  // Another process prints the summary, which must come last.
+  }
+}
+
+void DataLoader::log_posted_notes(bool with_previews) {
+  for (const std::string& note : progress_.take_notes(with_previews)) log_note(note);
 }
 
 // Tells the user how the data were interpreted, and what looks wrong about them.
@@ -134,17 +129,8 @@ void DataLoader::log_notes(const TrainingData& data) {
     context_.log.log_sensitive(LogLevel::kMembership, "data_warning", "reason", warning);
   }
 
-  for (const SensitiveText& note : data.notes) {
-    // A user who watches the progress display gets plain sentences in place of log lines.
-    if (!context_.options.log.is_watched) {
-      context_.log.log_sensitive(LogLevel::kEvaluations, "raw_data", "note", note);
-    } else if (context_.options.log.level > 0) {
-      // On a terminal, the note overwrites the live status line.
-      if (terminal_width(STDOUT_FILENO)) redraw_line(stdout);
-      print_prose(stdout, note.text);
-      std::fflush(stdout);  // Another process prints the summary, which must come last.
-    }
-  }
+  for (const SensitiveText& note : data.notes) log_note(note);
+  log_posted_notes(/*with_previews=*/false);
 
   if (!data.feature_warning.text.empty()) {
     context_.log.log_sensitive(LogLevel::kMinimal, "features_badly_scaled", "reason",
@@ -219,7 +205,12 @@ void DataLoader::run_statistics_pass(const sgd::command::ComputeStatistics& comm
 
 void DataLoader::read(const std::vector<std::uint32_t>& segments) {
   context_.log.event(LogLevel::kMembership, "segments_taken", {{"count", segments.size()}});
-  start_loading([segments](RowLoader& rows) { return rows.read_ahead(segments); });
+  const auto has_rows = [](const sgd::Peer& peer) {
+    return peer.heartbeat.rows != sgd::RowState::kNone;
+  };
+  const std::size_t readers = 1 + context_.run().peers().filter(has_rows).size();
+  start_loading(
+      [segments, readers](RowLoader& rows) { return rows.read_ahead(segments, readers); });
 }
 
 void DataLoader::encode_rows() {
@@ -292,6 +283,7 @@ void DataLoader::store_chunk(sgd::FetchedRows chunk) {
   const auto& download = downloads_[static_cast<std::size_t>(split)];
   if (!download || !download->file) return;
 
+  for (const sgd::Bytes& bytes : chunk.chunks) fetched_bytes_ += bytes.size();
   const bool is_last = chunk.is_last;
   context_.run_on(
       context_.disk_thread,

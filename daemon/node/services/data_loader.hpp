@@ -46,6 +46,8 @@ class DataLoader {
   void exchange_rows();
   /// Writes a downloaded chunk to disk in the background. Loads the data once all chunks are there.
   void store_chunk(sgd::FetchedRows chunk);
+  /// Logs the notes that have arisen within a step; see sgd::ProgressMeter::take_notes().
+  void log_posted_notes(bool with_previews);
 
   [[nodiscard]] const JobInputs& inputs() const { return inputs_; }
   /// Returns the data, or null if nothing is loaded yet.
@@ -57,8 +59,10 @@ class DataLoader {
   [[nodiscard]] bool is_loading() const { return loading_since_.has_value(); }
   /// Returns true while this node waits for a download before it can train.
   [[nodiscard]] bool is_fetching() const;
+  /// Returns the bytes of rows that this node has downloaded.
+  [[nodiscard]] std::uint64_t fetched_bytes() const { return fetched_bytes_; }
   /// Returns the progress counters of loading, which any thread may read.
-  [[nodiscard]] const sgd::LoadProgress& progress() const { return progress_; }
+  [[nodiscard]] const sgd::ProgressMeter& progress() const { return progress_; }
   /// Returns the monitor of this node's reads.
   [[nodiscard]] const ReadMonitor& read_monitor() const { return read_monitor_; }
 
@@ -68,8 +72,8 @@ class DataLoader {
   /// Runs `step` on the loader thread after all earlier steps, and then on_loaded().
   void start_loading(LoadStep step);
   void run_next_step();
-  void log_progress(Instant start);
   void on_loaded(DataResult<TrainingData> loaded);
+  void log_note(const SensitiveText& note);
   void log_notes(const TrainingData& data);
   void log_training_rows(const TrainingData& data, double load_s);
   void offer(sgd::DataSplit split, const sgd::TrainingRows& rows);
@@ -95,13 +99,14 @@ class DataLoader {
   JobInputs inputs_;
   ReadMonitor read_monitor_{context_};
   std::shared_ptr<const TrainingData> data_;
-  sgd::LoadProgress progress_;     ///< Written by the loader thread.
+  sgd::ProgressMeter progress_;    ///< Written by the loader thread.
   std::optional<RowLoader> rows_;  ///< Only the loader thread uses it, after load().
   std::deque<std::function<DataResult<void>()>> steps_;  ///< The steps that have not started yet.
   std::jthread load_thread_;
   std::optional<Instant> loading_since_;
   std::array<std::optional<SplitDownload>, 2> downloads_;  ///< Indexed by split: train, test.
   Instant downloads_began_at_;
+  std::uint64_t fetched_bytes_ = 0;
   std::uint32_t bad_downloads_ = 0;  ///< How often downloaded data were invalid.
   sgd::RunId downloads_run_ = 0;     ///< The run that `downloads_` belong to.
 };

@@ -10,6 +10,7 @@
 //   TimelineRecorder  records the throughput of each member, and the changes of the cluster
 //   RunResults        exports the model, writes the reports, and uploads them
 //   WaitMonitor       explains and logs why the node is not training yet
+//   ProgressMonitor   logs how far a long stage is
 //
 // In a typical run, DataLoader loads the rows, and the node creates or joins a run. Trainer works
 // until the run stops, while Checkpointer saves the state periodically. Finally, RunResults writes
@@ -22,6 +23,7 @@
 #include "daemon/node/context/transport.hpp"
 #include "daemon/node/services/checkpoints.hpp"
 #include "daemon/node/services/data_loader.hpp"
+#include "daemon/node/services/progress_monitor.hpp"
 #include "daemon/node/services/results.hpp"
 #include "daemon/node/services/timeline_recorder.hpp"
 #include "daemon/node/services/trainer.hpp"
@@ -36,6 +38,7 @@ struct NodeServices {
   SeedJoiner seeds{context, transport};
   AddressMonitor address_monitor{context};
   DataLoader loader;
+  ProgressMonitor progress_monitor{context, loader};
   WaitMonitor wait_monitor{context, seeds, loader};
   Trainer trainer{context, transport};
   Checkpointer checkpointer{context};

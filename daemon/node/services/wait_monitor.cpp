@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 
-#include "daemon/log/load_display.hpp"
 #include "daemon/net/addresses.hpp"
 #include "daemon/os/clocks.hpp"
 #include "daemon/os/version.hpp"
@@ -85,9 +84,7 @@ std::optional<WaitStatus> WaitMonitor::status() const {
     return WaitStatus{Reason::kFile, "a training file; " + *file};
   }
   if (run.joined() == nullptr && loader_.is_loading()) {
-    const std::string percent = format_percent_loaded(loader_.progress());
-    return WaitStatus{Reason::kLoading,
-                      percent.empty() ? "its data" : "its data (" + percent + " % read)"};
+    return WaitStatus{Reason::kLoading, "its data"};
   }
 
   if (!run.wait()) return std::nullopt;
@@ -115,11 +112,11 @@ bool WaitMonitor::is_joining() const {
 // does not time out. A thread that hangs on a dead mount or an empty pipe does neither.
 void WaitMonitor::report_progress(Instant now) {
   const auto cpu_time = cpu_time_of_other_threads();
-  const std::uint64_t bytes = loader_.progress().bytes.load();
+  const std::uint64_t loaded = loader_.progress().read().done;
   const bool has_computed = cpu_time - cpu_time_ >= kMinBusyTime;
-  const bool has_read = bytes != bytes_read_ || loader_.read_monitor().has_seen_progress();
+  const bool has_read = loaded != loaded_ || loader_.read_monitor().has_seen_progress();
   cpu_time_ = cpu_time;
-  bytes_read_ = bytes;
+  loaded_ = loaded;
 
   const bool has_work = loader_.is_loading() || context_.run_status().has_background_work;
   if (has_read || (has_computed && has_work)) context_.run().note_progress(now);
@@ -173,7 +170,7 @@ void WaitMonitor::log_wait_if_due(Instant now) {
                                   now - context_.started_at < context_.options.join_warning_delay;
   if (is_in_grace_period) return;
 
-  // The loading percentage changes constantly, and DataLoader logs it separately.
+  // While the node loads, ProgressMonitor logs its progress instead.
   const bool has_changed = wait->text != logged_text_ && !loader_.is_loading();
   if (!has_changed && now - logged_at_ < kWaitLogInterval) return;
 

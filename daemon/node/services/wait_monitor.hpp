@@ -52,7 +52,7 @@ class WaitMonitor {
   const SeedJoiner& seeds_;
   const DataLoader& loader_;
   std::chrono::nanoseconds cpu_time_{};  ///< The CPU time of the other threads at the last poll.
-  std::uint64_t bytes_read_ = 0;         ///< The progress of the loader at the last poll.
+  std::uint64_t loaded_ = 0;             ///< The progress of the loader at the last poll.
   std::string logged_text_;
   Instant logged_at_{};
 };

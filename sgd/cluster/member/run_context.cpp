@@ -246,6 +246,7 @@ void RunContext::check_overflow(Instant now, RunOutbox& out) {
                                          " is too large; scale this feature down"}});
     request_stop(StopReason::kOverflow, now, out);
   }
+  if (sums.is_full()) request_stop(StopReason::kSumLimit, now, out);
 
   // Stop well before the update count grows too large for the messages that carry it.
   if (sums.updates() > ByteReader::kMaxCounter / 2) request_stop(StopReason::kOverflow, now, out);

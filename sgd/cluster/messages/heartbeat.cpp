@@ -48,7 +48,7 @@ void code(Codec& codec, Ack& ack) {
 void code(Codec& codec, StopOrder& stop) {
   codec.counter(stop.updates);
   codec.fixed(stop.peer);
-  codec.bounded(stop.reason, StopReason::kRequested);
+  codec.bounded(stop.reason, StopReason::kSumLimit);
   codec.array(stop.note, StopOrder::kMaxNoteBytes);
 }
 

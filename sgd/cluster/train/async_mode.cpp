@@ -121,10 +121,12 @@ Instant AsyncMode::drive(WorkerChannel& workers, const LinkState& link, Instant 
     feed(workers, now);
   }
 
-  // Record for is_waiting_for_network() whether this member can do nothing more by itself.
+  // Record for is_waiting_for_network() whether this member can do nothing more by itself. If
+  // nothing is in the network, it waits for rows to be read, here or by other members.
   const bool has_published_all =
       count_queued_blocks(workers.queue) == 0 && count_unpublished_rows(workers.pending) == 0;
-  is_waiting_ = is_blocked_ && (has_published_all || !link.can_send());
+  const bool awaits_acks = has_published_all && !window_.is_empty();
+  is_waiting_ = is_blocked_ && (awaits_acks || !link.can_send());
 
   return can_publish_next_part() ? now : std::min(next_publish_at_, next_feed_at_);
 }

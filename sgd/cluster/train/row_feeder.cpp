@@ -48,8 +48,8 @@ double estimate_total_update_rate(double local_rate, std::vector<double> peer_ra
   return total + *middle * unknown_count;
 }
 
-/// Estimates how many training rows fit into the memory of this member.
-double estimate_rows_in_memory(const RunContext& run) {
+/// Tells `sampler` how much of the training rows fits into the memory of this member.
+void limit_sampler_memory(const RunContext& run, PartitionSampler& sampler) {
   // The order of the rows in a reproducible run must not depend on the free memory.
   constexpr std::uint64_t kAssumedMemoryBytes = std::uint64_t{4} << 30U;
   constexpr double kShareForRows = 0.5;   // The rest is for the model.
@@ -57,12 +57,11 @@ double estimate_rows_in_memory(const RunContext& run) {
   constexpr double kBytesPerRow = 12;     // An offset and a label.
 
   const RunSpec& spec = run.spec();
-  const double nonzeros_per_row =
-      static_cast<double>(spec.nonzeros) / static_cast<double>(spec.constants.rows);
+  const double total_bytes = kBytesPerRow * static_cast<double>(spec.constants.rows) +
+                             kBytesPerNonzero * static_cast<double>(spec.nonzeros);
   const std::uint64_t memory_bytes =
       run.is_reproducible() ? kAssumedMemoryBytes : run.local().data()->memory_bytes;
-  return kShareForRows * static_cast<double>(memory_bytes) /
-         (kBytesPerRow + kBytesPerNonzero * nonzeros_per_row);
+  sampler.limit_memory(kShareForRows * static_cast<double>(memory_bytes), total_bytes);
 }
 
 }  // namespace
@@ -88,7 +87,7 @@ void RowFeeder::start(Instant now) {
   partition_sampler_.emplace(run_.partitions(), run_.local().data()->shard,
                              !spec.is_read_in_parts(), spec.settings.seed,
                              run_.local().options().name_key);
-  partition_sampler_->set_rows_in_memory(estimate_rows_in_memory(run_));
+  limit_sampler_memory(run_, *partition_sampler_);
   if (const auto lead = max_lead()) partition_sampler_->limit_lead(*lead);
 }
 

@@ -30,6 +30,8 @@ class SendWindow {
   void add_published(std::uint64_t rows);
   /// Removes the deltas that are now acknowledged. Returns the number of unacknowledged rows.
   std::uint64_t update(Instant now);
+  /// Returns true if all deltas were acknowledged at the last update().
+  [[nodiscard]] bool is_empty() const { return unacknowledged_.empty(); }
   /// Adds requests to `out` that ask the witnesses to acknowledge the latest delta, if at least
   /// `min_rows` rows were published since the last request. If `is_blocked` is true, the workers
   /// are waiting, so it ignores `min_rows` and also repeats unanswered requests.

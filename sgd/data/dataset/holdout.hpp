@@ -19,15 +19,17 @@ struct Fold {
   std::uint32_t first_group = 0;
   std::uint32_t last_group = 0;
 
-  /// Returns the fold `index` of `count`, with an equal share of the ascending `groups`.
+  /// Returns the fold `index` of `count`, with an equal share of the ascending `groups`. These
+  /// may be a sample, because the folds also cover all groups between and beyond them.
   /// REQUIRES: `groups` is empty, or has at least `count` elements.
   [[nodiscard]] static Fold create(unsigned index, unsigned count,
                                    std::span<const std::uint32_t> groups) {
     if (groups.empty()) return {.index = index, .count = count};
+    const auto find_start = [&](unsigned fold) { return groups[fold * groups.size() / count]; };
     return {.index = index,
             .count = count,
-            .first_group = groups[index * groups.size() / count],
-            .last_group = groups[(index + 1) * groups.size() / count - 1]};
+            .first_group = index == 0 ? 0 : find_start(index),
+            .last_group = index + 1 == count ? UINT32_MAX : find_start(index + 1) - 1};
   }
 
   /// Returns true if the row with the number `row` is in this fold. Each run of `count` rows

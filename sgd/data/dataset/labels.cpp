@@ -19,15 +19,6 @@
 namespace hogwild::sgd {
 namespace {
 
-/// Returns `size` zeros. Huge pages shorten this step, which runs on one thread.
-template <class T>
-std::vector<T> make_row_vector(std::size_t size) {
-  std::vector<T> values;
-  reserve_large(values, size);
-  values.resize(size);
-  return values;
-}
-
 /// The first row that has a label, for an error message.
 struct FirstRow {
   const RowBatch* batch;
@@ -38,107 +29,58 @@ using FirstRows = std::vector<FirstRow>;
 
 /// Encodes the labels for a model with one output: as +1 and −1 for two classes, or as regression
 /// targets minus their offset. Fails at the first row that has a third class.
-Result<RowLabels> encode_targets(const RowSelection& rows, const LabelEncoding& encoding,
-                                 unsigned threads) {
-  auto targets = make_row_vector<float>(rows.row_count());
-  const auto encode = [&](FirstRows& strangers, const RowBatch& batch, std::size_t row,
-                          std::uint64_t number) {
-    const auto label = static_cast<float>(batch.label[row] - encoding.offset);
-    if (encoding.is_regression()) {
-      targets[number] = label;
-      return;
-    }
-
-    // This gives +1, −1, or 0 for an unknown class. It avoids a branch, because the classes come in
-    // unpredictable order.
-    targets[number] =
-        static_cast<float>(int{label == encoding.positive()} - int{label == encoding.negative()});
-    if (targets[number] == 0.0F && strangers.empty()) strangers.push_back({&batch, row, label});
-  };
-
-  for (const FirstRows& strangers : rows.fold_ranges<FirstRows>(threads, encode)) {
-    if (strangers.empty()) continue;
-    const auto [batch, row, label] = strangers.front();
-    return batch->row_error(
-        row, fmt::format("label {}; expected {} or {}, the classes of the training data",
-                         format_label(label), format_label(encoding.negative()),
-                         format_label(encoding.positive())));
+Result<RowLabels> encode_targets(const RowBatch& batch, const LabelEncoding& encoding) {
+  std::vector<float> targets(batch.label.size());
+  for (std::size_t row = 0; row < targets.size(); ++row) {
+    targets[row] = static_cast<float>(batch.label[row] - encoding.offset);
   }
-  return RowLabels(std::move(targets));
-}
+  if (encoding.is_regression()) return RowLabels(std::move(targets));
 
-/// Returns the labels of `rows` that `encoding` lacks, in ascending order. Fails if the known and
-/// the unknown labels together exceed kMaxOutputs.
-Result<std::vector<float>> list_unseen_labels(const RowSelection& rows,
-                                              const LabelEncoding& encoding, unsigned threads) {
-  struct Unseen {
-    std::set<float> labels;
-    FirstRows first_rows;
-  };
-  const auto collect = [&](Unseen& unseen, const RowBatch& batch, std::size_t row, std::uint64_t) {
-    batch.for_each_label(row, [&](double exact) {
-      const auto label = static_cast<float>(exact);
-      if (encoding.find_output(label) != LabelEncoding::kNoOutput) return;
-      if (unseen.labels.size() <= kMaxOutputs && unseen.labels.insert(label).second) {
-        unseen.first_rows.push_back({&batch, row, label});
-      }
-    });
-  };
-
-  std::set<float> all;
-  for (const Unseen& unseen : rows.fold_ranges<Unseen>(threads, collect)) {
-    for (const auto [batch, row, label] : unseen.first_rows) {
-      all.insert(label);
-      if (encoding.labels.size() + all.size() <= kMaxOutputs) continue;
-      return batch->row_error(row, describe_unfit_class(label));
-    }
+  // This gives +1, −1, or 0 for an unknown class. It avoids a branch, because the classes come in
+  // unpredictable order.
+  const float positive = encoding.positive();
+  const float negative = encoding.negative();
+  for (float& target : targets) {
+    target = static_cast<float>(int{target == positive} - int{target == negative});
   }
-  return std::vector<float>(all.begin(), all.end());
+
+  const auto row = static_cast<std::size_t>(std::ranges::find(targets, 0.0F) - targets.begin());
+  if (row == targets.size()) return RowLabels(std::move(targets));
+  return batch.row_error(
+      row, fmt::format("label {}; expected {} or {}, the classes of the training data",
+                       format_label(static_cast<float>(batch.label[row])), format_label(negative),
+                       format_label(positive)));
 }
 
 /// Encodes the labels for a model with several outputs: each row gets the sorted list of the
 /// outputs for which it is positive. Labels that `encoding` lacks are numbered after its outputs.
-Result<RowLabels> encode_outputs(const RowSelection& rows, const LabelEncoding& encoding,
-                                 unsigned threads) {
-  auto unseen_labels = list_unseen_labels(rows, encoding, threads);
-  if (!unseen_labels) return std::unexpected(unseen_labels.error());
-  const LabelEncoding unseen{.labels = std::move(*unseen_labels)};
-
+Result<RowLabels> encode_outputs(const RowBatch& batch, const LabelEncoding& encoding,
+                                 const LabelEncoding& unseen) {
   // The outputs of row i are the elements [start[i], start[i + 1]) of `positive`.
-  auto start = make_row_vector<std::uint64_t>(rows.row_count() + 1);
-  rows.for_each_row_in_parallel(
-      threads, [&](const RowBatch& batch, std::size_t row, std::uint64_t number) {
-        batch.for_each_label(row, [&](double /*label*/) { ++start[number + 1]; });
-      });
-  parallel_partial_sum(start, threads);
+  std::vector<std::uint64_t> start(batch.label.size() + 1);
+  std::vector<std::uint32_t> positive;
+  positive.reserve(batch.label.size() + batch.extra_labels.size());
 
-  auto positive = make_row_vector<std::uint32_t>(start.back());
-  rows.for_each_row_in_parallel(
-      threads, [&](const RowBatch& batch, std::size_t row, std::uint64_t number) {
-        std::uint32_t* const first = positive.data() + start[number];
-        std::uint32_t* last = first;
-        batch.for_each_label(row, [&](double exact) {
-          const auto label = static_cast<float>(exact);
-          const std::uint32_t output = encoding.find_output(label);
-          const bool is_known = output != LabelEncoding::kNoOutput;
-          *last++ = is_known ? output : encoding.output_count() + unseen.find_output(label);
-        });
-        if (encoding.is_multilabel) std::sort(first, last);
-      });
+  bool is_covered = true;
+  const auto add_label = [&](double exact) {
+    const auto label = static_cast<float>(exact);
+    std::uint32_t output = encoding.find_output(label);
+    if (output == LabelEncoding::kNoOutput) {
+      const std::uint32_t index = unseen.find_output(label);
+      is_covered &= index != LabelEncoding::kNoOutput;
+      output = encoding.output_count() + index;
+    }
+    positive.push_back(output);
+  };
+  for (std::size_t row = 0; row < batch.label.size(); ++row) {
+    batch.for_each_label(row, add_label);
+    start[row + 1] = positive.size();
+    if (encoding.is_multilabel) std::ranges::sort(std::span(positive).subspan(start[row]));
+  }
 
+  if (!is_covered) return file_error(batch.name, kUncoveredRowsMessage);
   return RowLabels(encoding.output_count(), encoding.is_multilabel, std::move(start),
                    std::move(positive), unseen.labels);
-}
-
-/// Returns get(batch, row) for each of `rows`.
-template <class Value>
-std::vector<Value> collect_by_row(const RowSelection& rows, unsigned threads, const auto& get) {
-  auto values = make_row_vector<Value>(rows.row_count());
-  rows.for_each_row_in_parallel(threads,
-                                [&](const RowBatch& batch, std::size_t row, std::uint64_t number) {
-                                  values[number] = get(batch, row);
-                                });
-  return values;
 }
 
 /// Describes the single label that each row must have under `encoding`, for an error message.
@@ -233,16 +175,31 @@ std::uint32_t LabelEncoding::find_output(float label) const {
   return static_cast<std::uint32_t>(at - labels.begin());
 }
 
+RowLabels::RowLabels(std::vector<float> target) : target_(adopt(std::move(target))) {}
+
 RowLabels::RowLabels(std::uint32_t output_count, bool is_multilabel,
                      std::vector<std::uint64_t> start, std::vector<std::uint32_t> positive,
                      std::vector<float> unseen)
     : output_count_(output_count),
       is_multilabel_(is_multilabel),
-      start_(std::move(start)),
-      positive_(std::move(positive)),
+      start_(adopt(std::move(start))),
+      positive_(adopt(std::move(positive))),
       unseen_(std::move(unseen)) {
   assert(output_count_ > 1);
   assert(!start_.empty() && start_.front() == 0 && start_.back() == positive_.size());
+}
+
+RowLabels::RowLabels(LabelArrays arrays, const LabelEncoding& encoding, std::vector<float> unseen,
+                     unsigned threads)
+    : output_count_(encoding.output_count()),
+      is_multilabel_(encoding.is_multilabel),
+      target_(adopt(std::move(arrays.targets))),
+      start_(adopt(std::move(arrays.starts))),
+      positive_(adopt(std::move(arrays.positives))),
+      unseen_(std::move(unseen)),
+      sample_weight_(adopt(std::move(arrays.sample_weights))),
+      group_(adopt(std::move(arrays.groups))) {
+  measure_weights(threads);
 }
 
 std::uint64_t RowLabels::unseen_count() const {
@@ -263,24 +220,35 @@ double RowLabels::majority_fraction() const {
          static_cast<double>(std::max<std::size_t>(row_count(), 1));
 }
 
-std::vector<std::uint32_t> RowLabels::list_groups(unsigned threads) const {
-  const std::size_t step = std::max(kCheapItemsPerTask, group_.size() / threads + 1);
-  using GroupSet = boost::unordered_flat_set<std::uint32_t>;
-  const auto collect = [&](std::size_t first, std::size_t last) {
-    return GroupSet(group_.data() + first, group_.data() + last);
-  };
+// Keeps the groups with small hashes, and halves their share whenever they become too many.
+// Source: distinct sampling (Gibbons, 2001).
+std::vector<std::uint32_t> RowLabels::list_groups() const {
+  boost::unordered_flat_set<std::uint32_t> sample;
+  std::uint64_t max_hash = UINT64_MAX;
+  // The hash must be independent of those that select the test rows and the validation rows.
+  const auto is_excluded = [&](std::uint64_t group) { return mix64(group << 32U) > max_hash; };
+  for (const std::uint32_t group : group_) {
+    if (!is_excluded(group)) sample.insert(group);
+    if (sample.size() <= kMaxListedGroups) continue;
+    max_hash /= 2;
+    boost::unordered::erase_if(sample, is_excluded);
+  }
 
-  GroupSet all;
-  for (GroupSet& part : parallel_map_ranges(group_.size(), step, threads, collect)) all.merge(part);
-  std::vector<std::uint32_t> groups(all.begin(), all.end());
+  std::vector<std::uint32_t> groups(sample.begin(), sample.end());
   std::ranges::sort(groups);
   return groups;
 }
 
-void RowLabels::set_weights(std::vector<float> sample_weights, unsigned threads) {
-  assert(sample_weights.empty() || sample_weights.size() == row_count());
-  sample_weight_ = std::move(sample_weights);
+void RowLabels::set_groups(std::vector<std::uint32_t> groups) { group_ = adopt(std::move(groups)); }
 
+void RowLabels::set_weights(std::vector<float> sample_weights) {
+  assert(sample_weights.empty() || sample_weights.size() == row_count());
+  sample_weight_ = adopt(std::move(sample_weights));
+  measure_weights(/*threads=*/1);
+}
+
+/// Sets the mean and the mean square of the sample weights.
+void RowLabels::measure_weights(unsigned threads) {
   struct Sums {
     double weights = 0.0;
     double squares = 0.0;
@@ -305,39 +273,9 @@ void RowLabels::set_weights(std::vector<float> sample_weights, unsigned threads)
 
 void RowLabels::set_mean_weight(double mean, double mean_square) {
   assert(mean > 0.0);
-  if (sample_weight_.empty() && mean != 1.0) sample_weight_.assign(row_count(), 1.0F);
+  assert(mean == 1.0 || sample_weight_.size() == row_count());
   mean_weight_ = mean;
   mean_squared_weight_ = mean_square;
-}
-
-RowLabels RowLabels::select_rows(std::span<const std::size_t> source, unsigned threads) const {
-  // Selects from a vector with one element per row. An unused vector is empty, and stays empty.
-  const auto pick = [&]<class T>(const std::vector<T>& from) {
-    auto picked = make_row_vector<T>(from.empty() ? 0 : source.size());
-    parallel_for_items(picked.size(), threads,
-                       [&](std::size_t row) { picked[row] = from[source[row]]; });
-    return picked;
-  };
-
-  RowLabels ordered(pick(target_));
-  if (output_count_ > 1) {
-    // Each row has a list of outputs instead of a target.
-    auto start = make_row_vector<std::uint64_t>(source.size() + 1);
-    parallel_for_items(source.size(), threads,
-                       [&](std::size_t row) { start[row + 1] = positives(source[row]).size(); });
-    parallel_partial_sum(start, threads);
-
-    auto positive = make_row_vector<std::uint32_t>(start.back());
-    parallel_for_items(source.size(), threads, [&](std::size_t row) {
-      std::ranges::copy(positives(source[row]), positive.data() + start[row]);
-    });
-    ordered =
-        RowLabels(output_count_, is_multilabel_, std::move(start), std::move(positive), unseen_);
-  }
-
-  ordered.set_weights(pick(sample_weight_), threads);
-  ordered.set_groups(pick(group_));
-  return ordered;
 }
 
 bool look_like_targets(const std::map<double, std::uint64_t>& counts) {
@@ -429,31 +367,49 @@ Result<void> validate_single_labels(const RowBatch& batch, const std::string& ex
   return {};
 }
 
-Result<RowLabels> encode_labels(const RowSelection& rows, const LabelEncoding& encoding,
-                                unsigned threads) {
-  const Result<void> valid = rows.validate_batches(threads, [&](const RowBatch& batch) {
-    const Result<void> has_valid_weights = validate_weights(batch);
-    if (!has_valid_weights || encoding.is_multilabel) return has_valid_weights;
-    return validate_single_labels(batch, describe_required_label(encoding));
-  });
+Result<std::vector<float>> list_unseen_labels(const RowSelection& rows,
+                                              const LabelEncoding& encoding, unsigned threads) {
+  if (encoding.output_count() == 1) return {};
+
+  struct Unseen {
+    std::set<float> labels;
+    FirstRows first_rows;
+  };
+  const auto collect = [&](Unseen& unseen, const RowBatch& batch, std::size_t row, std::uint64_t) {
+    batch.for_each_label(row, [&](double exact) {
+      const auto label = static_cast<float>(exact);
+      if (encoding.find_output(label) != LabelEncoding::kNoOutput) return;
+      if (unseen.labels.size() <= kMaxOutputs && unseen.labels.insert(label).second) {
+        unseen.first_rows.push_back({&batch, row, label});
+      }
+    });
+  };
+
+  std::set<float> all;
+  for (const Unseen& unseen : rows.fold_ranges<Unseen>(threads, collect)) {
+    for (const auto [batch, row, label] : unseen.first_rows) {
+      all.insert(label);
+      if (encoding.labels.size() + all.size() <= kMaxOutputs) continue;
+      return batch->row_error(row, describe_unfit_class(label));
+    }
+  }
+  return std::vector<float>(all.begin(), all.end());
+}
+
+Result<RowLabels> encode_labels(const RowBatch& batch, const LabelEncoding& encoding,
+                                const std::vector<float>& unseen) {
+  Result<void> valid = validate_weights(batch);
+  if (valid && !encoding.is_multilabel) {
+    valid = validate_single_labels(batch, describe_required_label(encoding));
+  }
   if (!valid) return std::unexpected(valid.error());
 
-  auto labels = encoding.output_count() == 1 ? encode_targets(rows, encoding, threads)
-                                             : encode_outputs(rows, encoding, threads);
+  auto labels = encoding.output_count() == 1 ? encode_targets(batch, encoding)
+                                             : encode_outputs(batch, encoding, {.labels = unseen});
   if (!labels) return labels;
 
-  if (rows.has_groups()) {
-    const auto get_group = [](const RowBatch& batch, std::size_t row) {
-      return batch.row_group(row).value_or(0);
-    };
-    labels->set_groups(collect_by_row<std::uint32_t>(rows, threads, get_group));
-  }
-  if (rows.has_weights()) {
-    const auto get_weight = [](const RowBatch& batch, std::size_t row) {
-      return batch.row_weight(row);
-    };
-    labels->set_weights(collect_by_row<float>(rows, threads, get_weight), threads);
-  }
+  if (!batch.group.empty()) labels->set_groups({batch.group.begin(), batch.group.end()});
+  if (batch.has_weights()) labels->set_weights({batch.weight.begin(), batch.weight.end()});
   return labels;
 }
 

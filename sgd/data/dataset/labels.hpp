@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <expected>
 #include <map>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
@@ -80,23 +81,36 @@ struct LabelEncoding {
   friend bool operator==(const LabelEncoding&, const LabelEncoding&) = default;
 };
 
+/// The arrays of a RowLabels. Those that its rows do not need are empty.
+struct LabelArrays {
+  Array<float> targets{};
+  Array<std::uint64_t> starts{};  ///< The offset of each row in `positives`, and of the end.
+  Array<std::uint32_t> positives{};
+  Array<float> sample_weights{};
+  Array<std::uint32_t> groups{};
+};
+
 /// The labels and sample weights of a set of rows, encoded for the learner.
 ///
 /// With one model output, each row has a float target (4 bytes per row). With several outputs, each
-/// row has a list of the outputs for which it is positive (8 bytes per row and 4 per label).
+/// row has a list of the outputs for which it is positive (8 bytes per row and 4 per label). Copies
+/// share the arrays.
 /// Thread safety: const members may be called from any thread.
 class RowLabels {
  public:
   /// Creates labels for zero rows and one output.
   RowLabels() = default;
   /// Creates single-output labels with one target per row: +1 or −1, or a regression target.
-  explicit RowLabels(std::vector<float> target) : target_(std::move(target)) {}
+  explicit RowLabels(std::vector<float> target);
   /// Creates multi-output labels in CSR form: the positive outputs of row i are the elements
   /// [start[i], start[i + 1]) of `positive`. `unseen` lists labels without an output; see unseen().
   /// REQUIRES: output_count > 1; `start` ascends from 0 to positive.size(); each row's outputs
   /// ascend and are below output_count + unseen.size().
   RowLabels(std::uint32_t output_count, bool is_multilabel, std::vector<std::uint64_t> start,
             std::vector<std::uint32_t> positive, std::vector<float> unseen = {});
+  /// Adopts `arrays`, which must meet the requirements of the other members for `encoding`.
+  RowLabels(LabelArrays arrays, const LabelEncoding& encoding, std::vector<float> unseen,
+            unsigned threads);
 
   /// Returns the number of scores per row: 1 for two classes or regression, else one per label.
   [[nodiscard]] std::uint32_t output_count() const { return output_count_; }
@@ -122,15 +136,15 @@ class RowLabels {
 
   /// Sets the sample weight of each row. An empty vector gives all rows equal weight.
   /// REQUIRES: `sample_weights` is empty, or has one non-negative weight per row.
-  void set_weights(std::vector<float> sample_weights, unsigned threads = 1);
+  void set_weights(std::vector<float> sample_weights);
   /// Returns the sample weight of each row, or an empty span if all rows have equal weight.
   [[nodiscard]] std::span<const float> weights() const { return sample_weight_; }
   /// Sets RowBatch::group for each row.
-  void set_groups(std::vector<std::uint32_t> groups) { group_ = std::move(groups); }
+  void set_groups(std::vector<std::uint32_t> groups);
   /// Returns the group of each row, or an empty span if the rows have none.
   [[nodiscard]] std::span<const std::uint32_t> groups() const { return group_; }
   /// Declares these rows to be part of a larger set, whose sample weights have the given `mean` and
-  /// `mean_square`. Unweighted rows get the weight 1, unless `mean` is 1. REQUIRES: mean > 0.
+  /// `mean_square`. REQUIRES: mean > 0, and the rows have weights unless `mean` is 1.
   void set_mean_weight(double mean, double mean_square);
   [[nodiscard]] double mean_squared_weight() const { return mean_squared_weight_; }
   /// Returns the mean sample weight, or 1 if the rows are unweighted. Training divides by it.
@@ -144,24 +158,30 @@ class RowLabels {
   [[nodiscard]] std::vector<std::uint64_t> counts() const;
   /// Returns the fraction of rows that have the most frequent label, or 0 if there are no rows.
   [[nodiscard]] double majority_fraction() const;
-  /// Returns the distinct groups() in ascending order.
-  [[nodiscard]] std::vector<std::uint32_t> list_groups(unsigned threads) const;
-  /// Returns the labels, weights and groups of the rows source[0], source[1], … in that order.
-  /// REQUIRES: each index is below row_count().
-  [[nodiscard]] RowLabels select_rows(std::span<const std::size_t> source,
-                                      unsigned threads = 1) const;
-
-  friend bool operator==(const RowLabels&, const RowLabels&) = default;
+  /// Returns the distinct groups() in ascending order, or a uniform sample of them if there are
+  /// more than kMaxListedGroups.
+  [[nodiscard]] std::vector<std::uint32_t> list_groups() const;
+  static constexpr std::size_t kMaxListedGroups = 1U << 18U;
 
  private:
+  /// Keeps the vector or the Array `values` alive, and returns its elements.
+  template <class Values>
+  auto adopt(Values values) {
+    const auto owner = std::make_shared<const Values>(std::move(values));
+    owners_.push_back(owner);
+    return std::span(owner->data(), owner->size());
+  }
+  void measure_weights(unsigned threads);
+
+  std::vector<std::shared_ptr<const void>> owners_;  ///< Comes first, as the spans refer to it.
   std::uint32_t output_count_ = 1;
   bool is_multilabel_ = false;
-  std::vector<float> target_;         ///< used with one output
-  std::vector<std::uint64_t> start_;  ///< used with several outputs, as is positive_
-  std::vector<std::uint32_t> positive_;
+  std::span<const float> target_;         ///< used with one output
+  std::span<const std::uint64_t> start_;  ///< used with several outputs, as is positive_
+  std::span<const std::uint32_t> positive_;
   std::vector<float> unseen_;
-  std::vector<float> sample_weight_;
-  std::vector<std::uint32_t> group_;
+  std::span<const float> sample_weight_;
+  std::span<const std::uint32_t> group_;
   double mean_weight_ = 1.0;
   double mean_squared_weight_ = 1.0;
 };
@@ -177,15 +197,24 @@ class RowLabels {
 [[nodiscard]] Result<void> validate_single_labels(const RowBatch& batch,
                                                   const std::string& expected);
 
-/// Converts the labels and sample weights of `rows` to the form that the learner reads,
-/// in the same order.
+/// Returns the labels of multiclass or multilabel `rows` that `encoding` lacks, in ascending order;
+/// see RowLabels::unseen(). No model can predict those labels, so such rows always count as
+/// misclassified. Fails if the known and the unknown labels together exceed kMaxOutputs.
+[[nodiscard]] Result<std::vector<float>> list_unseen_labels(const RowSelection& rows,
+                                                            const LabelEncoding& encoding,
+                                                            unsigned threads = 1);
+
+/// Converts the labels, sample weights and groups of `batch` to the form that the learner reads, in
+/// the same order. `unseen` comes from list_unseen_labels().
 ///
-/// Multiclass and multilabel rows may have labels that `encoding` lacks (see RowLabels::unseen()).
-/// No model can predict those labels, so such rows always count as misclassified.
-/// Errors: a row with no label or several, unless multilabel; an unknown label in a binary problem;
-/// more than kMaxOutputs distinct labels; a negative or non-finite weight.
-[[nodiscard]] Result<RowLabels> encode_labels(const RowSelection& rows,
-                                              const LabelEncoding& encoding, unsigned threads = 1);
+/// Errors: a row with no label or several, unless multilabel; a label that is neither in `encoding`
+/// nor in `unseen`; a negative or non-finite weight.
+[[nodiscard]] Result<RowLabels> encode_labels(const RowBatch& batch, const LabelEncoding& encoding,
+                                              const std::vector<float>& unseen = {});
+
+/// The reason for refusing training rows that the encoding of their run does not cover.
+inline constexpr const char* kUncoveredRowsMessage =
+    "has features or labels that no training row had when the run began";
 
 /// Returns the error message for a `label` that cannot be a class: either its magnitude exceeds
 /// kMaxClassLabel, or there are already kMaxOutputs other classes.

@@ -53,9 +53,9 @@ std::unexpected<DataError> RowBatch::row_error(std::size_t row, std::string reas
   return std::unexpected(locate_error({.file = name, .first = first_byte}, std::move(error)));
 }
 
-std::vector<std::uint64_t> hash_rows(const RowBatch& batch) {
+RowVector<std::uint64_t> hash_rows(const RowBatch& batch) {
   // The hashes of a row's labels and entries are added, so that their order does not matter.
-  std::vector<std::uint64_t> hashes(batch.row_count());
+  RowVector<std::uint64_t> hashes(batch.row_count());
   for (const auto [row, label] : batch.extra_labels) hashes[row] += hash_row_label(label);
 
   for (std::size_t row = 0; row < hashes.size(); ++row) {
@@ -81,7 +81,8 @@ std::uint64_t Fingerprint::value() const { return sum_ + mix64(rows_); }
 std::uint64_t compute_fingerprint(std::span<const RowBatch> batches, unsigned threads) {
   Fingerprint fingerprint;
   const auto add = [&](std::size_t index, std::size_t /*last*/, OrderedTicket& ticket) {
-    const std::vector<std::uint64_t> hashes = hash_rows(batches[index]);
+    const RowBatch& batch = batches[index];
+    const RowVector<std::uint64_t> hashes = batch.hash.empty() ? hash_rows(batch) : batch.hash;
     if (ticket.wait()) fingerprint.add(hashes);
     return Result<void>();
   };

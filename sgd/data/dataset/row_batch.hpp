@@ -5,7 +5,7 @@
 //
 //   Source        reads the segments of one format, and delivers their rows in batches
 //   RowBatch      is a RowMatrix with labels, weights and line numbers
-//   RowStore      keeps matrices in memory, or beyond a limit in a temporary file
+//   RowStore      keeps rows in memory, or if they exceed a limit, in temporary files
 //   RowSelection  numbers the training rows or the held-out rows of some batches
 //
 // LabelEncoding decides whether the labels describe a binary, multiclass, multilabel or regression
@@ -24,6 +24,7 @@
 
 #include "sgd/base/error.hpp"
 #include "sgd/data/dataset/row_matrix.hpp"
+#include "sgd/data/dataset/row_vector.hpp"
 
 namespace hogwild::sgd {
 
@@ -48,15 +49,15 @@ class KeptValues;
 ///
 /// It is move-only. encode_rows() converts it to the form that is used for training.
 struct RowBatch {
-  std::string name{};                      ///< the path, "-" or synth:…, for messages
-  RowMatrix rows{};                        ///< feature j is svmlight id j + 1
-  std::vector<double> label{};             ///< first label of each row, or kNoLabel
-  std::vector<ExtraLabel> extra_labels{};  ///< sorted by row; empty unless multilabel
-  std::vector<float> weight{};             ///< sample weight per row; may be empty if all are 1
-  std::uint32_t feature_count = 0;         ///< the largest 1-based feature id
-  std::uint32_t array_columns = 0;         ///< the width of the source if it is an array, or 0
+  std::string name{};                    ///< the path, "-" or synth:…, for messages
+  RowMatrix rows{};                      ///< feature j is svmlight id j + 1
+  RowVector<double> label{};             ///< first label of each row, or kNoLabel
+  RowVector<ExtraLabel> extra_labels{};  ///< sorted by row; empty unless multilabel
+  RowVector<float> weight{};             ///< sample weight per row; may be empty if all are 1
+  std::uint32_t feature_count = 0;       ///< the largest 1-based feature id
+  std::uint32_t array_columns = 0;       ///< the width of the source if it is an array, or 0
   /// For each line that starts no row, such as a comment, the row that follows it.
-  std::vector<std::uint32_t> skipped_lines{};
+  RowVector<std::uint32_t> skipped_lines{};
   std::uint64_t lines_before = 0;  ///< the lines from `first_byte` to this batch
   std::uint64_t first_byte = 0;    ///< where the rows' segment starts in a text file
   /// The values that a table of predictions copies from its input. Null unless requested.
@@ -67,13 +68,15 @@ struct RowBatch {
   std::vector<double> exposure{};
   /// The group id of each row, or empty if the rows have no groups. The rows of a group stay
   /// together when test rows and validation rows are chosen.
-  std::vector<std::uint32_t> group{};
+  RowVector<std::uint32_t> group{};
   /// For each term of a recipe, the features that it gave to each row. Null unless requested.
   std::shared_ptr<const std::vector<EntryLists>> term_entries{};
   /// Holds the features that the --init model would give these rows in prediction. It is set only
   /// in a run with --init, and only if these features may differ from `rows`.
   std::optional<RowMatrix> rows_as_predicted{};
   bool has_clamped_outliers = false;  ///< True if `rows_as_predicted` hides an extreme value.
+  RowVector<std::uint64_t> hash{};    ///< The result of hash_rows(), or empty if it was not kept.
+  bool is_spilled = false;            ///< True if a RowStore has put the arrays into files.
 
   [[nodiscard]] std::size_t row_count() const { return rows.row_count(); }
   /// Returns true if some row has a sample weight other than 1.
@@ -108,7 +111,7 @@ struct RowBatch {
 using Batches = std::vector<RowBatch>;
 
 /// Returns one hash per row, of its labels, its nonzeros, its sample weight and its group.
-[[nodiscard]] std::vector<std::uint64_t> hash_rows(const RowBatch& batch);
+[[nodiscard]] RowVector<std::uint64_t> hash_rows(const RowBatch& batch);
 
 /// A hash of rows and their order. It depends neither on their format nor on their division into
 /// batches, and is not cryptographic.
@@ -123,7 +126,7 @@ class Fingerprint {
   std::uint64_t sum_ = 0;
 };
 
-/// Returns the Fingerprint of `batches`. Takes about 1 ns per entry.
+/// Returns the Fingerprint of `batches`. Without RowBatch::hash, it reads all entries.
 [[nodiscard]] std::uint64_t compute_fingerprint(std::span<const RowBatch> batches,
                                                 unsigned threads);
 

@@ -125,13 +125,6 @@ class RowMatrix {
   std::size_t dense_nonzeros_ = 0;
 };
 
-/// The size and the layout of a RowMatrix that is yet to be allocated.
-struct RowShape {
-  std::uint64_t rows = 0;
-  std::uint64_t entries = 0;        ///< The number of stored values.
-  std::uint64_t dense_columns = 0;  ///< 0 for the sparse layout.
-};
-
 /// Returns the number of `values` that are not 0.
 [[nodiscard]] std::size_t count_nonzeros(std::span<const float> values);
 

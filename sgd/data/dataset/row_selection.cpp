@@ -10,57 +10,85 @@ namespace hogwild::sgd {
 // Selects either the training rows or the test rows of `batches`, as `split` says, and numbers them
 // consecutively. `holdout` decides which rows are test rows.
 RowSelection::RowSelection(std::span<const RowBatch> batches, std::optional<Holdout> holdout,
-                           DataSplit split, std::uint64_t first_row, unsigned threads)
+                           DataSplit split, std::uint64_t first_row, unsigned threads,
+                           const RowStore& store)
     : batches_(batches) {
-  // Without a holdout, all rows are training rows.
-  const bool has_rows = holdout || split == DataSplit::kTrain;
   for (const RowBatch& batch : batches) {
-    first_number_.push_back(has_rows ? first_number_.back() + batch.row_count() : 0);
-    nonzeros_ += has_rows ? batch.rows.nonzero_count() : 0;
+    first_number_.push_back(first_number_.back() + batch.row_count());
+    nonzeros_ += batch.rows.nonzero_count();
   }
-  if (holdout) apply_holdout(*holdout, split, first_row, threads);
+
+  if (holdout) apply_holdout(*holdout, first_row, threads, store);
+  if (split == DataSplit::kTest) *this = complement();
 }
 
-/// Narrows a selection of all rows down to their `split`.
-void RowSelection::apply_holdout(const Holdout& holdout, DataSplit split, std::uint64_t first_row,
-                                 unsigned threads) {
-  is_selected_.resize(batches_.size());
-  std::vector<std::uint64_t> counts(batches_.size());
-  std::atomic<std::uint64_t> all_nonzeros = 0;
+RowSelection RowSelection::complement() const {
+  RowSelection other = *this;
+  other.selects_held_out_ = !selects_held_out_;
+
+  std::uint64_t all_rows = 0;
+  std::uint64_t all_nonzeros = 0;
+  for (std::size_t index = 0; index < batches_.size(); ++index) {
+    all_rows += batches_[index].row_count();
+    all_nonzeros += batches_[index].rows.nonzero_count();
+    other.first_number_[index + 1] = all_rows - first_number_[index + 1];
+  }
+  other.nonzeros_ = all_nonzeros - nonzeros_;
+  return other;
+}
+
+/// Narrows a selection of all rows down to the training rows.
+void RowSelection::apply_holdout(const Holdout& holdout, std::uint64_t first_row, unsigned threads,
+                                 const RowStore& store) {
+  // The label of a row alone has 64 bits, so this share suffices for all rows that fit into memory.
+  constexpr double kMemoryShare = 1.0 / 64;
+  const auto held_out = std::make_shared<HeldOutRows>();
+  for (const RowBatch& batch : batches_) {
+    held_out->first_word.push_back(held_out->first_word.back() + (batch.row_count() + 63) / 64);
+  }
+  held_out->words =
+      store.share(kMemoryShare)
+          .allocate_array<std::uint64_t>(held_out->first_word.back(), BlockKind::kScratch);
 
   // Each thread gets adjacent batches, because starting a selector replays thousands of rows.
+  std::vector<std::uint64_t> counts(batches_.size());
+  std::atomic<std::uint64_t> held_out_nonzeros = 0;
   const auto select = [&](std::size_t first, std::size_t last) {
     HoldoutSelector selector(holdout, first_row + first_number_[first]);
     std::uint64_t nonzeros = 0;
     for (std::size_t index = first; index < last; ++index) {
       const RowBatch& batch = batches_[index];
-      std::vector<bool> is_selected(batch.row_count());
-      std::uint64_t count = 0;
-      for (std::size_t row = 0; row < is_selected.size(); ++row) {
-        if (selector.select_next(batch.row_group(row)) != (split == DataSplit::kTest)) continue;
-        is_selected[row] = true;
-        ++count;
+      const std::size_t rows = batch.row_count();
+      std::uint64_t* const words = held_out->words.data() + held_out->first_word[index];
+      std::fill_n(words, (rows + 63) / 64, 0);
+
+      std::uint64_t count = rows;
+      for (std::size_t row = 0; row < rows; ++row) {
+        if (!selector.select_next(batch.row_group(row))) continue;
+        words[row / 64] |= std::uint64_t{1} << (row % 64);
+        --count;
         nonzeros += batch.rows.nonzero_count(row);
       }
-      is_selected_[index] = std::move(is_selected);
       counts[index] = count;
     }
-    all_nonzeros += nonzeros;
+    held_out_nonzeros += nonzeros;
   };
   parallel_for_ranges(batches_.size(), 1 + batches_.size() / threads, threads, select);
 
   std::partial_sum(counts.begin(), counts.end(), first_number_.begin() + 1);
-  nonzeros_ = all_nonzeros;
+  nonzeros_ -= held_out_nonzeros;
+  held_out_ = held_out;
 }
 
 std::pair<std::size_t, std::size_t> RowSelection::find_row(std::uint64_t number) const {
   const auto start = std::ranges::upper_bound(first_number_, number) - 1;
   const auto index = static_cast<std::size_t>(start - first_number_.begin());
-  if (is_selected_.empty()) return {index, number - *start};
+  if (!held_out_) return {index, number - *start};
 
+  const BatchMask mask = find_mask(index);
   std::size_t row = 0;
   for (std::uint64_t seen = *start; seen < number; ++row) {
-    seen += is_selected_[index][row] ? 1U : 0U;
+    seen += mask.contains(row) ? 1U : 0U;
   }
   return {index, row};
 }
@@ -80,6 +108,10 @@ Result<void> RowSelection::validate_batches(
 
 bool RowSelection::has_weights() const {
   return std::ranges::any_of(batches_, &RowBatch::has_weights);
+}
+
+bool RowSelection::is_spilled() const {
+  return std::ranges::any_of(batches_, &RowBatch::is_spilled);
 }
 
 bool RowSelection::has_groups() const {

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <span>
 #include <vector>
@@ -8,6 +9,7 @@
 #include "sgd/base/parallel.hpp"
 #include "sgd/data/dataset/holdout.hpp"
 #include "sgd/data/dataset/row_batch.hpp"
+#include "sgd/data/dataset/row_store.hpp"
 
 namespace hogwild::sgd {
 
@@ -16,10 +18,14 @@ namespace hogwild::sgd {
 class RowSelection {
  public:
   /// Selects the `split` of `batches`, which must outlive this object, and start at the row
-  /// `first_row` of their data set. Without a `holdout`, all rows are training rows.
+  /// `first_row` of their data set. Without a `holdout`, all rows are training rows. With one, the
+  /// selection takes a bit per row, in the files of `store` if the rows are far too many for
+  /// memory.
   explicit RowSelection(std::span<const RowBatch> batches, std::optional<Holdout> holdout = {},
                         DataSplit split = DataSplit::kTrain, std::uint64_t first_row = 0,
-                        unsigned threads = 1);
+                        unsigned threads = 1, const RowStore& store = RowStore());
+  /// Returns the selection of all other rows of batches().
+  [[nodiscard]] RowSelection complement() const;
 
   [[nodiscard]] std::span<const RowBatch> batches() const { return batches_; }
   [[nodiscard]] std::uint64_t row_count() const { return first_number_.back(); }
@@ -28,14 +34,17 @@ class RowSelection {
   [[nodiscard]] bool has_groups() const;
   /// Returns true if some batch has sample weights.
   [[nodiscard]] bool has_weights() const;
+  /// Returns true if some batch is in a file, so that each pass over the rows may read the disk.
+  [[nodiscard]] bool is_spilled() const;
 
   /// Calls visit(batch, row, number) for each selected row of batches()[index]. `row` is the
   /// position in the batch, and `number` the position among all selected rows.
   template <class Visit>
   void for_each_row(std::size_t index, const Visit& visit) const {
     std::uint64_t number = first_number_[index];
+    const BatchMask mask = find_mask(index);
     for (std::size_t row = 0; number < first_number_[index + 1]; ++row) {
-      if (is_selected_.empty() || is_selected_[index][row]) visit(batches_[index], row, number++);
+      if (mask.contains(row)) visit(batches_[index], row, number++);
     }
   }
   /// Calls visit(batch, row, number) for all selected rows, in order.
@@ -49,21 +58,14 @@ class RowSelection {
     auto [index, row] = find_row(first);
     for (std::uint64_t number = first; number < last; ++index, row = 0) {
       const RowBatch& batch = batches_[index];
-      const std::vector<bool>* const mask = is_selected_.empty() ? nullptr : &is_selected_[index];
+      const BatchMask mask = find_mask(index);
       for (const std::uint64_t end = std::min(last, first_number_[index + 1]); number < end;
            ++row) {
-        if (mask == nullptr || (*mask)[row]) visit(batch, row, number++);
+        if (mask.contains(row)) visit(batch, row, number++);
       }
     }
   }
 
-  /// Calls visit(batch, row, number) for all selected rows, on several `threads`.
-  template <class Visit>
-  void for_each_row_in_parallel(unsigned threads, const Visit& visit) const {
-    parallel_for_ranges(
-        row_count(), kCheapItemsPerTask, threads,
-        [&](std::size_t first, std::size_t last) { for_each_row_in(first, last, visit); });
-  }
   /// Divides the selected rows into ranges, each of which gets a Part of its own, and calls
   /// add(part, batch, row, number) for each row. Returns the parts in order. They depend neither on
   /// the `threads` nor on where the batches end.
@@ -84,13 +86,34 @@ class RowSelection {
       unsigned threads, const std::function<Result<void>(const RowBatch&)>& validate) const;
 
  private:
-  void apply_holdout(const Holdout& holdout, DataSplit split, std::uint64_t first_row,
-                     unsigned threads);
+  /// Has one bit for each row of all batches, which is set if the row is held out.
+  struct HeldOutRows {
+    Array<std::uint64_t> words{};
+    std::vector<std::size_t> first_word{0};  ///< For each batch, and for the end.
+  };
+  /// Says which rows of one batch are selected.
+  struct BatchMask {
+    const std::uint64_t* held_out;  ///< Null without a holdout.
+    bool selects_held_out;
+
+    [[nodiscard]] bool contains(std::size_t row) const {
+      return held_out == nullptr ||
+             ((held_out[row / 64] >> (row % 64) & 1U) != 0) == selects_held_out;
+    }
+  };
+
+  [[nodiscard]] BatchMask find_mask(std::size_t index) const {
+    return {held_out_ ? held_out_->words.data() + held_out_->first_word[index] : nullptr,
+            selects_held_out_};
+  }
+  void apply_holdout(const Holdout& holdout, std::uint64_t first_row, unsigned threads,
+                     const RowStore& store);
   /// Returns the batch of the selected row `number`, and the row's position in that batch.
   [[nodiscard]] std::pair<std::size_t, std::size_t> find_row(std::uint64_t number) const;
 
   std::span<const RowBatch> batches_;
-  std::vector<std::vector<bool>> is_selected_;  ///< By batch and row; empty without a holdout.
+  std::shared_ptr<const HeldOutRows> held_out_;  ///< Null without a holdout.
+  bool selects_held_out_ = false;
   /// The number of the first selected row of each batch, followed by the total count.
   std::vector<std::uint64_t> first_number_{0};
   std::uint64_t nonzeros_ = 0;

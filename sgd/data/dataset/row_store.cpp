@@ -6,175 +6,361 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <cstddef>
+#include <array>
+#include <cassert>
+#include <cerrno>
 #include <cstring>
 #include <mutex>
-#include <span>
+#include <system_error>
 
 #include "sgd/data/io/storage_call.hpp"
 
 namespace hogwild::sgd {
+namespace {
 
-/// Allocates whole pages from a few large mappings, which are anonymous or backed by a file.
+std::size_t round_down_to_pages(std::size_t bytes) {
+  return bytes - bytes % static_cast<std::size_t>(getpagesize());
+}
+
+std::size_t round_up_to_pages(std::size_t bytes) {
+  return round_down_to_pages(bytes + static_cast<std::size_t>(getpagesize()) - 1);
+}
+
+/// A mapping whose pages are handed out from the front.
+struct PageMapping {
+  std::shared_ptr<void> owner;
+  std::span<std::byte> unused;
+};
+
+/// Maps at least `min_bytes` bytes; the other arguments go to mmap(). Throws std::bad_alloc.
+PageMapping map_pages(std::size_t min_bytes, int flags, int file, std::size_t offset) {
+  constexpr std::size_t kMinMappingBytes = 32 << 20;
+  const std::size_t bytes = std::max(min_bytes, kMinMappingBytes);
+  void* const pages =
+      mmap(nullptr, bytes, PROT_READ | PROT_WRITE, flags, file, static_cast<off_t>(offset));
+  if (pages == MAP_FAILED) throw std::bad_alloc();
+  return {.owner = {pages, [bytes](void* mapped) { munmap(mapped, bytes); }},
+          .unused = {static_cast<std::byte*>(pages), bytes}};
+}
+
+/// Calls visit(vector) for each RowVector of `batch` that belongs to BlockKind::kLabels.
+void for_each_label_vector(auto& batch, const auto& visit) {
+  visit(batch.label);
+  visit(batch.extra_labels);
+  visit(batch.weight);
+  visit(batch.group);
+  visit(batch.skipped_lines);
+}
+
+/// The bytes that a batch takes in each kind of block.
+struct StoredBatchSize {
+  std::size_t entries = 0;
+  std::size_t row_index = 0;
+  std::size_t labels = 0;
+
+  explicit StoredBatchSize(const RowBatch& batch) {
+    add_matrix(batch.rows);
+    if (batch.rows_as_predicted) add_matrix(*batch.rows_as_predicted);
+    row_index += StoredBlock::measure<std::uint64_t>(batch.hash.size());
+    for_each_label_vector(batch, [this]<class T>(const RowVector<T>& values) {
+      labels += StoredBlock::measure<T>(values.size());
+    });
+  }
+
+  void add_matrix(const RowMatrix& rows) {
+    entries += StoredBlock::measure<std::uint32_t>(rows.all_features().size()) +
+               StoredBlock::measure<float>(rows.entry_count());
+    row_index += StoredBlock::measure<std::uint64_t>(rows.starts().size());
+  }
+
+  [[nodiscard]] std::size_t total() const { return entries + row_index + labels; }
+};
+
+template <class T>
+Array<T> copy_to_block(std::span<const T> values, StoredBlock& block) {
+  Array<T> copy = block.take<T>(values.size());
+  std::copy_n(values.data(), values.size(), copy.data());
+  return copy;
+}
+
+RowMatrix copy_to_blocks(const RowMatrix& rows, StoredBlock& entries, StoredBlock& row_index) {
+  Array<std::uint32_t> features = copy_to_block(rows.all_features(), entries);
+  Array<float> values = copy_to_block(rows.all_values(), entries);
+  RowMatrix copy(copy_to_block(rows.starts(), row_index), std::move(features), std::move(values));
+  if (rows.is_dense()) copy.set_nonzero_count(rows.nonzero_count());
+  return copy;
+}
+
+template <class T>
+void move_to_block(RowVector<T>& values, const std::shared_ptr<StoredBlock>& block) {
+  const std::shared_ptr<T> room(block, block->take<T>(values.size()).data());
+  values = RowVector<T>(values, RowAllocator<T>(room, values.size()));
+}
+
+}  // namespace
+
+// ── RowArena ──
+
+/// Allocates whole pages from a few large mappings, which are anonymous or backed by files.
 ///
 /// A separate mapping for each batch would get no huge pages, and by default Linux allows only
 /// 65,530 mappings. The heap is no alternative, because it would not return the pages of a freed
 /// batch to the system.
-class RowStore::Arena {
+class RowArena : public std::enable_shared_from_this<RowArena> {
  public:
-  explicit Arena(StorageLimits limits) : limits_(std::move(limits)) {}
-  ~Arena() {
-    if (file_ >= 0) close(file_);
+  explicit RowArena(StorageLimits limits) : limits_(std::move(limits)) {}
+  ~RowArena() {
+    for (const File& file : files_) {
+      if (file.descriptor >= 0) close(file.descriptor);
+    }
   }
 
   [[nodiscard]] const StorageLimits& limits() const { return limits_; }
 
-  /// Allocates `bytes` bytes of anonymous memory. Throws std::bad_alloc.
-  std::shared_ptr<void> allocate_in_memory(std::size_t bytes) {
-    bytes = round_to_pages(bytes);
-    const std::lock_guard lock(mutex_);
-    if (memory_.unused.size() < bytes) {
-      memory_ = map(bytes, MAP_PRIVATE | MAP_ANONYMOUS, /*file=*/-1, /*offset=*/0);
-      advise_pages(memory_.unused, MADV_HUGEPAGE);
-    }
-    return memory_.take(bytes, MADV_DONTNEED);
+  static std::shared_ptr<StoredBlock> allocate_on_heap(std::size_t bytes) {
+    auto block = std::make_shared<StoredBlock>();
+    block->owner_ = allocate_array(bytes);
+    block->bytes_ = {static_cast<std::byte*>(block->owner_.get()), bytes};
+    return block;
   }
 
-  /// Allocates `bytes` bytes at the end of the temporary file, which it creates on first use.
+  /// Allocates `bytes` bytes of anonymous memory. Throws std::bad_alloc.
+  std::shared_ptr<StoredBlock> allocate_in_memory(std::size_t bytes, BlockKind kind) {
+    bytes = round_up_to_pages(bytes);
+    const std::lock_guard lock(mutex_);
+
+    // Freeing a block would split the huge pages that it shares with the encoded rows, which stay.
+    PageMapping& mapping = kind == BlockKind::kEncoded ? lasting_memory_ : transient_memory_;
+    if (mapping.unused.size() < bytes) {
+      mapping = map_pages(bytes, MAP_PRIVATE | MAP_ANONYMOUS, /*file=*/-1, /*offset=*/0);
+      advise_pages(mapping.unused, MADV_HUGEPAGE);
+    }
+    return take_block(mapping, bytes);
+  }
+
+  /// Allocates `bytes` bytes at the end of the file for `kind`, which it creates on first use.
   /// Throws std::system_error if the file cannot grow.
-  std::shared_ptr<void> allocate_in_file(std::size_t bytes) {
-    bytes = round_to_pages(bytes);
+  std::shared_ptr<StoredBlock> allocate_in_file(std::size_t bytes, BlockKind kind) {
+    bytes = round_up_to_pages(bytes);
     const std::lock_guard lock(mutex_);
     const StorageCall call(limits_.directory);
-    if (file_ < 0) file_ = limits_.create_file();
-    reserve_disk_space(bytes);
+    File& file = files_[static_cast<std::size_t>(kind)];
+    if (file.descriptor < 0) file.descriptor = limits_.create_file();
 
-    if (disk_.unused.size() < bytes) {
-      // The mappings grow with the file, so that their number stays small.
-      disk_ = map(std::max(bytes, file_bytes_ / 16), MAP_SHARED, file_,
-                  static_cast<off_t>(file_bytes_));
+    // Encoded rows take the space that their input frees meanwhile, so only their last page is
+    // allocated now. But a DiskFullHandler must learn of a full disk while the block can still go
+    // into memory. And where the file system lacks fallocate(), the C library imitates that call by
+    // writing zeros, which must not happen while other threads write rows.
+    const auto last_byte = static_cast<off_t>(file.bytes + bytes - 1);
+    const bool may_reserve_later = kind == BlockKind::kEncoded && !limits_.on_disk_full;
+    const bool needs_reservations =
+        may_reserve_later && fallocate(file.descriptor, /*mode=*/0, last_byte, 1) == 0;
+    if (!needs_reservations) {
+      reserve_disk_space(file.descriptor, file.bytes, bytes, /*new_bytes=*/bytes);
     }
-    file_bytes_ += bytes;
-    return disk_.take(bytes, MADV_REMOVE);
+
+    // The mappings grow with the file, so that their number stays small.
+    if (file.mapping.unused.size() < bytes) {
+      file.mapping =
+          map_pages(std::max(bytes, file.bytes / 16), MAP_SHARED, file.descriptor, file.bytes);
+    }
+
+    std::shared_ptr<StoredBlock> block = take_block(file.mapping, bytes);
+    block->file_ = file.descriptor;
+    block->file_offset_ = file.bytes;
+    block->needs_reservations_ = needs_reservations;
+    block->disk_bytes_ = needs_reservations ? 0 : bytes;
+    file.bytes += bytes;
+    return block;
   }
+
+  /// Gives a range of `file` real disk space, of which `new_bytes` count against the limit, or
+  /// throws std::system_error. Writing to a mapped page on a full disk would raise SIGBUS.
+  void reserve_disk_space(int file, std::size_t offset, std::size_t bytes, std::size_t new_bytes) {
+    if (disk_bytes_ + new_bytes > limits_.file_bytes) throw make_disk_error(ENOSPC);
+    const int error = posix_fallocate(file, static_cast<off_t>(offset), static_cast<off_t>(bytes));
+    if (error != 0) throw make_disk_error(error);
+    disk_bytes_ += new_bytes;
+  }
+
+  void note_freed_disk_space(std::uint64_t bytes) { disk_bytes_ -= bytes; }
 
  private:
-  /// A mapping whose pages are handed out from the front.
-  struct Mapping {
-    std::shared_ptr<void> owner;
-    std::span<std::byte> unused;
-
-    /// Returns the next `bytes` bytes, which keep the mapping alive. After their last use, their
-    /// pages are freed by madvise() with `release_advice`.
-    std::shared_ptr<void> take(std::size_t bytes, int release_advice) {
-      std::byte* const first = unused.data();
-      unused = unused.subspan(bytes);
-      auto release = [mapping = owner, bytes, release_advice](void* pages) {
-        madvise(pages, bytes, release_advice);
-      };
-      return {first, std::move(release)};
-    }
+  struct File {
+    int descriptor = -1;
+    std::size_t bytes = 0;
+    PageMapping mapping{};
   };
 
-  /// Extends the file by `bytes` bytes of real disk space, or throws std::system_error. Without
-  /// this reservation, writing to a mapped page on a full disk would raise SIGBUS.
-  void reserve_disk_space(std::size_t bytes) const {
-    int error = ENOSPC;
-    if (file_bytes_ + bytes <= limits_.file_bytes) {
-      error = posix_fallocate(file_, static_cast<off_t>(file_bytes_), static_cast<off_t>(bytes));
-    }
-    if (error == 0) return;
-
-    throw std::system_error(error, std::generic_category(),
-                            fmt::format("the rows fit neither into {} MiB of memory nor into {}; "
-                                        "free some space or set TMPDIR",
-                                        limits_.memory_bytes >> 20U, limits_.directory));
+  [[nodiscard]] std::system_error make_disk_error(int error) const {
+    return {error, std::generic_category(),
+            fmt::format(
+                "the rows fit neither into the memory nor into {}; free some space or set TMPDIR",
+                limits_.directory)};
   }
 
-  static std::size_t round_to_pages(std::size_t bytes) {
-    const auto page = static_cast<std::size_t>(getpagesize());
-    return (bytes + page - 1) / page * page;
-  }
-
-  /// Maps at least `min_bytes` bytes; the other arguments go to mmap(). Throws std::bad_alloc.
-  static Mapping map(std::size_t min_bytes, int flags, int file, off_t offset) {
-    constexpr std::size_t kMinMappingBytes = 32 << 20;
-    const std::size_t bytes = std::max(min_bytes, kMinMappingBytes);
-    void* const pages = mmap(nullptr, bytes, PROT_READ | PROT_WRITE, flags, file, offset);
-    if (pages == MAP_FAILED) throw std::bad_alloc();
-    return {.owner = {pages, [bytes](void* mapped) { munmap(mapped, bytes); }},
-            .unused = {static_cast<std::byte*>(pages), bytes}};
+  std::shared_ptr<StoredBlock> take_block(PageMapping& mapping, std::size_t bytes) {
+    auto block = std::make_shared<StoredBlock>();
+    block->owner_ = mapping.owner;
+    block->arena_ = shared_from_this();
+    block->bytes_ = mapping.unused.first(bytes);
+    mapping.unused = mapping.unused.subspan(bytes);
+    return block;
   }
 
   const StorageLimits limits_;
+  std::atomic<std::uint64_t> disk_bytes_{0};
+
   std::mutex mutex_;  ///< Guards all members below.
-  Mapping memory_;
-  Mapping disk_;
-  int file_ = -1;
-  std::size_t file_bytes_ = 0;
+  PageMapping transient_memory_;
+  PageMapping lasting_memory_;
+  std::array<File, 1 + static_cast<std::size_t>(BlockKind::kEncoded)> files_;
 };
 
+// ── StoredBlock ──
+
+StoredBlock::~StoredBlock() {
+  if (!arena_) return;
+  advise_pages(bytes_, is_in_file() ? MADV_REMOVE : MADV_DONTNEED);
+  arena_->note_freed_disk_space(disk_bytes_);
+}
+
+void* StoredBlock::take_bytes(std::size_t bytes) {
+  // Even an empty array must be followed by zeros.
+  alignas(kArrayPadding) static std::byte padding_of_empty_arrays[kArrayPadding];
+  if (bytes == 0) return padding_of_empty_arrays;
+
+  std::byte* const first = bytes_.data() + taken_bytes_;
+  taken_bytes_ += measure<std::byte>(bytes);
+  assert(taken_bytes_ <= bytes_.size());
+  if (!arena_) std::memset(first + bytes, 0, kArrayPadding);  // New pages have only zeros.
+  return first;
+}
+
+void StoredBlock::reserve(std::span<const std::byte> part) {
+  if (!needs_reservations_ || part.empty()) return;
+
+  // The kernel may cache a file in pieces of this size, and needs disk space for a whole piece.
+  constexpr std::size_t kMarginBytes = 2 << 20;
+  const auto offset = static_cast<std::size_t>(part.data() - bytes_.data());
+  const std::size_t begin = offset - std::min(offset, kMarginBytes);
+  const std::size_t end = std::min(offset + part.size() + kMarginBytes, bytes_.size());
+
+  const StorageCall call(arena_->limits().directory);
+  arena_->reserve_disk_space(file_, file_offset_ + begin, end - begin, part.size());
+  disk_bytes_ += part.size();
+}
+
+void StoredBlock::prefetch(std::span<const std::byte> part) const {
+  // One call reads no more than the disk's read-ahead, for which this is the kernel's default.
+  constexpr std::size_t kBytesPerCall = 128 << 10;
+  if (!is_in_file() || part.empty()) return;
+
+  const auto offset = static_cast<std::size_t>(part.data() - bytes_.data());
+  const std::size_t end = offset + part.size();
+  for (std::size_t begin = round_down_to_pages(offset); begin < end; begin += kBytesPerCall) {
+    advise_pages(bytes_.subspan(begin, std::min(kBytesPerCall, end - begin)), MADV_WILLNEED);
+  }
+}
+
+// ── RowStore ──
+
 RowStore::RowStore(StorageLimits limits)
-    : arena_(std::make_shared<Arena>(std::move(limits))),
+    : arena_(std::make_shared<RowArena>(std::move(limits))),
       memory_bytes_(static_cast<double>(arena_->limits().memory_bytes)) {}
 
-RowStore RowStore::share(double fraction) const { return {arena_, fraction * memory_bytes_}; }
+RowStore RowStore::share(double fraction) const {
+  constexpr double kMinFraction = 0x1p-14;  // Even a single row needs room for its padding.
+  return {arena_, std::max(fraction, kMinFraction) * memory_bytes_};
+}
 
 RowStore RowStore::limit_to(std::uint64_t bytes) const {
   return {arena_, std::min(memory_bytes_, static_cast<double>(bytes))};
 }
 
-/// Allocates from the heap while this store is small, then from anonymous mappings, and beyond the
-/// memory limit from the temporary file.
-std::shared_ptr<void> RowStore::allocate_bytes(std::size_t bytes) {
-  constexpr std::uint64_t kMaxHeapBytes = 2 << 20;  // Fewer rows would not fill a huge page.
+const StorageLimits& RowStore::limits() const { return arena_->limits(); }
+
+void RowStore::expect(std::uint64_t bytes) {
+  if (limits().has_disk && static_cast<double>(bytes) > memory_bytes_) has_spilled_ = true;
+}
+
+void RowStore::extrapolate(double fraction) {
+  // The first few batches are a poor sample, and cost little if they must be moved later.
+  constexpr double kMinMemoryShare = 1.0 / 16;
+  const auto bytes = static_cast<double>(allocated_bytes_);
+  if (bytes < kMinMemoryShare * memory_bytes_) return;
+
+  expected_bytes_ = static_cast<std::uint64_t>(bytes / fraction);
+  expect(expected_bytes_);
+}
+
+/// Counts `bytes` more bytes, and returns true if they belong into memory.
+bool RowStore::claim_memory(std::size_t bytes) {
   const std::uint64_t total = allocated_bytes_.fetch_add(bytes) + bytes;
+  if (static_cast<double>(total) > memory_bytes_) has_spilled_ = true;
+  return !has_spilled_;
+}
+
+/// Allocates from the heap while this store is small, and then from anonymous mappings.
+std::shared_ptr<StoredBlock> RowStore::allocate_in_memory(std::size_t bytes, BlockKind kind) {
+  constexpr std::uint64_t kMaxHeapBytes = 2 << 20;  // Fewer rows would not fill a huge page.
+  if (allocated_bytes_ <= kMaxHeapBytes || bytes == 0) return RowArena::allocate_on_heap(bytes);
+  return arena_->allocate_in_memory(bytes, kind);
+}
+
+/// Allocates in a file. If the disk is full and there is a handler, it uses memory despite the
+/// limit.
+std::shared_ptr<StoredBlock> RowStore::spill(std::size_t bytes, BlockKind kind) {
+  if (bytes == 0) return RowArena::allocate_on_heap(bytes);
 
   try {
-    if (static_cast<double>(total) > memory_bytes_) return arena_->allocate_in_file(bytes);
+    std::shared_ptr<StoredBlock> block = arena_->allocate_in_file(bytes, kind);
+    if (limits().on_spill) limits().on_spill(allocated_bytes_, expected_bytes_);
+    return block;
   } catch (const std::system_error& error) {
-    // The disk is full. With a handler, the rows go into memory despite the limit.
-    const DiskFullHandler& on_disk_full = arena_->limits().on_disk_full;
-    if (!on_disk_full) throw;
-    const bool may_keep_rows = on_disk_full(error.code().message(), bytes);
+    if (!limits().on_disk_full) throw;
+    is_disk_full_ = true;
+    const bool may_keep_rows = limits().on_disk_full(error.code().message(), bytes);
     if (!may_keep_rows) is_overfull_ = true;
   }
-
-  if (total > kMaxHeapBytes) return arena_->allocate_in_memory(bytes);
-  return allocate_array(bytes);
+  return allocate_in_memory(bytes, kind);
 }
 
-RowMatrix RowStore::allocate(const RowShape& shape) {
-  // One allocation holds the values, and for a sparse matrix then the features and the row starts.
-  // Each array is padded by at least kArrayPadding bytes, to a multiple of that size.
-  const auto pad = [](std::size_t bytes) { return (bytes / kArrayPadding + 2) * kArrayPadding; };
-  const bool is_dense = shape.dense_columns > 0;
-  const std::size_t entry_bytes = pad(shape.entries * sizeof(float));
-  const std::size_t start_bytes = pad((shape.rows + 1) * sizeof(std::uint64_t));
-  const std::shared_ptr<void> owner =
-      allocate_bytes(is_dense ? entry_bytes : 2 * entry_bytes + start_bytes);
-
-  // Returns the array of `count` elements at the byte `offset`, and clears its padding.
-  const auto view = [&]<class T>(std::size_t offset, std::size_t count, T /*type*/) {
-    T* const first = reinterpret_cast<T*>(static_cast<std::byte*>(owner.get()) + offset);
-    std::memset(first + count, 0, kArrayPadding);
-    return Array<T>::view({first, count}, owner);
-  };
-
-  Array<float> values = view(0, shape.entries, float{});
-  if (is_dense) return RowMatrix::dense(shape.dense_columns, std::move(values), shape.entries);
-  Array<std::uint32_t> features = view(entry_bytes, shape.entries, std::uint32_t{});
-  Array<std::uint64_t> starts = view(2 * entry_bytes, shape.rows + 1, std::uint64_t{});
-  return {std::move(starts), std::move(features), std::move(values)};
+std::shared_ptr<StoredBlock> RowStore::allocate(std::size_t bytes, BlockKind kind) {
+  return claim_memory(bytes) ? allocate_in_memory(bytes, kind) : spill(bytes, kind);
 }
 
-RowMatrix RowStore::copy(const RowMatrix& rows) {
-  RowMatrix copy = allocate({rows.row_count(), rows.entry_count(), rows.dense_columns()});
-  std::copy_n(rows.starts().data(), rows.starts().size(), copy.starts().data());
-  std::copy_n(rows.all_features().data(), rows.all_features().size(), copy.all_features().data());
-  std::copy_n(rows.all_values().data(), rows.entry_count(), copy.all_values().data());
-  if (rows.is_dense()) copy.set_nonzero_count(rows.nonzero_count());
-  return copy;
+void RowStore::keep(RowBatch& batch) {
+  // In memory, one block serves for all arrays.
+  const StoredBatchSize size(batch);
+  const auto whole =
+      claim_memory(size.total()) ? allocate_in_memory(size.total(), BlockKind::kEntries) : nullptr;
+  const auto entries = whole ? whole : spill(size.entries, BlockKind::kEntries);
+  const auto row_index = whole ? whole : spill(size.row_index, BlockKind::kRowIndex);
+  const auto labels = whole ? whole : spill(size.labels, BlockKind::kLabels);
+
+  batch.rows = copy_to_blocks(batch.rows, *entries, *row_index);
+  if (batch.rows_as_predicted) {
+    batch.rows_as_predicted = copy_to_blocks(*batch.rows_as_predicted, *entries, *row_index);
+  }
+  move_to_block(batch.hash, row_index);
+  for_each_label_vector(batch, [&](auto& values) { move_to_block(values, labels); });
+  batch.is_spilled = labels->is_in_file();
+}
+
+void RowStore::complete_spill(std::span<RowBatch> batches) {
+  if (!limits().has_disk) return;
+  for (RowBatch& batch : batches) {
+    if (has_spilled_ && !is_disk_full_ && !batch.is_spilled) keep(batch);
+  }
+}
+
+std::uint64_t count_resident_bytes(std::span<const RowBatch> batches) {
+  std::uint64_t bytes = 0;
+  for (const RowBatch& batch : batches) {
+    bytes += batch.is_spilled ? 0 : StoredBatchSize(batch).total();
+  }
+  return bytes;
 }
 
 }  // namespace hogwild::sgd

@@ -17,20 +17,27 @@ unsigned count_threads_for_segment(std::uint64_t segment_bytes, std::uint64_t to
   return static_cast<unsigned>(((segment_bytes + 1) * threads + total_bytes) / (total_bytes + 1));
 }
 
-/// Reads one `segment`, copies its rows into `store`,
-/// and appends its batches to `batches` in order.
+/// Reads one `segment` into `store`, and appends its batches to `batches` in order. If the store
+/// takes the whole input, the share of the bytes read so far tells it how many rows to expect.
 Result<void> read_segment_into_store(Source& source, std::uint32_t segment, RowStore& store,
-                                     const ReadOptions& options, Batches& batches) {
+                                     const ReadOptions& options, bool is_whole_input,
+                                     Batches& batches) {
   const auto keep_batch = [&](RowBatch batch, const OrderedTicket& ticket) -> Result<void> {
     if (options.is_cancelled && options.is_cancelled()) {
       return file_error(batch.name, "reading was cancelled");
     }
     if (batch.row_count() == 0) return {};
-    if (options.progress != nullptr) options.progress->rows += batch.row_count();
+    if (options.progress != nullptr) options.progress->add_rows(batch.row_count());
 
-    batch.rows = store.copy(batch.rows);
-    if (batch.rows_as_predicted) *batch.rows_as_predicted = store.copy(*batch.rows_as_predicted);
-    batch.label.shrink_to_fit();
+    if (options.hashes_rows) batch.hash = hash_rows(batch);
+    store.keep(batch);
+    if (is_whole_input && options.progress != nullptr) {
+      const StageProgress read = options.progress->read();
+      const bool knows_fraction = read.done > 0 && read.done <= read.total;
+      if (knows_fraction) {
+        store.extrapolate(static_cast<double>(read.done) / static_cast<double>(read.total));
+      }
+    }
 
     if (ticket.wait()) batches.push_back(std::move(batch));
     return {};
@@ -44,10 +51,11 @@ Result<std::vector<Batches>> read_segments(Source& source, std::span<const std::
                                            RowStore& store, const ReadOptions& options) {
   std::uint64_t total_bytes = 0;
   for (const std::uint32_t segment : segments) total_bytes += source.segment_bytes()[segment];
-  if (options.progress != nullptr) options.progress->total_bytes += total_bytes;
+  if (options.progress != nullptr) options.progress->add_work(total_bytes);
 
   // Read until a segment fails or the store is overfull. A task takes its segment from `started`
   // only after that check, so the segments that were read form a prefix without gaps.
+  const bool is_whole_input = segments.size() == source.segment_bytes().size();
   std::vector<Batches> batches(segments.size());
   std::vector<Result<void>> results(segments.size());
   std::atomic<std::size_t> started{0};
@@ -58,7 +66,8 @@ Result<std::vector<Batches>> read_segments(Source& source, std::span<const std::
     ReadOptions segment_options = options;
     segment_options.threads = count_threads_for_segment(source.segment_bytes()[segments[i]],
                                                         total_bytes, options.threads);
-    results[i] = read_segment_into_store(source, segments[i], store, segment_options, batches[i]);
+    results[i] = read_segment_into_store(source, segments[i], store, segment_options,
+                                         is_whole_input, batches[i]);
     if (!results[i]) has_failed = true;
   });
 
@@ -66,6 +75,7 @@ Result<std::vector<Batches>> read_segments(Source& source, std::span<const std::
     if (!result) return std::unexpected(result.error());
   }
   batches.resize(started);
+  for (Batches& segment : batches) store.complete_spill(segment);
   return batches;
 }
 
@@ -77,18 +87,22 @@ Result<Batches> read_all_rows(Source& source, const std::string& name, const Row
   // A source may find that it has guessed wrongly, for example the type of a column. It then
   // corrects the guess, and all rows are read again with a fresh memory budget.
   while (true) {
+    begin_stage(options.progress, JobStage::kLoading);
+    if (options.progress != nullptr) options.progress->set_previews(source.findings().summary);
     RowStore attempt_store = store.share(/*fraction=*/1);
     auto segments = read_segments(source, all_segments, attempt_store, options);
     if (!segments) return std::unexpected(segments.error());
 
     Batches batches;
-    for (Batches& segment : *segments) std::ranges::move(segment, std::back_inserter(batches));
+    for (Batches& segment : *segments) {
+      std::ranges::move(segment, std::back_inserter(batches));
+      segment = Batches();
+    }
     if (batches.empty()) return std::unexpected(source.no_rows_error(name));
 
     const Result<bool> is_confirmed = source.confirm();
     if (!is_confirmed) return std::unexpected(is_confirmed.error());
     if (*is_confirmed) return batches;
-    if (options.progress != nullptr) options.progress->rows = 0;
   }
 }
 
@@ -98,7 +112,7 @@ Result<bool> stream_rows(Source& source, const std::string& name, const ReadOpti
                          const BatchSink& sink) {
   const std::vector<std::uint64_t>& sizes = source.segment_bytes();
   if (options.progress != nullptr) {
-    options.progress->total_bytes += std::reduce(sizes.begin(), sizes.end());
+    options.progress->add_work(std::reduce(sizes.begin(), sizes.end()));
   }
 
   std::atomic<bool> has_rows{false};
@@ -107,7 +121,7 @@ Result<bool> stream_rows(Source& source, const std::string& name, const ReadOpti
     // have no rows.
     if (batch.row_count() == 0 && !batch.may_be_empty) return {};
     has_rows = true;
-    if (options.progress != nullptr) options.progress->rows += batch.row_count();
+    if (options.progress != nullptr) options.progress->add_rows(batch.row_count());
     return sink(std::move(batch), ticket);
   };
 

@@ -12,6 +12,7 @@
 #include "sgd/base/parallel.hpp"
 #include "sgd/data/dataset/row_batch.hpp"
 #include "sgd/data/dataset/row_store.hpp"
+#include "sgd/data/io/progress.hpp"
 
 namespace hogwild::sgd {
 
@@ -45,7 +46,7 @@ struct InputVersion {
 struct SourceFindings {
   std::shared_ptr<const Recipe> recipe{};  ///< Null unless it converts a table or text.
   HashedNames names{};
-  std::vector<std::string> summary{};          ///< Lines for the user that list the columns.
+  std::vector<std::string> summary{};          ///< Lines that list the columns, as known so far.
   std::vector<std::string> warnings{};         ///< Lines for the user about possible mistakes.
   std::vector<std::string> unknown_classes{};  ///< Sorted labels to predict that `recipe` lacks.
   std::optional<InputVersion> version{};       ///< Set for Parquet and for divided inputs.
@@ -63,10 +64,12 @@ struct SourceFindings {
 /// The resources for reading rows.
 struct ReadOptions {
   unsigned threads = 1;
-  LoadProgress* progress = nullptr;
+  ProgressMeter* progress = nullptr;
   CancelCheck is_cancelled{};
   /// True if the caller compares the rows with a fingerprint, so the times of files do not matter.
   bool is_verified = false;
+  /// If true, stored batches get RowBatch::hash, which spares their fingerprint a pass over them.
+  bool hashes_rows = false;
 };
 
 /// A callback for the batches of one segment. Calls overlap until they wait for the ticket, and

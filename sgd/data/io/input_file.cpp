@@ -153,7 +153,7 @@ std::string read_file_prefix(const std::string& path, std::size_t size) {
   return bytes;
 }
 
-InputFile::InputFile(std::string path, LoadProgress* progress)
+InputFile::InputFile(std::string path, ProgressMeter* progress)
     : name_(std::move(path)), progress_(progress) {
   const StorageCall call(name_);
   descriptor_ = name_ == "-" ? STDIN_FILENO : ::open(name_.c_str(), O_RDONLY | O_CLOEXEC);
@@ -169,7 +169,7 @@ InputFile::InputFile(std::string path, LoadProgress* progress)
       size_ = size;
     } else if (progress_ != nullptr) {
       // The caller counts the sizes of named files, but does not know that of standard input.
-      progress_->total_bytes += size;
+      progress_->add_work(size);
     }
   }
 }
@@ -197,7 +197,7 @@ Result<void> InputFile::read_at(std::uint64_t position, std::span<std::byte> buf
 
     buffer = buffer.subspan(static_cast<std::size_t>(got));
     position += static_cast<std::uint64_t>(got);
-    if (progress_ != nullptr) progress_->bytes += static_cast<std::uint64_t>(got);
+    advance_stage(progress_, static_cast<std::uint64_t>(got));
   }
   return status_;
 }
@@ -284,7 +284,7 @@ std::size_t InputFile::read_file(std::span<char> buffer) {
   const auto count = static_cast<std::size_t>(std::max<ssize_t>(got, 0));
   remaining_ -= count;
   read_bytes_ += count;
-  if (progress_ != nullptr) progress_->bytes += count;
+  advance_stage(progress_, count);
   return count;
 }
 

@@ -14,7 +14,8 @@
 // read only its own part of a large input.
 // file_type.hpp has the magic numbers of hogwild's binary data files, so that a text reader can
 // recognize and reject them. StorageCall marks the calls that may hang on faulty storage, and
-// Archive writes and reads the container of a model file.
+// Archive writes and reads the container of a model file. ProgressMeter tells a display how far the
+// reading, or a later stage of a job, has come.
 //
 // Errors are sticky: after one, a reader behaves as if its input had ended, and status() returns
 // the error. Always check status() at the end of the input.
@@ -29,6 +30,7 @@
 
 #include "sgd/base/error.hpp"
 #include "sgd/base/text_buffer.hpp"
+#include "sgd/data/io/progress.hpp"
 
 namespace hogwild::sgd {
 
@@ -86,7 +88,7 @@ class InputFile {
 
   /// Opens `path`, where "-" means standard input. A failure is reported by status(). If `progress`
   /// is not null, the bytes read are added to it, and the size of standard input, if it has one.
-  explicit InputFile(std::string path, LoadProgress* progress = nullptr);
+  explicit InputFile(std::string path, ProgressMeter* progress = nullptr);
   InputFile(const InputFile&) = delete;
   InputFile& operator=(const InputFile&) = delete;
   ~InputFile();
@@ -123,7 +125,7 @@ class InputFile {
 
   // Fixed after construction.
   std::string name_;
-  LoadProgress* progress_;
+  ProgressMeter* progress_;
   int descriptor_ = -1;
   /// The size of a regular file, else 0. It is also 0 for standard input, which may start mid-file.
   std::size_t size_ = 0;

@@ -259,7 +259,7 @@ std::vector<TextSegment> list_text_segments(const std::vector<std::string>& file
   return segments;
 }
 
-LineReader::LineReader(const TextSegment& segment, std::size_t chunk_bytes, LoadProgress* progress)
+LineReader::LineReader(const TextSegment& segment, std::size_t chunk_bytes, ProgressMeter* progress)
     : input_(segment.file, progress), chunk_bytes_(chunk_bytes), starts_file_(segment.first == 0) {
   if (!segment.is_whole) input_.restrict_to_lines(segment.first, segment.first + segment.bytes);
 }

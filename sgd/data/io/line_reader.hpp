@@ -58,7 +58,7 @@ class LineReader {
   /// Opens the lines of `segment` to be read in chunks of about `chunk_bytes`. The file "-" is
   /// standard input. Adds the bytes read to `progress`, if not null.
   explicit LineReader(const TextSegment& segment, std::size_t chunk_bytes = kChunkBytes,
-                      LoadProgress* progress = nullptr);
+                      ProgressMeter* progress = nullptr);
 
   /// Returns the next chunk, or nullopt at the end of the input or after an error. Every chunk but
   /// the last ends in a newline.

@@ -23,6 +23,7 @@
 #include "sgd/data/training/column_scale.hpp"
 #include "sgd/data/training/feature_index.hpp"
 #include "sgd/data/training/feature_totals.hpp"
+#include "sgd/data/training/row_sampler.hpp"
 #include "sgd/data/training/standardization.hpp"
 
 namespace hogwild::sgd {
@@ -34,6 +35,8 @@ namespace {
 /// Distributions are measured for this many of the most frequent features. The other features are
 /// too rare for a sample to say anything about them.
 constexpr std::uint32_t kMaxMeasuredFeatures = 1U << 17U;
+/// The number of values in the sample from which the distributions are taken.
+constexpr std::uint64_t kSampleValues = 2'000'000;
 /// The number of rows from which rough medians are taken.
 constexpr std::uint64_t kPilotRows = 32;
 constexpr int kColumnResolution = 2;  ///< See SketchBuilder.
@@ -118,8 +121,9 @@ void for_each_entry(std::span<const SampledRow> rows, const FeatureIndex& index,
 /// Frequent features get the keys below the size of a sample of the rows. Rare features follow in
 /// the order in which the shuffled rows first use them, and absent features come last. The keys are
 /// small enough for a counting sort.
-std::vector<std::uint32_t> rank_features(const RowSelection& rows, const FeatureTotals& sums,
-                                         std::size_t occurring_features, unsigned threads) {
+std::vector<std::uint32_t> rank_features(const RowSelection& rows, const RowSampler& sampler,
+                                         const FeatureTotals& sums, std::size_t occurring_features,
+                                         unsigned threads) {
   constexpr std::uint64_t kCountedRows = 8192;
   std::vector<std::uint32_t> ranks(sums.totals.size());
 
@@ -130,7 +134,7 @@ std::vector<std::uint32_t> rank_features(const RowSelection& rows, const Feature
   }
 
   // Count each feature in a sample. To save memory, `ranks` holds these counts for now.
-  const std::vector<SampledRow> sample = sample_rows(rows, kCountedRows, threads);
+  const std::vector<SampledRow> sample = sampler.draw(kCountedRows, threads);
   for_each_entry(sample, sums.slots, threads,
                  [&](std::uint32_t slot, double, double) { ++ranks[slot]; });
 
@@ -161,8 +165,8 @@ std::vector<std::uint32_t> convert_ranks_to_positions(std::vector<std::uint32_t>
 
 /// Returns the id and the statistics of each feature that occurs in `rows`, with the frequent
 /// features first. `sums` has the totals in the order of the ids; a slot is an index into them.
-std::vector<FeatureSize> order_features(const RowSelection& rows, const FeatureTotals& sums,
-                                        unsigned threads) {
+std::vector<FeatureSize> order_features(const RowSelection& rows, const RowSampler& sampler,
+                                        const FeatureTotals& sums, unsigned threads) {
   constexpr std::size_t kSlotsPerTask = 1 << 16;
   const auto counts = parallel_map_ranges(
       sums.totals.size(), kSlotsPerTask, threads, [&](std::size_t first, std::size_t last) {
@@ -176,7 +180,7 @@ std::vector<FeatureSize> order_features(const RowSelection& rows, const FeatureT
   if (features.empty()) return {};
 
   const std::vector<std::uint32_t> positions =
-      convert_ranks_to_positions(rank_features(rows, sums, features.size(), threads));
+      convert_ranks_to_positions(rank_features(rows, sampler, sums, features.size(), threads));
 
   const auto place_features = [&](std::size_t first, std::size_t last) {
     for (auto slot = static_cast<std::uint32_t>(first); slot < last; ++slot) {
@@ -294,9 +298,9 @@ void sketch_columns(std::span<const SampledRow> pilot, std::span<const SampledRo
   }
 }
 
-/// Completes `summary` with the distributions of its most frequent features in a sample of `rows`.
-void survey_sample(const RowSelection& rows, unsigned threads, ColumnSummary& summary) {
-  const std::vector<SampledRow> sample = sample_rows(rows, summary.sampled_rows, threads);
+/// Completes `summary` with the distributions of its most frequent features in a sample.
+void survey_sample(const RowSampler& sampler, unsigned threads, ColumnSummary& summary) {
+  const std::vector<SampledRow> sample = sampler.draw(summary.sampled_rows, threads);
 
   // If rows are longer than 1, find the power of two that shrinks a typical row to at most 1.
   if (summary.max_norm > kUnitRowNorm) {
@@ -324,8 +328,7 @@ void survey_sample(const RowSelection& rows, unsigned threads, ColumnSummary& su
     summary.entries.push_back(to_entry_stats(each, total_sample_weight));
   }
 
-  sketch_columns(sample_rows(rows, kPilotRows, threads), sample, total_sample_weight, threads,
-                 summary);
+  sketch_columns(sampler.draw(kPilotRows, threads), sample, total_sample_weight, threads, summary);
   for (std::uint32_t j = 0; j < summary.entries.size(); ++j) {
     add_missed_outlier(j, extremes[j], summary);
   }
@@ -524,7 +527,6 @@ SampleWeightSums sum_sample_weights(const RowSelection& rows, unsigned threads) 
 /// Returns how many of the rows of `summary` to sample. They are the fraction `share` of the data,
 /// and get that fraction of a fixed budget of values.
 std::uint64_t choose_survey_row_count(const ColumnSummary& summary, double share) {
-  constexpr std::uint64_t kSampleValues = 2'000'000;
   constexpr std::uint64_t kMinSampleRows = 1024;  // A mean's standard error is then σ/32.
 
   const std::uint64_t width = summary.features.size();
@@ -570,42 +572,32 @@ std::int32_t to_scale_exponent(double norm) {
   return std::min(0, -1 - std::ilogb(norm / kUnitRowNorm));
 }
 
-std::vector<SampledRow> sample_rows(const RowSelection& rows, std::uint64_t count,
-                                    unsigned threads) {
-  // The keys are uniform hashes, so the fraction count / candidates of them is at most `max_key`.
-  const std::uint64_t candidates = sum_sample_weights(rows, threads).positive_rows;
-  const std::uint64_t max_key = candidates <= count ? UINT64_MAX : UINT64_MAX / candidates * count;
-
-  using Sample = std::vector<SampledRow>;
-  const auto pick = [=](Sample& part, const RowBatch& batch, std::size_t row,
-                        std::uint64_t number) {
-    if (row_key(number) <= max_key && batch.row_weight(row) > 0.0F) part.push_back({&batch, row});
-  };
-  Sample sample;
-  sample.reserve(std::min(candidates, 2 * count));
-  for (const Sample& part : rows.fold_ranges<Sample>(threads, pick)) {
-    sample.insert(sample.end(), part.begin(), part.end());
-  }
-  return sample;
-}
-
-ColumnSummary summarize_columns(const RowSelection& rows, unsigned threads, double share) {
+ColumnSummary summarize_columns(const RowSelection& rows, unsigned threads, double share,
+                                ProgressMeter* progress) {
   ColumnSummary summary{.rows = rows.row_count(), .nonzeros = rows.nonzero_count()};
   if (summary.rows == 0) return summary;
   const SampleWeightSums weights = sum_sample_weights(rows, threads);
   summary.mean_weight = weights.sum / static_cast<double>(summary.rows);
   summary.mean_squared_weight = weights.squares / static_cast<double>(summary.rows);
 
+  const std::uint64_t values_per_row = std::max<std::uint64_t>(1, summary.nonzeros / summary.rows);
+  RowSampler sampler(rows, weights.positive_rows,
+                     rows.is_spilled() ? kSampleValues / values_per_row : 0);
+  const auto on_batch = [&](std::size_t index) {
+    sampler.copy_batch(index);
+    advance_stage(progress, 1);
+  };
+
   // Measure all rows. The totals are large, so this scope frees them before the next step.
   {
-    const FeatureTotals sums = sum_features(rows, threads);
+    const FeatureTotals sums = sum_features(rows, threads, on_batch);
     summary.max_norm = sums.max_norm;
-    summary.features = order_features(rows, sums, threads);
+    summary.features = order_features(rows, sampler, sums, threads);
   }
 
   // The distributions of the values come from a sample.
   summary.sampled_rows = choose_survey_row_count(summary, share);
-  survey_sample(rows, threads, summary);
+  survey_sample(sampler, threads, summary);
   return summary;
 }
 

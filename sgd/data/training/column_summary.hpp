@@ -12,6 +12,7 @@
 #include <span>
 #include <vector>
 
+#include "sgd/data/io/progress.hpp"
 #include "sgd/data/training/training_rows.hpp"
 #include "sgd/data/training/value_sketch.hpp"
 
@@ -87,25 +88,17 @@ struct ColumnSummary {
 /// Short rows are not enlarged, so the result is at most 0.
 [[nodiscard]] std::int32_t to_scale_exponent(double norm);
 
-/// One row of a batch.
-struct SampledRow {
-  const RowBatch* batch;
-  std::size_t row;
-};
-
-/// Returns about `count` random `rows` with a positive sample weight, or all if there are fewer.
-[[nodiscard]] std::vector<SampledRow> sample_rows(const RowSelection& rows, std::uint64_t count,
-                                                  unsigned threads);
-
 /// Returns the statistics of `rows`, which are about the fraction `share` of the data. Neither the
-/// result nor the bound on the memory depends on `threads`.
+/// result nor the bound on the memory depends on `threads`. Advances `progress` by the number of
+/// batches.
 ///
 /// Features that occur at least twice in a sample come first, by descending frequency, so their
 /// weights share cache lines and the index gaps in deltas are small. The rest follow in the order
 /// in which training meets them, so the rare features of a row are adjacent. The features of dense
 /// rows keep the order of their ids.
 [[nodiscard]] ColumnSummary summarize_columns(const RowSelection& rows, unsigned threads,
-                                              double share = 1.0);
+                                              double share = 1.0,
+                                              ProgressMeter* progress = nullptr);
 
 /// Returns the statistics of the rows of all `parts`. If there are several, the features of their
 /// samples come first, by descending frequency and then by id. The rare features follow in the

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "sgd/data/dataset/row_store.hpp"
+#include "sgd/data/io/progress.hpp"
 #include "sgd/data/training/feature_index.hpp"
 #include "sgd/data/training/training_rows.hpp"
 
@@ -40,7 +41,7 @@ struct EncodeOptions {
   std::optional<Holdout> holdout{};
   std::uint64_t first_row = 0;  ///< The number of the first row in its data set, for `holdout`.
   unsigned threads = 1;
-  LoadProgress* progress = nullptr;
+  ProgressMeter* progress = nullptr;
 };
 
 /// The result of encode_rows().
@@ -52,7 +53,9 @@ struct EncodedRows {
 
 /// Converts `batches` by `encoding` to rows in `store`, in the layout that suits their density.
 /// Training rows are put in the order of row_key(). Each batch is freed once it is converted, so
-/// the rows are not held twice. Fails like encode_labels(), or if a training row has a
+/// the rows are not held twice; see row_sorter.hpp.
+///
+/// Fails like encode_labels(), or if a training row has a
 /// class that `encoding` lacks, or a feature that it neither has nor drops.
 /// Throws like RowStore::allocate().
 [[nodiscard]] Result<EncodedRows> encode_rows(Batches batches, const Encoding& encoding,

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <bit>
 #include <boost/sort/spreadsort/integer_sort.hpp>
+#include <numeric>
 #include <span>
 #include <utility>
 
@@ -16,6 +17,10 @@ namespace {
 /// slot takes 24 bytes and an entry 8, so the tables then take a tenth of the memory of the rows.
 constexpr std::uint64_t kEntriesPerSlot = 32;
 
+/// The size of spilled rows says nothing about the free memory. Their tables should have at most
+/// this many slots (48 MiB) at a time, unless the model has more features.
+constexpr std::uint64_t kMaxSpilledSlots = 1U << 21U;
+
 /// Two threads gain nothing from a StripeSummer, because selecting entries costs as much as adding.
 constexpr unsigned kMinStripeThreads = 4;
 
@@ -25,19 +30,30 @@ std::vector<std::uint32_t> list_features(const RowSelection& rows, std::uint32_t
   std::vector<std::uint32_t> ids;
 
   // If a list of all entries, at 32 bits each, is smaller than a bitmap of the ids, sort that list.
+  // Spilled rows drop its duplicates whenever it has doubled, so that it does not grow with them.
   if (id_count / 32 > rows.nonzero_count()) {
+    const auto drop_duplicates = [&ids] {
+      boost::sort::spreadsort::integer_sort(ids.begin(), ids.end());
+      ids.erase(std::unique(ids.begin(), ids.end()), ids.end());
+    };
+    std::size_t max_size = rows.is_spilled() ? kMaxSpilledSlots : SIZE_MAX;
     for (const RowBatch& batch : rows.batches()) {
       ids.insert(ids.end(), batch.rows.all_features().begin(), batch.rows.all_features().end());
+      if (ids.size() <= max_size) continue;
+      drop_duplicates();
+      max_size = std::max(max_size, 2 * ids.size());
     }
-    boost::sort::spreadsort::integer_sort(ids.begin(), ids.end());
-    return {ids.begin(), std::unique(ids.begin(), ids.end())};
+    drop_duplicates();
+    ids.shrink_to_fit();
+    return ids;
   }
 
   // Otherwise, mark the ids in a bitmap. Each thread has its own, as far as these are affordable.
   const std::size_t word_count = id_count / 64 + 1;
+  const std::uint64_t affordable_words =
+      rows.is_spilled() ? kMaxSpilledSlots : rows.nonzero_count() / kEntriesPerSlot;
   std::vector<std::vector<std::uint64_t>> bitmaps(std::clamp<std::size_t>(
-      std::min(rows.nonzero_count() / kEntriesPerSlot / word_count, rows.batches().size()), 1,
-      threads));
+      std::min(affordable_words / word_count, rows.batches().size()), 1, threads));
   parallel_for(bitmaps.size(), threads, [&](std::size_t part) {
     std::vector<std::uint64_t> bitmap(word_count);
     for (std::size_t i = part; i < rows.batches().size(); i += bitmaps.size()) {
@@ -159,7 +175,7 @@ struct TotalsTablePlan {
 };
 
 /// Chooses the layout and the number of the tables, so that they stay small beside `rows`. The
-/// number of tables affects rounding, so it does not depend on `threads`.
+/// number of tables affects rounding, so it depends neither on `threads` nor on the memory.
 TotalsTablePlan plan_totals_tables(const RowSelection& rows, unsigned threads) {
   constexpr std::uint64_t kMaxTables = 64;
   std::uint32_t id_count = 0;
@@ -167,12 +183,14 @@ TotalsTablePlan plan_totals_tables(const RowSelection& rows, unsigned threads) {
 
   // A table has a slot for each id, or if that is too large, for each feature that occurs.
   const std::uint64_t affordable_slots = rows.nonzero_count() / kEntriesPerSlot;
-  const bool is_compact = id_count > affordable_slots;
+  const bool can_afford_ids = id_count <= affordable_slots;
+  const bool is_compact = !can_afford_ids || (rows.is_spilled() && id_count > kMaxSpilledSlots);
   FeatureIndex slots =
       is_compact ? FeatureIndex::from_features(list_features(rows, id_count, threads), threads)
                  : FeatureIndex::from_features(make_consecutive_features(id_count).span());
 
-  const std::uint64_t affordable_tables = affordable_slots / (slots.size() + 1);
+  const std::uint64_t affordable_tables =
+      affordable_slots / ((can_afford_ids ? id_count : slots.size()) + 1);
   const std::uint64_t useful_tables = std::min(affordable_tables, rows.batches().size());
   const std::size_t table_count =
       std::bit_floor(std::clamp<std::uint64_t>(useful_tables, 1, kMaxTables));
@@ -266,35 +284,39 @@ double measure_max_norm(const RowSelection& rows, std::size_t index) {
 
 /// Adds the sparse `batches` of `rows` to `sums`, on `threads` threads, which is a power of two.
 void add_batches_in_stripes(const RowSelection& rows, std::span<const std::size_t> batches,
-                            const TotalsTablePlan& plan, unsigned threads, FeatureTotals& sums) {
+                            const TotalsTablePlan& plan, unsigned threads,
+                            const BatchCallback& on_batch, FeatureTotals& sums) {
   std::vector<double> max_norms(batches.size());
   parallel_for(threads, threads, [&](std::size_t thread) {
     StripeSummer summer(plan, thread, threads, sums.totals.span());
     for (std::size_t i = 0; i < batches.size(); ++i) {
       summer.add_batch(rows, batches[i]);
-      if (i % threads == thread) max_norms[i] = measure_max_norm(rows, batches[i]);
+      if (i % threads != thread) continue;
+      max_norms[i] = measure_max_norm(rows, batches[i]);
+      on_batch(batches[i]);
     }
   });
   sums.max_norm = std::ranges::max(max_norms);
 }
 
-/// Returns one of plan.table_count tables of partial totals per feature. The batches are dealt out
-/// in turn: of 4 tables, number 1 sums the batches 1, 5, 9, … A feature's slot is its position in
+/// Returns one of plan.table_count tables of partial totals per feature. Each table sums adjacent
+/// batches, which a disk reads fastest. A feature's slot is its position in
 /// the table. `threads` is a power of two.
 FeatureTotals fill_totals_table(const RowSelection& rows, const TotalsTablePlan& plan,
-                                std::size_t table_number, unsigned threads) {
+                                std::size_t table_number, unsigned threads,
+                                const BatchCallback& on_batch) {
   FeatureTotals sums{.totals = Array<FeatureTotal>(plan.slots.size())};
   parallel_for_items(sums.totals.size(), threads,
                      [&](std::size_t slot) { sums.totals[slot] = {}; });
 
-  std::vector<std::size_t> batches;
-  for (std::size_t i = table_number; i < rows.batches().size(); i += plan.table_count) {
-    batches.push_back(i);
-  }
+  const std::size_t first = rows.batches().size() * table_number / plan.table_count;
+  const std::size_t last = rows.batches().size() * (table_number + 1) / plan.table_count;
+  std::vector<std::size_t> batches(last - first);
+  std::iota(batches.begin(), batches.end(), first);
   const auto is_dense = [&](std::size_t batch) { return rows.batches()[batch].rows.is_dense(); };
   if (threads >= kMinStripeThreads && batches.size() > 1 &&
       std::ranges::none_of(batches, is_dense)) {
-    add_batches_in_stripes(rows, batches, plan, threads, sums);
+    add_batches_in_stripes(rows, batches, plan, threads, on_batch, sums);
     return sums;
   }
 
@@ -306,6 +328,7 @@ FeatureTotals fill_totals_table(const RowSelection& rows, const TotalsTablePlan&
         plan.is_compact ? plan.slots.to_indices(ids) : Array<std::uint32_t>();
     const auto add = is_dense(batches[i]) ? add_dense_batch : add_sparse_batch;
     if (ticket.wait()) add(rows, batches[i], plan.is_compact ? compact_slots.span() : ids, sums);
+    on_batch(batches[i]);
     return Result<void>();
   };
   const unsigned useful_threads = plan.is_compact ? std::min(threads, 2U) : 1;
@@ -315,20 +338,26 @@ FeatureTotals fill_totals_table(const RowSelection& rows, const TotalsTablePlan&
 
 }  // namespace
 
-// Sums the statistics of each feature over `rows`. The batches are dealt out to several tables of
+// Sums the statistics of each feature over `rows`. The batches are divided among several tables of
 // partial totals, which are then merged. A feature has the same position, or slot, in all tables.
-FeatureTotals sum_features(const RowSelection& rows, unsigned threads) {
+FeatureTotals sum_features(const RowSelection& rows, unsigned threads,
+                           const BatchCallback& on_batch) {
   TotalsTablePlan plan = plan_totals_tables(rows, threads);
+  std::size_t parallel_tables = std::min<std::size_t>(plan.table_count, threads);
+  if (rows.is_spilled()) {
+    parallel_tables =
+        std::clamp<std::size_t>(kMaxSpilledSlots / (plan.slots.size() + 1), 1, parallel_tables);
+  }
 
   // Spare threads share a table. Beyond this limit, they would mostly read each other's entries.
   constexpr std::size_t kMaxThreadsPerTable = 16;
   const auto threads_per_table = static_cast<unsigned>(
-      std::bit_floor(std::clamp<std::size_t>(threads / plan.table_count, 1, kMaxThreadsPerTable)));
+      std::bit_floor(std::clamp<std::size_t>(threads / parallel_tables, 1, kMaxThreadsPerTable)));
 
   // Fill the tables in parallel, but merge them in order, so that the rounding is reproducible.
   FeatureTotals all;
   const auto add_table = [&](std::size_t table, std::size_t /*last*/, OrderedTicket& ticket) {
-    FeatureTotals sums = fill_totals_table(rows, plan, table, threads_per_table);
+    FeatureTotals sums = fill_totals_table(rows, plan, table, threads_per_table, on_batch);
     if (table == 0) {
       // This needs no lock, because ticket.wait() holds back all later tables until this task ends.
       all = std::move(sums);
@@ -341,7 +370,9 @@ FeatureTotals sum_features(const RowSelection& rows, unsigned threads) {
     }
     return Result<void>();
   };
-  parallel_for_ranges_ordered(plan.table_count, /*step=*/1, threads, add_table).value();
+  parallel_for_ranges_ordered(plan.table_count, /*step=*/1, static_cast<unsigned>(parallel_tables),
+                              add_table)
+      .value();
 
   all.slots = std::move(plan.slots);
   return all;

@@ -2,6 +2,7 @@
 
 #include <cmath>
 #include <cstdint>
+#include <functional>
 
 #include "sgd/data/dataset/row_selection.hpp"
 #include "sgd/data/training/feature_index.hpp"
@@ -36,8 +37,13 @@ inline void keep_extreme(float& extreme, float value) {
   extreme = std::abs(value) > std::abs(extreme) ? value : extreme;
 }
 
+/// A callback for the index of a batch that has just been read. Calls may overlap.
+using BatchCallback = std::function<void(std::size_t index)>;
+
 /// Adds up all entries of `rows` by feature. Threads get tables of their own only while these are
-/// small beside the rows. The result does not depend on `threads`.
-[[nodiscard]] FeatureTotals sum_features(const RowSelection& rows, unsigned threads);
+/// small beside the rows. The result does not depend on `threads`. Calls `on_batch` once for each
+/// batch.
+[[nodiscard]] FeatureTotals sum_features(const RowSelection& rows, unsigned threads,
+                                         const BatchCallback& on_batch);
 
 }  // namespace hogwild::sgd

@@ -51,14 +51,21 @@ struct TrainingRows::Segments {
   }
 };
 
-TrainingRows::TrainingRows(RowMatrix rows, RowLabels labels, std::uint32_t feature_count)
+TrainingRows::TrainingRows(RowMatrix rows, RowLabels labels, std::uint32_t feature_count,
+                           Array<std::uint8_t> hash_cache)
     : rows_(std::make_shared<RowMatrix>(std::move(rows))),
       labels_(std::make_shared<const RowLabels>(std::move(labels))),
       row_count_(rows_->row_count()),
-      short_hashes_(std::make_unique<std::atomic<std::uint8_t>[]>(row_count_)),
       nonzeros_(rows_->nonzero_count()),
       feature_count_(feature_count) {
   assert(labels_->row_count() == row_count_);
+  if (hash_cache.size() == 0) {
+    hash_cache = Array<std::uint8_t>(row_count_);
+    std::ranges::fill(hash_cache.span(), 0);
+  }
+
+  const auto owner = std::make_shared<Array<std::uint8_t>>(std::move(hash_cache));
+  short_hashes_ = {owner, owner->data()};
 }
 
 TrainingRows::TrainingRows(const TrainingRows& reference,

@@ -54,9 +54,11 @@ class TrainingRows {
 
   /// Creates an empty set of rows.
   TrainingRows() : TrainingRows(RowMatrix(), RowLabels(), 0) {}
-  /// Wraps a matrix of feature indices.
+  /// Wraps a matrix of feature indices. `hash_cache` has a 0 for each row, or is empty if that
+  /// array should be on the heap; see cached_hash().
   /// REQUIRES: `labels` has one entry per row, and every index is below `feature_count`.
-  TrainingRows(RowMatrix rows, RowLabels labels, std::uint32_t feature_count);
+  TrainingRows(RowMatrix rows, RowLabels labels, std::uint32_t feature_count,
+               Array<std::uint8_t> hash_cache = {});
   /// Wraps a matrix for a single-output model, with one target per row.
   TrainingRows(RowMatrix rows, std::vector<float> target, std::uint32_t feature_count)
       : TrainingRows(std::move(rows), RowLabels(std::move(target)), feature_count) {}
@@ -116,8 +118,8 @@ class TrainingRows {
   [[nodiscard]] std::uint64_t hash_features(std::uint64_t row) const;
   /// Returns the byte in which ValidationRows keeps its hash of `row`. It starts as 0.
   /// REQUIRES: the rows are not lazy.
-  [[nodiscard]] std::atomic<std::uint8_t>& cached_hash(std::uint64_t row) const {
-    return short_hashes_.get()[row];
+  [[nodiscard]] std::atomic_ref<std::uint8_t> cached_hash(std::uint64_t row) const {
+    return std::atomic_ref(short_hashes_.get()[row]);
   }
   /// Returns the underlying matrix. REQUIRES: the rows are not lazy.
   [[nodiscard]] const RowMatrix& matrix() const {
@@ -149,7 +151,7 @@ class TrainingRows {
   std::shared_ptr<const TrainingSums> initial_sums_;
   std::uint64_t row_count_;
   /// For each row, a hash of its features from 1 to 255, or 0 until it is needed. Null if lazy.
-  std::shared_ptr<std::atomic<std::uint8_t>[]> short_hashes_;
+  std::shared_ptr<std::uint8_t> short_hashes_;
   std::uint64_t nonzeros_;
   std::uint32_t feature_count_;
   bool is_transient_ = false;  ///< true for a segment that is dropped after use

@@ -38,6 +38,7 @@ class ParallelPass {
     const std::vector<RowSpan> sample = select_sample(size.sample_rows);
     std::uint64_t count = 0;
     for (const RowSpan span : sample) count += span.count();
+    if (resources_.progress != nullptr) resources_.progress->add_work(count);
 
     std::vector<PassSums> parts(count_ranges(size, count));
     parallel_for(parts.size(), resources_.threads, [&](std::size_t i) {
@@ -114,7 +115,9 @@ class ParallelPass {
 
   /// Passes the rows of `span` to `summer`, block by block. Returns false if the pass is cancelled.
   bool add_rows(RowSpan span, std::size_t outputs, BlockSummer& summer) const {
+    constexpr std::uint64_t kRowsPerReport = 8192;
     std::uint64_t row = span.first;
+    std::uint64_t reported_row = row;
     while (row < span.last) {
       // Load the segment that holds `row`. `first` and `last` are row numbers within that segment.
       auto [segment, first] = rows_.load(row, {}).value();
@@ -127,6 +130,11 @@ class ParallelPass {
         summer.add({.rows = *segment, .first = first, .count = count, .position = row});
         first += count;
         row += count;
+
+        if (row - reported_row >= kRowsPerReport || row == span.last) {
+          advance_stage(resources_.progress, row - reported_row);
+          reported_row = row;
+        }
       }
     }
     return true;

@@ -2,6 +2,7 @@
 
 #include <span>
 
+#include "sgd/data/io/progress.hpp"
 #include "sgd/finish/passes/pass_request.hpp"
 #include "sgd/learn/kernels/kernels.hpp"
 
@@ -18,6 +19,7 @@ struct PassResources {
   /// If true, the number of threads does not change the bits of a sum. Otherwise it may, if the
   /// parameters are floats, because the rows are then divided into one range for each thread.
   bool is_reproducible = false;
+  ProgressMeter* progress = nullptr;  ///< If set, counts the rows.
 };
 
 /// Returns the sums of `request` over the `spans` of `rows`. Throws UnreadableRows.

@@ -25,7 +25,7 @@ class NpyArray {
   using Converters = std::pair<Converter<float>, Converter<double>>;
 
   /// Opens `path`, which may be a pipe or "-". `progress` may be null.
-  NpyArray(std::string path, LoadProgress* progress) : input_(std::move(path), progress) {}
+  NpyArray(std::string path, ProgressMeter* progress) : input_(std::move(path), progress) {}
 
   /// Reads the header. Fails if it is malformed, if the elements are not numbers, or if the size of
   /// a regular file does not match it. Call it once, before all other members.

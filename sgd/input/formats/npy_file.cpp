@@ -21,15 +21,14 @@ namespace {
 constexpr std::uint64_t kValuesPerBatch = 1U << 17U;
 constexpr std::uint64_t kMaxArrayColumns = 1U << 24U;
 
-/// Reads the labels or the sample weights of the rows [first, first + count) from the file `path`,
-/// which must have one number for each row of `matrix`. Returns no numbers if `path` is empty.
-template <class Number>
-Result<std::vector<Number>> read_column(const std::string& path, const NpyArray& matrix,
-                                        std::uint64_t first, std::uint64_t count) {
-  std::vector<Number> column;
-  if (path.empty()) return column;
+/// Opens the labels or the sample weights in the file `path` at the row `first`. It must have one
+/// number for each row of `matrix`. Returns null if `path` is empty.
+Result<std::unique_ptr<NpyArray>> open_column(const std::string& path, const NpyArray& matrix,
+                                              std::uint64_t first) {
+  if (path.empty()) return nullptr;
 
-  NpyArray array(path, /*progress=*/nullptr);
+  auto column = std::make_unique<NpyArray>(path, /*progress=*/nullptr);
+  NpyArray& array = *column;
   if (const auto done = array.read_header(); !done) return std::unexpected(done.error());
   const std::uint64_t rows = matrix.shape()[0];
   const bool has_one_number_per_row =
@@ -42,17 +41,22 @@ Result<std::vector<Number>> read_column(const std::string& path, const NpyArray&
   }
 
   array.skip_rows(first);
-  // The header of a pipe may promise more than arrives, so the memory is not allocated at once.
-  while (column.size() < count) {
-    const auto part = array.read_rows<Number>(std::min(kValuesPerBatch, count - column.size()));
-    if (!part) return std::unexpected(part.error());
-    column.insert(column.end(), part->data(), part->data() + part->size());
-  }
+  return column;
+}
 
+/// Reads the next `count` numbers of `array`, which start at the row `first`. Returns no numbers if
+/// `array` is null.
+template <class Number>
+Result<RowVector<Number>> read_column(NpyArray* array, std::uint64_t first, std::uint64_t count) {
+  if (array == nullptr) return {};
+  const auto numbers = array->read_rows<Number>(count);
+  if (!numbers) return std::unexpected(numbers.error());
+
+  RowVector<Number> column(numbers->data(), numbers->data() + count);
   const auto infinite = std::ranges::find_if(
       column, [](Number each) { return std::isinf(static_cast<float>(each)); });
   if (infinite == column.end()) return column;
-  return file_error(path,
+  return file_error(array->name(),
                     fmt::format("the value at [{}] is infinite or too large for float32",
                                 first + static_cast<std::uint64_t>(infinite - column.begin())));
 }
@@ -124,12 +128,9 @@ class NpySource final : public Source {
     if (!opened) return std::unexpected(opened.error());
     NpyArray& matrix = **opened;
 
-    // Labels and sample weights are small, so read them for the whole segment at once.
-    const auto labels =
-        read_column<double>(segment.files.labels, matrix, segment.first_row, segment.rows);
+    const auto labels = open_column(segment.files.labels, matrix, segment.first_row);
     if (!labels) return std::unexpected(labels.error());
-    const auto sample_weights =
-        read_column<float>(segment.files.weights, matrix, segment.first_row, segment.rows);
+    const auto sample_weights = open_column(segment.files.weights, matrix, segment.first_row);
     if (!sample_weights) return std::unexpected(sample_weights.error());
 
     // One thread at a time reads the next block of the matrix.
@@ -140,12 +141,17 @@ class NpySource final : public Source {
       if (next_row == segment.rows) return std::nullopt;
       const std::uint64_t first = next_row;
       next_row = std::min(first + rows_per_block, segment.rows);
-      return Block{.first = first, .values = matrix.read_rows(next_row - first)};
+      const std::uint64_t count = next_row - first;
+      return Block{.first = first,
+                   .labels = read_column<double>(labels->get(), segment.first_row + first, count),
+                   .sample_weights =
+                       read_column<float>(sample_weights->get(), segment.first_row + first, count),
+                   .values = matrix.read_rows(count)};
     };
 
     // The blocks are validated and delivered in parallel.
     const auto deliver = [&](Block&& block, OrderedTicket& ticket) -> Result<void> {
-      auto batch = make_batch(segment, std::move(block), *labels, *sample_weights);
+      auto batch = make_batch(segment, std::move(block));
       if (!batch) return std::unexpected(batch.error());
       return sink(std::move(*batch), ticket);
     };
@@ -165,11 +171,13 @@ class NpySource final : public Source {
   /// Some rows of a segment, starting at its row `first`.
   struct Block {
     std::uint64_t first;
+    Result<RowVector<double>> labels;
+    Result<RowVector<float>> sample_weights;
     Result<Array<float>> values;
   };
 
   /// Returns the matrix that contains `segment`, positioned just after its header.
-  Result<std::unique_ptr<NpyArray>> open_matrix(Segment& segment, LoadProgress* progress) const {
+  Result<std::unique_ptr<NpyArray>> open_matrix(Segment& segment, ProgressMeter* progress) const {
     if (segment.pipe) return std::move(segment.pipe);
 
     auto matrix = std::make_unique<NpyArray>(segment.files.values, progress);
@@ -182,28 +190,23 @@ class NpySource final : public Source {
     return matrix;
   }
 
-  /// Turns `block` into a batch, or fails if a value is not finite. `labels` and `sample_weights`
-  /// cover all rows of `segment`, or are empty.
-  Result<RowBatch> make_batch(const Segment& segment, Block&& block, std::span<const double> labels,
-                              std::span<const float> sample_weights) const {
+  /// Turns `block` into a batch, or fails if a value is not finite.
+  Result<RowBatch> make_batch(const Segment& segment, Block&& block) const {
+    if (!block.labels) return std::unexpected(block.labels.error());
+    if (!block.sample_weights) return std::unexpected(block.sample_weights.error());
     if (!block.values) return std::unexpected(block.values.error());
 
     const std::size_t nonzeros = count_nonzeros(block.values->span());
     RowBatch batch{.name = segment.files.values,
                    .rows = RowMatrix::dense(columns_, std::move(*block.values), nonzeros),
+                   .label = std::move(*block.labels),
+                   .weight = std::move(*block.sample_weights),
                    .feature_count = columns_,
                    .array_columns = columns_,
                    .lines_before = segment.first_row + block.first};
     if (!all_finite(batch.rows.all_values())) return describe_invalid_value(batch);
 
-    batch.label.assign(batch.row_count(), kNoLabel);
-    if (!labels.empty()) {
-      std::copy_n(labels.data() + block.first, batch.row_count(), batch.label.data());
-    }
-    if (!sample_weights.empty()) {
-      std::copy_n(sample_weights.data() + block.first, batch.row_count(),
-                  std::back_inserter(batch.weight));
-    }
+    batch.label.resize(batch.row_count(), kNoLabel);
     return batch;
   }
 

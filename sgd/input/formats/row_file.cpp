@@ -258,12 +258,12 @@ class RowFileSource final : public Source {
     // Allocate the arrays of the block, and read them. Arrays that this file lacks stay empty.
     const bool is_sparse = columns == 0;
     RowBatch batch{.name = path_,
-                   .label = std::vector<double>(rows),
-                   .weight = std::vector<float>(header_.has_weights != 0 ? rows : 0),
+                   .label = RowVector<double>(rows),
+                   .weight = RowVector<float>(header_.has_weights != 0 ? rows : 0),
                    .feature_count = columns,
                    .array_columns = columns,
                    .lines_before = block.first_row,
-                   .group = std::vector<std::uint32_t>(header_.has_groups != 0 ? rows : 0)};
+                   .group = RowVector<std::uint32_t>(header_.has_groups != 0 ? rows : 0)};
     std::vector<std::uint32_t> lengths(is_sparse ? rows : 0);
     Array<std::uint32_t> features(is_sparse ? entries : 0);
     Array<float> values(entries);

@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <mutex>
@@ -17,24 +18,62 @@
 namespace hogwild::sgd {
 namespace {
 
-/// Reads a possibly compressed file with one row weight per line. The svmlight format has no field
-/// for weights, so they are in PATH.weight, as in XGBoost. Fails at the first invalid line.
-Result<std::vector<float>> load_row_weights(const std::string& path) {
-  const auto text = read_decompressed(path);
-  if (!text) return std::unexpected(text.error());
-
-  std::vector<float> sample_weights;
-  for (std::string_view rest = text->view(); !rest.empty();) {
-    const std::string_view line = trim(take_line(rest));
-    const auto sample_weight = parse_number<float>(line);
-    if (!sample_weight) {
-      return error_at(path, {.line = sample_weights.size() + 1, .column = 1},
-                      "found " + quote_value(line) + "; expected a weight");
+/// The sample weights of one file. The svmlight format has no field for them, so they are in
+/// PATH.weight, as in XGBoost.
+class WeightList {
+ public:
+  /// Reads a possibly compressed file with one weight per line into `store`. Fails at the first
+  /// invalid line.
+  static Result<WeightList> load(const std::string& path, RowStore& store) {
+    WeightList list;
+    LineReader reader({.file = path, .is_whole = true});
+    while (const std::optional<TextBuffer> text = reader.next()) {
+      const Result<void> added = list.add_lines(text->view(), path, store);
+      if (!added) return std::unexpected(reader.finish(added).error());
     }
-    sample_weights.push_back(*sample_weight);
+    if (!reader.status()) return std::unexpected(reader.status().error());
+    return list;
   }
-  return sample_weights;
-}
+
+  [[nodiscard]] std::uint64_t size() const { return starts_.back(); }
+
+  /// Returns the weights of `count` rows from the row `first` on, or none if there are too few.
+  [[nodiscard]] RowVector<float> copy(std::uint64_t first, std::uint64_t count) const {
+    RowVector<float> copied;
+    if (first + count > size()) return copied;
+
+    auto chunk =
+        static_cast<std::size_t>(std::ranges::upper_bound(starts_, first) - starts_.begin() - 1);
+    for (; copied.size() < count; ++chunk) {
+      const auto rest = chunks_[chunk].span().subspan(first + copied.size() - starts_[chunk]);
+      const auto wanted = rest.first(std::min(rest.size(), count - copied.size()));
+      copied.insert(copied.end(), wanted.begin(), wanted.end());
+    }
+    return copied;
+  }
+
+ private:
+  Result<void> add_lines(std::string_view text, const std::string& path, RowStore& store) {
+    std::vector<float> parsed;
+    while (!text.empty()) {
+      const std::string_view line = trim(take_line(text));
+      const auto sample_weight = parse_number<float>(line);
+      if (!sample_weight) {
+        return error_at(path, {.line = size() + parsed.size() + 1, .column = 1},
+                        "found " + quote_value(line) + "; expected a weight");
+      }
+      parsed.push_back(*sample_weight);
+    }
+
+    chunks_.push_back(store.allocate_array<float>(parsed.size(), BlockKind::kLabels));
+    std::ranges::copy(parsed, chunks_.back().data());
+    starts_.push_back(size() + parsed.size());
+    return {};
+  }
+
+  std::vector<Array<float>> chunks_;
+  std::vector<std::uint64_t> starts_{0};  ///< The first row of each chunk, and the end.
+};
 
 /// Returns the number of rows in valid svmlight `text`, without parsing them.
 std::uint64_t count_svmlight_rows(std::string_view text) {
@@ -51,8 +90,11 @@ std::uint64_t count_svmlight_rows(std::string_view text) {
 /// The rows of svmlight files, with the sample weights from the FILE.weight beside each FILE.
 class SvmlightSource final : public Source {
  public:
-  SvmlightSource(const std::vector<std::string>& files, bool is_divided, ChunkParser parse)
-      : segments_(list_text_segments(files, is_divided)), parse_(std::move(parse)) {
+  SvmlightSource(const std::vector<std::string>& files, bool is_divided, ChunkParser parse,
+                 const StorageLimits& storage)
+      : segments_(list_text_segments(files, is_divided)),
+        parse_(std::move(parse)),
+        weight_store_(RowStore(storage).share(kWeightMemoryShare)) {
     for (const TextSegment& segment : segments_) add_segment(segment.bytes);
     for (const std::string& file : files) {
       if (!has_weight_file(file)) continue;
@@ -92,16 +134,15 @@ class SvmlightSource final : public Source {
     };
     const Result<void> done =
         reader.finish(parallel_for_ordered(options.threads, read_chunk, deliver));
-    if (!done) return done;
+    if (!done || !has_sample_weights) return done;
 
     // Only at the end of a file is it known whether there was exactly one sample weight per row.
-    // A segment that starts at byte 0 begins the next file. Without sample weights, both
-    // counts are 0.
+    // A segment that starts at byte 0 begins the next file.
     const bool ends_file = index + 1 == segments_.size() || segments_[index + 1].first == 0;
-    if (!ends_file || cursor->row == cursor->sample_weights.size()) return {};
+    if (!ends_file || cursor->row == cursor->sample_weights->size()) return {};
     return file_error(segment.file + std::string(kWeightSuffix),
                       fmt::format("{} weights for {} rows; expected one per row",
-                                  cursor->sample_weights.size(), cursor->row));
+                                  cursor->sample_weights->size(), cursor->row));
   }
 
   DataError no_rows_error(const std::string& name) const override {
@@ -109,31 +150,33 @@ class SvmlightSource final : public Source {
   }
 
  private:
+  /// A stored row with one entry and a sample weight takes seven times the bytes of that weight.
+  static constexpr double kWeightMemoryShare = 1.0 / 7;
+
   /// The sample weights of one file, which are loaded when they are first needed.
   struct FileWeights {
     std::mutex mutex;  ///< Guards the other members.
-    std::vector<float> sample_weights;
+    WeightList sample_weights;
     /// The number of the first row of each segment of the file, as far as they have been counted.
     std::vector<std::uint64_t> first_rows;
   };
 
   /// The sample weights of a file, and the next row of that file.
   struct WeightCursor {
-    std::span<const float> sample_weights;
+    const WeightList* sample_weights;
     std::uint64_t row;
 
     /// Returns the sample weights of the next `rows` rows, or none if too few are left.
-    std::span<const float> take(std::uint64_t rows) {
+    RowVector<float> take(std::uint64_t rows) {
       row += rows;
-      return row <= sample_weights.size() ? sample_weights.subspan(row - rows, rows)
-                                          : sample_weights.first(0);
+      return sample_weights->copy(row - rows, rows);
     }
   };
 
   struct Chunk {
     TextBuffer text;
     std::uint64_t lines_before;
-    std::span<const float> sample_weights;
+    RowVector<float> sample_weights;
   };
 
   /// Parses `chunk`, and gives the rows or the error their position in the file of `segment`.
@@ -146,17 +189,18 @@ class SvmlightSource final : public Source {
 
     batch->lines_before = chunk.lines_before;
     batch->first_byte = segment.first;
-    batch->weight.assign(chunk.sample_weights.begin(), chunk.sample_weights.end());
+    batch->weight = chunk.sample_weights;
     return batch;
   }
 
   /// Returns a cursor at the sample weight of the first row of the segment `index`. Loads the
   /// sample weights of the segment's file into `file` on first use.
-  Result<WeightCursor> find_sample_weights(std::size_t index, FileWeights& file) const {
+  Result<WeightCursor> find_sample_weights(std::size_t index, FileWeights& file) {
     const std::lock_guard lock(file.mutex);
     const bool is_first_use = file.first_rows.empty();
     if (is_first_use) {
-      auto sample_weights = load_row_weights(segments_[index].file + std::string(kWeightSuffix));
+      auto sample_weights =
+          WeightList::load(segments_[index].file + std::string(kWeightSuffix), weight_store_);
       if (!sample_weights) return std::unexpected(sample_weights.error());
       file.sample_weights = std::move(*sample_weights);
       file.first_rows = {0};
@@ -176,19 +220,20 @@ class SvmlightSource final : public Source {
       if (!reader.status()) return std::unexpected(reader.status().error());
       file.first_rows.push_back(rows);
     }
-    return WeightCursor{file.sample_weights, file.first_rows[index_in_file]};
+    return WeightCursor{&file.sample_weights, file.first_rows[index_in_file]};
   }
 
   std::vector<TextSegment> segments_;
   ChunkParser parse_;
+  RowStore weight_store_;
   std::map<std::string, FileWeights> sample_weights_;  ///< By the name of the file with the rows.
 };
 
 }  // namespace
 
 std::unique_ptr<Source> open_svmlight(const std::vector<std::string>& files, bool is_divided,
-                                      ChunkParser parse) {
-  return std::make_unique<SvmlightSource>(files, is_divided, std::move(parse));
+                                      ChunkParser parse, const StorageLimits& storage) {
+  return std::make_unique<SvmlightSource>(files, is_divided, std::move(parse), storage);
 }
 
 }  // namespace hogwild::sgd

@@ -14,9 +14,10 @@ namespace hogwild::sgd {
 using ChunkParser = std::function<Result<RowBatch>(const TextBuffer&, const std::string& name)>;
 
 /// Returns the source of the svmlight `files`; see list_text_segments() for `is_divided`. The rows
-/// of FILE get the weights in FILE.weight, if that exists.
+/// of FILE get the weights in FILE.weight, if that exists. They are kept within `storage`.
 [[nodiscard]] std::unique_ptr<Source> open_svmlight(const std::vector<std::string>& files,
                                                     bool is_divided,
-                                                    ChunkParser parse = parse_svmlight_lines);
+                                                    ChunkParser parse = parse_svmlight_lines,
+                                                    const StorageLimits& storage = {});
 
 }  // namespace hogwild::sgd

@@ -106,7 +106,37 @@ std::string suggest_more_time(const RunSpec& spec) {
   return remedy;
 }
 
+/// Returns the number of hashed features in the model of `spec`.
+std::uint64_t count_used_buckets(const RunSpec& spec) {
+  if (!spec.recipe) return 0;
+  const std::uint32_t first_hashed = FeatureLayout(*spec.recipe).first_hashed;
+  std::uint64_t count = 0;
+  for (const std::uint32_t id : spec.constants.feature_ids) count += id >= first_hashed ? 1U : 0U;
+  return count;
+}
+
 }  // namespace
+
+std::string describe_model_size(const RunSpec& spec) {
+  const SumsLayout layout = spec.layout();
+  if (layout.outputs() == 1) return fmt::format("{} features", layout.features());
+  return fmt::format("{} features for each of {} {}", layout.features(), layout.outputs(),
+                     spec.constants.labels.is_multilabel ? "labels" : "classes");
+}
+
+std::string suggest_smaller_model(const RunSpec& spec) {
+  std::string text = "use --min-count to drop rare features";
+  if (count_used_buckets(spec) > spec.layout().features() / 2) text += ", or a smaller --hash";
+  if (spec.layout().outputs() > kManyClasses) text += ", or fewer classes";
+  return text;
+}
+
+std::string describe_memory_shortage(const RunSpec& spec) {
+  return fmt::format(
+      "the model is too large for the exact passes in the free memory, with {}: add memory, train "
+      "with --solver sgd, or {}",
+      describe_model_size(spec), suggest_smaller_model(spec));
+}
 
 bool is_far_from_optimum(const EvaluationReport& result) {
   return result.solution && !result.solution->has_converged;
@@ -135,13 +165,13 @@ std::optional<std::string> advise(const RunSpec& spec, const EvaluationReport& r
   // These failures make all other advice pointless.
   if (result.has_diverged) return std::string(kDivergedWarning);
   if (result.update_test.is_refused) return std::string(kRefusedUpdateWarning);
-  if (result.lacks_memory) return std::string(kMemoryWarning);
+  if (result.lacks_memory) return describe_memory_shortage(spec);
 
   std::optional<std::string> advice;
   const auto add = [&](const std::string& text) { advice = advice ? *advice + "; " + text : text; };
   const Metrics& metrics = result.metrics;
   const bool has_reached_limit = reason == StopReason::kEpochs || reason == StopReason::kUpdates ||
-                                 reason == StopReason::kMaxTime;
+                                 reason == StopReason::kMaxTime || reason == StopReason::kSumLimit;
 
   if (spec.has_test_rows() && metrics.rows == 0) {
     add("the test metrics are missing, because the test rows were not available at the end of the "
@@ -164,6 +194,11 @@ std::optional<std::string> advise(const RunSpec& spec, const EvaluationReport& r
       spec.settings.solver == SolverKind::kAuto && reason == StopReason::kMaxTime;
   std::string remedy = is_cut_short ? suggest_more_time(spec)
                                     : diagnose_length(spec, result, history, has_reached_limit);
+  if (reason == StopReason::kSumLimit && !result.solution) {
+    remedy =
+        "SGD ended early, because its gradient sums were full: a smaller penalty allows more "
+        "updates, and --solver auto finishes on all rows";
+  }
   if (const auto warning = describe_poor_figures(metrics)) {
     add(*warning);
     if (remedy.empty() && !metrics.is_no_better_than_guessing()) {
@@ -190,6 +225,25 @@ std::optional<std::string> suggest_min_count(const RunSpec& spec) {
   return fmt::format(
       "{}% of the features occur in one row; use --min-count 2 to drop them and save time",
       100 * rare / features);
+}
+
+std::optional<std::string> suggest_more_hash_bits(const RunSpec& spec) {
+  constexpr unsigned kMaxHashBits = 24;
+  if (!spec.recipe || spec.recipe->hash_bits >= kMaxHashBits) return std::nullopt;
+
+  const unsigned bits = spec.recipe->hash_bits;
+  const double used_share = static_cast<double>(count_used_buckets(spec)) / std::exp2(bits);
+  if (used_share <= 0.5) return std::nullopt;
+
+  // With n values per bucket, the share 1 − e⁻ⁿ is in use. Aim at n ≤ 1/2. A table that is
+  // practically full does not tell n.
+  constexpr double kMaxMeasurableShare = 0.999;
+  const double values_per_bucket = -std::log1p(-std::min(used_share, kMaxMeasurableShare));
+  const auto more_bits = static_cast<unsigned>(std::ceil(std::log2(2 * values_per_bucket)));
+  return fmt::format(
+      "{:.0f}% of the hashed features are in use, so many words or categories share a weight; "
+      "--hash {} may give a better model, but takes more time and memory",
+      100 * used_share, std::min(kMaxHashBits, bits + more_bits));
 }
 
 }  // namespace hogwild::sgd

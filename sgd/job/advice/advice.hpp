@@ -22,10 +22,13 @@ inline constexpr std::string_view kDivergedWarning =
     "training diverged: the model fits the training rows far worse than no model, so do not use "
     "it; try more --epochs, fewer nodes, or clipping extreme values in the data";
 
-/// The advice if no process has the memory for the exact finish.
-inline constexpr std::string_view kMemoryWarning =
-    "the model is too large for the exact passes in the free memory: use a larger machine or fewer "
-    "features, or train with --solver sgd";
+/// Names the sizes from which the memory for the model of `spec` follows, such as "35505 features
+/// for each of 1311 classes".
+[[nodiscard]] std::string describe_model_size(const RunSpec& spec);
+/// Returns the ways to shrink the model of `spec`, as a phrase that starts with "use".
+[[nodiscard]] std::string suggest_smaller_model(const RunSpec& spec);
+/// Returns the advice for a process that lacks the memory for the exact finish of `spec`.
+[[nodiscard]] std::string describe_memory_shortage(const RunSpec& spec);
 
 /// Returns true if the exact finish ended before it had found the optimum, or the best λ.
 [[nodiscard]] bool is_far_from_optimum(const EvaluationReport& result);
@@ -43,5 +46,8 @@ inline constexpr std::string_view kMemoryWarning =
 
 /// Returns a hint if the model of `spec` is large, and --min-count 2 would at least halve it.
 [[nodiscard]] std::optional<std::string> suggest_min_count(const RunSpec& spec);
+
+/// Returns a hint if over half of the hash buckets of `spec` are in use, and there could be more.
+[[nodiscard]] std::optional<std::string> suggest_more_hash_bits(const RunSpec& spec);
 
 }  // namespace hogwild::sgd

@@ -86,7 +86,6 @@ std::map<std::uint32_t, NumberRange> find_exceeded_ranges(const RowSelection& tr
 }  // namespace
 
 std::vector<std::string> describe_held_out_outliers(const RowSelection& training,
-                                                    const Holdout& holdout,
                                                     const SharedRecipe& recipe, unsigned threads) {
   const std::vector<const Column*> columns = list_number_columns(recipe);
   if (columns.empty()) return {};
@@ -111,8 +110,7 @@ std::vector<std::string> describe_held_out_outliers(const RowSelection& training
       }
     });
   };
-  const RowSelection held_out(training.batches(), holdout, DataSplit::kTest, /*first_row=*/0,
-                              threads);
+  const RowSelection held_out = training.complement();
 
   std::vector<std::string> warnings;
   for (const Outliers& found : held_out.fold_ranges<Outliers>(threads, collect)) {

@@ -18,11 +18,10 @@ namespace hogwild::sgd {
                                             std::span<const std::uint32_t> feature_ids,
                                             const SharedRecipe& recipe);
 
-/// Returns a warning for each column of `recipe`, which may be null, in which a row that `holdout`
-/// sets aside lies far outside the range of the `training` rows. The recipe was fitted before the
+/// Returns a warning for each column of `recipe`, which may be null, in which a held-out row of the
+/// same batches lies far outside the range of the `training` rows. The recipe was fitted before the
 /// rows were divided, so it does not know such a value from an ordinary one.
 [[nodiscard]] std::vector<std::string> describe_held_out_outliers(const RowSelection& training,
-                                                                  const Holdout& holdout,
                                                                   const SharedRecipe& recipe,
                                                                   unsigned threads);
 

@@ -67,7 +67,6 @@ class Finalizer {
     report_.is_out_of_time = options_.is_out_of_time && options_.is_out_of_time();
     if (!may_make_passes() || report_.is_out_of_time) return std::nullopt;
 
-    if (options_.on_pass) options_.on_pass(pass.state.passes);
     auto total = sum({.pass = std::make_shared<const SolverPass>(pass)});
     if (!total) return std::nullopt;
     return std::move(total->pass);

@@ -14,7 +14,6 @@ struct EvaluationOptions {
   Reducer sum{};  ///< Empty if this process sums all partitions itself.
   /// A pass or the finished model of an earlier coordinator.
   const ReduceRequest* resume = nullptr;
-  std::function<void(std::uint64_t pass)> on_pass{};  ///< If set, is called before each exact pass.
 };
 
 /// Measures the model of SGD in `request` on the test rows, for a point of the learning curve.

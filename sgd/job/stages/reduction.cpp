@@ -41,13 +41,23 @@ std::vector<RowSpan> to_shuffled_spans(std::span<const Partition> partitions, co
   return spans;
 }
 
+std::uint64_t count_rows_in_spans(std::span<const RowSpan> spans) {
+  std::uint64_t rows = 0;
+  for (const RowSpan span : spans) rows += span.count();
+  return rows;
+}
+
 /// Parses the segments that this process has not read yet. Returns false if cancelled.
 bool load_spans(const TrainingRows& rows, std::vector<RowSpan> spans,
                 const PassResources& resources) {
   std::erase_if(spans, [&](RowSpan span) { return rows.is_loaded(span.first); });
+  if (spans.empty()) return true;
+
+  begin_stage(resources.progress, JobStage::kTakingOver, spans.size());
   std::atomic<bool> is_complete = true;
   parallel_for(spans.size(), resources.threads, [&](std::size_t i) {
     if (is_complete && !rows.load(spans[i].first, resources.is_cancelled)) is_complete = false;
+    advance_stage(resources.progress, 1);
   });
   return is_complete;
 }
@@ -57,8 +67,10 @@ bool load_spans(const TrainingRows& rows, std::vector<RowSpan> spans,
 /// are incomplete if `is_abandoned` has returned true.
 TrainingSums sum_training_metrics(const ReduceRequest& request, const RunSpec& spec,
                                   const UpdateRule& rule, const TrainingRows& rows,
-                                  std::span<const RowSpan> spans, unsigned threads,
+                                  std::span<const RowSpan> spans, const PassResources& resources,
                                   const CancelCheck& is_abandoned) {
+  begin_stage(resources.progress, JobStage::kEvaluating, count_rows_in_spans(spans));
+  const unsigned threads = resources.threads;
   const Weights& weights = request.model->weights;
 
   // The baseline must be measured by the same loss function as the model. The Huber loss turns from
@@ -77,6 +89,7 @@ TrainingSums sum_training_metrics(const ReduceRequest& request, const RunSpec& s
     sums.metrics += part;
     // The total sample weight of the part turns its mean loss into a sum.
     sums.zero_loss += part.weight * zero_model_loss(segment, span, baseline_rule, threads);
+    advance_stage(resources.progress, span.count());
   };
   for (const RowSpan span : spans) for_each_loaded_part(rows, span, add_part);
   return sums;
@@ -92,13 +105,16 @@ TrainingSums add_initial_sums(const TrainingRows& rows, std::span<const RowSpan>
   return total;
 }
 
-/// Returns the sums of a MomentSummer over the `rows` in `spans`.
+/// Returns the sums of a MomentSummer over the `rows` in `spans`. A sample would not do, because
+/// these sums also tell which categories training has seen.
 std::vector<float> sum_moments(const RunSpec& spec, const TrainingRows& rows,
-                               std::span<const RowSpan> spans, unsigned threads,
+                               std::span<const RowSpan> spans, const PassResources& resources,
                                const CancelCheck& is_abandoned) {
+  begin_stage(resources.progress, JobStage::kAveraging, count_rows_in_spans(spans));
   MomentSummer summer(spec);
   const auto add_part = [&](const TrainingRows& segment, RowSpan span) {
-    if (!is_abandoned || !is_abandoned()) summer.add(segment, span, threads);
+    if (!is_abandoned || !is_abandoned()) summer.add(segment, span, resources.threads);
+    advance_stage(resources.progress, span.count());
   };
   for (const RowSpan span : spans) for_each_loaded_part(rows, span, add_part);
   return summer.sums();
@@ -138,7 +154,10 @@ std::optional<ReduceAnswer> answer_reduction(const ReduceRequest& request, const
 
   const TrainingRows& train = *rows.train;
   const std::vector<RowSpan> spans = to_shuffled_spans(partitions, spec);
-  if (!load_spans(train, spans, {.threads = resources.threads, .is_cancelled = is_cancelled})) {
+  if (!load_spans(train, spans,
+                  {.threads = resources.threads,
+                   .is_cancelled = is_cancelled,
+                   .progress = resources.progress})) {
     return std::nullopt;
   }
 
@@ -151,19 +170,23 @@ std::optional<ReduceAnswer> answer_reduction(const ReduceRequest& request, const
       answer.training = add_initial_sums(train, spans);
       break;
     case ReduceKind::kPass:
+      if (resources.progress != nullptr) {
+        resources.progress->begin(JobStage::kExactPass, /*total=*/0, request.passes());
+      }
       answer.pass = sum_rows(request.pass->request, make_problem(spec, rule), train, spans,
                              {.threads = resources.threads,
                               .instruction_set = resources.instruction_set,
                               .is_cancelled = is_cancelled,
                               .pool = resources.pool,
-                              .is_reproducible = spec.settings.is_reproducible()});
+                              .is_reproducible = spec.settings.is_reproducible(),
+                              .progress = resources.progress});
       break;
     case ReduceKind::kMoments:
-      answer.moments = sum_moments(spec, train, spans, resources.threads, is_abandoned);
+      answer.moments = sum_moments(spec, train, spans, resources, is_abandoned);
       break;
     case ReduceKind::kMetrics:
       answer.training =
-          sum_training_metrics(request, spec, rule, train, spans, resources.threads, is_abandoned);
+          sum_training_metrics(request, spec, rule, train, spans, resources, is_abandoned);
       if (spec.has_private_test() && rows.test != nullptr) {
         answer.private_test =
             sum_test_metrics(request.model->weights, spec, rule, *rows.test, partitions,

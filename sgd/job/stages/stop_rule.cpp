@@ -1,13 +1,28 @@
 #include "sgd/job/stages/stop_rule.hpp"
 
+#include <algorithm>
 #include <array>
 
 namespace hogwild::sgd {
 
 std::string_view to_string(StopReason reason) {
-  constexpr std::array kNames{"epochs",   "updates",     "max_time",     "min_loss",
-                              "overflow", "interrupted", "data_missing", "requested"};
+  constexpr std::array kNames{"epochs",      "updates",      "max_time",  "min_loss", "overflow",
+                              "interrupted", "data_missing", "requested", "sum_limit"};
   return kNames[static_cast<std::size_t>(reason)];
+}
+
+std::uint64_t count_sgd_work(const RunSpec& spec) {
+  constexpr std::uint64_t kUnits = 1'000'000'000;
+  return spec.max_updates() > 0 || spec.settings.max_time_s > 0 ? kUnits : 0;
+}
+
+std::uint64_t measure_sgd_work(const RunSpec& spec, const JobProgress& progress) {
+  const auto to_share = [](double done, double limit) {
+    return limit > 0 ? std::clamp(done / limit, 0.0, 1.0) : 0.0;
+  };
+  const double share = std::max(to_share(static_cast<double>(progress.updates), spec.max_updates()),
+                                to_share(progress.elapsed_s, spec.settings.max_time_s));
+  return static_cast<std::uint64_t>(share * static_cast<double>(count_sgd_work(spec)));
 }
 
 bool meets_min_loss(const RunSettings& settings, const HistoryPoint& point) {

@@ -80,13 +80,16 @@ InitialModelTester::InitialModelTester(const RunSpec& spec)
                                    class_weights_)),
       zero_scores_(labels_.output_count(), spec.target().centre) {}
 
-Result<TrainingSums> InitialModelTester::measure(Batches& batches, unsigned threads) const {
+Result<TrainingSums> InitialModelTester::measure(Batches& batches, unsigned threads,
+                                                 ProgressMeter* progress) const {
+  begin_stage(progress, JobStage::kTestingOldModel, batches.size());
   TrainingSums total;
   const auto add_batch = [&](std::size_t index, std::size_t /*end*/,
                              OrderedTicket& turn) -> Result<void> {
     const auto sums = measure_batch(batches[index], /*visit=*/{});
     if (!sums) return std::unexpected(sums.error());
     if (turn.wait()) total.add(*sums);
+    advance_stage(progress, 1);
     return {};
   };
 
@@ -99,7 +102,7 @@ Result<TrainingSums> InitialModelTester::measure(Batches& batches, unsigned thre
 /// a model without weights. Calls `visit`, unless it is empty, with the model's loss on each row.
 Result<TrainingSums> InitialModelTester::measure_batch(RowBatch& batch,
                                                        const LossVisitor& visit) const {
-  const auto labels = encode_labels(RowSelection({&batch, 1}), labels_);
+  const auto labels = encode_labels(batch, labels_);
   if (!labels) return std::unexpected(labels.error());
 
   LossSummer model_loss(loss_, *labels, visit);

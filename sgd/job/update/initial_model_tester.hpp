@@ -27,7 +27,8 @@ class InitialModelTester {
 
   /// Returns the sums that judge_update() needs. Leaves the `batches` as they were, and fails like
   /// Predictor::predict(). The result does not depend on the number of `threads`.
-  [[nodiscard]] Result<TrainingSums> measure(Batches& batches, unsigned threads) const;
+  [[nodiscard]] Result<TrainingSums> measure(Batches& batches, unsigned threads,
+                                             ProgressMeter* progress = nullptr) const;
 
   /// Returns a sentence about the row that causes most of `total_loss`, if one row does. It quotes
   /// the data. REQUIRES: measure() has returned `total_loss` for these `batches`.

@@ -32,7 +32,7 @@ void add_targets(double mean, double scatter, double sample_weight, MetricSums& 
 
 /// Appends `more` to `scores`. Keeps all scores, until they take too much memory.
 void append_scores(const ValueSketch& more, unsigned threads, ValueSketch& scores) {
-  constexpr std::size_t kMaxExactScores = std::size_t{1} << 22U;  // 64 MiB
+  constexpr std::size_t kMaxExactScores = std::size_t{1} << 20U;  // 16 MiB
   constexpr std::size_t kReducedScores = kMaxExactScores / 16;
   if (scores.size() + more.size() > kMaxExactScores && scores.size() > kReducedScores) {
     reduce_many_scores(scores, kReducedScores, threads);

@@ -72,7 +72,10 @@ void SharedSums::add(std::span<const CellDelta> deltas) {
     const std::uint32_t index = cell - scalar_count;
     const std::int32_t sum = add_as_only_writer(sums[index], value);
     if (index < copied.size()) copied[index] = sum;
-    if (sum > kMaxSum || sum < -kMaxSum) overflowed_index_ = index;
+    if (sum > kMaxSum / 2 || sum < -kMaxSum / 2) {
+      has_large_sum_ = true;
+      if (sum > kMaxSum || sum < -kMaxSum) overflowed_index_ = index;
+    }
   }
 
   // Mark the changed tiles for the workers. With release ordering, a thread that reads the new
@@ -101,6 +104,7 @@ void SharedSums::install(SumsSnapshot snapshot, std::uint64_t digest) {
   digest_ = digest;
   partial_copy_.clear();
   overflowed_index_ = -1;
+  has_large_sum_ = false;
 
   // Each cell is stored once, so a concurrent reader sees either its old or its new value.
   for (std::uint32_t cell = 0; cell < layout_.scalar_count(); ++cell) {

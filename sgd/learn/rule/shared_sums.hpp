@@ -105,6 +105,15 @@ class SharedSums {
   [[nodiscard]] std::uint64_t digest() const { return digest_; }
   /// Returns the index of the latest sum that exceeded ±kMaxSum, or -1. Network thread only.
   [[nodiscard]] std::int64_t overflowed_index() const { return overflowed_index_; }
+  /// Returns true if SGD must end, because a long run has taken a sum beyond half of kMaxSum. That
+  /// is no fault: under a fixed penalty, a sum grows in proportion to the updates while its weight
+  /// stays the same. The other half is for the updates that are under way. Network thread only.
+  [[nodiscard]] bool is_full() const {
+    // A row adds up to about 2⁶ units, or some more with a large sample weight. A sum that grows 64
+    // times as fast shows that training diverges, and such a run goes on to overflow.
+    constexpr std::uint64_t kMinUpdates = kMaxSum / 2 >> 12U;
+    return has_large_sum_ && updates() >= kMinUpdates;
+  }
 
   /// Returns a copy of the counters and intercepts. Network thread only.
   [[nodiscard]] std::vector<std::int64_t> copy_scalars() const { return scalars_; }
@@ -133,6 +142,7 @@ class SharedSums {
   std::uint64_t digest_ = 0;
   std::uint32_t last_version_ = 0;  ///< The version of the tiles that have changed last.
   std::int64_t overflowed_index_ = -1;
+  bool has_large_sum_ = false;
   std::vector<std::int32_t> partial_copy_;  ///< The first sums, which try_snapshot() has copied.
 };
 

@@ -49,7 +49,7 @@ LabelReader::LabelReader(const Recipe& recipe, const ClassIndices& classes,
 LabelReader::~LabelReader() = default;
 
 void LabelReader::read(const RecordBatch& batch, ColumnInput& input,
-                       std::vector<std::uint32_t>& rows, std::vector<double>& labels) {
+                       std::vector<std::uint32_t>& rows, RowVector<double>& labels) {
   rows.clear();
   const std::size_t first = labels.size();
 

@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include "sgd/data/dataset/row_vector.hpp"
 #include "sgd/table/recipe/recipe.hpp"
 
 namespace hogwild::sgd {
@@ -44,7 +45,7 @@ class LabelReader {
   /// Reads the labels of `batch` from `input`, to which it also reports errors. Sets `rows` to the
   /// records that give a row, and appends the label of each to `labels`, or kNoLabel.
   void read(const RecordBatch& batch, ColumnInput& input, std::vector<std::uint32_t>& rows,
-            std::vector<double>& labels);
+            RowVector<double>& labels);
 
  private:
   struct KnownLabel;

@@ -188,10 +188,10 @@ Result<void> ParquetTable::read(std::size_t segment, const Request& request,
   PythonProcess::Response rows =
       send(fmt::format("read{}{}{}", '\0', segment, select_columns(is_needed)));
 
+  // The position within a segment is unknown. Its bytes count before its rows arrive, so that
+  // read_all_rows() does not overestimate the size of all rows.
+  advance_stage(request.options.progress, segment_bytes_[segment]);
   const Result<void> done = consume([&] { return next_chunk(rows); }, /*origin=*/{});
-  if (request.options.progress != nullptr && rows.status()) {
-    request.options.progress->bytes += segment_bytes_[segment];
-  }
   return done ? rows.status() : done;
 }
 

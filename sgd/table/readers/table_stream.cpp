@@ -341,14 +341,16 @@ TableInput::TableInput(std::string path) : name(std::move(path)) {
 }
 
 // Copies each pipe to a temporary file and redirects its path there, so that it can be read twice.
-Result<void> TableInput::make_seekable(const TempFileFactory& create_file) {
+Result<void> TableInput::make_seekable(const TempFileFactory& create_file,
+                                       ProgressMeter* progress) {
   for (File& file : files) {
     const auto stamp = stamp_file(file.path);
     if (!stamp) return std::unexpected(stamp.error());
     if (file.path != "-" && stamp->is_regular) continue;
 
     // Read one buffer first. If the input ends within it, the copy can stay in memory.
-    InputFile pipe(file.path);
+    begin_stage(progress, JobStage::kLoading);
+    InputFile pipe(file.path, progress);
     Array<char> buffer(kMaxCompleteBytes / 4);
     const auto fill = [&] { return std::as_bytes(buffer.span().first(pipe.read(buffer.span()))); };
     std::span<const std::byte> bytes = fill();
@@ -363,13 +365,14 @@ Result<void> TableInput::make_seekable(const TempFileFactory& create_file) {
     }
     if (!pipe.status()) return pipe.status();
     file.path = fmt::format("/proc/self/fd/{}", copy);
+    begin_stage(progress, JobStage::kExamining);
   }
   return {};
 }
 
 TableFileReader::TableFileReader(const TableInput::File& file, const TableHints& hints,
                                  const TableFile* first, bool is_one_of_several,
-                                 LoadProgress* progress)
+                                 ProgressMeter* progress)
     : name_(file.name),
       lines_({.file = file.path, .is_whole = true}, LineReader::kChunkBytes, progress) {
   // Detect the syntax and the column names from the start of the file.
@@ -403,7 +406,7 @@ TableFileReader::TableFileReader(const TableInput::File& file, const TableHints&
 }
 
 TableFileReader::TableFileReader(std::shared_ptr<const TableFile> file, const TextSegment& segment,
-                                 std::size_t chunk_bytes, LoadProgress* progress)
+                                 std::size_t chunk_bytes, ProgressMeter* progress)
     : name_(file->name),
       lines_(segment, chunk_bytes, progress),
       file_(std::move(file)),

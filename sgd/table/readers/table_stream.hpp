@@ -28,7 +28,8 @@ struct TableInput {
   /// Copies standard input and pipes to anonymous files, so that they can be sampled and read more
   /// than once. Large ones go to `create_file`, if it is set, and others stay in memory.
   /// Throws std::system_error if the disk is full.
-  [[nodiscard]] Result<void> make_seekable(const TempFileFactory& create_file);
+  [[nodiscard]] Result<void> make_seekable(const TempFileFactory& create_file,
+                                           ProgressMeter* progress);
 
   std::string name;  ///< The path or pattern as the user gave it.
   std::vector<File> files;
@@ -44,12 +45,12 @@ class TableFileReader {
   /// Opens `file` and inspects its first chunk. `first` and `progress` may be null; see
   /// inspect_table() for `first`.
   TableFileReader(const TableInput::File& file, const TableHints& hints, const TableFile* first,
-                  bool is_one_of_several, LoadProgress* progress = nullptr);
+                  bool is_one_of_several, ProgressMeter* progress = nullptr);
   /// Opens `segment` of the file that `file` describes, to be read in chunks of about
   /// `chunk_bytes`. REQUIRES: the segment starts and ends at records; see align_to_records().
   TableFileReader(std::shared_ptr<const TableFile> file, const TextSegment& segment,
                   std::size_t chunk_bytes = LineReader::kChunkBytes,
-                  LoadProgress* progress = nullptr);
+                  ProgressMeter* progress = nullptr);
 
   /// Returns the next chunk, or nullopt at the end of the file or after an error.
   [[nodiscard]] std::optional<TableChunk> next();

@@ -53,7 +53,7 @@ class TextTable final : public TableReader {
         segment.text.is_whole ? segment.text : align_to_records(segment.text, **known_syntax);
     if (!text) return std::unexpected(text.error());
 
-    LoadProgress* const progress = request.options.progress;
+    ProgressMeter* const progress = request.options.progress;
     TableFileReader reader =
         text->is_whole ? open_file(segment.file, recipe, known_syntax->get(), progress)
                        : TableFileReader(*known_syntax, *text, LineReader::kChunkBytes, progress);
@@ -95,7 +95,7 @@ class TextTable final : public TableReader {
   };
 
   [[nodiscard]] TableFileReader open_file(std::size_t file, const Recipe& recipe,
-                                          const TableFile* first, LoadProgress* progress) const {
+                                          const TableFile* first, ProgressMeter* progress) const {
     return {input_.files[file],
             {hints_.format, hints_.csv, &recipe},
             first,

@@ -9,7 +9,7 @@
 #include <random>
 #include <string>
 
-#include "daemon/log/load_display.hpp"
+#include "daemon/log/progress_display.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -107,21 +107,74 @@ BOOST_AUTO_TEST_CASE(any_bytes_give_one_text_line_and_valid_json) {
   }
 }
 
-BOOST_AUTO_TEST_CASE(load_progress_omits_unknown_values) {
-  BOOST_TEST(format_load_progress("loading", {1'240'000'000, 3'500'000'000, 4'100'000}, 7) ==
-             "loading [#######-------------] 35 %  1.24 GB of 3.50 GB, 13 s left, 4.10 M rows");
-  BOOST_TEST(format_load_progress("predicting", {2000, 2000}, 15) ==
-             "predicting [####################] 100 %  2.00 kB of 2.00 kB, 15 s so far");
+BOOST_AUTO_TEST_CASE(a_line_of_progress_omits_unknown_values) {
+  using enum sgd::JobStage;
+  const auto format_after = [](int seconds, const sgd::StageProgress& reading) {
+    ProgressTracker tracker;
+    std::ignore = tracker.update({.stage = reading.stage}, sgd::Instant());
+    return format_progress(
+        tracker.update(reading, sgd::Instant(std::chrono::seconds(seconds))).value());
+  };
+
+  BOOST_TEST(
+      format_after(
+          7,
+          {.stage = kLoading, .done = 1'240'000'000, .total = 3'500'000'000, .rows = 4'100'000}) ==
+      "loading [#######-------------] 35 %  1.24 GB of 3.50 GB, 13 s left, 4.10 M rows");
+  BOOST_TEST(format_after(15, {.stage = kPredicting, .done = 2000, .total = 2000}) ==
+             "predicting [###################-] 99 %  2.00 kB of 2.00 kB, 15 s so far");
   for (const std::uint64_t total : {0U, 1000U}) {  // A pipe, alone or after a file.
-    BOOST_TEST(format_load_progress("loading", {50'000'000, total, 200'000}, 2) ==
-               "loading  50.0 MB, 25.0 MB/s, 200 k rows");
+    BOOST_TEST(
+        format_after(2, {.stage = kLoading, .done = 50'000'000, .total = total, .rows = 200'000}) ==
+        "loading  50.0 MB, 25.0 MB/s, 200 k rows");
   }
-  BOOST_TEST(format_load_progress("loading", {}, 12.4) == "loading  12 s so far");
-  BOOST_TEST(format_load_progress("loading", {9, 0, 11'700'000, 3'000'000}, 1) ==
-             "shuffling [#####---------------] 25 %  3.00 M of 11.7 M rows");
-  BOOST_TEST(format_percent_loaded({999, 1000}) == "99");
-  BOOST_TEST(format_percent_loaded({2000, 1000}) == "100");
-  BOOST_TEST(format_percent_loaded({2000, 0}) == "");
+  BOOST_TEST(format_after(12, {.stage = kExamining}) == "examining  12 s so far");
+  BOOST_TEST(format_after(10, {.stage = kExactPass, .pass = 3, .done = 1, .total = 4}) ==
+             "exact pass 3 [#####---------------] 25 %  30 s left");
+}
+
+BOOST_AUTO_TEST_CASE(the_share_of_a_stage_does_not_fall_when_its_work_grows) {
+  sgd::ProgressMeter meter;
+  ProgressTracker tracker;
+  const auto read_share = [&] {
+    return tracker.update(meter.read(), {}).value().done_ratio.value();
+  };
+
+  meter.begin(sgd::JobStage::kLoading, 100);
+  meter.add_work(50);
+  meter.advance(50);
+  BOOST_TEST(read_share() == 0.5);
+  meter.add_work(150);
+  BOOST_TEST(read_share() == 0.5);
+  meter.advance(100);
+  BOOST_TEST(read_share() == 0.75);
+  meter.begin(sgd::JobStage::kLoading, 100);
+  BOOST_TEST(read_share() == 0.0);
+}
+
+BOOST_AUTO_TEST_CASE(lines_of_progress_begin_after_ten_seconds_of_work_and_become_rarer) {
+  ProgressSchedule schedule;
+  std::vector<int> lines;
+  for (int second = 0; second < 250; ++second) {
+    std::optional<http::ProgressInfo> progress;
+    if (second >= 100) progress = {.stage = second < 200 ? "loading" : "training"};
+    if (schedule.is_due(progress, sgd::Instant(std::chrono::seconds(second)))) {
+      lines.push_back(second);
+    }
+  }
+  BOOST_TEST(lines == (std::vector{110, 120, 140, 180, 202, 212, 232}),
+             boost::test_tools::per_element());
+}
+
+BOOST_AUTO_TEST_CASE(each_note_of_a_stage_is_shown_once) {
+  sgd::ProgressMeter meter;
+  meter.set_previews({"columns"});
+  meter.post_note("spill");
+  BOOST_TEST((meter.take_notes(/*with_previews=*/false) == std::vector<std::string>{"spill"}));
+  meter.post_note("spill");
+  BOOST_TEST((meter.take_notes(/*with_previews=*/true) == std::vector<std::string>{"columns"}));
+  BOOST_TEST(!meter.claim_note("columns"));
+  BOOST_TEST(meter.claim_note("corrected columns"));
 }
 
 BOOST_AUTO_TEST_SUITE_END()

@@ -113,7 +113,9 @@ BOOST_AUTO_TEST_CASE(segment_without_room_on_disk_stays_in_memory_or_is_read_aga
     const auto load = [&](std::size_t, const sgd::CancelCheck&) {
       ++reads;
       sgd::RowStore store(limits);
-      sgd::TrainingRows segment(store.allocate({2, 0}), std::vector{1.0F, -1.0F}, 0);
+      sgd::RowBatch batch{.rows = sgd::RowMatrix(/*rows=*/2, /*nonzeros=*/0)};
+      store.keep(batch);
+      sgd::TrainingRows segment(std::move(batch.rows), std::vector{1.0F, -1.0F}, 0);
       if (store.is_overfull()) segment.set_transient();
       return segment;
     };

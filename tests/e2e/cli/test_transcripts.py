@@ -21,6 +21,8 @@ import pytest
 from support import LIMIT_SECONDS, clean_environment
 
 TRANSCRIPTS = pathlib.Path(__file__).parent / "transcripts"
+# A command prints such lines if it takes over ten seconds, which depends on the machine.
+PROGRESS_LINE = re.compile(r"(?m)^(fold \d+ of \d+: )?[a-z][a-z\d ]*(\[[#-]+\] +\d+ %)?  .*( left| so far|B/s).*\n")
 
 
 def parse_steps(text):
@@ -56,7 +58,7 @@ def check_command(directory, command, lines):
     )
     lines = [line for line in lines if line]
     code = int(lines.pop()[1:-1]) if lines and re.fullmatch(r"\[\d+\]", lines[-1]) else 0
-    output = completed.stdout.decode(errors="replace")
+    output = PROGRESS_LINE.sub("", completed.stdout.decode(errors="replace"))
     expected = "".join(line + "\n" for line in lines)
     if not re.fullmatch(".*".join(map(re.escape, expected.split("…"))), output, re.DOTALL):
         assert output == expected, command

@@ -268,7 +268,7 @@ def test_insufficient_memory_is_reported_before_any_node_starts(swarm):
     # With 2,000 classes and 30,000 features, each node needs gigabytes.
     rows = swarm.write("wide.svm", [f"{row % 2000} {row + 1}:1\n" for row in range(30000)])
     completed = run_to_end(swarm, "async", "1000", "--loss", "hinge", train=rows, test=None, code=1)
-    assert re.search(r"\d+ features and 1000 nodes needs .* available; .* fewer nodes", completed.stderr)
+    assert re.search(r"\d+ features .*and 1000 nodes needs .* available; .* fewer nodes", completed.stderr)
     assert "http://" not in completed.stdout
 
 

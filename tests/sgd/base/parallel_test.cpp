@@ -45,21 +45,6 @@ BOOST_AUTO_TEST_CASE(exceptions_propagate_and_leave_no_thread_blocked) {
   }
 }
 
-BOOST_AUTO_TEST_CASE(partial_sums_continue_across_the_ranges_of_threads) {
-  for (const std::size_t size : {0UZ, 1UZ, kCheapItemsPerTask, 3 * kCheapItemsPerTask + 1}) {
-    for (const unsigned threads : {1U, 2U, 16U}) {
-      std::vector<std::uint64_t> values(size);
-      std::vector<std::uint64_t> expected(size);
-      for (std::size_t i = 0; i < size; ++i) {
-        values[i] = i;
-        expected[i] = i * (i + 1) / 2;
-      }
-      parallel_partial_sum(values, threads);
-      BOOST_TEST((values == expected), size << " values on " << threads << " threads");
-    }
-  }
-}
-
 BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace hogwild::sgd

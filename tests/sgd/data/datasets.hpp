@@ -81,7 +81,7 @@ inline RowBatch join_rows(const RowSelection& rows) {
 }
 
 inline Result<RowBatch> load(const std::string& source, unsigned threads = 2,
-                             LoadProgress* progress = nullptr) {
+                             ProgressMeter* progress = nullptr) {
   const auto batches = read_batches(source, {threads, progress});
   if (!batches) return std::unexpected(batches.error());
   return join_rows(RowSelection(*batches));
@@ -168,8 +168,19 @@ inline std::string to_unchecked_row_file(const RowBatch& rows) {
   return file;
 }
 
+inline bool equal_labels(const RowLabels& a, const RowLabels& b) {
+  if (a.row_count() != b.row_count() || a.output_count() != b.output_count()) return false;
+  for (std::size_t row = 0; a.output_count() > 1 && row < a.row_count(); ++row) {
+    if (!std::ranges::equal(a.positives(row), b.positives(row))) return false;
+  }
+  return equal_bits(a.targets(), b.targets()) && equal_bits(a.weights(), b.weights()) &&
+         equal_bits(a.unseen(), b.unseen()) && std::ranges::equal(a.groups(), b.groups()) &&
+         a.is_multilabel() == b.is_multilabel() && a.mean_weight() == b.mean_weight();
+}
+
 inline bool equal_sets(const TrainingSet& a, const TrainingSet& b) {
-  return equal_rows(a.rows.matrix(), b.rows.matrix()) && a.rows.labels() == b.rows.labels() &&
+  return equal_rows(a.rows.matrix(), b.rows.matrix()) &&
+         equal_labels(a.rows.labels(), b.rows.labels()) &&
          a.columns.features == b.columns.features && a.columns.entries == b.columns.entries;
 }
 

@@ -221,13 +221,13 @@ BOOST_AUTO_TEST_CASE(plain_and_compressed_files_give_the_same_dataset, *expensiv
   for (const std::string& path :
        {write_file("plain.gz", text), write_file("a", gzip(text)), write_file("b", bzip2(text)),
         write_file("c", zstd(text)), write_file("d", xz(text))}) {
-    LoadProgress progress;
+    ProgressMeter progress;
     const auto dataset = load(path, 2, &progress);
     BOOST_TEST_REQUIRE(dataset.has_value(), path);
     BOOST_TEST(equal_contents(*dataset, expected), path);
     BOOST_TEST(dataset->name == path);
-    BOOST_TEST(progress.rows == expected.row_count(), path);
-    BOOST_TEST(progress.bytes == progress.total_bytes, path);
+    BOOST_TEST(progress.read().rows == expected.row_count(), path);
+    BOOST_TEST(progress.read().done == progress.read().total, path);
   }
 }
 

@@ -1,10 +1,12 @@
 // The steps between reading and training divide their rows among threads only if there are many.
+#include <algorithm>
 #include <boost/test/unit_test.hpp>
 #include <numeric>
 
 #include "sgd/data/training/rare_features.hpp"
 #include "sgd/job/data_summary.hpp"
 #include "tests/sgd/data/datasets.hpp"
+#include "tests/sgd/data/files.hpp"
 
 namespace hogwild::sgd {
 
@@ -57,35 +59,96 @@ BOOST_AUTO_TEST_CASE(the_summary_of_the_rows_does_not_depend_on_the_threads) {
   }
 }
 
-BOOST_AUTO_TEST_CASE(labels_and_weights_stay_with_their_rows) {
-  const Batches batches = make_long_batches(10);
-  const RowSelection rows(batches, 0.1, DataSplit::kTrain, /*first_row=*/0, /*threads=*/4);
-  std::vector<std::size_t> backwards(rows.row_count());
-  std::iota(backwards.rbegin(), backwards.rend(), 0);
-  const RowLabels labels =
-      valid(encode_labels(rows, {.labels = {0, 1, 2}}, 4)).select_rows(backwards, 4);
+BOOST_AUTO_TEST_CASE(spilled_rows_have_the_same_summary) {
+  Batches batches = make_long_batches(3000);
+  const auto summarize = [&] {
+    return valid(summarize_rows(RowSelection(batches, 0.1), LabelKind::kGuess, 4, /*share=*/0.1));
+  };
+  const DataSummary resident = summarize();
 
-  std::uint64_t correct = 0;
-  rows.for_each_row([&](const RowBatch& batch, std::size_t row, std::uint64_t number) {
-    const std::size_t at = backwards[number];
-    correct +=
-        labels.positives(at)[0] == batch.label[row] && labels.weights()[at] == batch.weight[row]
-            ? 1U
-            : 0U;
-  });
-  BOOST_TEST(correct == rows.row_count());
-
-  const double total = std::accumulate(labels.weights().begin(), labels.weights().end(), 0.0);
-  BOOST_TEST(labels.mean_weight() == total / static_cast<double>(rows.row_count()),
-             boost::test_tools::tolerance(1e-12));
+  RowStore store({.memory_bytes = 0, .create_file = create_anonymous_file});
+  for (RowBatch& batch : batches) store.keep(batch);
+  BOOST_TEST((summarize() == resident));
 }
 
-BOOST_AUTO_TEST_CASE(the_groups_of_all_ranges_are_listed_once) {
-  std::vector<std::uint32_t> groups;
-  for (std::uint32_t row = 0; row < 200'000; ++row) groups.push_back(9 - row / 50'000);
-  RowLabels labels(std::vector<float>(groups.size()));
-  labels.set_groups(groups);
-  BOOST_TEST((labels.list_groups(/*threads=*/4) == std::vector<std::uint32_t>{6, 7, 8, 9}));
+BOOST_AUTO_TEST_CASE(training_rows_are_sorted_by_key_and_test_rows_keep_their_order) {
+  // A group that is the row's number identifies the row after the shuffle.
+  const auto make_numbered = [] {
+    Batches batches = make_long_batches(10);
+    RowSelection(batches).for_each_row(
+        [&](const RowBatch& batch, std::size_t, std::uint64_t number) {
+          batches[static_cast<std::size_t>(&batch - batches.data())].group.push_back(
+              static_cast<std::uint32_t>(number));
+        });
+    return batches;
+  };
+  const auto has_own_fields = [](const TrainingRows& rows) {
+    for (std::uint64_t row = 0; row < rows.row_count(); ++row) {
+      const std::uint32_t number = rows.labels().groups()[row];
+      if (rows.positives(row)[0] != number % 3 ||
+          rows.weights()[row] != 0.1F * static_cast<float>(number % 7)) {
+        return false;
+      }
+      if (rows.features(row)[1] != 1 + mix64(number) % 10 ||
+          rows.values(row)[1] != 0.3F * static_cast<float>(1 + number % 101)) {
+        return false;
+      }
+    }
+    return true;
+  };
+
+  const Batches batches = make_numbered();
+  std::vector<std::uint64_t> keys(RowSelection(batches).row_count());
+  const RowSelection training(batches, 0.3);
+  training.for_each_row([&](const RowBatch& batch, std::size_t row, std::uint64_t number) {
+    keys[batch.group[row]] = row_key(number);
+  });
+
+  const Encoding encoding{
+      .index = FeatureIndex::from_features(make_consecutive_features(11).span()),
+      .labels = {{0, 1, 2}}};
+  for (const std::uint64_t memory_bytes : {4U << 20U, 1U << 30U}) {
+    RowStore store({.memory_bytes = memory_bytes, .create_file = create_anonymous_file});
+    const EncodedRows encoded =
+        valid(encode_rows(make_numbered(), encoding, store, {.holdout = 0.3, .threads = 4}));
+    BOOST_TEST(encoded.rows.row_count() == training.row_count());
+    BOOST_TEST(encoded.held_out.row_count() == keys.size() - training.row_count());
+    BOOST_TEST((has_own_fields(encoded.rows) && has_own_fields(encoded.held_out)));
+
+    const auto shuffled = encoded.rows.labels().groups();
+    const auto held_out = encoded.held_out.labels().groups();
+    const auto to_key = [&](std::uint32_t number) { return keys[number]; };
+    BOOST_TEST(
+        (std::ranges::adjacent_find(shuffled, std::greater_equal(), to_key) == shuffled.end()));
+    BOOST_TEST((std::ranges::adjacent_find(held_out, std::greater_equal()) == held_out.end()));
+
+    const auto weights = encoded.held_out.weights();
+    BOOST_TEST(encoded.held_out.labels().mean_weight() ==
+                   std::accumulate(weights.begin(), weights.end(), 0.0) /
+                       static_cast<double>(weights.size()),
+               boost::test_tools::tolerance(1e-12));
+  }
+}
+
+BOOST_AUTO_TEST_CASE(folds_divide_any_number_of_groups_evenly) {
+  for (const std::uint32_t count : {12U, 600'000U}) {
+    std::vector<std::uint32_t> groups(600'000);
+    for (std::uint32_t row = 0; row < groups.size(); ++row) groups[row] = row % count;
+    RowLabels labels(std::vector<float>(groups.size()));
+    labels.set_groups(groups);
+    const std::vector<std::uint32_t> listed = labels.list_groups();
+    BOOST_TEST(listed.size() <= std::min<std::size_t>(count, RowLabels::kMaxListedGroups));
+
+    std::uint32_t next_group = 0;
+    for (unsigned index = 0; index < 3; ++index) {
+      const Fold fold = Fold::create(index, 3, listed);
+      BOOST_TEST(fold.first_group == next_group);
+      next_group = std::min(fold.last_group, count - 1) + 1;
+      BOOST_TEST(3.0 * (next_group - fold.first_group) == 1.0 * count,
+                 boost::test_tools::tolerance(0.02));
+    }
+    BOOST_TEST(next_group == count);
+  }
 }
 
 BOOST_AUTO_TEST_CASE(subtracting_the_held_out_rows_leaves_the_counts_of_the_training_rows) {

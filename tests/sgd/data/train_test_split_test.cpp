@@ -42,7 +42,7 @@ BOOST_AUTO_TEST_CASE(split_holds_out_the_fraction_and_preserves_order_labels_and
   const RowBatch dataset = parse_valid(rows(1, 15'000));
   const SplitData split = hold_out(dataset, 0.1);
   BOOST_TEST(split.test.row_count() == 1000U);
-  std::vector<double> all;
+  RowVector<double> all;
   std::ranges::merge(split.train.label, split.test.label, std::back_inserter(all));
   BOOST_TEST((all == dataset.label));
   for (const RowBatch* side : {&split.train, &split.test}) {
@@ -57,7 +57,7 @@ BOOST_AUTO_TEST_CASE(split_holds_out_the_fraction_and_preserves_order_labels_and
 
 BOOST_AUTO_TEST_CASE(the_folds_hold_each_row_once) {
   const RowBatch dataset = parse_valid(rows(1, 15'000));
-  std::vector<double> all;
+  RowVector<double> all;
   for (unsigned index = 0; index < 7; ++index) {
     const RowBatch fold = hold_out(dataset, Fold{index, 7}).test;
     BOOST_TEST((fold.row_count() == 1428U || fold.row_count() == 1429U));
@@ -84,7 +84,7 @@ BOOST_AUTO_TEST_CASE(each_phase_of_periodic_rows_is_held_out_equally_often) {
   for (int i = 0; i < 10 * kPeriods; ++i) text += fmt::format("{} 1:1\n", i % 10);
   const RowBatch dataset = parse_valid(text);
   for (const double fraction : {0.1, 0.3, 0.5, 0.8}) {
-    const std::vector<double> labels = hold_out(dataset, fraction).test.label;
+    const RowVector<double> labels = hold_out(dataset, fraction).test.label;
     for (int phase = 0; phase < 10; ++phase) {
       const auto count = std::ranges::count(labels, static_cast<float>(phase));
       BOOST_TEST(std::abs(static_cast<double>(count) / kPeriods - fraction) < 0.025);

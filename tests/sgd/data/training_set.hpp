@@ -22,11 +22,19 @@ struct TrainingSet {
   [[nodiscard]] float factor() const { return encoding.scales.back().factor; }
 };
 
+inline RowMatrix copy_matrix(const RowMatrix& rows) {
+  RowMatrix copy(Array<std::uint64_t>::copy_of(rows.starts()),
+                 Array<std::uint32_t>::copy_of(rows.all_features()),
+                 Array<float>::copy_of(rows.all_values()));
+  if (rows.is_dense()) copy.set_nonzero_count(rows.nonzero_count());
+  return copy;
+}
+
 /// Returns a copy of `rows` as the only batch.
 inline Batches to_batches(const RowBatch& rows) {
   Batches batches;
-  batches.push_back({rows.name, RowStore().copy(rows.rows), rows.label, rows.extra_labels,
-                     rows.weight, rows.feature_count, rows.array_columns, rows.skipped_lines});
+  batches.push_back({rows.name, copy_matrix(rows.rows), rows.label, rows.extra_labels, rows.weight,
+                     rows.feature_count, rows.array_columns, rows.skipped_lines});
   return batches;
 }
 
@@ -76,7 +84,7 @@ inline TrainingSet load_training(const std::string& name, unsigned threads = 2,
 /// Returns the entries of `rows` with other `labels`, for a model of `feature_count` features.
 inline TrainingRows reshape(const TrainingRows& rows, RowLabels labels,
                             std::uint32_t feature_count) {
-  return {RowStore().copy(rows.matrix()), std::move(labels), feature_count};
+  return {copy_matrix(rows.matrix()), std::move(labels), feature_count};
 }
 
 }  // namespace hogwild::sgd

@@ -75,7 +75,7 @@ BOOST_AUTO_TEST_CASE(files_of_a_directory_or_glob_are_concatenated) {
     const auto all = load(temp_path(name));
     BOOST_TEST_REQUIRE(all.has_value(), name);
     BOOST_TEST(equal_rows(all->rows, expected.rows), name);
-    BOOST_TEST((all->weight == std::vector<float>{1, 1, 2, 1}), name);
+    BOOST_TEST((all->weight == RowVector<float>{1, 1, 2, 1}), name);
   }
   BOOST_TEST(load(temp_path("no-*")).error().message().starts_with(temp_path("no-*")));
   BOOST_TEST(load(temp_path("part-3")).error().reason.starts_with("no rows"));
@@ -173,7 +173,7 @@ BOOST_AUTO_TEST_CASE(all_formats_give_the_same_row_weights) {
   write_file("rows.svm.weight", "0.5\n 2e0\r\n0");
   const auto weighted = load(path, 3);
   BOOST_TEST_REQUIRE(weighted.has_value());
-  BOOST_TEST((weighted->weight == std::vector{0.5F, 2.0F, 0.0F}));
+  BOOST_TEST((weighted->weight == RowVector<float>{0.5F, 2.0F, 0.0F}));
   BOOST_TEST(fingerprint(*weighted) != fingerprint(*plain));
   BOOST_TEST(
       equal_contents(*load(write_file("rows.hwd", to_row_file(to_batches(*weighted)))), *weighted));

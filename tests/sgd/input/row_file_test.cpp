@@ -80,8 +80,8 @@ BOOST_AUTO_TEST_CASE(encoded_rows_arrive_unchanged_and_serve_only_their_run) {
     const TrainingRows rows =
         valid(encode_batches(valid(read_all_rows(*source, "f", RowStore(), {2})), identity,
                              {.is_shuffled = true, .threads = 2}));
-    BOOST_TEST(
-        (equal_rows(rows.matrix(), set.rows.matrix()) && rows.labels() == set.rows.labels()));
+    BOOST_TEST((equal_rows(rows.matrix(), set.rows.matrix()) &&
+                equal_labels(rows.labels(), set.rows.labels())));
   }
 }
 

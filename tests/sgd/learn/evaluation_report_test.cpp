@@ -37,7 +37,11 @@ MetricSums evaluate_part(const LabelEncoding& encoding, const LabelRule& find_la
   }
   metadata.rows = RowMatrix(entries.size(), 0);
   const TrainingRows rows =
-      make_rows(entries, encode_labels(RowSelection({&metadata, 1}), encoding).value(), 1);
+      make_rows(entries,
+                encode_labels(metadata, encoding,
+                              list_unseen_labels(RowSelection({&metadata, 1}), encoding).value())
+                    .value(),
+                1);
   const Weights weights = rows.output_count() == 1
                               ? Weights{.w = {2.0}, .bias = {0.1}}
                               : Weights{.w = {-2.0, 0.0, 2.0}, .bias = {0.0, 0.5, 0.0}};

@@ -49,6 +49,20 @@ BOOST_AUTO_TEST_CASE(adding_a_span_equals_adding_its_deltas_one_by_one) {
   BOOST_TEST(one.digest() == many.digest());
 }
 
+BOOST_AUTO_TEST_CASE(only_many_updates_make_a_large_sum_full) {
+  const auto is_full = [](std::int64_t updates, std::int64_t sum) {
+    SharedSums sums(SumsLayout(1, 1));
+    sums.add(std::vector<CellDelta>{{SumsLayout::kUpdatesCell, updates},
+                                    {sums.layout().scalar_count(), sum}});
+    return sums.is_full();
+  };
+  constexpr std::int64_t kHalf = SharedSums::kMaxSum / 2;
+  BOOST_TEST(!is_full(10'000'000, kHalf));
+  BOOST_TEST(is_full(10'000'000, kHalf + 1));
+  BOOST_TEST(is_full(10'000'000, -kHalf - 1));
+  BOOST_TEST(!is_full(100'000, kHalf + 1));
+}
+
 BOOST_AUTO_TEST_CASE(the_index_of_an_overflowed_sum_is_reported) {
   SharedSums sums(kLayout);
   const std::uint32_t cell = kLayout.scalar_count() + 5;

@@ -15,7 +15,7 @@ constexpr std::uint64_t kSegmentRows = 20'000;
 constexpr std::uint64_t kRows = kSegments * kSegmentRows;
 
 /// Returns the number of segments that a single member visits in the first fifth of an epoch.
-std::size_t count_mixed_segments(double rows_in_memory) {
+std::size_t count_mixed_segments(double memory_bytes, double total_bytes) {
   std::vector<Partition> segments;
   for (std::uint64_t i = 0; i < kSegments; ++i) {
     segments.push_back({i * kSegmentRows, kSegmentRows});
@@ -24,7 +24,7 @@ std::size_t count_mixed_segments(double rows_in_memory) {
 
   constexpr std::uint64_t kSelf = 7;
   PartitionSampler sampler(segments, std::nullopt, /*is_shuffled=*/false, /*seed=*/1, kSelf);
-  sampler.set_rows_in_memory(rows_in_memory);
+  sampler.limit_memory(memory_bytes, total_bytes);
   sampler.update({kSelf}, counts, Instant());
 
   std::set<std::uint64_t> visited;
@@ -39,10 +39,10 @@ std::size_t count_mixed_segments(double rows_in_memory) {
 }  // namespace
 
 BOOST_AUTO_TEST_CASE(a_member_mixes_as_many_segments_as_fit_into_its_memory) {
-  BOOST_TEST(count_mixed_segments(1e18) == kSegments);
-  BOOST_TEST(count_mixed_segments(kRows) == kSegments);
-  BOOST_TEST(count_mixed_segments(0.9 * kRows) == kSegments / 2);
-  BOOST_TEST(count_mixed_segments(0) == PartitionSampler::kMinMixedSegments);
+  BOOST_TEST(count_mixed_segments(1e18, 1e6) == kSegments);
+  BOOST_TEST(count_mixed_segments(1e6, 1e6) == kSegments);
+  BOOST_TEST(count_mixed_segments(0.9e6, 1e6) == kSegments / 2);
+  BOOST_TEST(count_mixed_segments(64 * PartitionSampler::kStreamBytes, 1e12) == 64U);
 }
 
 BOOST_AUTO_TEST_SUITE_END()

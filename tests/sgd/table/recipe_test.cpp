@@ -114,7 +114,7 @@ BOOST_AUTO_TEST_CASE(column_kinds_can_be_declared) {
               {.label_column = "y",
                .columns = {{"zip", ColumnKind::kCategorical}, {"x", ColumnKind::kIgnored}}});
   BOOST_TEST(table.recipe.classes.empty());
-  BOOST_TEST((table.dataset.label == std::vector<double>{1, -1}));
+  BOOST_TEST((table.dataset.label == RowVector<double>{1, -1}));
   check_entries(table.dataset, 0, {{find_feature(table.recipe, "zip", "10115"), 1.0}});
 }
 

@@ -127,7 +127,7 @@ BOOST_AUTO_TEST_CASE(missing_header_is_reported_and_can_be_declared) {
   BOOST_TEST(error_message(try_fit({.format = InputFormat::kTable, .label_column = "last"}, text))
                  .starts_with("f:1:1: the first line looks like data, not like column names"));
   const LoadedTable last = fit_csv(text, {.csv = {.has_header = false}, .label_column = "last"});
-  BOOST_TEST((last.dataset.label == std::vector<double>{1, 2, 1, 2}));
+  BOOST_TEST((last.dataset.label == RowVector<double>{1, 2, 1, 2}));
   check_entries(last.dataset, 0, {{0, 1.0}, {1, -1.0}});
   BOOST_TEST(
       (fit_csv(text, {.csv = {.has_header = false}, .label_column = "3"}).recipe == last.recipe));
@@ -151,7 +151,7 @@ BOOST_AUTO_TEST_CASE(columns_with_the_same_name_stay_separate) {
 
 BOOST_AUTO_TEST_CASE(training_leaves_out_rows_without_a_label_and_says_so) {
   const LoadedTable table = fit_csv("a,label\n1,0\n2,\n,\n3,NA\n4,1\n", {.needs_labels = true});
-  BOOST_TEST((table.dataset.label == std::vector<double>{0, 1}));
+  BOOST_TEST((table.dataset.label == RowVector<double>{0, 1}));
   BOOST_TEST(table.notes.back() ==
              temp_path("f") + ": rows without a label are left out: 2, the first is in line 3");
 }

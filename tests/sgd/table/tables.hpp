@@ -39,14 +39,13 @@ inline Result<LoadedTable> load_table(const std::string& path, SourceOptions opt
   const auto source =
       open_table(path, options.recipe ? options.recipe->format : options.fitting.format, options);
   if (!source) return std::unexpected(source.error());
-  LoadProgress progress;
+  ProgressMeter progress;
   const auto batches = read_all_rows(**source, path, RowStore(), {threads, &progress});
   if (!batches) return std::unexpected(batches.error());
   const SourceFindings& findings = (*source)->findings();
   LoadedTable table{*findings.recipe, join_rows(RowSelection(*batches)), findings.summary};
   table.notes.insert(table.notes.end(), findings.warnings.begin(), findings.warnings.end());
-  table.passes =
-      static_cast<int>(progress.total_bytes / std::ranges::max((*source)->segment_bytes()));
+  table.passes = static_cast<int>(progress.read().number);
   const auto features = make_consecutive_features(table.dataset.feature_count);
   for (FeatureDescription& feature :
        describe_features(table.recipe, features.span(), findings.names)) {

@@ -1,0 +1,201 @@
+#include "daemon/load/memory_budget.hpp"
+
+#include <fmt/core.h>
+#include <malloc.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <stdexcept>
+#include <system_error>
+#include <utility>
+
+#include "daemon/os/messages.hpp"
+#include "daemon/os/output_file.hpp"
+#include "http/util/format.hpp"
+#include "sgd/job/advice/advice.hpp"
+#include "sgd/job/defaults.hpp"
+#include "sgd/job/exact_finish.hpp"
+
+namespace hogwild::daemon {
+namespace {
+
+/// Rows never take this memory, which is for buffers and for the program.
+constexpr std::uint64_t kRowFreeBytes = std::uint64_t{32} << 20U;
+
+/// Returns the part of the `available` memory that rows may take while they are read. A third is
+/// for the input buffers and the statistics of the features.
+std::uint64_t find_memory_for_reading(std::uint64_t available) {
+  return (available - std::min(available, kRowFreeBytes)) / 3 * 2;
+}
+
+std::string format_storage_size(double bytes) { return http::format_si(bytes, "B"); }
+
+/// Tells the user that rows go to `directory`. The meter shows equal notes only once.
+void announce_spill(const std::string& directory, sgd::ProgressMeter* progress) {
+  if (progress == nullptr) return;
+  progress->post_note(fmt::format(
+      "the rows do not fit into the memory, so they go to temporary files in {}{}", directory,
+      directory == temporary_directory() ? "; set TMPDIR to choose another disk" : ""));
+}
+
+/// Throws if the `expected_bytes` of some rows, of which `stored_bytes` are there, exceed `limits`
+/// or the disk.
+void refuse_excess_rows(const sgd::StorageLimits& limits, double stored_bytes,
+                        double expected_bytes) {
+  // The size is extrapolated. A refusal needs a good sample, and an excess beyond the usual error.
+  const auto exceeds = [&](double capacity) {
+    constexpr double kAmpleSampleBytes = 1e9;
+    return stored_bytes > std::min(capacity / 20, kAmpleSampleBytes) &&
+           expected_bytes > 1.1 * capacity;
+  };
+
+  // Some file systems report no size.
+  std::error_code error;
+  const std::filesystem::space_info disk = std::filesystem::space(limits.directory, error);
+  const double capacity = std::min(stored_bytes + static_cast<double>(disk.free),
+                                   static_cast<double>(limits.file_bytes));
+  if (!error && disk.capacity > 0 && exceeds(capacity)) {
+    throw std::runtime_error(fmt::format(
+        "the rows will take about {}, which fits neither into the memory nor into the {} that {} "
+        "can hold; free some space, set TMPDIR to a larger disk, or divide the rows among machines "
+        "with --split",
+        format_storage_size(expected_bytes), format_storage_size(capacity), limits.directory));
+  }
+
+  // Page tables take 8 bytes for each 4,096 of a mapped file, and the shuffle maps two files.
+  constexpr double kBytesPerTableByte = 256;
+  if (exceeds(kBytesPerTableByte * static_cast<double>(limits.memory_bytes + kRowFreeBytes))) {
+    throw std::runtime_error(
+        fmt::format("the rows will take about {} on disk, and the kernel needs {} of memory to map "
+                    "them; add memory, or divide the rows among machines with --split",
+                    format_storage_size(expected_bytes),
+                    format_storage_size(expected_bytes / kBytesPerTableByte)));
+  }
+}
+
+}  // namespace
+
+sgd::StorageLimits find_storage_limits(sgd::ProgressMeter* progress,
+                                       const std::filesystem::path& directory) {
+  const auto create_file = [directory] {
+    const int file = open_anonymous_file(directory, 0600);
+    if (file >= 0) return file;
+    throw std::system_error(
+        errno, std::generic_category(),
+        "cannot spill rows that do not fit into memory to " + directory.string() + "; set TMPDIR");
+  };
+
+  // A file on a tmpfs takes memory too, so its size is limited.
+  const std::uint64_t available = available_memory_bytes();
+  sgd::StorageLimits limits{
+      .memory_bytes = find_memory_for_reading(available),
+      .file_bytes = is_tmpfs(directory) ? available / 4 : UINT64_MAX,
+      .has_disk = ::access(directory.c_str(), W_OK | X_OK) == 0 && !is_tmpfs(directory),
+      .create_file = create_file,
+      .directory = directory};
+  limits.on_spill = [limits, progress](std::uint64_t stored_bytes, std::uint64_t expected_bytes) {
+    announce_spill(limits.directory, progress);
+    if (expected_bytes > 0) {
+      refuse_excess_rows(limits, static_cast<double>(stored_bytes),
+                         static_cast<double>(expected_bytes));
+    }
+  };
+  return limits;
+}
+
+sgd::StorageLimits MemoryBudget::make_split_limits(sgd::DiskFullHandler on_disk_full) const {
+  // The other half is for the solver, and for the segments that are being read.
+  sgd::StorageLimits limits = limits_;
+  limits.memory_bytes /= 2;
+  limits.on_disk_full = std::move(on_disk_full);
+  limits.on_spill = [directory = limits.directory, progress = progress_](
+                        std::uint64_t, std::uint64_t) { announce_spill(directory, progress); };
+  return limits;
+}
+
+sgd::RowStore MemoryBudget::make_store(sgd::DataSplit split, std::uint64_t freed_bytes) const {
+  constexpr double kTestShare = 0.25;  // The test rows take this in addition to the training rows.
+  const double share = split == sgd::DataSplit::kTrain ? 1.0 : kTestShare;
+  if (!limits_.has_disk) return sgd::RowStore(limits_).share(share);
+
+  // The recipe and other rows have taken some memory since the limits were found.
+  return sgd::RowStore(limits_).share(share).limit_to(
+      model_ ? find_memory_for_rows(/*threads=*/1, freed_bytes)
+             : find_memory_for_reading(available_memory_bytes()));
+}
+
+void MemoryBudget::set_model(const sgd::RunSpec& spec) {
+  constexpr std::uint64_t kNewNodeBytes = 12U << 20U;  // An allowance for a node without a model.
+  const sgd::ModelShape model = spec.model_shape();
+
+  // A node with all rows encodes them by a spec of its own, before there is a run.
+  const bool will_join = (users_.is_node || users_.local_nodes) && spec.id == 0;
+  std::uint64_t startup_bytes = users_.local_nodes ? kNewNodeBytes : 0;
+  if (will_join) startup_bytes += sgd::estimate_joining_bytes(model);
+
+  const std::uint64_t learner_bytes = sgd::estimate_learner_bytes(model, /*threads=*/1);
+  const bool is_cluster =
+      spec.settings.expect > 1 || spec.initial_members.size() > 1 || trainers().count > 1;
+  model_ = ModelMemory{
+      .base_bytes = startup_bytes + learner_bytes + sgd::estimate_file_bytes(model, users_.files),
+      .finish_bytes =
+          startup_bytes + sgd::estimate_finish_bytes(spec, sgd::choose_finish(spec), is_cluster),
+      .thread_bytes = sgd::estimate_learner_bytes(model, /*threads=*/2) - learner_bytes};
+}
+
+/// Returns the available memory.
+///
+/// The heap keeps the buffers of the reading threads for reuse, so they do not count as available.
+/// Releasing them costs time, which pays only if the model takes a large part of the memory.
+/// A node keeps them: its estimate has been measured with these gaps in the heap as a reserve.
+std::uint64_t MemoryBudget::measure_free_bytes() const {
+  const auto [processes, threads] = trainers();
+  const std::uint64_t peak_bytes =
+      std::max(model_->base_bytes, model_->finish_bytes) + threads * model_->thread_bytes;
+  const std::uint64_t available = std::min(available_memory_bytes(), UINT64_MAX / 2);
+  if (users_.is_node || processes * peak_bytes <= available / 2) return available;
+
+  ::malloc_trim(0);
+  return available_memory_bytes();
+}
+
+std::expected<void, std::string> MemoryBudget::validate_model(const sgd::RunSpec& spec,
+                                                              const std::string& name,
+                                                              std::uint64_t freed_bytes) const {
+  const unsigned processes = trainers().count;
+  std::string purpose = fmt::format("training on {} with {}", name, sgd::describe_model_size(spec));
+  if (processes > 1) purpose += " and " + format_count(processes, "node");
+
+  const std::uint64_t available = measure_free_bytes() + (limits_.has_disk ? freed_bytes : 0);
+  const auto fits = validate_memory(purpose, processes * model_->base_bytes, available);
+  if (fits) return {};
+  return std::unexpected(fmt::format("{}; add memory, {}or {}", fits.error(),
+                                     processes > 1 ? "start fewer nodes, " : "",
+                                     sgd::suggest_smaller_model(spec)));
+}
+
+std::uint64_t MemoryBudget::find_memory_for_rows(unsigned threads,
+                                                 std::uint64_t freed_bytes) const {
+  const std::uint64_t available = measure_free_bytes() + freed_bytes;
+  std::uint64_t model_bytes =
+      trainers().count * (model_->base_bytes + (threads - 1) * model_->thread_bytes);
+
+  // One process leads the exact passes. If they cannot fit anyway, the rows may have their memory.
+  const std::uint64_t leader_bytes =
+      std::max(model_->finish_bytes, model_->base_bytes) - model_->base_bytes;
+  if (model_bytes + leader_bytes <= available) model_bytes += leader_bytes;
+
+  constexpr std::uint64_t kNegligibleBytes = 2 << 20;  // So few rows are not worth a file.
+  return std::max(kNegligibleBytes, available - std::min(available, model_bytes + kRowFreeBytes));
+}
+
+ThreadCount MemoryBudget::choose_threads() const {
+  const auto [processes, threads] = trainers();
+  const std::uint64_t available = measure_free_bytes();
+  Headroom headroom = measure_headroom(processes);
+  headroom.memory_bytes = available / processes;
+  return fit_threads_to_model(threads, *model_, headroom);
+}
+
+}  // namespace hogwild::daemon
