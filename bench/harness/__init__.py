@@ -6,7 +6,7 @@ A benchmark gets its arguments and the program from `options`, and its data from
 """
 
 from .files import cache_directory, cached_file, drop_from_page_cache, make_row_file, scratch_directory, synthetic_text
-from .limits import limit_cpu, limit_disk, limit_memory
+from .limits import limit_cpu, limit_memory
 from .nodes import Node, Swarm, fetch, wait_for_results
 from .options import (
     REPOSITORY,
@@ -47,7 +47,6 @@ __all__ = [
     "find_program",
     "format_table",
     "limit_cpu",
-    "limit_disk",
     "limit_memory",
     "make_row_file",
     "make_parser",

@@ -1,7 +1,6 @@
-"""Limits the CPU time, the memory and the disk of processes with control groups. Needs root."""
+"""Limits the CPU time and the memory of processes with control groups. Needs root."""
 
 import contextlib
-import os
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
@@ -14,11 +13,9 @@ MIN_CPU_QUOTA_US = 1000  # the kernel's minimum
 
 
 @contextlib.contextmanager
-def control_group(controller: str, v1: dict[str, object], v2: dict[str, object] | None) -> Iterator[Path]:
+def control_group(controller: str, v1: dict[str, object], v2: dict[str, object]) -> Iterator[Path]:
     """Create a temporary control group with the settings for the host's version, and yield its list of processes."""
     is_v2 = (CGROUPS / "cgroup.controllers").exists()
-    if is_v2 and v2 is None:
-        raise RunError(f"a {controller} limit needs cgroup v1")
     with contextlib.ExitStack() as cleanup:
         try:
             if is_v2:
@@ -66,13 +63,3 @@ def limit_memory(megabytes: float) -> contextlib.AbstractContextManager[Command]
     """Return a context that yields a prefix that runs a command with limited memory."""
     size = int(megabytes * 1e6)
     return as_prefix(control_group("memory", v1={"limit_in_bytes": size}, v2={"max": size}))
-
-
-def limit_disk(path: Path, megabytes_per_second: int) -> contextlib.AbstractContextManager[Command]:
-    """Return a context that yields a prefix that limits a command's reads from the disk of `path`.
-
-    Needs cgroup v1, because in v2 the command would leave the group of `limit_memory`.
-    """
-    device = path.stat().st_dev
-    limit = f"{os.major(device)}:{os.minor(device)} {megabytes_per_second * 10**6}"
-    return as_prefix(control_group("blkio", v1={"throttle.read_bps_device": limit}, v2=None))

@@ -1,6 +1,5 @@
 """Starts and queries hogwild nodes."""
 
-import contextlib
 import csv
 import json
 import re
@@ -22,15 +21,14 @@ def fetch(request, seconds=60):
 class Node:
     """A `hogwild node` process. The constructor returns when the node has started.
 
-    `host` is a command prefix, for example one that enters a control group. The attribute `gossip` is the address for
-    other nodes' --join, and `http` is the base URL of the API.
+    The attribute `gossip` is the address for other nodes' --join, and `http` is the base URL of the API.
     """
 
-    def __init__(self, hogwild, directory, name, *flags, host=()):
+    def __init__(self, hogwild, directory, name, *flags):
         self.name, self.log, self.out = name, directory / f"{name}.log", directory / name
         self.start_time = time.monotonic()
         addresses = ["--gossip", "127.0.0.1:0", "--http", "127.0.0.1:0"]
-        command = [*host, hogwild, "node", "--name", name, *addresses, "--out", self.out, *flags]
+        command = [hogwild, "node", "--name", name, *addresses, "--out", self.out, *flags]
         with self.log.open("wb") as log:
             self.process = start(command, stdout=log, stderr=log)
         try:
@@ -77,21 +75,18 @@ class Node:
 class Swarm(list):
     """A list of `count` nodes that start one run together. As a context manager, it kills the nodes on exit.
 
-    `make_host()` returns a context that yields the command prefix of one node, as `limit_memory` does.
     `own_flags` has a list of further flags for each node.
     """
 
-    def __init__(self, hogwild, directory, count, *flags, own_flags=None, make_host=lambda: contextlib.nullcontext(())):
+    def __init__(self, hogwild, directory, count, *flags, own_flags=None):
         super().__init__()
         self.hogwild = hogwild
-        self.hosts = contextlib.ExitStack()
         directory.mkdir(parents=True, exist_ok=True)
         try:
             for number, own in enumerate(own_flags or [()] * count, start=1):
                 join = ["--join", self[0].gossip] if self else []
-                host = self.hosts.enter_context(make_host())
                 arguments = "--expect", count, *flags, *own, *join
-                self.append(Node(hogwild, directory, f"node-{number}", *arguments, host=host))
+                self.append(Node(hogwild, directory, f"node-{number}", *arguments))
         except BaseException:
             self.__exit__()
             raise
@@ -102,7 +97,6 @@ class Swarm(list):
     def __exit__(self, *_):
         for node in self:
             node.kill()
-        self.hosts.close()
 
 
 def wait_for_results(nodes, seconds=300):

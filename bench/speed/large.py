@@ -1,151 +1,211 @@
-"""Text larger than the memory, beside Vowpal Wabbit.
+"""Data larger than the memory, beside Vowpal Wabbit.
 
-rows    training from the output of `data convert`, which always runs first: on one node, and on four with --split
-text    the same training from the text
-vw      one epoch of Vowpal Wabbit from the text, and one from its cache
+train    `hogwild train`, with two threads and otherwise default options
+cluster  four nodes with --split and one thread each. The coordinator is killed once a node logs 10 % of SGD, and
+         a new node joins when the exact passes begin
+vw       one online pass of Vowpal Wabbit, over the same rows in its own format
 
-Each process runs in its own control group, limited to --memory megabytes. The data files are evicted from the
-page cache before each step. The four nodes run a second time with enough memory to hold all rows between them. The
-"epoch" time is the median over all epochs but the first.
+Each process has a control group of --memory megabytes, which include its page cache, and reads its data from the disk.
+"memory" is the part that the kernel cannot reclaim: the peak of anonymous memory and page tables, in any one process.
+The CPU time and the disk traffic are sums over the processes.
 
-Needs root, three times --gigabytes of disk space, cgroup v1 for --disk, and for the peer: pip install vowpalwabbit
+Needs root, g++, iproute2, and 220 bytes of disk space for each row of the clicks, or 60 for a short one.
+For the peer and the paths: pip install numpy polars vowpalwabbit
 """
 
 import contextlib
 import json
-import os
-import statistics
+import re
 import time
+from argparse import Namespace
+from collections.abc import Sequence
 from pathlib import Path
+from typing import NamedTuple
 
+from bench.data.clicks import click_files
 from bench.harness import (
-    Swarm,
+    Command,
+    RunError,
     add_jobs,
     cache_directory,
+    cached_file,
     drop_from_page_cache,
-    limit_disk,
     limit_memory,
     make_parser,
-    make_row_file,
+    median_by_field,
+    parse_count,
+    parse_counts,
     print_header,
     print_row,
+    read_memory_kib,
     run,
     scratch_directory,
-    synthetic_text,
-    time_call,
-    wait_for_results,
+    take_turns,
 )
+from bench.harness.groups import POLL_SECONDS, ProcessGroup
+from bench.harness.network import create_hosts
 from bench.peers import vowpal_wabbit
 
-ROWS_PER_GIGABYTE = 860_000
-EPOCHS = 4
-LEARNER = "--solver", "sgd", "--loss", "hinge", "--epochs", EPOCHS
+NODES = 4
 
 
-def print_result(title, seconds, epoch_ends=(), accuracy=None):
-    durations = [end - begin for begin, end in zip(epoch_ends, epoch_ends[1:])]
-    epoch = f"{statistics.median(durations):.2f}" if durations else ""
-    print_row(title, f"{seconds:.1f}", epoch, f"{100 * accuracy:.2f}" if accuracy else "")
+class Result(NamedTuple):
+    seconds: float
+    cpu_seconds: float
+    memory_mb: float
+    read_gb: float
+    written_gb: float
+    exact_passes: int
+    test_loss: float
 
 
-class Bench:
-    """The steps of the benchmark. They write their files to the directory `work`."""
+class MeteredGroup(ProcessGroup):
+    """A ProcessGroup that also samples the memory that cannot be reclaimed, and the disk traffic."""
 
-    def __init__(self, options, work):
-        self.options, self.hogwild, self.work = options, options.hogwild, work
-        self.rows = round(ROWS_PER_GIGABYTE * options.gigabytes)
-        self.text = synthetic_text(self.hogwild, "train", self.rows)
-        self.row_file = work / "rows.hwd"
-        self.test = make_row_file(self.hogwild, "synth:rcv1?part=test", work / "test.hwd")
+    def __init__(self, commands: Sequence[Command], directory: Path) -> None:
+        directory.mkdir()
+        super().__init__(commands, directory)
+        self.memory_bytes = 0
+        self.io_counters = {}
 
-    @contextlib.contextmanager
-    def limit_resources(self, megabytes):
-        """Yields a command prefix that limits memory to `megabytes`, and disk reads to --disk."""
-        with contextlib.ExitStack() as groups:
-            prefix = groups.enter_context(limit_memory(megabytes))
-            if self.options.disk:
-                prefix += groups.enter_context(limit_disk(self.work, self.options.disk))
-            yield prefix
+    def poll(self) -> bool:
+        for pid in filter(None, map(self.find_pid, range(len(self.commands)))):
+            kib = read_memory_kib(pid, "RssAnon") + read_memory_kib(pid, "VmPTE")
+            self.memory_bytes = max(self.memory_bytes, 1024 * kib)
+            self.io_counters[pid] = dict(re.findall(r"(\w+): (\d+)", Path(f"/proc/{pid}/io").read_text()))
+        return super().poll()
 
-    def drop_page_cache(self):
-        for path in [self.text, *filter(Path.is_file, self.work.iterdir())]:
-            drop_from_page_cache(path)
-
-    def run(self, *command):
-        """Runs a command with a cold page cache and limited resources. Returns the elapsed seconds and its output."""
-        self.drop_page_cache()
-        with self.limit_resources(self.options.memory) as prefix:
-            timing, completed = time_call(run, [*prefix, *command])
-        return timing.seconds, completed.stdout
-
-    def convert(self):
-        print_result("data convert", self.run(self.hogwild, "data", "convert", self.text, self.row_file)[0])
-
-    def train_from_row_file(self):
-        seconds, _ = self.run("sh", "-c", 'cat "$0" >/dev/null', self.row_file)
-        print_result(f"cat of the row file, {self.row_file.stat().st_size / 1e9:.1f} GB", seconds)
-        self.train("row file", self.row_file)
-
-    def train_from_text(self):
-        self.train("text", self.text)
-
-    def train(self, name, data):
-        """Trains on `data` with one process, and then with four nodes under two memory limits."""
-        seconds, stdout = self.run(
-            self.hogwild, "train", "--train", data, "--test", self.test, *LEARNER, "--log-format", "json"
-        )
-        points = [line for line in map(json.loads, stdout.splitlines()) if line["event"] == "evaluation"]
-        print_result(
-            f"train, {EPOCHS} epochs from {name}",
-            seconds,
-            [point["t_seconds"] for point in points],
-            points[-1]["test_accuracy"],
-        )
-        in_memory_megabytes = round(self.row_file.stat().st_size / 4e6 + 400, -2)
-        for memory in [self.options.memory, in_memory_megabytes]:
-            self.train_split(name, data, 4, memory)
-
-    def train_split(self, name, data, count, memory):
-        """Trains with --split on `count` nodes, each limited to `memory` megabytes."""
-        self.drop_page_cache()
-        threads = max(1, os.cpu_count() // count)
-        flags = ["--split", "--train", data, "--test", self.test, *LEARNER, "--threads", threads]
-        directory, begin = self.work / "nodes", time.monotonic()
-        with Swarm(self.hogwild, directory, count, *flags, make_host=lambda: self.limit_resources(memory)) as nodes:
-            result = wait_for_results(nodes, 3600)[0]
-            seconds = time.monotonic() - begin
-        points = nodes[0].evaluations()
-        ends = [
-            next(float(point["t_seconds"]) for point in points if int(point["updates"]) >= epoch * self.rows)
-            for epoch in range(1, EPOCHS + 1)
-        ]
-        title = f"{count} x {memory:.0f} MB, --split, {EPOCHS} epochs from {name}"
-        print_result(title, seconds, ends, result["test_accuracy"])
-
-    def train_vw(self):
-        if not vowpal_wabbit.is_installed():
-            print("Skipping Vowpal Wabbit, which is not installed.")
-            return
-        text = vowpal_wabbit.convert_svmlight(self.text, self.work / "rows.vw")
-        command = [*vowpal_wabbit.TRAIN_SVM, "-d", text, "--cache_file", self.work / "vw.cache"]
-        print_result("Vowpal Wabbit, 1 epoch from text, writes its cache", self.run(*command, "-k")[0])
-        print_result("Vowpal Wabbit, 1 epoch from its cache", self.run(*command)[0])
-        text.unlink()
+    def wait_for_log(self, pattern: str) -> int:
+        """Return the index of the first running process whose log has a match of `pattern`."""
+        while not self.poll():
+            for index in range(len(self.commands)):
+                if self.find_pid(index) and re.search(pattern, self.read_log(index)):
+                    return index
+            time.sleep(10 * POLL_SECONDS)
+        raise RunError("the run ended before its faults; use more --rows")
 
 
-JOBS = {"rows": Bench.train_from_row_file, "text": Bench.train_from_text, "vw": Bench.train_vw}
+def summarize(groups: Sequence[MeteredGroup], exact_passes: int, test_loss: float) -> Result:
+    counters = [counters for group in groups for counters in group.io_counters.values()]
+    return Result(
+        seconds=max(group.start_time + group.seconds for group in groups) - groups[0].start_time,
+        cpu_seconds=sum(sum(group.cpu_seconds) for group in groups),
+        memory_mb=max(group.memory_bytes for group in groups) / 1e6,
+        read_gb=sum(int(process["read_bytes"]) for process in counters) / 1e9,
+        written_gb=sum(int(process["write_bytes"]) for process in counters) / 1e9,
+        exact_passes=exact_passes,
+        test_loss=test_loss,
+    )
 
 
-def main():
-    parser = make_parser(__doc__)
-    add_jobs(parser, JOBS)
-    parser.add_argument("--gigabytes", type=float, default=10, help="size of the generated text")
-    parser.add_argument("--memory", type=int, default=1000, help="megabytes per process")
-    parser.add_argument("--disk", type=int, help="megabytes per second that each process may read")
+def read_reports(paths: Sequence[Path]) -> tuple[int, float]:
+    """Return the exact passes and the test loss. Raise RunError unless all reports are about the same model."""
+    results = [json.loads(path.read_text())["result"] for path in paths]
+    if len({result["digest"] for result in results}) != 1:
+        raise RunError("the nodes ended with different models")
+    return results[0]["exact_passes"], results[0]["test_loss"]
+
+
+def prepare_files(options: Namespace, extension: str) -> Sequence[Path]:
+    """Return the training file and the test file, as "csv" or "vw". Neither is in the page cache."""
+    if options.data == "paths":
+        # Only these data need packages beyond the standard library.
+        from bench.data.paths import path_files
+        from bench.experiments.vw import convert_paths
+
+        def convert(table: Path) -> Path:
+            return cached_file(f"{table.stem}.vw", lambda path: convert_paths(table, path))
+
+        files = [convert(table) if extension == "vw" else table for table in path_files(stride=1)]
+    else:
+        files = click_files(options.rows, "short" if options.data == "short" else "full", extension)
+
+    for path in files:
+        drop_from_page_cache(path)
+    return files
+
+
+def prepare_job(options: Namespace) -> Command:
+    train, test = prepare_files(options, "csv")
+    roles = ["--columns", "package=group"] if options.data == "paths" else ["--label", "click"]
+    return [train, "--test", test, *roles]
+
+
+def run_alone(command: Command, megabytes: int) -> MeteredGroup:
+    with limit_memory(megabytes) as limit, MeteredGroup([[*limit, *command]], Path("logs")) as group:
+        group.wait()
+    return group
+
+
+def measure_train(options: Namespace, megabytes: int) -> Result:
+    report = Path("report.json")
+    group = run_alone([options.hogwild, "train", *prepare_job(options), "--threads", 2, "--report", report], megabytes)
+    return summarize([group], *read_reports([report]))
+
+
+def measure_cluster(options: Namespace, megabytes: int) -> Result:
+    job = [*prepare_job(options), "--split", "--expect", NODES]
+    with contextlib.ExitStack() as resources:
+        hosts = resources.enter_context(create_hosts(NODES + 1))
+        limits = [resources.enter_context(limit_memory(megabytes)) for _ in hosts]
+
+        def make_command(index: int, peer: int) -> Command:
+            name = f"node-{index}"
+            flags = ["--name", name, "--out", name, "--threads", 1, "--log-level", 2, "--insecure"]
+            flags += ["--gossip", f"{hosts[index].address}:7420"]
+            if index != peer:
+                flags += ["--join", hosts[peer].address]
+            return [*hosts[index].prefix, *limits[index], options.hogwild, "node", *job, *flags]
+
+        commands = [make_command(index, peer=0) for index in range(NODES)]
+        founders = resources.enter_context(MeteredGroup(commands, Path("founders")))
+        coordinator = founders.wait_for_log("event=run_created")
+        founders.wait_for_log(r"event=progress stage=training percent=[1-8]\d")
+        founders.kill(coordinator)
+
+        survivor = founders.wait_for_log("event=training_stopped")
+        joiner = resources.enter_context(MeteredGroup([make_command(NODES, survivor)], Path("joiner")))
+        while not all([founders.poll(), joiner.poll()]):
+            time.sleep(POLL_SECONDS)
+
+    reports = [Path(f"node-{index}/report.json") for index in range(NODES + 1) if index != coordinator]
+    return summarize([founders, joiner], *read_reports(reports))
+
+
+def measure_vw(options: Namespace, megabytes: int) -> Result:
+    train, test = prepare_files(options, "vw")
+    command = [*vowpal_wabbit.COMMAND, "--loss_function", "logistic"]
+    group = run_alone([*command, "--data", train, "--final_regressor", "model"], megabytes)
+
+    tested = run([*command, "--data", test, "--initial_regressor", "model", "--testonly"])
+    loss = float(re.search(r"average loss = (\S+)", tested.stdout + tested.stderr)[1])
+    return summarize([group], exact_passes=0, test_loss=loss)
+
+
+JOBS = {"train": measure_train, "cluster": measure_cluster, "vw": measure_vw}
+
+
+def main() -> None:
+    parser = make_parser(__doc__, runs=1)
+    add_jobs(parser, JOBS, default=["train", "vw"])
+    parser.add_argument(
+        "--data",
+        choices=["clicks", "short", "paths"],
+        default="clicks",
+        help="generated clicks with 12 values or with 3, or all paths of Debian 12",
+    )
+    parser.add_argument("--rows", type=parse_count, default=10_000_000, help="the number of generated rows")
+    parser.add_argument("--memory", type=parse_counts, default="300,8000", help="the limits to try, in megabytes")
     options = parser.parse_args()
-    with scratch_directory(cache_directory()) as work:  # on the same disk as the text
-        bench = Bench(options, work)
-        print_header("", "start to model, s", "an epoch, s", "accuracy %")
-        bench.convert()
-        for name in options.jobs:
-            JOBS[name](bench)
+    if "vw" in options.jobs and not vowpal_wabbit.is_installed():
+        raise RunError("Vowpal Wabbit is missing; run pip install vowpalwabbit, or name other jobs")
+
+    def measure(subject: tuple[str, int]) -> Result:
+        job, megabytes = subject
+        with scratch_directory(cache_directory()):
+            return JOBS[job](options, megabytes)
+
+    subjects = [(job, megabytes) for job in options.jobs for megabytes in options.memory]
+    print_header("", "limit, MB", "s", "CPU s", "memory, MB", "read, GB", "written, GB", "exact passes", "test loss")
+    for subject, results in zip(subjects, take_turns(measure, subjects, options.runs)):
+        print_row(*subject, *map(format, median_by_field(results), [".1f", ".1f", ".0f", ".1f", ".1f", ".0f", ".4f"]))
