@@ -131,7 +131,9 @@ function toRun({ cluster, run, training, result }, history, timeline, nowMs) {
 
 /// Shows the progress of a training that has taken `seconds` so far, or else that of the current stage.
 function renderProgress({ node, training }, seconds) {
-  const progress = isKnown(training.eta_seconds) ? seconds / (seconds + training.eta_seconds) : node.progress?.done_ratio;
+  const progress = isKnown(training.eta_seconds)
+    ? seconds / (seconds + training.eta_seconds)
+    : node.progress?.done_ratio;
   $("progress").hidden = !isKnown(progress);
   $("progress").value = progress || 0;
 }
