@@ -20,7 +20,7 @@ from ._messages import warn
 from ._model import Model
 from ._options import make_class_options
 from ._training import TrainingResult
-from ._validation import Features
+from ._validation import Features, unwrap_labels
 
 
 def _has_probabilities(classifier: "HogwildClassifier") -> bool:
@@ -352,7 +352,7 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
         """
         if is_dask(X):
             return import_dask_engine().score(self, X, y, sample_weight)
-        return super().score(X, y, sample_weight)
+        return super().score(X, unwrap_labels(y), sample_weight)
 
     def _set_loaded_model(self, model: Model, feature_names: FeatureNames) -> None:
         self._set_classes(ClassEncoding.from_model(model))

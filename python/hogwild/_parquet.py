@@ -50,6 +50,8 @@ _SAMPLE_PLACES = 64
 # A row group can be decoded only from its start. This bounds the rows that are decoded to spread the sample.
 _MAX_SCANNED_BYTES = _SAMPLE_PLACES * _CHUNK_BYTES
 
+_DOCUMENTATION = re.compile(r"(?i)/(readme|licen[sc]e)(\.md|\.rst|\.txt)?$")
+
 # These formats list their current files in a log, which is in the directory of this name.
 _TABLE_LOGS = {"_delta_log": "Delta Lake", ".hoodie": "Hudi"}
 
@@ -340,7 +342,7 @@ def _list_bucket(url: str) -> tuple[fs.FileSystem, list[str]]:
     names = sorted(f"{scheme}://{entry.path}" for entry in entries if entry.is_file and is_selected(entry.path))
     if not names:
         raise FileNotFoundError("no such files")
-    return filesystem, names
+    return filesystem, [name for name in names if not _DOCUMENTATION.search(name)] or names
 
 
 def _reject_versioned_table(filesystem: fs.FileSystem, file: str) -> None:

@@ -10,7 +10,7 @@ from sklearn.utils.validation import check_is_fitted
 from ._base import LinearModel, generate_init, warn_if_unconverged
 from ._cluster.dispatch import import_dask_engine, is_dask, per_partition, reject_distributed_groups
 from ._model import Model
-from ._validation import Features
+from ._validation import Features, unwrap_labels
 
 
 @generate_init
@@ -249,7 +249,7 @@ class HogwildRegressor(RegressorMixin, LinearModel):
         """
         if is_dask(X):
             return import_dask_engine().score(self, X, y, sample_weight)
-        return super().score(X, y, sample_weight)
+        return super().score(X, unwrap_labels(y), sample_weight)
 
     def get_weights(self) -> dict[str, float]:
         """Return the weights by name.

@@ -130,6 +130,24 @@ def make_rows(X: Any, y: np.ndarray, sample_weights: np.ndarray | None, label_na
     return Rows(X, None, sample_weights, label_name), y
 
 
+def unwrap_labels(y: ArrayLike) -> ArrayLike:
+    """Return y with the label "spam" in place of each list ``["spam"]``. Raise ValueError for other lists."""
+    lists = (list, tuple, np.ndarray)
+    labels = np.asarray(y)
+    if labels.dtype != object or labels.ndim != 1 or set(map(type, labels)).isdisjoint(lists):
+        return y
+
+    def unwrap(label: Any) -> Any:
+        values = label if isinstance(label, lists) else [label]
+        if len(values) == 0 or (len(values) == 1 and _is_missing(values[0])):
+            raise ValueError("y has missing values or empty lists; drop those rows")
+        if len(values) > 1:
+            raise ValueError(f"y has the list {list(values)}; expected one label per row")
+        return values[0]
+
+    return np.array(list(map(unwrap, labels)))
+
+
 def validate_targets(y: ArrayLike, are_numbers: bool) -> np.ndarray:
     """Return y as a vector without NaN. If `are_numbers`, its dtype is float64."""
     if isinstance(y, str):
@@ -140,6 +158,7 @@ def validate_targets(y: ArrayLike, are_numbers: bool) -> np.ndarray:
     # A plain vector needs no check. The first call of column_or_1d searches all installed packages for plugins.
     if sparse.issparse(y) or targets.ndim != 1 or targets.dtype.kind not in "biufOU":
         targets = column_or_1d(targets, warn=True)
+    targets = unwrap_labels(targets)
 
     if are_numbers:
         try:

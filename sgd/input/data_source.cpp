@@ -10,6 +10,7 @@
 #include "sgd/base/strings.hpp"
 #include "sgd/data/io/file_type.hpp"
 #include "sgd/data/io/input_file.hpp"
+#include "sgd/data/io/line_reader.hpp"
 #include "sgd/input/formats/rcv1.hpp"
 #include "sgd/input/formats/row_file.hpp"
 #include "sgd/input/formats/svmlight.hpp"
@@ -92,6 +93,25 @@ bool has_table_ending(const std::string& file) {
   return has_csv_ending(file) || has_json_ending(file);
 }
 
+/// Returns true if `file` is a regular file whose text, decompressed if necessary, starts like a
+/// JSON object. A pipe is not examined, because that would consume its bytes.
+bool has_json_content(const std::string& file) {
+  constexpr std::size_t kPrefixBytes = 4096;
+  const std::string prefix = read_file_prefix(file, kPrefixBytes);
+  const std::optional<TextBuffer> text =
+      looks_compressed(prefix) ? LineReader({.file = file, .is_whole = true}, kPrefixBytes).next()
+                               : TextBuffer::copy_of(prefix);
+  return text && starts_like_json_object(text->view());
+}
+
+/// Returns true if `files` hold a table. If the first is not named like a table, the largest
+/// decides, so that a stray file beside the shards is the one that an error names.
+bool are_table_files(const std::vector<std::string>& files) {
+  if (has_table_ending(files.front())) return true;
+  const std::string& largest = *std::ranges::max_element(files, {}, regular_file_size);
+  return has_table_ending(largest) || largest.ends_with(".parquet") || has_json_content(largest);
+}
+
 /// Detects the kind of the files at `path` from their names and first bytes. `format` is the format
 /// that the user has stated, if any.
 DataSource file_source(const std::string& path, std::optional<InputFormat> format) {
@@ -99,10 +119,10 @@ DataSource file_source(const std::string& path, std::optional<InputFormat> forma
     return {.kind = Kind::kNpy, .text = path, .path = arrays->values, .arrays = *arrays};
   }
 
-  // The first file decides for a whole directory or pattern.
-  const std::string first = list_files(path).front();
-  if (is_parquet(first)) format = InputFormat::kTable;
-  if (!format && has_table_ending(first)) format = InputFormat::kTable;
+  const std::vector<std::string> files = list_files(path);
+  if (is_parquet(files.front()) || (!format && are_table_files(files))) {
+    format = InputFormat::kTable;
+  }
 
   const std::string prefix = read_file_prefix(path, 4);
   const bool is_row_file =

@@ -71,7 +71,7 @@ std::optional<std::string> describe_foreign_format(std::string_view text) {
            "'.[]' OLD.json >NEW.jsonl";
   }
   if (starts_like_json_object(text)) {
-    return "the file looks like JSON Lines; add --from jsonl, or give it the ending .jsonl";
+    return "the file looks like JSON Lines; add --from jsonl";
   }
 
   if (!is_vowpal_wabbit_line(take_line(text))) return std::nullopt;

@@ -15,6 +15,7 @@
 #include <system_error>
 #include <utility>
 
+#include "sgd/base/strings.hpp"
 #include "sgd/data/io/file_type.hpp"
 #include "sgd/data/io/storage_call.hpp"
 
@@ -39,6 +40,14 @@ int note_glob_error(const char* directory, int number) {
 
 bool is_hidden_name(const std::filesystem::path& name) {
   return name.native().starts_with('.') || name.native().starts_with('_');
+}
+
+/// Returns true for a README or a licence. A name such as license.csv may be a shard.
+bool is_documentation(const std::filesystem::path& file) {
+  const std::string stem = to_lower(file.stem().native());
+  const std::string ending = to_lower(file.extension().native());
+  return (stem == "readme" || stem == "license" || stem == "licence") &&
+         (ending.empty() || ending == ".md" || ending == ".rst" || ending == ".txt");
 }
 
 /// Appends `path` to `files`, or the files below it if it is a directory. Broken links and
@@ -100,6 +109,9 @@ std::vector<std::string> list_files(const std::string& path) {
     append_glob_matches(path, files);
   }
   std::ranges::sort(files);
+
+  // Downloaded data sets come with documentation. But if there is nothing else, the user means it.
+  if (!std::ranges::all_of(files, is_documentation)) std::erase_if(files, is_documentation);
 
   // FILE.weight holds the sample weights of FILE, and is not data itself.
   std::erase_if(files, [&](const std::string& file) {

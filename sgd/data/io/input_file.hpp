@@ -39,9 +39,9 @@ inline constexpr std::string_view kWeightSuffix = ".weight";
 
 /// Expands `path` (a file, a directory or a glob pattern) into a sorted list of files.
 ///
-/// Includes subdirectories. Skips row-weight files, and names that start with '.' or '_' unless
-/// `path` spells that character out. Never returns an empty list: if nothing matches, it returns
-/// `path` itself, so that opening it reports the error.
+/// Includes subdirectories. Skips row-weight files, a README or LICENSE beside other files, and
+/// names that start with '.' or '_' unless `path` spells that character out. Never returns an empty
+/// list: if nothing matches, it returns `path` itself, so that opening it reports the error.
 [[nodiscard]] std::vector<std::string> list_files(const std::string& path);
 
 /// Returns true if `path` is in an object store.

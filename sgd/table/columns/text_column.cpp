@@ -141,6 +141,7 @@ void TextColumn::archive(Archive& archive) {
   constexpr double kMaxTerms = 1U << 24U;  // The maximum number of hash buckets.
   archive.field("mean", mean_terms);
   archive.check(mean_terms >= 0.0 && mean_terms <= kMaxTerms);
+  if (archive.is_reading() || reads_lists) archive.field("reads_lists", reads_lists);
 }
 
 }  // namespace hogwild::sgd

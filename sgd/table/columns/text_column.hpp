@@ -52,6 +52,9 @@ struct TextColumn {
   static constexpr ColumnTraits kTraits{.name = "text"};
 
   double mean_terms = 0.0;  ///< The average number of distinct terms in a text.
+  /// True if a value may be a list, such as tokens or the turns of a chat. Only a column that the
+  /// user has declared as text allows that, because lists often give the label away.
+  bool reads_lists = false;
 
   [[nodiscard]] std::unique_ptr<ColumnEncoder> make_encoder(const EncoderSetup& setup) const;
   void fit(const ColumnSample& sample, std::uint64_t documents) {

@@ -1,11 +1,15 @@
 #include "sgd/table/features/row_converter.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
+#include <deque>
 #include <utility>
 
+#include "sgd/base/strings.hpp"
 #include "sgd/table/features/kept_values.hpp"
+#include "sgd/table/json/json_rows.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -164,6 +168,7 @@ class RowConverter::Conversion {
   /// Converts `batch_`, and appends the result to `out_`.
   void convert_batch(LabelReader& labels) {
     const std::size_t first_row = out_.rows.label.size();
+    joined_lists_.clear();
     count_joined_rows();
     convert_labels(labels);
     if (kept_) copy_kept_values();
@@ -212,17 +217,38 @@ class RowConverter::Conversion {
     }
   }
 
+  /// Replaces each list among `values` by a string, in which blanks separate its values. If
+  /// `needs_single_value`, lists with several or with nested values stay as they are.
+  void join_lists(ValueArray& values, bool needs_single_value) {
+    for (const std::uint32_t row : std::exchange(values.list_rows, {})) {
+      std::string& text = joined_lists_.emplace_back();
+      values.append_text(row, file_.decimal_separator, text);
+
+      const JsonList list = read_json_list(text, file_.decimal_separator);
+      if (needs_single_value && (list.values.size() > 1 || list.is_nested)) {
+        values.list_rows.push_back(row);
+      } else {
+        text = fmt::to_string(fmt::join(list.values, " "));
+      }
+      values.strings[row] = trim(text);
+    }
+    if (values.has_lists()) values.type = ValueArray::Type::kStrings;
+  }
+
   /// Appends the labels of the batch to `out_`, and sets `rows_` to the records that give a row.
   void convert_labels(LabelReader& labels) {
     const std::size_t first_row = out_.rows.label.size();
     position_ = 0;
+    join_lists(batch_.columns[0], /*needs_single_value=*/true);  // ["spam"] means spam.
     input_.select(0, batch_.columns[0], /*sample_weights=*/{});
     for (const auto* nested : {&batch_.columns[0].list_rows, &batch_.columns[0].object_rows}) {
       if (nested->empty()) continue;
-      input_.fail(nested->front(),
-                  fmt::format(R"(the label "{}" is a list or an object; expected one class or )"
-                              "number, since several labels per row need svmlight text",
-                              recipe_.label_column));
+      input_.fail(
+          nested->front(),
+          fmt::format(
+              R"(the label "{}" is a list of several values, or an object; )"
+              "expected one class or number, since several labels per row need svmlight text",
+              recipe_.label_column));
     }
     labels.read(batch_, input_, rows_, out_.rows.label);
 
@@ -264,6 +290,8 @@ class RowConverter::Conversion {
     ValueArray& values = batch_.columns[position_];
     if (rows_.size() < batch_.row_count()) values.keep_rows(rows_);
     const std::size_t index = columns_[position_ - 1];
+    const auto* const text = std::get_if<TextColumn>(&recipe_.columns[index].reading);
+    if (text != nullptr && text->reads_lists) join_lists(values, /*needs_single_value=*/false);
     input_.select(index, values, block_.sample_weights());
     reject_nested_values(values, recipe_.columns[index]);
 
@@ -281,19 +309,21 @@ class RowConverter::Conversion {
     const ColumnTraits& traits = column.traits();
     if (traits.presence == ColumnTraits::Presence::kNever) return;
 
-    const auto reject = [&](std::span<const std::uint32_t> rows, std::string_view found) {
+    const auto reject = [&](std::span<const std::uint32_t> rows, std::string_view found,
+                            std::string_view kind, std::string_view purpose) {
       if (rows.empty()) return;
       const char* const expected =
           traits.reads_lists ? "a list of numbers" : "a string, a number, a boolean";
       const std::string advice =
-          fmt::format("; use --columns '{}=ignored' to leave the column out", column.name);
+          fmt::format("; use --columns '{}={}' to {}", column.name, kind, purpose);
       input_.fail(rows.front(),
                   fmt::format(R"(found {} in the {} column "{}"; expected {} or null{})", found,
                               traits.name, is_text() ? "text" : column.name, expected,
                               is_fitting() ? advice : ""));
     };
-    reject(values.object_rows, "an object");
-    if (!traits.reads_lists) reject(values.list_rows, "a list");
+    reject(values.object_rows, "an object", "ignored", "leave the column out");
+    if (traits.reads_lists) return;
+    reject(values.list_rows, "a list", "text", "read its words, or 'ignored' to leave it out");
   }
 
   /// Attributes the features that were just added to the column or cross `term`, if requested.
@@ -319,8 +349,9 @@ class RowConverter::Conversion {
   std::uint64_t next_line_ = 1;
   // The current batch.
   RecordBatch batch_;
-  std::vector<std::uint32_t> rows_;  ///< The records that give a row.
-  std::size_t position_ = 0;         ///< The column of `input_`, as an index of `fields_`.
+  std::deque<std::string> joined_lists_;  ///< Owns the strings of join_lists().
+  std::vector<std::uint32_t> rows_;       ///< The records that give a row.
+  std::size_t position_ = 0;              ///< The column of `input_`, as an index of `fields_`.
   ColumnInput input_{options_.use, file_.decimal_separator,
                      [this](std::size_t row) { return locate(row); }, out_.stats};
 };

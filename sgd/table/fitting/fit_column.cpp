@@ -118,6 +118,7 @@ class ColumnFitter {
     if (declared.kind == ColumnKind::kDate) return make_lenient(fit_dates(declared));
     if (declared.kind == ColumnKind::kNumeric) return make_lenient(fit_numbers());
     if (declared.kind == ColumnKind::kEmbedding) return fit_embedding();
+    if (declared.kind == ColumnKind::kText) return make_result(TextColumn{.reads_lists = true});
     return make_lenient(make_result(make_reading(declared.kind)));
   }
 
@@ -470,9 +471,8 @@ class ColumnFitter {
                            : "it has lists or objects";
     return make_result(
         IgnoredColumn(),
-        fmt::format(
-            "is ignored, because {}; only lists of equally many numbers are read, as an embedding",
-            reason));
+        fmt::format("is ignored, because {}; use {} to learn from the words in its lists", reason,
+                    format_option("text")));
   }
 
   // ── Results ──
@@ -558,6 +558,12 @@ class ColumnFitter {
 std::expected<FittedColumn, std::string> fit_column(std::string name, const ColumnProfile& profile,
                                                     const DeclaredColumn* declared) {
   const bool needs_lists = declared != nullptr && declared->kind == ColumnKind::kEmbedding;
+  if ((declared == nullptr || needs_lists) && profile.nesting.has_shortened_arrays()) {
+    return std::unexpected(fmt::format(
+        R"(column "{0}" has arrays in which "..." replaces most numbers, as NumPy prints long )"
+        "arrays; write them with tolist() or as Parquet, or use --columns '{0}=ignored'",
+        name));
+  }
   if (needs_lists && !profile.nesting.find_usual_length()) {
     return std::unexpected(fmt::format(
         R"(column "{}" is no embedding; expected lists of 1 to {} numbers, such as [0.5, 1])", name,

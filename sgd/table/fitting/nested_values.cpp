@@ -54,8 +54,10 @@ void NestingProfile::add(const ValueArray& array) {
     if (has_strings ? array.strings[row].empty() : std::isnan(array.numbers[row])) continue;
     ++values;
 
-    const bool may_be_list = has_strings ? array.strings[row][0] == '[' : array.has_lists();
-    if (!may_be_list || !array.read_numbers(row, list)) continue;
+    if (!array.read_numbers(row, list)) {
+      shortened += has_strings && is_shortened_array(array.strings[row]) ? 1U : 0U;
+      continue;
+    }
     if (list.empty() || list.size() > kMaxEmbeddingLength) continue;
     count_length(static_cast<std::uint32_t>(list.size()), 1, *this);
     has_fractions |= std::ranges::any_of(list, [](double x) { return x > std::floor(x); });
@@ -65,8 +67,15 @@ void NestingProfile::add(const ValueArray& array) {
 void NestingProfile::merge(const NestingProfile& other) {
   values += other.values;
   nested += other.nested;
+  shortened += other.shortened;
   for (const auto& [length, lists] : other.lengths) count_length(length, lists, *this);
   has_fractions |= other.has_fractions;
+}
+
+bool NestingProfile::has_shortened_arrays() const {
+  std::uint64_t arrays = shortened;
+  for (const auto& [length, lists] : lengths) arrays += lists;
+  return shortened > 0 && 2 * arrays >= values;
 }
 
 std::optional<std::uint32_t> NestingProfile::find_usual_length() const {
@@ -79,8 +88,11 @@ bool NestingProfile::is_embedding() const {
   if (!length) return false;
   const double share = static_cast<double>(lengths.at(*length)) / static_cast<double>(values);
 
-  // A string such as "[0, 10]" is an interval, and so a category.
-  if (nested == 0) return has_fractions && *length > 2 && share >= 0.9;
+  // A string such as "[0, 10]" is an interval, and a few whole numbers may be a colour or a
+  // version. These are categories.
+  constexpr std::uint32_t kMaxCodeLength = 7;
+  if (nested == 0 && has_fractions) return *length > 2 && share >= 0.9;
+  if (nested == 0 && *length <= kMaxCodeLength) return false;
   // Short lists, and the ids of tags or tokens, often have one length by chance.
   if (!has_fractions || *length <= 2) return share >= 0.99;
   // Exactly two lengths more likely come from two models, which is a mistake.
@@ -88,7 +100,7 @@ bool NestingProfile::is_embedding() const {
 }
 
 void code(Codec& codec, NestingProfile& profile) {
-  codec.counter(profile.values, profile.nested);
+  codec.counter(profile.values, profile.nested, profile.shortened);
   codec.flags(profile.has_fractions);
 
   // The map travels as two parallel arrays.

@@ -2,7 +2,9 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <boost/json/basic_parser_impl.hpp>
+#include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
 #include <charconv>
 #include <limits>
@@ -31,6 +33,12 @@ class JsonFlattener {
   static constexpr std::size_t max_string_size = max_object_size;
 
   explicit JsonFlattener(JsonRows* out) : out_(*out) {}
+
+  /// Announces that the parser will read `parsed`, which is `written` or its repair_json().
+  void set_text(std::string_view parsed, std::string_view written) {
+    parsed_ = parsed;
+    written_ = written;
+  }
 
   bool on_document_begin(Error&) {
     is_in_array_of_rows_ = false;
@@ -93,7 +101,12 @@ class JsonFlattener {
   bool on_number_part(Text part, Error&) { return append(part); }
   bool on_int64(std::int64_t, Text rest, Error&) { return finish_value(Type::kNumber, rest); }
   bool on_uint64(std::uint64_t, Text rest, Error&) { return finish_value(Type::kNumber, rest); }
-  bool on_double(double, Text rest, Error&) { return finish_value(Type::kNumber, rest); }
+  bool on_double(double, Text rest, Error& error) {
+    // The number may stand in for NaN or Infinity, so look up what was written in its place.
+    const auto offset = static_cast<std::size_t>(rest.data() - parsed_.data());
+    const std::string_view number = written_.substr(offset, rest.size());
+    return number == "NaN" ? on_null(error) : finish_value(Type::kNumber, number);
+  }
   bool on_bool(bool flag, Error&) { return finish_value(Type::kBoolean, flag ? "true" : "false"); }
   bool on_null(Error&) { return finish_value(Type::kNull, is_in_list() ? "null" : ""); }
 
@@ -183,7 +196,9 @@ class JsonFlattener {
 
   JsonRows& out_;
   std::unordered_map<std::string, std::uint32_t> key_indices_;
-  // The place in the current document.
+  // The current document, and the place in it.
+  std::string_view parsed_;
+  std::string_view written_;
   bool is_in_array_of_rows_ = false;
   std::size_t list_depth_ = 0;  ///< The open brackets and braces of the current list.
   /// For the row and each open object in it, the length of the start of `name_` that its fields
@@ -224,43 +239,79 @@ std::string replace_lone_surrogates(std::string_view json) {
   return repaired;
 }
 
+/// Returns the length of the string or the bare word at the start of `json`. Any other character
+/// is a token of its own. REQUIRES: `json` is not empty.
+std::size_t measure_json_token(std::string_view json) {
+  if (json.front() != '"') {
+    return std::clamp<std::size_t>(json.find_first_of("[]{},:\" \t\r\n"), 1, json.size());
+  }
+
+  std::size_t end = 1;
+  while (end < json.size() && json[end] != '"') end += json[end] == '\\' ? 2U : 1U;
+  return std::min(end + 1, json.size());
+}
+
+/// Returns `json` without lone surrogates, and with a number of the same length in place of each
+/// NaN and Infinity, which Python writes but Boost.JSON 1.81 cannot read.
+std::string repair_json(std::string_view json) {
+  std::string repaired = replace_lone_surrogates(json);
+  if (!json.contains("NaN") && !json.contains("Infinity")) return repaired;
+
+  for (std::size_t at = 0; at < json.size();) {
+    const std::string_view token = json.substr(at, measure_json_token(json.substr(at)));
+    if (token == "NaN" || token == "Infinity" || token == "-Infinity") {
+      repaired.replace(at, token.size(), "0." + std::string(token.size() - 2, '0'));
+    }
+    at += token.size();
+  }
+  return repaired;
+}
+
+boost::json::parse_options make_json_options() {
+  boost::json::parse_options options;
+  options.max_depth = 128;  // The parser is recursive, so this bounds its stack.
+  options.allow_invalid_utf8 = true;
+  return options;
+}
+
+/// Returns the content of the JSON string `quoted`, or `quoted` itself if it is malformed.
+std::string unquote_json(std::string_view quoted) {
+  if (quoted.size() >= 2 && !quoted.contains('\\')) {
+    return std::string(quoted.substr(1, quoted.size() - 2));
+  }
+
+  boost::system::error_code error;
+  const boost::json::value value = boost::json::parse(quoted, error, {}, make_json_options());
+  return error ? std::string(quoted) : std::string(value.get_string());
+}
+
 /// Describes malformed JSON.
 struct JsonSyntaxError {
   std::size_t offset;
   std::string reason;
-  std::string_view advice;  ///< Empty, or a clause that starts with a semicolon.
 };
 
 /// Appends JSON documents to JsonRows.
 class JsonDocumentParser {
  public:
-  explicit JsonDocumentParser(JsonRows& out) : out_(out), parser_(make_options(), &out) {}
+  explicit JsonDocumentParser(JsonRows& out) : out_(out), parser_(make_json_options(), &out) {}
 
   /// Parses the first document of `text`, and returns its length, with the white space after it.
-  /// A malformed document adds no row.
-  std::expected<std::size_t, JsonSyntaxError> parse(std::string_view text) {
+  /// A malformed document adds no row. `text` is `written`, or its repair_json().
+  std::expected<std::size_t, JsonSyntaxError> parse(std::string_view text,
+                                                    std::string_view written) {
     const std::size_t rows_before = out_.rows.size();
     boost::system::error_code error;
     parser_.reset();
+    parser_.handler().set_text(text, written);
     const std::size_t used = parser_.write_some(/*more=*/false, text.data(), text.size(), error);
     if (!error) return used;
 
     out_.rows.resize(rows_before);
-    const std::string_view rest = text.substr(std::min(used, text.size()));
-    const bool is_non_finite = rest.starts_with("NaN") || rest.starts_with("Infinity");
-    return std::unexpected(JsonSyntaxError{
-        used, error.message(),
-        is_non_finite ? "; JSON has no NaN or Infinity, so use null for a missing value" : ""});
+    return std::unexpected(JsonSyntaxError{used, error.message()});
   }
 
  private:
-  static boost::json::parse_options make_options() {
-    boost::json::parse_options options;
-    options.max_depth = 128;  // The parser is recursive, so this bounds its stack.
-    options.allow_invalid_utf8 = true;
-    return options;
-  }
-
   JsonRows& out_;
   boost::json::basic_parser<JsonFlattener> parser_;
 };
@@ -292,13 +343,13 @@ Result<void> parse_json_lines(std::string_view text, const std::string& file,
     };
     if (!starts_with_brace(line)) return stray_text_error(0);
 
-    auto used = parser.parse(line);
-    if (!used) used = parser.parse(replace_lone_surrogates(line));
+    auto used = parser.parse(line, line);
+    if (!used) used = parser.parse(repair_json(line), line);
     if (!used) {
-      const auto& [offset, reason, advice] = used.error();
-      return error_at(file, {number, offset + 1},
-                      fmt::format("the line is not valid JSON: {}{}", reason,
-                                  advice.empty() ? "; expected one object on each line" : advice));
+      const auto& [offset, reason] = used.error();
+      return error_at(
+          file, {number, offset + 1},
+          fmt::format("the line is not valid JSON: {}; expected one object on each line", reason));
     }
     if (*used < line.size()) {
       rows.rows.pop_back();
@@ -311,18 +362,18 @@ Result<void> parse_json_lines(std::string_view text, const std::string& file,
 
 std::expected<JsonRows, std::string> parse_json_request(std::string_view body) {
   if (body.starts_with(kByteOrderMark)) body.remove_prefix(kByteOrderMark.size());
-  const std::string repaired = replace_lone_surrogates(body);
+  const std::string repaired = repair_json(body);
   const bool has_objects = starts_with_brace(body);
 
   JsonRows rows;
   JsonDocumentParser parser(rows);
   std::size_t done = 0;
   do {
-    const auto used = parser.parse(std::string_view(repaired).substr(done));
+    const auto used = parser.parse(std::string_view(repaired).substr(done), body.substr(done));
     if (!used) {
-      const auto& [offset, reason, advice] = used.error();
-      return std::unexpected(fmt::format("the body is not valid JSON: {} after {} bytes{}", reason,
-                                         done + offset, advice));
+      const auto& [offset, reason] = used.error();
+      return std::unexpected(
+          fmt::format("the body is not valid JSON: {} after {} bytes", reason, done + offset));
     }
     done += *used;
   } while (has_objects && starts_with_brace(body.substr(done)));
@@ -335,6 +386,28 @@ std::expected<JsonRows, std::string> parse_json_request(std::string_view body) {
     return std::unexpected("no rows to predict; expected a JSON array with one object per row");
   }
   return rows;
+}
+
+JsonList read_json_list(std::string_view json, char decimal_separator) {
+  JsonList list;
+  if (json.starts_with('[')) json.remove_prefix(1);
+
+  while (!json.empty()) {
+    const std::string_view token = json.substr(0, measure_json_token(json));
+    json.remove_prefix(token.size());
+    list.is_nested |= token == "[" || token == "{";
+    const bool is_key = json.starts_with(':');
+    if (is_key || std::string_view("[]{},:").contains(token.front())) continue;
+
+    std::string& value = list.values.emplace_back();
+    if (token.front() == '"') {
+      value = unquote_json(token);
+    } else if (token != "null") {
+      value = token;
+      std::ranges::replace(value, '.', decimal_separator);
+    }
+  }
+  return list;
 }
 
 }  // namespace hogwild::sgd

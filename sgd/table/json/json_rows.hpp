@@ -13,6 +13,7 @@
 // Boost.JSON checks the syntax and decodes the strings. Numbers stay text, so that they are rounded
 // exactly as in a CSV file, and an id of 64 bits or a code such as 1.10 keeps all of its digits.
 // Web text is often damaged: invalid UTF-8 is passed on, and a lone surrogate becomes U+FFFD.
+// Python's NaN is null. Its Infinity stays text, and is invalid only where a number is read.
 
 #include <cstddef>
 #include <cstdint>
@@ -90,5 +91,16 @@ struct JsonRows {
 /// Parses the untrusted `body` of a request: an array with one element per row, or a sequence of
 /// objects such as JSON Lines. Returns a message if it is malformed or has no rows.
 [[nodiscard]] std::expected<JsonRows, std::string> parse_json_request(std::string_view body);
+
+/// The content of a list.
+struct JsonList {
+  /// The strings, numbers and booleans at any depth, without the keys of objects. A null is empty.
+  std::vector<std::string> values{};
+  bool is_nested = false;  ///< True if the list holds a list or an object.
+};
+
+/// Reads a list in compact JSON, such as the text of a JsonField. Its numbers get the
+/// `decimal_separator`. Malformed text is safe, but gives arbitrary values.
+[[nodiscard]] JsonList read_json_list(std::string_view json, char decimal_separator);
 
 }  // namespace hogwild::sgd

@@ -84,17 +84,46 @@ void append_list(const ValueArray& lists, std::size_t row, std::string& out) {
   out += ']';
 }
 
-/// Appends the numbers of a `text` such as "[0.5, 1]" to `list`. Returns false for other texts.
-bool parse_number_list(std::string_view text, std::vector<double>& list) {
-  if (!text.starts_with('[') || !text.ends_with(']')) return false;
+/// Returns `text` without the white space around it, which may include line breaks.
+std::string_view trim_white_space(std::string_view text) {
+  while (!text.empty() && static_cast<unsigned char>(text.front()) <= ' ') text.remove_prefix(1);
+  while (!text.empty() && static_cast<unsigned char>(text.back()) <= ' ') text.remove_suffix(1);
+  return text;
+}
 
-  for (text = trim(text.substr(1, text.size() - 2)); !text.empty();) {
-    const std::string_view element = trim(take_until(text, ','));
-    const std::optional<double> number = parse_number<double>(element);
-    if (!number && element != "null") return false;
-    list.push_back(number.value_or(std::numeric_limits<double>::quiet_NaN()));
+/// Says how much of a list of numbers a text holds.
+enum class NumberList : std::uint8_t { kNone, kShortened, kComplete };
+
+/// Appends the numbers of `text` to `list`. It reads JSON's "[0.5, 1]", and NumPy's forms
+/// "[0.5 1. ]", "array([0.5, 1. ], dtype=float32)" and "[np.float32(0.5), np.float32(1.0)]".
+NumberList parse_number_list(std::string_view text, std::vector<double>& list) {
+  if (text.starts_with("array([") && text.ends_with(')')) {
+    text.remove_prefix(text.find('['));
+    text = text.substr(0, text.rfind(']') + 1);
   }
-  return true;
+  if (!text.starts_with('[') || !text.ends_with(']')) return NumberList::kNone;
+  text = text.substr(1, text.size() - 2);
+
+  const char separator = text.contains(',') ? ',' : ' ';
+  NumberList found = NumberList::kComplete;
+  for (text = trim_white_space(text); !text.empty(); text = trim_white_space(text)) {
+    std::string_view element = trim_white_space(take_until(text, separator));
+    if (element.starts_with("np.") && element.ends_with(')')) {
+      element.remove_suffix(1);
+      element.remove_prefix(element.find('(') + 1);
+    }
+
+    if (const std::optional<double> number = parse_number<double>(element)) {
+      list.push_back(*number);
+    } else if (element == "null") {
+      list.push_back(std::numeric_limits<double>::quiet_NaN());
+    } else if (element == "..." && !list.empty()) {
+      found = NumberList::kShortened;
+    } else {
+      return NumberList::kNone;
+    }
+  }
+  return found;
 }
 
 /// Keeps only the elements of `values` at the ascending positions `rows`.
@@ -106,9 +135,14 @@ void gather_rows(std::span<const std::uint32_t> rows, std::vector<Value>& values
 
 }  // namespace
 
+bool is_shortened_array(std::string_view text) {
+  std::vector<double> list;
+  return parse_number_list(text, list) == NumberList::kShortened;
+}
+
 bool ValueArray::read_numbers(std::size_t row, std::vector<double>& list) const {
   list.clear();
-  if (type == Type::kStrings) return parse_number_list(strings[row], list);
+  if (type == Type::kStrings) return parse_number_list(strings[row], list) == NumberList::kComplete;
   if (!has_lists() || std::isnan(numbers[row])) return false;
 
   visit_list_elements(*this, row,

@@ -73,7 +73,7 @@ struct ValueArray {
   }
   [[nodiscard]] bool has_lists() const { return type == Type::kLists; }
   /// Replaces `list` by the numbers in `row`, which has a list of numbers or a string such as
-  /// "[0.5, 1]". A null among them gives NaN. Returns false for any other value.
+  /// "[0.5, 1]" or "[0.5 1.]". A null among them gives NaN. Returns false for any other value.
   [[nodiscard]] bool read_numbers(std::size_t row, std::vector<double>& list) const;
   /// Appends the value of `row` to `out` as it would be in a CSV file, where it has the same
   /// meaning. Whole numbers have no fraction, because pandas turns a column of integers into floats
@@ -84,6 +84,9 @@ struct ValueArray {
   /// Keeps only the ascending `rows`.
   void keep_rows(std::span<const std::uint32_t> rows);
 };
+
+/// Returns true for a `text` such as "[0.1 0.2 ... 0.9]", in which NumPy has left out numbers.
+[[nodiscard]] bool is_shortened_array(std::string_view text);
 
 /// Provides the text of the values in a ValueArray, and reuses its memory for the next array.
 class TextFormatter {
