@@ -38,6 +38,7 @@ sgd_rows_sources = files(
   'job/earlier_rows.cpp',
   'job/feature_overlap.cpp',
   'job/stages/export_model.cpp',
+  'job/stages/pruning.cpp',
   'job/summarize_rows.cpp',
   'job/summary_constants.cpp',
   'learn/rule/finite.cpp',

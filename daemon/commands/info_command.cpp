@@ -146,10 +146,12 @@ boost::json::object to_model_json(const sgd::LinearModel& model,
 }  // namespace
 
 int run_info(const Options& options) {
-  const auto model = read_with_retries([&] { return sgd::load_model(options.model.string()); });
+  std::string digest;
+  const auto model = read_with_retries(
+      [&] { return sgd::load_model(options.model.string(), sgd::ModelFields::kAll, &digest); });
   if (!model) return report_error("info", model.error().message(), to_exit_code(model.error()));
 
-  const http::ModelSummary interface = describe_model_file(*model, options.model);
+  const http::ModelSummary interface = describe_model_file(*model, options.model, digest);
   if (options.format == OutputFormat::kJson) {
     print_to(stdout, "{}\n", http::format_json_value(to_model_json(*model, interface)));
   } else {

@@ -217,7 +217,8 @@ std::string describe_swapped_arguments(const Options& options) {
 
 /// Loads the model, and applies --positive and --threshold to it.
 DataResult<sgd::LinearModel> load_prediction_model(const Options& options) {
-  auto model = read_with_retries([&] { return sgd::load_model(options.model.string()); });
+  auto model = read_with_retries(
+      [&] { return sgd::load_model(options.model.string(), sgd::ModelFields::kWithoutState); });
   if (!model) {
     return data_failure(to_exit_code(model.error()),
                         model.error().message() + describe_swapped_arguments(options));

@@ -63,7 +63,8 @@ sgd::Result<LoadedModel> reload_served_model(const std::filesystem::path& path,
 
 sgd::Result<LoadedModel> load_served_model(const std::filesystem::path& path,
                                            const sgd::JobOptions& job) {
-  auto read = sgd::load_model(path.string());
+  std::string digest;
+  auto read = sgd::load_model(path.string(), sgd::ModelFields::kWithoutState, &digest);
   if (!read) return std::unexpected(std::move(read.error()));
   if (const auto set = sgd::set_decision(job.positive, job.threshold, *read); !set) {
     return sgd::file_error(path.string(), set.error());
@@ -71,7 +72,7 @@ sgd::Result<LoadedModel> load_served_model(const std::filesystem::path& path,
 
   auto served = std::make_shared<const ServedModel>(std::move(*read));
   const sgd::LinearModel& model = served->model();
-  http::ModelSummary summary = describe_model_file(model, path);
+  http::ModelSummary summary = describe_model_file(model, path, std::move(digest));
   summary.loaded_at = wall_now();
   return LoadedModel{std::move(served), std::move(summary)};
 }

@@ -137,10 +137,10 @@ http::ModelSummary describe_interface(const sgd::LinearModel& model) {
 }
 
 http::ModelSummary describe_model_file(const sgd::LinearModel& model,
-                                       const std::filesystem::path& path) {
+                                       const std::filesystem::path& path, std::string digest) {
   http::ModelSummary summary = describe_interface(model);
   summary.file = path.filename().string();
-  summary.digest = sgd::compute_model_digest(sgd::serialize_model(model));
+  summary.digest = std::move(digest);
   if (model.rows > 0) summary.rows = model.rows;
   summary.features = model.feature.size();
   summary.nonzero_weights = model.nonzero_weights();

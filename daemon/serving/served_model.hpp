@@ -30,9 +30,10 @@ namespace hogwild::daemon {
 /// Returns the fields of `GET /v1/model` that describe the input and the output of `model`, whose
 /// weights are not used.
 [[nodiscard]] http::ModelSummary describe_interface(const sgd::LinearModel& model);
-/// Returns describe_interface() for the `model` in the file `path`, with its digest and its size.
+/// Returns describe_interface() for the `model` in the file `path`, with its `digest` and its size.
 [[nodiscard]] http::ModelSummary describe_model_file(const sgd::LinearModel& model,
-                                                     const std::filesystem::path& path);
+                                                     const std::filesystem::path& path,
+                                                     std::string digest);
 
 /// A model that is ready to answer prediction requests.
 ///

@@ -6,7 +6,7 @@ from typing import Any
 
 import numpy as np
 
-_FIRST_LINE = b"hogwild model 8"
+_FIRST_LINES = (b"hogwild model 8\n", b"hogwild model 9\n")  # Version 9 adds masked arrays.
 
 
 def escape(name: str) -> str:
@@ -17,10 +17,10 @@ def escape(name: str) -> str:
 def read_archive(content: bytes) -> dict[str, Any]:
     """Return the fields of a model file, with its arrays in place. Raise ValueError if it is corrupt."""
     checksum = int.from_bytes(content[-4:], "little")
-    if not content.startswith(_FIRST_LINE + b"\n") or zlib.crc32(memoryview(content)[:-4]) != checksum:
+    if not content.startswith(_FIRST_LINES) or zlib.crc32(memoryview(content)[:-4]) != checksum:
         raise ValueError("the model is corrupt, or another version of hogwild wrote it")
 
-    header_start = len(_FIRST_LINE) + 1
+    header_start = len(_FIRST_LINES[0])
     header_end = content.index(b"\n", header_start)
     header, arrays = content[header_start:header_end], memoryview(content)[header_end + 1 :]
 
@@ -31,6 +31,17 @@ def read_archive(content: bytes) -> dict[str, Any]:
         return np.frombuffer(arrays, **fields).copy()
 
     return json.loads(header, object_hook=load_if_array)
+
+
+def to_doubles(field: np.ndarray | dict[str, Any]) -> np.ndarray:
+    """Return an array of `read_archive` as float64. A masked array, which is a dict, gets its zeros back."""
+    if not isinstance(field, dict):
+        return field.astype(np.float64, copy=False)
+
+    is_nonzero = np.unpackbits(field["mask"].view(np.uint8), count=field["size"], bitorder="little").view(bool)
+    array = np.zeros(field["size"])
+    array[is_nonzero] = field["values"]
+    return array
 
 
 def write_archive(fields: dict[str, Any]) -> bytes:
@@ -44,5 +55,5 @@ def write_archive(fields: dict[str, Any]) -> bytes:
         return {"dtype": array.dtype.str, "offset": offset, "count": array.size}
 
     header = json.dumps(fields, default=store).encode()
-    content = b"\n".join([_FIRST_LINE, header, arrays])
+    content = b"".join([_FIRST_LINES[-1], header, b"\n", arrays])
     return content + zlib.crc32(content).to_bytes(4, "little")

@@ -7,7 +7,7 @@ from urllib.parse import unquote
 
 import numpy as np
 
-from ._archive import escape, read_archive, write_archive
+from ._archive import escape, read_archive, to_doubles, write_archive
 from ._recipe import Recipe, Term
 
 
@@ -79,7 +79,7 @@ class Model:
         self.n_features = fields["feature_count"]
         self.features = fields["features"].astype(np.int64)
         n_outputs = len(self.labels) if self.is_multilabel or len(self.labels) > 2 else 1
-        self.weights = fields["weights"].astype(np.float64, copy=False).reshape(-1, n_outputs)
+        self.weights = to_doubles(fields["weights"]).reshape(-1, n_outputs)
         self.intercept = fields["intercepts"] if len(fields["intercepts"]) else None
 
         self.threshold = fields["threshold"] and float(fields["threshold"])
@@ -199,7 +199,8 @@ def _has_term_penalties(fields: dict[str, Any]) -> bool:
     if not expansion:
         return False
 
-    is_small_model = expansion["head_size"] == len(expansion["spreads"])
+    spreads = expansion["spreads"]
+    is_small_model = isinstance(spreads, np.ndarray) and expansion["head_size"] == len(spreads)
     return is_small_model or len(expansion["penalty_scales"]) > 0
 
 

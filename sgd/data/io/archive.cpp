@@ -4,6 +4,7 @@
 #include <utf8proc.h>
 #include <zlib.h>
 
+#include <bit>
 #include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
 #include <cmath>
@@ -21,6 +22,9 @@ namespace {
 
 constexpr std::string_view kArchiveMagic = "hogwild model ";
 constexpr std::string_view kArchiveFirstLine = "hogwild model 8\n";
+/// Only a file with masked arrays has this version, so that older programs can read all others.
+constexpr std::string_view kMaskedArchiveFirstLine = "hogwild model 9\n";
+constexpr std::size_t kMaskWordBits = 32;
 constexpr std::size_t kCrcBytes = 4;
 
 /// Returns the CRC-32 of `bytes` as four little-endian bytes.
@@ -43,7 +47,7 @@ std::optional<std::string> find_framing_error(std::string_view file) {
   if (!file.ends_with(compute_crc(file.substr(0, file.size() - kCrcBytes)))) {
     return "the checksum does not match, so the model file was truncated or modified";
   }
-  if (!file.starts_with(kArchiveFirstLine)) {
+  if (!file.starts_with(kArchiveFirstLine) && !file.starts_with(kMaskedArchiveFirstLine)) {
     return "another version of hogwild wrote this model, in a format that this one does not know; "
            "upgrade hogwild";
   }
@@ -100,6 +104,51 @@ std::string encode_archived_array(const std::vector<Number>& numbers) {
   return bytes;
 }
 
+/// Returns true if `numbers` are many, and mostly 0.
+template <typename Number>
+bool is_worth_mask(const std::vector<Number>& numbers) {
+  constexpr std::size_t kMinSize = 500'000;
+  return numbers.size() >= kMinSize &&
+         2 * std::ranges::count(numbers, Number{0}) > std::ssize(numbers);
+}
+
+/// The nonzero `values` of an array, and a `mask` with one bit for each of its `size` elements.
+/// Unlike a list of indices, a mask keeps the array in proportion to the size of the file.
+template <typename Number>
+struct MaskedArray {
+  std::uint64_t size = 0;
+  std::vector<std::uint32_t> mask{};
+  std::vector<Number> values{};
+
+  static MaskedArray from(const std::vector<Number>& numbers) {
+    MaskedArray masked{.size = numbers.size()};
+    masked.mask.resize((numbers.size() + kMaskWordBits - 1) / kMaskWordBits);
+    for (std::size_t i = 0; i < numbers.size(); ++i) {
+      if (numbers[i] == 0) continue;
+      masked.mask[i / kMaskWordBits] |= 1U << (i % kMaskWordBits);
+      masked.values.push_back(numbers[i]);
+    }
+    return masked;
+  }
+
+  /// Sets `numbers` to the whole array. Returns false if the members contradict each other.
+  [[nodiscard]] bool expand(std::vector<Number>& numbers) const {
+    if (size > kMaskWordBits * mask.size()) return false;
+    reserve_large(numbers, size);
+    numbers.assign(size, 0);
+
+    auto value = values.begin();
+    for (std::size_t word = 0; word < mask.size(); ++word) {
+      for (std::uint32_t bits = mask[word]; bits != 0; bits &= bits - 1) {
+        const std::size_t i = kMaskWordBits * word + static_cast<unsigned>(std::countr_zero(bits));
+        if (i >= size || value == values.end()) return false;
+        numbers[i] = *value++;
+      }
+    }
+    return value == values.end();
+  }
+};
+
 }  // namespace
 
 /// The JSON header, and the path from its root to the value that is being written or read.
@@ -131,7 +180,7 @@ std::string Archive::to_file() && {
   // The header can list megabytes of categories, so its tree is freed before its text is copied.
   std::string file = boost::json::serialize(std::exchange(tree_->root, nullptr));
   reserve_large(file, kArchiveFirstLine.size() + file.size() + 1 + copied_bytes_ + kCrcBytes);
-  file.insert(0, kArchiveFirstLine);
+  file.insert(0, has_masks_ ? kMaskedArchiveFirstLine : kArchiveFirstLine);
   file += '\n';
 
   // Moving each array into a temporary frees its memory as soon as it is copied.
@@ -264,14 +313,37 @@ void Archive::transfer_array(std::vector<Number>& numbers, std::string_view dtyp
   check(std::ranges::all_of(numbers, [](Number number) { return std::isfinite(number); }));
 }
 
+template <typename Number, typename... Format>
+bool Archive::transfer_masked(std::vector<Number>& numbers, Format... format) {
+  const boost::json::object* const description = tree_->current().if_object();
+  const bool is_masked = is_reading_ ? description != nullptr && description->contains("mask")
+                                     : is_worth_mask(numbers);
+  if (!is_masked) return false;
+
+  const std::string_view name = field_;
+  auto masked = is_reading_ ? MaskedArray<Number>() : MaskedArray<Number>::from(numbers);
+  field("size", masked.size);
+  field("mask", masked.mask);
+  field("values", masked.values, format...);
+  field_ = name;
+
+  has_masks_ = true;
+  if (is_reading_ && !error_) check(masked.expand(numbers));
+  return true;
+}
+
 void Archive::transfer(std::vector<std::uint32_t>& numbers) {
   transfer_array<std::uint32_t>(numbers, "<u4");
 }
-void Archive::transfer(std::vector<float>& numbers) { transfer_array<float>(numbers, "<f4"); }
+void Archive::transfer(std::vector<float>& numbers) {
+  if (!transfer_masked(numbers)) transfer_array<float>(numbers, "<f4");
+}
 void Archive::transfer(std::vector<double>& numbers) { transfer_array<double>(numbers, "<f8"); }
 
 /// Writes `numbers` as floats if that loses nothing, and otherwise as doubles. Reads either form.
-void Archive::transfer(std::vector<double>& numbers, Compact /*format*/) {
+void Archive::transfer(std::vector<double>& numbers, Compact format) {
+  if (transfer_masked(numbers, format)) return;
+
   const auto is_float = [](double number) {
     return std::abs(number) <= std::numeric_limits<float>::max() &&
            static_cast<float>(number) == number;

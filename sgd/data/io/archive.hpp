@@ -11,6 +11,9 @@
 // describes each by the arguments of numpy.frombuffer(). A single double is a string, because
 // Boost.JSON 1.81 reads a tenth of all doubles back inexactly. JSON must be valid UTF-8, which the
 // user's names need not be, so strings have %NN for each invalid byte and for '%'.
+//
+// A long array of floats that is mostly 0 is *masked*: {"size":…,"mask":…,"values":…} has a bit for
+// each element, and the nonzero values. Such a file has the version 9.
 
 #include <algorithm>
 #include <cstddef>
@@ -110,6 +113,10 @@ class Archive {
   /// Writes or reads `numbers` as an array of the type Stored, whose NumPy name is `dtype`.
   template <typename Stored, typename Number>
   void transfer_array(std::vector<Number>& numbers, std::string_view dtype);
+  /// Writes or reads `numbers` as a masked array, whose values have the given `format`. Does
+  /// nothing, and returns false, if they are or should be stored plainly.
+  template <typename Number, typename... Format>
+  bool transfer_masked(std::vector<Number>& numbers, Format... format);
   /// Makes the current value a list of `size` elements, or reads its size. Returns that size.
   std::size_t transfer_size(std::size_t size);
 
@@ -122,6 +129,7 @@ class Archive {
   void leave();
 
   bool is_reading_ = false;
+  bool has_masks_ = false;
   std::unique_ptr<Tree> tree_;  ///< The header, and the position in it.
   std::string_view field_;      ///< The name of the last field.
   std::optional<std::string> error_;

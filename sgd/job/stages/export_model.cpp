@@ -6,10 +6,12 @@
 #include <cstdint>
 #include <limits>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "sgd/base/array.hpp"
 #include "sgd/base/parallel.hpp"
+#include "sgd/job/stages/pruning.hpp"
 #include "sgd/job/update/continuation.hpp"
 #include "sgd/table/recipe/recipe.hpp"
 
@@ -197,7 +199,12 @@ LinearModel to_linear_model(const Weights& weights, const RunSpec& spec, const F
 
 Weights ModelState::weights(const RunSpec& spec, const UpdateRule& rule) const {
   if (solution) return solution->weights;
-  return spec.initial ? import_weights(spec) : compute_weights(*sums, rule);
+  if (spec.initial) return import_weights(spec);
+
+  // An exact finish starts from all weights, and prunes its own result.
+  Solution trained{compute_weights(*sums, rule)};
+  if (spec.settings.finish == Finish::kNone) prune_weights(spec, trained);
+  return std::move(trained.weights);
 }
 
 LinearModel to_linear_model(ModelState state, const RunSpec& spec, const UpdateRule& rule,
@@ -208,7 +215,7 @@ LinearModel to_linear_model(ModelState state, const RunSpec& spec, const UpdateR
   // returns its initial model instead, because SGD has seen only the new rows.
   if (!state.solution) {
     if (spec.initial) return spec.initial->model;
-    const Weights weights = compute_weights(*state.sums, rule);
+    const Weights weights = state.weights(spec, rule);
     state.sums.reset();  // Makes room for the model.
     return to_linear_model(weights, spec, order, threads, *state.terms);
   }

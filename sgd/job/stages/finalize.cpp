@@ -9,6 +9,7 @@
 #include "sgd/job/explanation/term_means.hpp"
 #include "sgd/job/stages/divergence.hpp"
 #include "sgd/job/stages/export_model.hpp"
+#include "sgd/job/stages/pruning.hpp"
 #include "sgd/job/update/continuation.hpp"
 #include "sgd/job/update/update_check.hpp"
 
@@ -80,7 +81,7 @@ class Finalizer {
 
     Problem problem = make_problem(spec_, rule_);
     problem.penalty_groups = list_penalty_groups(spec_);
-    problem.scales = choose_first_scales(spec_);
+    if (!spec_.initial) problem.scales = choose_first_scales(spec_);
     Weights start = compute_sgd_weights();
     if (spec_.initial) add_earlier_rows(spec_, start, problem);
 
@@ -89,6 +90,7 @@ class Finalizer {
     Solution solution =
         solve(problem, std::move(start), make_pass,
               {.resume = saved.pass.get(), .threads = resources.threads, .pool = resources.pool});
+    prune_weights(spec_, solution);
 
     // Free the memory that the model does not need.
     resources.pool.release();
