@@ -35,6 +35,27 @@ double average_class_weights(const RunSpec& spec, int power) {
   return is_multiclass ? sum : sum / static_cast<double>(class_weights.size());
 }
 
+/// Returns true if `column` is a text or an embedding, whose many features share a norm of 1.
+bool is_document_column(const Column& column) {
+  return column.find_hashed_role() == FeatureRole::kWord || column.traits().reads_lists;
+}
+
+/// Returns the number of features of `spec` that are words, numbers or dimensions of an embedding.
+/// Categories, curves and crosses do not count: they cannot tell all rows apart, and a table gains
+/// more from the penalties that the evidence gives to each of them.
+std::uint64_t count_separating_features(const RunSpec& spec) {
+  if (!spec.recipe) return spec.layout().features();
+
+  const Recipe& recipe = *spec.recipe;
+  const std::size_t first_column_group = kFirstCrossGroup + recipe.crosses.size();
+  const auto can_separate = [&](std::uint32_t group) {
+    if (group < first_column_group) return group < kFirstCrossGroup;
+    return is_document_column(recipe.columns[group - first_column_group]);
+  };
+  return static_cast<std::uint64_t>(
+      std::ranges::count_if(find_penalty_groups(recipe, spec.constants.feature_ids), can_separate));
+}
+
 }  // namespace
 
 ProblemSize measure_problem(const RunSpec& spec) {
@@ -43,6 +64,18 @@ ProblemSize measure_problem(const RunSpec& spec) {
 
 double compute_class_dispersion(const RunSpec& spec) {
   return average_class_weights(spec, 2) / average_class_weights(spec, 1);
+}
+
+bool is_few_shot(const RunSpec& spec) {
+  const ProblemSize size = measure_problem(spec);
+  if (!traits(spec.settings.loss).has_probabilities() ||
+      !is_small_model(size.features, size.outputs)) {
+    return false;
+  }
+  if (spec.initial) return spec.initial->model.state && spec.initial->model.state->is_few_shot;
+
+  // Up to twice as many rows as features can usually be separated, with any labels (Cover 1965).
+  return size.rows < 2 * count_separating_features(spec);
 }
 
 Problem make_problem(const RunSpec& spec, const UpdateRule& rule) {
@@ -65,6 +98,7 @@ Problem make_problem(const RunSpec& spec, const UpdateRule& rule) {
           .min_revised_l2 = scale * min_revised_lambda(spec),
           .is_update = spec.initial != nullptr,
           .has_groups = spec.constants.has_groups,
+          .is_few_shot = is_few_shot(spec),
           .validation = rule.validation};
 }
 
@@ -73,7 +107,8 @@ L2Selection plan_selection(const RunSpec& spec) {
   return plan_selection(Problem{.size = measure_problem(spec),
                                 .loss = spec.settings.loss,
                                 .is_update = spec.initial != nullptr,
-                                .has_groups = spec.constants.has_groups});
+                                .has_groups = spec.constants.has_groups,
+                                .is_few_shot = is_few_shot(spec)});
 }
 
 std::vector<std::uint32_t> find_penalty_groups(const Recipe& recipe,
@@ -111,21 +146,37 @@ std::vector<std::uint32_t> list_penalty_groups(const RunSpec& spec) {
   return groups;
 }
 
-// The cells of a cross can also express the effect of one of its columns. With equal penalties they
-// take 1/(n + 1) of it, if the other column has n levels, and a row in an unseen cell loses that
-// part. The exact evidence notices this loss, but validation rows do not. So if validation rows
-// choose λ, the crosses start with a smaller scale, which is a stronger penalty.
-// Test: test_a_cross_leaves_the_effect_of_a_column_to_that_column.
+// The exact evidence finds the scale of each group by itself. Validation rows can confirm only
+// large gains, so they need a good start. A scale s gives the penalty λ/s². The values are
+// judgements: smaller ones would also hold back a useful column.
 std::vector<double> choose_first_scales(const RunSpec& spec) {
-  // The scale is a judgement. It makes the penalty λ/s² of a cross four times as strong.
+  const L2Selection selection = plan_selection(spec);
+  const bool is_validated =
+      selection == L2Selection::kValidation || selection == L2Selection::kNewRows;
+  if (!spec.recipe || !is_validated) return {};
+  const Recipe& recipe = *spec.recipe;
+
+  // An indicator has the value 1, and a word far less. With equal penalties, a model would fit its
+  // noise with any useless column before it used the words.
+  // Test: test_useless_columns_beside_a_text_do_little_harm.
+  constexpr double kScaleBesideText = 0.25;
+  const bool is_beside_text =
+      std::ranges::any_of(recipe.columns, is_document_column) && !list_penalty_groups(spec).empty();
+  const double column_scale = is_beside_text ? kScaleBesideText : 1.0;
+
+  // The cells of a cross can also express the effect of one of its columns. With equal penalties
+  // they take 1/(n + 1) of it, if the other column has n levels, and a row in an unseen cell loses
+  // that part. Test: test_a_cross_leaves_the_effect_of_a_column_to_that_column.
   constexpr double kCrossScale = 0.5;
-  if (!spec.recipe || spec.recipe->crosses.empty() ||
-      plan_selection(spec) != L2Selection::kValidation) {
-    return {};
-  }
+  const bool has_new_crosses = !recipe.crosses.empty() && !spec.initial;
+  if (!is_beside_text && !has_new_crosses) return {};
 
   std::vector<double> scales(kFirstCrossGroup, 1.0);
-  scales.resize(kFirstCrossGroup + spec.recipe->crosses.size(), kCrossScale);
+  scales[kLinearPenaltyGroup] = column_scale;
+  scales.resize(kFirstCrossGroup + recipe.crosses.size(), kCrossScale * column_scale);
+  for (const Column& column : recipe.columns) {
+    if (is_beside_text) scales.push_back(is_document_column(column) ? 1.0 : column_scale);
+  }
   return scales;
 }
 

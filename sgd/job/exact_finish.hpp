@@ -22,6 +22,10 @@ namespace hogwild::sgd {
 /// −n·loss/dispersion. Sample weights get no such correction, because they may be precisions.
 [[nodiscard]] double compute_class_dispersion(const RunSpec& spec);
 
+/// Returns Problem::is_few_shot. An update keeps the answer of its first run, because the summary
+/// of separated rows has too little curvature to withstand the λ of the evidence.
+[[nodiscard]] bool is_few_shot(const RunSpec& spec);
+
 /// Returns the problem that the finish of `spec` solves. `rule` is spec.rule().
 [[nodiscard]] Problem make_problem(const RunSpec& spec, const UpdateRule& rule);
 
@@ -34,7 +38,7 @@ namespace hogwild::sgd {
     const Recipe& recipe, std::span<const std::uint32_t> features);
 /// Returns the penalty group of each feature index, or nothing if all share one penalty.
 [[nodiscard]] std::vector<std::uint32_t> list_penalty_groups(const RunSpec& spec);
-/// Returns Problem::scales for a run without an initial model.
+/// Returns the Problem::scales that `spec` assumes until its rows show better ones.
 [[nodiscard]] std::vector<double> choose_first_scales(const RunSpec& spec);
 
 /// The number of large answers from other members that a coordinator holds at a time.

@@ -5,6 +5,18 @@
 #include <utility>
 
 namespace hogwild::sgd {
+namespace {
+
+/// Returns a generous estimate of the curvature ℓ″ of one row at `point`. For the logistic loss, ℓ″
+/// is at most ℓ. A constant would dwarf the curvature of separated rows, and freeze the intercepts.
+double estimate_row_curvature(const MeanLoss& loss, const LossPoint& point) {
+  if (!traits(loss.function().loss).has_probabilities()) return loss.row_factor();
+
+  constexpr double kLossOverMean = 10;
+  return std::min(loss.row_factor(), std::max(kHessianDamping, kLossOverMean * point.loss));
+}
+
+}  // namespace
 
 void DiagonalPreconditioner::prepare(const LossPoint& point, double l2) {
   // Undo restrict_to().
@@ -29,7 +41,8 @@ void DiagonalPreconditioner::measure_hessian(const LossPoint& point) {
   // Give each intercept the curvature of one more row. The intercept of a class that only
   // validation rows have would otherwise take huge steps.
   const auto outputs = static_cast<Eigen::Index>(problem_.size.outputs);
-  const double one_row = problem_.new_share / static_cast<double>(problem_.size.rows);
+  const double one_row = estimate_row_curvature(loss_, point) * problem_.new_share /
+                         static_cast<double>(problem_.size.rows);
   for (Eigen::Index c = 0; c < outputs; ++c) {
     hessian_->diagonal.data()[c] += static_cast<float>(one_row);
     if (hessian_->head.size() > 0) hessian_->head(c, c) += one_row;

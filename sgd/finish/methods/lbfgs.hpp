@@ -41,7 +41,7 @@ class Lbfgs : public SearchDirection {
     return preconditioner_->discard();
   }
   /// Returns Preconditioner::estimate_effective_shares() for the present L2 strength.
-  [[nodiscard]] Eigen::VectorXd estimate_effective_shares(const LossPoint& point) {
+  [[nodiscard]] Eigen::VectorXd estimate_effective_shares(const LossPoint& point) override {
     return preconditioner_->estimate_effective_shares(point, l2_);
   }
 

@@ -229,21 +229,21 @@ LossPoint MeanLoss::evaluate(PassVector parameters) {
   using At = GradientLayout;
   const PassSums totals = run_pass(PassKind::kGradient, parameters);
 
-  // Turn the sums into means; `inverse_total_weight` is 0 if there are no training rows. The
+  // Turn the sums into means; `mean_factor` is 0 if there are no training rows. The
   // solver's `parameters` are weight/scale, but the pass works on the model's weights, which
   // run_pass() has stored in request_.parameters.
   const std::vector<double>& sums = totals.scalars;
-  const double inverse_total_weight = to_mean_factor(sums[At::kWeight]);
+  const double mean_factor = row_factor_ * to_mean_factor(sums[At::kWeight]);
   LossPoint point{
       .parameters = request_.parameters,
-      .loss = inverse_total_weight * sums[At::kLoss],
-      .mean_squared_gradient = inverse_total_weight * sums[At::kSquaredGradient],
+      .loss = mean_factor * sums[At::kLoss],
+      .mean_squared_gradient = mean_factor * sums[At::kSquaredGradient],
       .mean_curvatures =
-          inverse_total_weight *
+          mean_factor *
           Eigen::VectorXd::Map(&sums[At::kCurvatures], static_cast<Eigen::Index>(size_.outputs)),
       .validation_loss = to_mean_factor(sums[At::kValidationWeight]) * sums[At::kValidationLoss],
       .is_overconfident = sums[At::kOverconfidence] > 0.0,
-      .validation_rows = inverse_total_weight > 0.0 ? sums[At::kValidationRows] : 0.0};
+      .validation_rows = mean_factor > 0.0 ? sums[At::kValidationRows] : 0.0};
 
   // For a loss of counts, the choice of λ estimates the noise as mean(ℓ′²)/mean(ℓ″). That is too
   // low if the model has fitted the largest counts. The deviance, 2·loss, is another estimate, but
@@ -253,8 +253,7 @@ LossPoint MeanLoss::evaluate(PassVector parameters) {
         std::max(point.mean_squared_gradient, 2.0 * point.loss * point.mean_curvatures[0]);
   }
 
-  totals.vectors.front().visit(
-      [&](auto gradient) { set_gradient(gradient, inverse_total_weight, point); });
+  totals.vectors.front().visit([&](auto gradient) { set_gradient(gradient, mean_factor, point); });
 
   // Convert the point from the model's weights back to the solver's parameters.
   return scales_.size() == 0 ? point : rescale(std::move(point), scales_);
@@ -265,12 +264,13 @@ LossHessian MeanLoss::compute_hessian(const PassVector& parameters) {
   PassSums totals = run_pass(PassKind::kCurvature, parameters);
   PassVector& intercept_sums = totals.vectors[0];       // Σ ℓ″·x
   const PassVector& diagonal_sums = totals.vectors[1];  // Σ ℓ″·x²
-  const double diagonal_factor = to_mean_factor(totals.scalars[CurvatureLayout::kDiagonalWeight]);
+  const double diagonal_factor =
+      row_factor_ * to_mean_factor(totals.scalars[CurvatureLayout::kDiagonalWeight]);
 
   // The leading parameters, or head, get a dense matrix.
   const std::size_t outputs = size_.outputs;
   const std::size_t head_size = request_.hessian.head_columns * outputs;
-  LossHessian hessian{.head = unpack_hessian_head(totals, head_size, outputs),
+  LossHessian hessian{.head = row_factor_ * unpack_hessian_head(totals, head_size, outputs),
                       .tail = std::max(outputs, head_size)};
 
   // The head comes from a smaller sample than the diagonal, and may have missed a rare feature.

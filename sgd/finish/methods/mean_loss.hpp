@@ -90,6 +90,9 @@ class MeanLoss {
 
   [[nodiscard]] const LossFunction& function() const { return request_.function; }
   void set_function(const LossFunction& function) { request_.function = function; }
+  /// Returns the factor on the loss of the rows and on its derivatives. The prior has none.
+  [[nodiscard]] double row_factor() const { return row_factor_; }
+  void set_row_factor(double factor) { row_factor_ = factor; }
   /// Adds Problem::prior to all later results. Makes two passes if its curvature is unknown.
   void include_prior();
 
@@ -133,6 +136,7 @@ class MeanLoss {
   ParameterTiles tiles_;
   // The present function.
   PassRequest request_;
+  double row_factor_ = 1.0;
   Eigen::VectorXd scales_;
   std::shared_ptr<const LaplacePrior> prior_;
   std::uint64_t passes_;

@@ -30,6 +30,9 @@ class Newton final : public SearchDirection {
   [[nodiscard]] Eigen::MatrixXd hessian_head(const LossPoint& point) override {
     return hessian(point).loss_hessian();
   }
+  [[nodiscard]] Eigen::VectorXd estimate_effective_shares(const LossPoint& point) override {
+    return hessian(point).measure_effective_shares();
+  }
   [[nodiscard]] bool predicts_minimum() const override { return true; }
 
   /// Returns the Hessian near `point`. Makes a pass if a new one is due.

@@ -26,7 +26,8 @@ struct ProposedStep {
 /// Proposes steps towards the minimum of a MeanLoss plus l2/2·‖w‖² + l1·‖w‖₁, and learns about the
 /// curvature from the steps that are taken.
 ///
-/// Only propose() and hessian_head() make passes. Thread safety: not thread-safe.
+/// Only propose(), hessian_head() and estimate_effective_shares() make passes.
+/// Thread safety: not thread-safe.
 class SearchDirection {
  public:
   virtual ~SearchDirection() = default;
@@ -51,6 +52,8 @@ class SearchDirection {
   virtual void rescale(const Eigen::VectorXd& factors) = 0;
   /// Returns LossHessian::head near `point`, or an empty matrix if this method does not measure it.
   [[nodiscard]] virtual Eigen::MatrixXd hessian_head(const LossPoint& point) = 0;
+  /// Returns the effective share of each weight near `point`; see evidence.hpp.
+  [[nodiscard]] virtual Eigen::VectorXd estimate_effective_shares(const LossPoint& point) = 0;
 
   /// Returns true if −ProposedStep::slope/2 estimates how far the objective is above its minimum,
   /// as with a full Hessian. Otherwise that value predicts only the gain of the next step.

@@ -57,6 +57,9 @@ struct Problem {
   double min_revised_l2 = 0.0;  ///< revise_l2() does not lower `l2` below this.
   bool is_update = false;       ///< True if solve() gets a LaplacePrior.
   bool has_groups = false;      ///< True if the rows have groups, and so are not independent.
+  /// True for a small classifier with so few rows that its weights can separate them, whatever the
+  /// labels are. See separation.hpp.
+  bool is_few_shot = false;
   /// The rows on which L2Selection::kValidation chooses `l2`, or null.
   std::shared_ptr<const ValidationRows> validation{};
   /// The summary of the --init model's rows, or null. These rows count in the mean loss,

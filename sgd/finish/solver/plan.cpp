@@ -200,12 +200,12 @@ SolverPlan plan_lbfgs(const Problem& problem, L2Selection selection) {
 
 }  // namespace
 
-// The evidence needs the full Hessian, and independent rows. With --init, it also needs a loss
-// that has curvature wherever it has a slope. Otherwise the quadratic approximation of the earlier
-// rows would promise unlimited gains from a smaller λ.
+// The evidence needs the full Hessian, and independent rows that are too many to separate. With
+// --init, it also needs a loss that has curvature wherever it has a slope. Otherwise the quadratic
+// approximation of the earlier rows would promise unlimited gains from a smaller λ.
 L2Selection plan_selection(const Problem& problem) {
   const LossTraits& loss = traits(problem.loss);
-  const bool has_evidence = is_small(problem.size) && !problem.has_groups &&
+  const bool has_evidence = is_small(problem.size) && !problem.has_groups && !problem.is_few_shot &&
                             (!problem.is_update || loss.has_probabilities() || loss.is_quadratic);
   if (has_evidence) return L2Selection::kEvidence;
   return problem.is_update ? L2Selection::kNewRows : L2Selection::kValidation;

@@ -9,12 +9,14 @@
 #include <utility>
 
 #include "sgd/finish/methods/kronecker_preconditioner.hpp"
+#include "sgd/finish/methods/laplace_prior.hpp"
 #include "sgd/finish/methods/newton.hpp"
 #include "sgd/finish/methods/orthant_lbfgs.hpp"
 #include "sgd/finish/solver/evidence.hpp"
 #include "sgd/finish/solver/l2_revision.hpp"
 #include "sgd/finish/solver/minimizer.hpp"
 #include "sgd/finish/solver/model_conversion.hpp"
+#include "sgd/finish/solver/separation.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -132,6 +134,7 @@ class Solver {
     if (!state_.scales.empty() && !problem.penalty_groups.empty()) {
       loss_.set_scales(expand_scales(problem, state_.scales));
     }
+    loss_.set_row_factor(state_.row_factor);
     minimizer_.move_to({.parameters = loss_.from_model(std::move(first.request.parameters))});
   }
 
@@ -224,6 +227,7 @@ class Solver {
   void choose_starting_point() {
     loss_.include_prior();
     minimizer_.move_to(loss_.evaluate(point().parameters));
+    if (problem_.prior) hold_back_new_rows();
 
     // The estimate usually saves the pass that evaluates the zero model.
     const double objective = minimizer_.objective(point());
@@ -269,6 +273,7 @@ class Solver {
 
       // λ is known. The width is the Huber threshold, or the rounding of the corner of a hinge.
       case SolverStage::kWidth:
+        phase_in_rows();
         settle_width();
         state_.stage = SolverStage::kLastSteps;
         return;
@@ -300,12 +305,55 @@ class Solver {
         set_l2(state_.l2 * (1.0 - problem_.validation->share()));
       }
 
+      // A pass has one factor for all rows, so they can be phased in only from the zero model.
+      const double objective = minimizer_.objective(point());
+      if (must_phase_in(objective, problem_.validation->share() * point().validation_loss)) {
+        minimizer_.move_to({.parameters = make_zero_parameters(problem_, plan_)});
+        set_row_factor(objective / estimate_zero_loss(problem_));
+        return;
+      }
+
       // Validation groups bring features of their own, for which the preconditioner has measured no
       // curvature, so their steps would be far too long. Single validation rows resemble the other
       // rows, and do not repay the pass.
       auto* const lbfgs = dynamic_cast<Lbfgs*>(direction_.get());
       if (lbfgs != nullptr && problem_.has_groups) lbfgs->discard_preconditioner();
       minimizer_.move_to(loss_.evaluate(point().parameters));
+    }
+  }
+
+  // ── Further rows for a model that separates its rows; see separation.hpp ──
+
+  /// Returns true if rows that add `added_loss` to a minimal `objective` must enter gradually.
+  [[nodiscard]] bool must_phase_in(double objective, double added_loss) const {
+    return !is_regression(problem_.loss) && has_separated_rows(objective, added_loss);
+  }
+
+  /// Changes SolverState::row_factor, and evaluates point() again, which takes a pass.
+  void set_row_factor(double factor) {
+    state_.row_factor = std::clamp(factor, kNegligibleLoss, 1.0);
+    loss_.set_row_factor(state_.row_factor);
+    minimizer_.restart();
+  }
+
+  /// With --init, lets the new rows add at first only as much to the objective as it has without
+  /// them, if the model has separated its earlier rows.
+  void hold_back_new_rows() {
+    const bool is_beginning = state_.stage == SolverStage::kWidth && state_.row_factor == 1.0;
+    if (!is_beginning || !problem_.prior->is_measured) return;
+
+    const double added_loss = point().loss - (1.0 - problem_.new_share) * problem_.prior->loss;
+    const double objective = minimizer_.objective(point()) - added_loss;
+    if (must_phase_in(objective, added_loss)) set_row_factor(objective / added_loss);
+  }
+
+  /// Alternately fits the model and raises SolverState::row_factor, until that is 1.
+  /// Test: test_many_classes_with_few_rows_survive_the_last_fit_and_an_update.
+  void phase_in_rows() {
+    constexpr double kGrowth = 8;
+    while (state_.row_factor < 1.0) {
+      minimizer_.minimize(plan_.trial);
+      set_row_factor(kGrowth * state_.row_factor);
     }
   }
 
@@ -561,7 +609,10 @@ class Solver {
   /// Returns the grid position of the next trial, or nullopt if the search on this fold is over.
   [[nodiscard]] std::optional<std::int32_t> choose_next_trial() const {
     if (state_.trials.empty()) return LambdaSearch::kFirstStep;
-    return review_trials().find_next_step();
+    const std::optional<std::int32_t> step = review_trials().find_next_step();
+    const LambdaTrial lowest = std::ranges::min(state_.trials, {}, &LambdaTrial::step);
+    const bool is_futile = step && *step < lowest.step && has_hard_margin(problem_.loss, lowest);
+    return is_futile ? std::nullopt : step;
   }
 
   /// Sets λ to the grid position `step`, and continues from the model of the best trial or of the
@@ -664,9 +715,9 @@ class Solver {
 
   /// Returns the penalty scales that the evidence prefers at point(), or nullopt if their predicted
   /// gain is not worth a trial.
-  std::optional<ScaleProposal> propose_scales(Lbfgs& method) {
+  std::optional<ScaleProposal> propose_scales() {
     // All proposals use the sample size that was calibrated for the first proposal.
-    const Eigen::VectorXd shares = method.estimate_effective_shares(point());
+    const Eigen::VectorXd shares = direction_->estimate_effective_shares(point());
     const double sample_size = state_.fallback
                                    ? state_.fallback->sample_size
                                    : calibrate_sample_size(problem_, point(), shares, state_.l2);
@@ -703,17 +754,15 @@ class Solver {
   /// model is refitted with each proposal, which stays only if the validation loss falls.
   /// Test: test_useless_ids_do_not_harm_a_wide_table.
   void search_penalty_ratios() {
-    auto* const method = dynamic_cast<Lbfgs*>(direction_.get());
-    if (method == nullptr || problem_.penalty_groups.empty() || point().validation_rows == 0.0) {
-      return;
-    }
+    const bool is_wide = newton() == nullptr || problem_.is_few_shot;
+    if (!is_wide || problem_.penalty_groups.empty() || point().validation_rows == 0.0) return;
 
     std::optional<AcceptedScales>& fallback = state_.fallback;
 
     // Check that there is anything to gain before refitting; most large tables end here. Skip the
     // check if this solver resumes an interrupted trial (`fallback`) or fit (`descent`).
     const bool is_resumed = fallback || minimizer_.state().descent;
-    if (!is_resumed && !propose_scales(*method)) return;
+    if (!is_resumed && !propose_scales()) return;
 
     Tolerance tolerance = plan_.trial;
     tolerance.forces_step = true;
@@ -725,7 +774,7 @@ class Solver {
         if (!should_continue) break;
       }
 
-      std::optional<ScaleProposal> proposal = propose_scales(*method);
+      std::optional<ScaleProposal> proposal = propose_scales();
       if (!proposal) break;
 
       // Keep the present scales as the fallback, and put the proposal on trial.

@@ -41,7 +41,7 @@ void code(Codec& codec, SolverPass& pass, const ProblemSize& size, const ArrayPo
 
   // The present objective.
   code(codec, state.function);
-  codec.fixed(state.l2);
+  codec.fixed(state.l2, state.row_factor);
   codec.array(state.scales, kMaxFeatures);
 
   // The progress of the search for λ.
@@ -94,9 +94,13 @@ bool is_valid(const SolverPass& pass, const Problem& problem) {
   const SolverState& state = pass.state;
   const bool is_l2_valid =
       problem.chooses_l2 ? state.l2 > 0.0 && std::isfinite(state.l2) : state.l2 == problem.l2;
+  const bool is_row_factor_valid =
+      state.stage == SolverStage::kWidth
+          ? state.row_factor >= kNegligibleLoss && state.row_factor <= 1.0
+          : state.row_factor == 1.0;
   return is_valid(pass.request, problem) && is_valid(state.function, problem) &&
          pass.request.parameters.has_floats() == plan.has_floats() &&
-         has_valid_stage(state, problem, plan.selection) && is_l2_valid &&
+         has_valid_stage(state, problem, plan.selection) && is_l2_valid && is_row_factor_valid &&
          std::ranges::all_of(state.scales, is_penalty_scale);
 }
 

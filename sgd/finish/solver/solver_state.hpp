@@ -24,7 +24,7 @@ enum class SolverStage : std::uint8_t {
   kPenaltyRatios,  ///< The ratios between the Problem::penalty_groups of a wide model.
 
   // For all problems.
-  kWidth,      ///< The width of a robust loss, or that of the corners of a hinge.
+  kWidth,      ///< SolverState::row_factor, and the width of a robust loss or a hinge.
   kLastSteps,  ///< The minimum of the final objective.
 };
 
@@ -59,6 +59,8 @@ struct SolverState {
   std::uint64_t passes = 0;  ///< The passes so far, including the requested one.
   LossFunction function{};   ///< The function that is being minimized.
   double l2 = 0.0;           ///< The present value of Problem::l2.
+  /// Multiplies the loss of the rows. It is below 1 while they are phased in; see separation.hpp.
+  double row_factor = 1.0;
   /// Gives group i of Problem::penalty_groups the penalty l2/scales[i]². Absent scales are 1.
   std::vector<double> scales{};
   std::optional<AcceptedScales> fallback{};  ///< Set while `scales` are on trial.

@@ -35,9 +35,10 @@ std::string diagnose_length(const RunSpec& spec, const EvaluationReport& result,
     }
     if (last.test_loss > (1 + kLossTolerance) * best->test_loss) {
       return fmt::format(
-          "the test loss was lowest after epoch {:.4g} and rose again: fewer --epochs or a larger "
-          "--lambda may give a better model",
-          spec.to_epochs(best->updates));
+          "the test loss was lowest after epoch {:.4g} and rose again: fewer --epochs{} may give a "
+          "better model",
+          spec.to_epochs(best->updates),
+          spec.settings.is_lambda_automatic ? "" : " or a larger --lambda");
     }
 
     const bool has_levelled_off =
@@ -92,8 +93,21 @@ bool has_poor_log_loss(const Metrics& metrics) {
 /// Returns a hint on the setting that may have spoilt the probabilities, or "".
 std::string suggest_for_log_loss(const RunSettings& settings) {
   if (!settings.class_weight.empty()) return "--class-weight distorts the probabilities";
-  const bool is_penalty_given = !settings.is_lambda_automatic || settings.l1 > 0;
-  return is_penalty_given ? "a larger --lambda may give better probabilities" : "";
+  if (!settings.is_lambda_automatic) return "a larger --lambda may give better probabilities";
+  return settings.l1 > 0 ? "a larger --l1 may give better probabilities" : "";
+}
+
+/// Returns the warning for a `solution` whose passes have not converged.
+std::string describe_early_end(const RunSettings& settings, const Solution& solution) {
+  if (solution.is_lambda_at_bound) {
+    return "the search for lambda ended at the limit of its range, so a better model may exist: "
+           "set --lambda";
+  }
+
+  const std::string warning = "the exact passes ended before the optimum";
+  if (!settings.is_lambda_automatic) return warning + ": a larger --lambda needs fewer of them";
+  if (settings.l1 > 0) return warning + ": a larger --l1 needs fewer of them";
+  return warning + ", so a better model may exist";
 }
 
 /// Returns the remedy for a run that --max-time has cut short.
@@ -183,10 +197,7 @@ std::optional<std::string> advise(const RunSpec& spec, const EvaluationReport& r
   }
 
   if (is_far_from_optimum(result) && !result.solution->is_cancelled) {
-    add(result.solution->is_lambda_at_bound
-            ? "the search for lambda ended at the limit of its range, so a better model may exist: "
-              "set --lambda"
-            : "the exact passes ended before the optimum: a larger --lambda needs fewer of them");
+    add(describe_early_end(spec.settings, *result.solution));
   }
 
   // The advice ends with at most one remedy. One for the length of training takes precedence.

@@ -158,9 +158,9 @@ void guess_expansion(const RunSpec& spec, const Problem& problem, LaplacePrior& 
 
 /// Returns Problem::scales for a run whose initial model has these `scales`.
 ///
-/// A scale below 1 penalizes a term that the earlier rows found useless. A large model cannot test
+/// A small scale penalizes a term that the earlier rows found useless. A large model cannot test
 /// whether such a term has begun to matter, as the calendar does after its first days. So the scale
-/// moves back towards 1, and becomes scale^(share of the earlier rows).
+/// moves back towards its first value f, and becomes f·(scale/f)^(share of the earlier rows).
 /// Test: test_daily_tables_are_as_good_as_all_at_once.
 std::vector<double> inherit_penalty_scales(std::vector<double> scales, const RunSpec& spec) {
   if (!spec.settings.is_lambda_automatic || spec.settings.l1 > 0.0 ||
@@ -169,8 +169,11 @@ std::vector<double> inherit_penalty_scales(std::vector<double> scales, const Run
   }
   if (is_small_model(spec.layout().features(), spec.layout().outputs())) return scales;
 
-  for (double& scale : scales) {
-    scale = std::max(scale, std::pow(scale, 1.0 - compute_new_share(spec)));
+  const std::vector<double> first_scales = choose_first_scales(spec);
+  for (std::size_t i = 0; i < scales.size(); ++i) {
+    const double first = i < first_scales.size() ? first_scales[i] : 1.0;
+    scales[i] =
+        std::max(scales[i], first * std::pow(scales[i] / first, 1.0 - compute_new_share(spec)));
   }
   return scales;
 }
@@ -221,7 +224,8 @@ TrainingState export_state(LossExpansion expansion, const RunSpec& spec) {
           .profile = constants.profile,
           .expansion = scale_loss(std::move(expansion), spec.target().rate),
           .scales = has_slopes ? std::vector<float>() : list_stored_scales(constants),
-          .guessed_share = compute_guessed_share(spec)};
+          .guessed_share = compute_guessed_share(spec),
+          .is_few_shot = is_few_shot(spec)};
 }
 
 Weights import_weights(const RunSpec& spec) {

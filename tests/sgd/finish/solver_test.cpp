@@ -95,7 +95,8 @@ class HesitantDirection final : public SearchDirection {
   Eigen::MatrixXd hessian_head(const LossPoint& point) override {
     return inner_->hessian_head(point);
   }
-  [[nodiscard]] bool predicts_minimum() const override { return false; }
+  [[nodiscard]] Eigen::VectorXd estimate_effective_shares(const LossPoint&) override { return {}; }
+  bool predicts_minimum() const override { return false; }
 
  private:
   [[nodiscard]] double factor() const { return steps_ < factors_.size() ? factors_[steps_] : 1.0; }
