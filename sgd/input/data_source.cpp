@@ -104,12 +104,18 @@ bool has_json_content(const std::string& file) {
   return text && starts_like_json_object(text->view());
 }
 
-/// Returns true if `files` hold a table. If the first is not named like a table, the largest
-/// decides, so that a stray file beside the shards is the one that an error names.
+/// Returns true if `files` hold a table. A stray file beside the shards must not decide that,
+/// because an error would then blame the shards.
 bool are_table_files(const std::vector<std::string>& files) {
-  if (has_table_ending(files.front())) return true;
+  const auto is_named_as_table = [](const std::string& file) {
+    return has_table_ending(file) || file.ends_with(".parquet");
+  };
+  const bool has_table_names =
+      2 * std::ranges::count_if(files, is_named_as_table) >= std::ssize(files);
+  if (has_table_names || is_named_as_table(files.front())) return true;
+
   const std::string& largest = *std::ranges::max_element(files, {}, regular_file_size);
-  return has_table_ending(largest) || largest.ends_with(".parquet") || has_json_content(largest);
+  return is_named_as_table(largest) || has_json_content(largest);
 }
 
 /// Detects the kind of the files at `path` from their names and first bytes. `format` is the format

@@ -137,7 +137,11 @@ class TableSource final : public Source {
   Result<void> open_reader() {
     const std::string& first = input_.files.front().path;
     const TableHints hints{options_.fitting.format, options_.fitting.csv};
-    if (is_parquet(first)) {
+    // If a stray file lies beside Parquet files, the reader of Parquet names it.
+    const auto is_named_parquet = [](const TableInput::File& file) {
+      return file.path.ends_with(".parquet");
+    };
+    if (is_parquet(first) || std::ranges::any_of(input_.files, is_named_parquet)) {
       reader_ = make_parquet_reader(input_);
     } else if (read_file_prefix(input_.name, kFrameFileMagic.size()) == kFrameFileMagic) {
       reader_ = make_frame_reader(input_.name, hints);

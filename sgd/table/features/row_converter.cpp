@@ -7,6 +7,7 @@
 #include <deque>
 #include <utility>
 
+#include "sgd/base/decimal.hpp"
 #include "sgd/base/strings.hpp"
 #include "sgd/table/features/kept_values.hpp"
 #include "sgd/table/json/json_rows.hpp"
@@ -21,6 +22,19 @@ TermWeights make_term_weights(const Recipe& recipe, const ConversionOptions& opt
   };
   if (options.is_sample || std::ranges::none_of(recipe.columns, has_words)) return {};
   return {recipe.document_frequency, recipe.document_count, recipe.hash_bits};
+}
+
+/// Returns the label in a list as pandas prints it to CSV: spam for ['spam'], 3 for [3], and an
+/// empty text for []. Returns any other `text` as it is.
+std::string_view unwrap_printed_label(std::string_view text) {
+  if (!text.starts_with('[') || !text.ends_with(']')) return text;
+  const std::string_view element = text.substr(1, text.size() - 2);
+  if (element.empty() || parse_number<double>(element)) return element;
+
+  const char quote = element.front();
+  const bool is_one_string =
+      (quote == '\'' || quote == '"') && element.find(quote, 1) == element.size() - 1;
+  return is_one_string ? trim(element.substr(1, element.size() - 2)) : text;
 }
 
 }  // namespace
@@ -235,11 +249,23 @@ class RowConverter::Conversion {
     if (values.has_lists()) values.type = ValueArray::Type::kStrings;
   }
 
+  /// Replaces the label ["spam"] by spam, and [] by a missing label, unless the model has a class
+  /// of that very name.
+  void unwrap_labels(ValueArray& labels) {
+    if (labels.type == ValueArray::Type::kStrings && !file_.is_json && !file_.is_binary) {
+      for (std::string_view& label : labels.strings) {
+        if (!label.starts_with('[') || converter_.classes_.contains(label)) continue;
+        label = unwrap_printed_label(label);
+      }
+    }
+    join_lists(labels, /*needs_single_value=*/true);
+  }
+
   /// Appends the labels of the batch to `out_`, and sets `rows_` to the records that give a row.
   void convert_labels(LabelReader& labels) {
     const std::size_t first_row = out_.rows.label.size();
     position_ = 0;
-    join_lists(batch_.columns[0], /*needs_single_value=*/true);  // ["spam"] means spam.
+    unwrap_labels(batch_.columns[0]);
     input_.select(0, batch_.columns[0], /*sample_weights=*/{});
     for (const auto* nested : {&batch_.columns[0].list_rows, &batch_.columns[0].object_rows}) {
       if (nested->empty()) continue;
@@ -309,21 +335,24 @@ class RowConverter::Conversion {
     const ColumnTraits& traits = column.traits();
     if (traits.presence == ColumnTraits::Presence::kNever) return;
 
-    const auto reject = [&](std::span<const std::uint32_t> rows, std::string_view found,
-                            std::string_view kind, std::string_view purpose) {
+    const auto reject = [&](std::span<const std::uint32_t> rows, std::string_view found) {
       if (rows.empty()) return;
       const char* const expected =
           traits.reads_lists ? "a list of numbers" : "a string, a number, a boolean";
-      const std::string advice =
-          fmt::format("; use --columns '{}={}' to {}", column.name, kind, purpose);
+      std::string advice;
+      if (column.find_hashed_role() == FeatureRole::kWord && !is_text() &&
+          values.object_rows.empty()) {
+        advice =
+            fmt::format("; to read lists, train a new model with --columns '{}=text'", column.name);
+      } else if (is_fitting()) {
+        advice = fmt::format("; use --columns '{}=ignored' to leave the column out", column.name);
+      }
       input_.fail(rows.front(),
                   fmt::format(R"(found {} in the {} column "{}"; expected {} or null{})", found,
-                              traits.name, is_text() ? "text" : column.name, expected,
-                              is_fitting() ? advice : ""));
+                              traits.name, is_text() ? "text" : column.name, expected, advice));
     };
-    reject(values.object_rows, "an object", "ignored", "leave the column out");
-    if (traits.reads_lists) return;
-    reject(values.list_rows, "a list", "text", "read its words, or 'ignored' to leave it out");
+    reject(values.object_rows, "an object");
+    if (!traits.reads_lists) reject(values.list_rows, "a list");
   }
 
   /// Attributes the features that were just added to the column or cross `term`, if requested.

@@ -97,10 +97,12 @@ enum class NumberList : std::uint8_t { kNone, kShortened, kComplete };
 /// Appends the numbers of `text` to `list`. It reads JSON's "[0.5, 1]", and NumPy's forms
 /// "[0.5 1. ]", "array([0.5, 1. ], dtype=float32)" and "[np.float32(0.5), np.float32(1.0)]".
 NumberList parse_number_list(std::string_view text, std::vector<double>& list) {
-  if (text.starts_with("array([") && text.ends_with(')')) {
+  if ((text.starts_with("array([") || text.starts_with("tensor([")) && text.ends_with(')')) {
     text.remove_prefix(text.find('['));
     text = text.substr(0, text.rfind(']') + 1);
   }
+  // The embedding of a batch of one text is a matrix with one row.
+  if (text.starts_with("[[") && text.ends_with("]]")) text = text.substr(1, text.size() - 2);
   if (!text.starts_with('[') || !text.ends_with(']')) return NumberList::kNone;
   text = text.substr(1, text.size() - 2);
 

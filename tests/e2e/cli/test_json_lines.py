@@ -4,6 +4,7 @@ import csv
 import gzip
 import io
 import json
+import math
 import random
 
 import pytest
@@ -58,9 +59,76 @@ def test_all_containers_of_the_same_lines_give_the_same_model(swarm, corpus, mod
     reordered = swarm.write("other.json", to_lines([DOCUMENTS[0], *(dict(reversed(r.items())) for r in DOCUMENTS[1:])]))
 
     other = swarm.directory / "other.model"
-    for source in [packed], [windows], [reordered], ["-", "--from", "jsonl"]:
+    renamed = [swarm.write("train.txt", "\ufeff" + text)], [swarm.write("part-0", packed.read_bytes())]
+    for source in [packed], [windows], [reordered], *renamed, ["-", "--from", "jsonl"]:
         hogwild("train", *source, "--label", "meta.topic", "--model", other, "--threads", 1, input=text)
         assert other.read_bytes() == model.read_bytes(), source
+
+
+def train_model(swarm, rows, *options):
+    path = swarm.directory / "rows.model"
+    hogwild("train", swarm.write("rows.jsonl", to_lines(rows)), *options, "--model", path, "--threads", 1)
+    return path
+
+
+@pytest.mark.parametrize(
+    "labels",
+    [['a "b", \\c', "é[]"], [3, 7], [True, False], [i / 8 for i in range(99)]],
+    ids=lambda labels: str(labels[1]),
+)
+def test_a_label_in_a_list_of_one_is_that_label(swarm, labels):
+    rows = [{"x": i % 6, "label": labels[i % len(labels)] if i % 25 else None} for i in range(200)]
+    plain = train_model(swarm, rows).read_bytes()
+    listed = [row | {"label": [] if row["label"] is None else [row["label"]]} for row in rows]
+    assert train_model(swarm, listed).read_bytes() == plain
+
+
+@pytest.mark.parametrize(
+    "to_list", [str.split, lambda text: [{"content": [text], "name": None}]], ids=["tokens", "turns"]
+)
+def test_a_declared_text_may_be_a_list(swarm, to_list):
+    options = "--label", "meta.topic", "--columns", "text=text", "--ngrams", 2
+    plain = train_model(swarm, DOCUMENTS, *options).read_bytes()
+    listed = [row | {"text": to_list(row["text"])} for row in DOCUMENTS]
+    model = train_model(swarm, listed, *options)
+    assert model.read_bytes() == plain
+
+    server = swarm.serve(model)
+    assert server.predict(listed[:9]) == server.predict(DOCUMENTS[:9])
+    assert "use --columns 'text=text'" in describe(swarm.directory / "rows.jsonl", "--label", "meta.topic")
+
+
+def test_nan_is_missing_and_infinity_matters_only_where_it_is_read(swarm):
+    def make_rows(missing, unused):
+        values = (missing if i % 5 == 0 else i % 4 / 3 for i in range(100))
+        return [{"x": x, "c": '\\" NaN', "meta": {"ratio": unused}, "label": i % 2} for i, x in enumerate(values)]
+
+    with_null, with_nan = make_rows(None, [1, 2]), make_rows(math.nan, [math.inf, -math.inf])
+    plain = train_model(swarm, with_null).read_bytes()
+    model = train_model(swarm, with_nan)
+    assert model.read_bytes() == plain
+
+    server = swarm.serve(model)
+    assert server.predict(with_nan) == server.predict(with_null)
+    assert "Infinity" in str(server.predict([{"x": math.inf}], status=400))
+    assert "-Infinity" in hogwild("predict", model, "-", input='{"x": -Infinity}', code=3).stderr
+
+
+def test_only_documentation_is_skipped_beside_the_shards(swarm, model):
+    folder = swarm.directory / "set"
+    (folder / "readme").mkdir(parents=True)
+    for name in "license.jsonl", "readme/part-1":
+        swarm.write(f"set/{name}", to_lines(DOCUMENTS))
+    for name in "README.md", "LICENSE", "readme/Readme.txt":
+        swarm.write(f"set/{name}", "# About\n")
+    for source in folder, folder / "*":
+        assert len(hogwild("predict", model, source, "--keep", "id").stdout.splitlines()) == 1 + 2 * len(DOCUMENTS)
+
+    for name in "CITATION.cff", "setup.py":
+        odd = swarm.write(f"set/{name}", "title: A set\nyear: 2026\n")
+        assert name in hogwild("predict", model, folder, "--keep", "id", code=3).stderr
+        assert name in hogwild("train", folder, "--label", "meta.topic", code=3).stderr
+        odd.unlink()
 
 
 def test_a_nested_field_gives_features_only_if_it_is_named(corpus):
@@ -120,7 +188,8 @@ def test_long_strings_are_decoded_as_python_decodes_them(model, is_ascii):
         ('{"text": "cut', "the line is not valid JSON"),
         ('{"text": "a"} {"text": "b"}', "expected one JSON object on each line"),
         ('["a"]', "expected one JSON object on each line"),
-        ('{"text": NaN}', "use null for a missing value"),
+        ('{"text": 1NaN}', "the line is not valid JSON"),
+        ('{"vector": [1, 2, -Infinity, 4]}', "a missing or infinite number"),
         ('{"text": ["a"]}', 'found a list in the text column "text"'),
         ('{"text": {"en": "a"}}', 'found an object in the text column "text"'),
         ('{"vector": [1, 2, 3]}', 'a list of length 3 in the embedding "vector"; expected a list of 4 numbers'),
@@ -128,7 +197,8 @@ def test_long_strings_are_decoded_as_python_decodes_them(model, is_ascii):
         ('{"vector": [1, 2, null, 4]}', "a missing or infinite number"),
         ('{"vector": [[1, 2], [3, 4]]}', "expected a list of 4 numbers"),
         ('{"vector": {"size": 4, "indices": [0], "values": [1.5]}}', "found an object"),
-        ('{"text": "a", "meta": {"topic": ["birds"]}}', 'the label "meta.topic" is a list'),
+        ('{"text": "a", "meta": {"topic": ["birds", "money"]}}', 'the label "meta.topic" is a list'),
+        ('{"text": "a", "meta": {"topic": [{"name": "birds"}]}}', 'the label "meta.topic" is a list'),
     ],
 )
 def test_a_bad_line_is_named_and_leaves_no_output(swarm, model, line, message):
@@ -179,7 +249,7 @@ def test_other_lists_and_sparse_vectors_are_never_read(swarm):
     assert "ignored columns: tags, tokens" in output
     assert 'column "tokens" is ignored, because its lists have different lengths' in output
     assert 'column "v" is not read' in output
-    for declaration in "v.values=embedding", "tokens=embedding", "tags=embedding", "tags=text":
+    for declaration in "v.values=embedding", "tokens=embedding", "tags=embedding":
         describe(path, "--columns", declaration, code=3)
 
 

@@ -40,3 +40,13 @@ def test_the_error_about_too_many_classes_mentions_tags(swarm):
 )
 def test_names_with_several_parts_cause_no_warning(swarm, classes):
     assert WARNING not in train_on_classes(swarm, classes)
+
+
+@pytest.mark.parametrize("classes", [["art", "law, tax"], [3, 7]], ids=["names", "numbers"])
+def test_a_printed_list_of_one_is_that_label_and_an_empty_list_is_none(swarm, classes):
+    def train(labels):
+        rows, model = [f'c{i % 5},"{label}"\n' for i, label in enumerate(labels * 9)], swarm.directory / "model"
+        hogwild("train", swarm.write("t.csv", ["x,label\n", *rows]), "--model", model, "--threads", 1)
+        return model.read_bytes()
+
+    assert train([[name] for name in classes] + [[]]) == train([*classes, ""])

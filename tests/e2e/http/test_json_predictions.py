@@ -119,7 +119,7 @@ def test_doubtful_rows_get_warnings_and_invalid_rows_get_errors(swarm, model):
         ({"instances": [row]}, "knows none of the keys .instances."),
         ([], "no rows"),
         ("", "not valid JSON"),
-        ('[{"amount": NaN}]', "use null"),
+        ('[{"amount": Infinity}]', "row 1: found .Infinity."),
         ('[{"amount": 1}]\n[{"amount": 2}]\n', "one array"),
         ("[" * 1000, "not valid JSON"),
     ]:

@@ -4,7 +4,7 @@ import pytest
 from customers import make_documents, np, pd
 from scipy import sparse
 
-from hogwild import HogwildRegressor, HogwildWarning
+from hogwild import HogwildClassifier, HogwildRegressor, HogwildWarning
 from support import hogwild
 
 pa = pytest.importorskip("pyarrow")
@@ -150,3 +150,55 @@ def test_prediction_refuses_values_that_it_would_misread(model, table, expected)
 def test_a_struct_has_no_kind():
     with pytest.raises(ValueError, match="name one of its fields, such as 'meta.lang'"):
         fit(X, column_kinds={"meta": "categorical"})
+
+
+@pytest.mark.parametrize("classes", [["no", "yes"], [3, 7]], ids=["names", "numbers"])
+def test_labels_and_texts_in_lists_mean_the_same_in_frames_and_in_parquet(tmp_path, classes):
+    plain = pd.DataFrame({"text": [f"w{i % 6} é\nw{i % 7}" for i in range(90)], "label": classes * 45})
+    listed = pd.DataFrame({"text": [[{"content": text}] for text in plain.text], "label": [[y] for y in plain.label]})
+
+    results = []
+    for frame in plain, listed:
+        texts = frame[["text"]]
+        classifier = HogwildClassifier(column_kinds={"text": "text"}, random_state=0).fit(texts, frame.label)
+        frame.to_parquet(tmp_path / "rows.parquet")
+        hogwild("train", "rows.parquet", "--columns=text=text", "--model=model", cwd=tmp_path)
+        predictions = classifier.predict_proba(texts).tolist(), classifier.score(texts, frame.label)
+        results.append([*predictions, (tmp_path / "model").read_bytes()])
+    assert results[0] == results[1]
+
+    for label, message in ([], "missing values"), (classes, "one label per row"):
+        with pytest.raises(ValueError, match=message):
+            classifier.fit(texts, pd.Series([label, *listed.label[1:]]))
+
+
+@pytest.mark.parametrize(
+    "to_text",
+    [str, repr, lambda array: str(list(array)), lambda array: str(array[None])],
+    ids=["str", "repr", "list", "batch"],
+)
+@pytest.mark.parametrize("unit", [1, 0.125])
+def test_printed_arrays_in_csv_are_embeddings(tmp_path, to_text, unit):
+    vectors = np.random.default_rng(1).integers(-99, 99, (200, 40)).astype(np.float32) * unit
+
+    def train(texts, code=0):
+        pd.DataFrame({"vector": texts, "label": vectors[:, 0] > 0}).to_csv(tmp_path / "rows.csv", index=False)
+        return hogwild("train", "rows.csv", "--model=model", "--threads=1", cwd=tmp_path, code=code)
+
+    assert "embedding columns: vector" in str(train(vectors.tolist()))
+    expected = (tmp_path / "model").read_bytes()
+    train(map(to_text, vectors))
+    assert (tmp_path / "model").read_bytes() == expected
+    assert '"..." replaces most numbers' in train(map(str, vectors.repeat(30, axis=1)), code=3).stderr
+
+
+@pytest.mark.extended
+def test_a_pruned_model_has_the_same_scores_in_python_and_in_the_program(tmp_path):
+    rows = 4000
+    matrix, labels = sparse.identity(rows, format="csr"), np.arange(rows) % 300
+    path = tmp_path / "pruned.model"
+    HogwildClassifier(alpha=1e-5).fit(matrix, labels).save(path)
+    assert path.read_bytes().startswith(b"hogwild model 9")
+
+    scores = hogwild("predict", path, "-", "--binary-scores", input=b"0 3000:1", text=False).stdout
+    assert HogwildClassifier.load(path).decision_function(matrix[2999])[0] == pytest.approx(np.frombuffer(scores))

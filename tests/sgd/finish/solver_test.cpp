@@ -95,8 +95,10 @@ class HesitantDirection final : public SearchDirection {
   Eigen::MatrixXd hessian_head(const LossPoint& point) override {
     return inner_->hessian_head(point);
   }
-  [[nodiscard]] Eigen::VectorXd estimate_effective_shares(const LossPoint&) override { return {}; }
-  bool predicts_minimum() const override { return false; }
+  Eigen::VectorXd estimate_effective_shares(const LossPoint& point) override {
+    return inner_->estimate_effective_shares(point);
+  }
+  [[nodiscard]] bool predicts_minimum() const override { return false; }
 
  private:
   [[nodiscard]] double factor() const { return steps_ < factors_.size() ? factors_[steps_] : 1.0; }
@@ -477,6 +479,28 @@ BOOST_AUTO_TEST_CASE(a_solver_resumes_from_any_request_with_at_most_ten_more_pas
                  boost::test_tools::tolerance(is_small_model(features, 1) ? 0.15 : 0.25));
     }
   }
+}
+
+BOOST_AUTO_TEST_CASE(a_solver_that_resumes_while_rows_are_phased_in_ends_at_their_minimum) {
+  const UpdateRule rule = make_rule(Loss::kLogistic, 1e-4);
+  LocalProblem local(toy_rows(200, 64, 0.1), rule);
+  const double minimum = compute_objective(local.solve_from_zero().weights, local.rows, rule);
+  local.max_passes = 0;
+  local.solve_from_zero();
+  SolverPass first = decode<SolverPass>(local.last_pass, local.problem.size).value();
+  first.state.row_factor = 1e-3;
+
+  for (std::uint64_t passes = 1; passes < 20; ++passes) {
+    local.max_passes = passes;
+    local.solve_from_zero(&first);
+    const SolverPass last = decode<SolverPass>(local.last_pass, local.problem.size).value();
+    local.max_passes = 100;
+    BOOST_TEST(compute_objective(local.solve_from_zero(&last).weights, local.rows, rule) == minimum,
+               boost::test_tools::tolerance(1e-5));
+  }
+
+  first.state.row_factor = 0.0;  // This would never grow.
+  BOOST_TEST(!is_valid(first, local.problem));
 }
 
 BOOST_AUTO_TEST_CASE(the_penalties_of_groups_survive_a_resume_from_any_request) {

@@ -1,0 +1,123 @@
+"""A few labelled texts give a good model, although their weights can separate them."""
+
+import json
+import random
+import time
+
+import pytest
+
+from support import hogwild, trained
+from support.model_file import read_model
+
+ONE_THREAD = ("--threads", 1)
+
+
+def draw_texts(rng, classes, rows_per_class, own_words=100, other_words=9000):
+    """Returns rows with seven words that tend to belong to their class, and seven that mean nothing."""
+
+    def draw_pair(label):
+        owner = label if rng.random() < 0.65 else rng.randrange(classes)
+        return f"own{owner}x{int(own_words ** rng.random())} any{int(other_words ** rng.random())}"
+
+    labels = list(range(classes)) * rows_per_class
+    return [{"text": " ".join(draw_pair(label) for _ in range(7)), "label": f"c{label}"} for label in labels]
+
+
+def draw_embeddings(rng, classes, rows_per_class):
+    labels = list(range(classes)) * rows_per_class
+    vectors = ([round(rng.gauss(0.6 * (i % classes == label), 1), 3) for i in range(150)] for label in labels)
+    return [{"vector": vector, "label": f"c{label}"} for vector, label in zip(vectors, labels)]
+
+
+def write_rows(swarm, name, rows):
+    return swarm.write(f"{name}.jsonl", (json.dumps(row) + "\n" for row in rows))
+
+
+def measure(train, test, *options):
+    return trained(train, "--test", test, *ONE_THREAD, *options)["result"]
+
+
+@pytest.mark.parametrize("draw", [draw_texts, draw_embeddings])
+def test_a_small_model_of_few_rows_is_confident_and_stays_so_in_updates(swarm, draw):
+    rng, model = random.Random(1), swarm.directory / "model"
+    train, test = write_rows(swarm, "train", draw(rng, 2, 20)), write_rows(swarm, "test", draw(rng, 2, 300))
+    best = min(measure(train, test, "--lambda", 10.0**-k)["test_loss"] for k in (2, 4, 6))
+    first = measure(train, test, "--model", model)["test_loss"]
+    assert len(read_model(model)["weights"]) < 512
+    assert first < best + 0.05
+
+    # In the end, the embeddings have more than twice as many rows as weights.
+    for rows in 5, 150, 5:
+        update, earlier = write_rows(swarm, "new", draw(rng, 2, rows)), model.rename(swarm.directory / "earlier")
+        assert measure(update, test, "--init", earlier, "--model", model)["test_loss"] < first + 0.01
+
+
+@pytest.mark.extended
+def test_many_classes_with_few_rows_survive_the_last_fit_and_an_update(swarm):
+    rng, model = random.Random(3), swarm.directory / "model"
+    train, new, test = (write_rows(swarm, str(rows), draw_texts(rng, 100, rows)) for rows in (8, 2, 20))
+    given = measure(train, test, "--lambda", 1e-6)
+    first = measure(train, test, "--model", model)
+    updated = measure(new, test, "--init", model)
+
+    assert given["test_accuracy"] - 0.01 < first["test_accuracy"] < updated["test_accuracy"]
+    assert given["test_loss"] > first["test_loss"] > updated["test_loss"]
+    assert [first["advice"], updated["advice"]] == [None, None]
+
+
+def test_the_search_of_an_svm_ends_at_the_hard_margin(swarm):
+    rng = random.Random(1)
+    train, test = (write_rows(swarm, str(rows), draw_texts(rng, 10, rows, own_words=3000)) for rows in (400, 100))
+    result = measure(train, test, "--loss", "hinge")
+    assert result["exact_passes"] <= 50
+    assert result["test_accuracy"] > measure(train, test, "--loss", "hinge", "--lambda", 1e-5)["test_accuracy"] - 0.01
+
+
+def write_crawl(swarm, name, count):
+    """Writes texts with a random time, dump and size, and with a source that has the label in half of the rows."""
+    rng, rows = random.Random(name), []
+    for label in [0, 1] * (count // 2):
+        words = [rng.randrange(2000) for _ in range(30)] + [2 * rng.randrange(100) + label for _ in range(4)]
+        row = {"text": " ".join(f"w{word}" for word in words), "label": label, "dump": f"d{rng.randrange(95)}"}
+        row |= {"created": time.strftime("%FT%TZ", time.gmtime(1.6e9 + 6e7 * rng.random())), "size": rng.random()}
+        rows.append(row | {"source": f"s{rng.choice([label, 2])}"})
+    return write_rows(swarm, name, rows)
+
+
+@pytest.mark.extended(except_for=["plain"])
+@pytest.mark.parametrize("options", [[], ["--auto-features"]], ids=["plain", "auto-features"])
+def test_useless_columns_beside_a_text_do_little_harm(swarm, options):
+    train, test = write_crawl(swarm, "train", 400), write_crawl(swarm, "test", 2000)
+
+    def measure_without(*columns):
+        return measure(train, test, *options, *(f"--columns={name}=ignored" for name in columns))["test_loss"]
+
+    text_alone = measure_without("source", "dump", "created", "size")
+    assert measure_without("source") < 1.4 * text_alone
+    assert measure_without("dump", "created", "size") < 0.7 * text_alone
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("solver", ["auto", "sgd"])
+def test_a_large_model_of_many_classes_omits_negligible_weights(swarm, solver):
+    rng = random.Random(1)
+    train, test = (write_rows(swarm, str(rows), draw_texts(rng, 300, rows, 10, 3000)) for rows in (6, 2))
+    job = ["--lambda", 1e-5, "--solver", solver, "--epochs", 3]
+    nodes = swarm.start_swarm(2, *job, data=["--train", train, "--test", test])
+    result = swarm.assert_same_result(nodes, accuracy=0.95)["result"]
+
+    model = nodes[0].out / "model.bin"
+    assert model.stat().st_size < 3 * read_model(model)["weights"]["size"]
+    report = swarm.directory / "predicted.json"
+    hogwild("predict", model, test, "--report", report)
+    assert json.loads(report.read_text())["measures"]["log_loss"] == pytest.approx(result["test_loss"], rel=1e-5)
+    assert swarm.serve(model).json("/v1/model")["digest"] == result["digest"]
+
+    new = write_rows(swarm, "new", draw_texts(rng, 300, 1, 10, 3000))
+    assert measure(new, test, "--init", model)["test_accuracy"] > result["test_accuracy"] - 0.01
+
+
+def test_a_small_model_of_many_classes_keeps_all_weights(swarm):
+    train, model = write_rows(swarm, "train", draw_texts(random.Random(1), 200, 5, 2, 9)), swarm.directory / "model"
+    hogwild("train", train, "--lambda", 1e-3, "--model", model)
+    assert all(read_model(model)["weights"])
