@@ -101,6 +101,8 @@ class Swim {
   /// defers the member's next probe. It does not clear a suspicion; only the member's refutation
   /// does. Takes O(1) time.
   void record_contact(std::uint64_t short_id, Instant now);
+  /// Probes a live member out of turn, unless a probe of that member is in progress.
+  void probe(std::uint64_t short_id, Instant now);
   /// Sets the time that round trips to a typical member spend in queues, as measured on other
   /// traffic. Probes and suspicions wait longer by a multiple of it. The probes alone cannot
   /// measure it, because they are rare and their late acks are ambiguous.

@@ -98,6 +98,7 @@ void Swim::on_ping(const Packet& packet, Endpoint from, std::uint64_t sender, In
 /// Matches an ack to the ping that caused it. That ping belongs to a name challenge, to another
 /// member's probe in which this node is a helper, or to a probe of this node.
 void Swim::on_ack(const Packet& packet, Endpoint from, std::uint64_t sender, Instant now) {
+  view_.record_ack(sender, now);
   if (challenge_ && challenge_->target == sender && challenge_->sequence == packet.sequence) {
     report_name_conflict();
   }

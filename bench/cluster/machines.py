@@ -8,6 +8,7 @@ modes    Hogwild! in async and sync mode, also with latency and with a slow coor
 wide     the shape of kddb on one machine and on eight: with and without --min-count, and Vowpal Wabbit
 scaling  the paths on 2, 4, 16 and 32 nodes, once each, beside `train` and eight nodes
 link     eight nodes on links of 1 Gbit/s, which are slowed down as much as the processors
+key      eight nodes with and without encryption. The other jobs have none
 
 A machine is a process with one worker thread, a CPU quota and a network namespace. It has the socket buffers of a user
 without root, which net.core.rmem_max limits. A cluster of another size shares the quota of eight.

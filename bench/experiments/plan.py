@@ -36,6 +36,8 @@ class Run(NamedTuple):
         The value of --min-count.
     link_gbit : int or None
         The speed of each link in Gbit/s, for a machine with a whole core. The runner multiplies it by the CPU quota.
+    has_key : bool
+        Whether the nodes encrypt their traffic, as those of a user do.
     """
 
     data: str
@@ -48,6 +50,7 @@ class Run(NamedTuple):
     nodes: int = MACHINES
     min_count: int = 1
     link_gbit: int | None = None
+    has_key: bool = False
 
     @property
     def machines(self) -> int:
@@ -104,6 +107,7 @@ EXPERIMENTS = {
     "wide": [run for pair in WIDE_RUNS.values() for run in pair],
     "scaling": SCALING_RUNS,
     "link": [run for limited in LINK_RUNS for run in (limited.baseline, limited)],
+    "key": [Run(data, has_key=has_key) for data in ("paths", "clicks", "images") for has_key in (False, True)],
 }
 
 

@@ -58,6 +58,10 @@ class Measurement:
         self.awaits_fault = bool(run.killed) or run.slowed == "coordinator"
         self.samples = []  # the time, and the last node's received bytes and CPU time on its network thread
 
+        self.key_file = self.directory / "cluster.key"
+        self.key_file.touch(mode=0o600)
+        self.key_file.write_text(harness.run([self.hogwild, "keygen"]).stdout)
+
         quotas = [run.quota_factor * options.cores] * run.machines
         if run.slowed == "member":
             quotas[-1] = self.slow_cores
@@ -81,7 +85,8 @@ class Measurement:
             output.mkdir()
             return [self.hogwild, "train", *flags, "--model", output / "model.bin", "--report", output / "report.json"]
         flags += ["--mode", self.run.mode, "--name", output.name, "--out", output, "--log-level", 2]
-        flags += ["--gossip", f"{self.hosts[index].address}:7420", "--insecure", "--expect", self.run.machines]
+        flags += ["--gossip", f"{self.hosts[index].address}:7420", "--expect", self.run.machines]
+        flags += ["--key-file", self.key_file] if self.run.has_key else ["--insecure"]
         if self.run.route == "split":
             flags += ["--split"]
         if index > 0:

@@ -12,6 +12,7 @@ whole `hogwild train`, which also infers the columns and chooses lambda. A peer'
 not the start of Python or the imports. The conversion reads with polars, and then either encodes with scikit-learn, or
 shuffles, tokenizes and writes the text format of Vowpal Wabbit or fastText. Vowpal Wabbit also runs
 pinned to one core, where its two threads can be faster.
+The fair match for its single pass is "hogwild, one pass", which has --solver sgd --epochs 1.
 
 Each peer runs once. The peers that may be the fastest, and the fastest one within 2 % of the peers' lowest test loss,
 then take turns with hogwild. The first table has the medians of all programs, and the second sums them up.
@@ -37,6 +38,7 @@ from bench.data.paths import path_files
 from bench.data.real import read_source, read_wordnet, read_wordnet_topics
 from bench.experiments.data import PATH_STRIDES, Data, count_rows, format_source, load_into_page_cache, prepare_data
 from bench.harness import (
+    Command,
     add_jobs,
     cached_file,
     find_program,
@@ -54,6 +56,7 @@ from bench.peers.default_logistic import Fit, fit_peer
 LOSS_MARGIN = 0.02
 TIME_MARGIN = 0.5  # Single runs vary, so a peer that was this much slower may yet have the lowest median.
 TEST_ONE_IN = 8
+ONE_PASS = "hogwild, one pass"
 VW_PEERS = "Vowpal Wabbit", "Vowpal Wabbit, pinned"
 SPARSE_PEERS = "scikit-learn", "LIBLINEAR", "Snap ML", *VW_PEERS
 
@@ -113,9 +116,11 @@ def prepare_files(name: str) -> Data:
     return Data(train, test, count_rows(train))
 
 
-def fit_hogwild(hogwild: Path, data: Data) -> Fit:
+def fit_hogwild(build: Command, data: Data) -> Fit:
+    """Train with `build`, which is a hogwild program and its further options."""
+    hogwild, *options = build
     with scratch_directory():
-        timing = time_command([hogwild, "train", *data.training_arguments, "--model", "model.bin"])
+        timing = time_command([hogwild, "train", *data.training_arguments, *options, "--model", "model.bin"])
         run([hogwild, "predict", "model.bin", format_source(data.test), "--report", "test.json"])
         return Fit(timing.seconds, json.loads(Path("test.json").read_text())["measures"]["log_loss"])
 
@@ -134,7 +139,7 @@ def select_peers(name: str, options: argparse.Namespace) -> list[str]:
     return [peer for peer in JOBS[name].peers if peer in (options.peer or PEERS)]
 
 
-def compare(name: str, builds: dict[str, Path], peers: list[str], peer_process: Executor, runs: int) -> Comparison:
+def compare(name: str, builds: dict[str, Command], peers: list[str], peer_process: Executor, runs: int) -> Comparison:
     """Measure the job `name` with the hogwild programs in `builds`, and with `peers`."""
     data = prepare_files(name)
     load_into_page_cache([data.train])
@@ -200,12 +205,14 @@ def main() -> None:
             parser.error(f"no selected peer runs the job {name}; choose from {', '.join(JOBS[name].peers)}")
         if "fastText" in peers[name]:
             require_tool("fasttext")
-    builds = {"hogwild": options.hogwild} | ({"baseline": options.baseline} if options.baseline else {})
+    programs = {"hogwild": options.hogwild} | ({"baseline": options.baseline} if options.baseline else {})
+    builds = {name: [program] for name, program in programs.items()}
+    builds[ONE_PASS] = [options.hogwild, "--solver=sgd", "--epochs=1"]
     # NumPy and SciPy each bring an OpenBLAS, whose idle threads would spin. Only a new process reads this variable.
     os.environ["OPENBLAS_THREAD_TIMEOUT"] = "4"
     with ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as peer_process:
         comparisons = [compare(name, builds, peers[name], peer_process, options.runs) for name in options.jobs]
     print(f"{format_details(comparisons)}\n\n{format_summary(comparisons)}\n")
-    versions = {name: run([program, "--version"]).stdout.splitlines()[0] for name, program in builds.items()}
+    versions = {name: run([program, "--version"]).stdout.splitlines()[0] for name, program in programs.items()}
     version = ", with the baseline ".join(versions.values())
     print(f"{version}; {len(os.sched_getaffinity(0))} cores; medians of {options.runs} runs.")

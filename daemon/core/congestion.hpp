@@ -40,6 +40,8 @@ class DeliveryTracker {
   /// Returns the numbers of datagrams that were sent and that arrived between the peer's first and
   /// newest delivery report since the last restart.
   [[nodiscard]] DeliveryReceipt sample() const;
+  /// Returns the peer's newest delivery report, which covers all datagrams so far.
+  [[nodiscard]] DeliveryReceipt total() const { return reported_; }
 
  private:
   [[nodiscard]] double confirm_bytes(DeliveryReceipt receipt);

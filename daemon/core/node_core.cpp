@@ -140,7 +140,7 @@ void NodeCore::on_run_datagram(Endpoint from, const DecryptedMessage& message,
 
     // A receipt says how many datagrams were sent and how many arrived. Prepare the receipt that
     // goes back to the peer, and record the peer's receipt for the datagrams of this node.
-    if (trailer.receipt.arrived > 0) peer.is_reached = true;
+    if (trailer.receipt.arrived != peer.delivery.total().arrived) peer.last_reached = now;
     peer.receipt = {.sent = trailer.sent,
                     .arrived = static_cast<std::uint32_t>(peer.datagrams_received_total)};
     const double delivered_bytes = peer.delivery.on_receipt(trailer.receipt);

@@ -141,7 +141,7 @@ struct PeerTraffic {
   Instant last_received{};
   DeliveryReceipt receipt;   ///< Reports to the peer how many of its datagrams arrived here.
   DeliveryTracker delivery;  ///< Measures how many of this node's datagrams reach the peer.
-  bool is_reached = false;   ///< True once the peer has reported that any datagram arrived.
+  Instant last_reached{};    ///< When the peer last reported that further datagrams had arrived.
 };
 
 /// Counters of a node's traffic since it started. The delta_ fields count all UDP datagrams of the

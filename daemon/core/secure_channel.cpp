@@ -1,5 +1,6 @@
 #include "daemon/core/secure_channel.hpp"
 
+#include <openssl/crypto.h>
 #include <openssl/evp.h>
 
 #include <algorithm>
@@ -83,6 +84,7 @@ void SecureChannel::set_cluster(std::string cluster) {
 
 void SecureChannel::forget_derived_keys() {
   decrypt_context_ = new_context(/*encrypts=*/false, nullptr);
+  decrypt_key_.reset();
   for (SendLane& lane : sending_) lane.context.reset();
   for (auto& [id, sender] : senders_) {
     for (ReceiveLane& lane : sender.lanes) lane.key.reset();
@@ -204,9 +206,15 @@ bool SecureChannel::decrypt_payload(const DerivedKey& key, std::uint64_t number,
   std::array<std::byte, kTagBytes> tag;
   std::ranges::copy(message.last(kTagBytes), tag.begin());
 
+  // Deltas arrive in bursts from one sender, so the context can usually keep its expanded key.
+  const bool has_key = decrypt_key_ && ::CRYPTO_memcmp(decrypt_key_->bytes.data(), key.bytes.data(),
+                                                       key.bytes.size()) == 0;
+  decrypt_key_ = key;
+
   // The final step compares the computed tag with the received tag.
   int length = 0;
-  return run_cipher(context, key.bytes.data(), number, header, body, plaintext_.data()) &&
+  return run_cipher(context, has_key ? nullptr : key.bytes.data(), number, header, body,
+                    plaintext_.data()) &&
          ::EVP_CIPHER_CTX_ctrl(context, EVP_CTRL_AEAD_SET_TAG, kTagBytes, tag.data()) == 1 &&
          ::EVP_CipherFinal_ex(context, as_uchars(tag.data()), &length) == 1;
 }

@@ -182,6 +182,7 @@ class SecureChannel {
   KeyRing keys_;
   std::array<SendLane, kLaneCount> sending_;
   CipherContext decrypt_context_;
+  std::optional<DerivedKey> decrypt_key_;  ///< The key that `decrypt_context_` has expanded.
   std::unordered_map<std::uint64_t, Sender> senders_;
   std::uint64_t decrypted_count_ = 0;
   Bytes plaintext_;

@@ -258,6 +258,20 @@ class TcpRpc::Link : public std::enable_shared_from_this<Link> {
     connection_.socket().async_wait(tcp::socket::wait_read, [self](error_code) {});
   }
 
+  /// Implements TcpRpc::test_port(). `self` keeps this link alive.
+  asio::awaitable<void> test([[maybe_unused]] std::shared_ptr<Link> self,
+                             std::function<void(bool)> callback) {
+    constexpr std::chrono::milliseconds kTimeout{2500};  // Leaves time to repeat a lost SYN.
+    if (!error_) record_error(co_await connection_.connect(std::span(&peer_, 1), kTimeout));
+    if (shared_->acceptor.is_open()) callback(!error_);
+  }
+
+  [[nodiscard]] bool has_end_at(const membership::Endpoint& address) {
+    error_code ignored;  // A socket that is not open has no address.
+    const membership::Endpoint local = to_endpoint(connection_.socket().local_endpoint(ignored));
+    return to_endpoint(peer_) == address || local.address == address.address;
+  }
+
   /// Reserves this connection for call() and returns true, if it is idle and leads to `peer`.
   bool try_reuse(const tcp::endpoint& peer) {
     if (role_ != Role::kIdle || error_ || peer != peer_) return false;
@@ -512,6 +526,19 @@ void TcpRpc::request(const membership::Endpoint& to, sgd::RpcMessage message,
   const auto limit = std::chrono::ceil<std::chrono::milliseconds>(timeout);
   asio::co_spawn(executor, link->call(link, std::move(message), limit, std::move(callback)),
                  asio::detached);
+}
+
+void TcpRpc::test_port(const membership::Endpoint& to, std::function<void(bool)> callback) {
+  const auto executor = shared_->acceptor.get_executor();
+  const auto link = std::make_shared<Link>(shared_, tcp::socket(executor),
+                                           tcp::endpoint(to_address(to), to.port));
+  asio::co_spawn(executor, link->test(link, std::move(callback)), asio::detached);
+}
+
+void TcpRpc::close_links_at(const membership::Endpoint& address) {
+  for (Link* link : shared_->links) {
+    if (link->has_end_at(address)) link->close();
+  }
 }
 
 void TcpRpc::count_other_traffic(std::size_t bytes) { shared_->other_bytes += bytes; }

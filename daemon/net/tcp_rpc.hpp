@@ -61,6 +61,12 @@ class TcpRpc {
   /// sent. REQUIRES: with a key, the head begins with an Envelope.
   void request(const membership::Endpoint& to, sgd::RpcMessage message,
                std::chrono::nanoseconds timeout, ResponseCallback callback);
+  /// Connects to `to`, and sends nothing. Tells `callback` asynchronously whether the connection
+  /// was accepted, unless close() comes first.
+  void test_port(const membership::Endpoint& to, std::function<void(bool)> callback);
+  /// Closes the connections with an end at `address`, which its node has given up: those to that
+  /// port, and all from that address of this host. TCP would take minutes to notice.
+  void close_links_at(const membership::Endpoint& address);
   /// Stops accepting connections, and closes the open ones.
   void close();
 

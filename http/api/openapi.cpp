@@ -140,6 +140,8 @@ constexpr std::pair<std::string_view, std::string_view> kFieldDescriptions[] = {
     {"waiting_for", "What the node waits for, as a sentence; null if it does not wait."},
     {"wait_reason", "The machine-readable form of waiting_for; null if the node is not waiting."},
     {"join_error", "The address and the cause of the failed join, if wait_reason is join."},
+    {"unreachable", "The members that are alive, but that this node can reach only partly."},
+    {"symptom", "How the path to a member fails: udp_blocked, tcp_closed or lossy_link."},
     {"categories", "The values of a categorical column that have weights of their own."},
     {"columns", "The columns that the model reads, which are the keys of a JSON row."},
     {"file", "The name of the model file of hogwild serve; null on a node."},

@@ -365,6 +365,9 @@ std::string format_status_summary(const NodeStatus& status, std::string_view sch
            "hogwild " + node.version});
   add_row(summary, "waiting", {format_if_known("for {}", node.waiting_for)});
   add_cluster(summary, status.cluster, status.rounds);
+  for (const PathFault& fault : status.cluster.unreachable) {
+    add_row(summary, "warning", {to_printable(fault.reason + "; " + fault.hint)});
+  }
 
   // Show the result of a run that has ended, or else the progress of the current run.
   if (status.result) {

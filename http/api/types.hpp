@@ -128,14 +128,24 @@ struct CoordinatorInfo {
 };
 BOOST_DESCRIBE_STRUCT(CoordinatorInfo, (), (id, name, term, since, reason))
 
+/// Describes a member that is alive, but only partly reachable.
+struct PathFault {
+  std::string member;   ///< The name of that member.
+  std::string symptom;  ///< "udp_blocked", "tcp_closed" or "lossy_link".
+  std::string reason;   ///< The symptom, as a clause that names the member.
+  std::string hint;     ///< The cure.
+};
+BOOST_DESCRIBE_STRUCT(PathFault, (), (member, symptom, reason, hint))
+
 /// The cluster as this node sees it: the `cluster` field of `GET /v1/status`.
 struct ClusterInfo {
   std::string name;
   std::string mode;  ///< "async", "sync" or "idle".
   MemberCounts members;
   std::optional<CoordinatorInfo> coordinator;
+  std::vector<PathFault> unreachable{};
 };
-BOOST_DESCRIBE_STRUCT(ClusterInfo, (), (name, mode, members, coordinator))
+BOOST_DESCRIBE_STRUCT(ClusterInfo, (), (name, mode, members, coordinator, unreachable))
 
 /// The settings and the size of the run: the `run` field of `GET /v1/status`. All members are unset
 /// until this node has created or joined a run.

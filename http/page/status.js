@@ -54,7 +54,7 @@ function formatHeadline({ node, training, result }) {
 }
 
 /// Returns the warnings about the node and its cluster, as sentences.
-function findProblems({ node, run, training, result }, { members, refused_by: refusals }, timeline) {
+function findProblems({ node, cluster, run, training, result }, { members, refused_by: refusals }, timeline) {
   const kMaxFailures = 3;
   const kMaxWaitingRatio = 0.2;
   const problems = [];
@@ -69,6 +69,11 @@ function findProblems({ node, run, training, result }, { members, refused_by: re
     problems.push(`${formatNames(dead.map(({ name }) => name))} stopped responding${when}. ${outlook}`);
   }
   problems.push(...gone.filter(({ failure }) => failure).slice(0, kMaxFailures).map(describeFailure));
+
+  // Members that are only partly reachable.
+  for (const { reason, hint } of cluster.unreachable.slice(0, kMaxFailures)) {
+    problems.push(`Network problem: ${reason}. To fix it, ${hint}.`);
+  }
 
   // Reasons why this node cannot join.
   if (node.join_error && refusals.length === 0) problems.push(`${node.join_error}.`);

@@ -125,6 +125,8 @@ struct Member {
   Instant since;
   /// Time of the last authenticated message from the member, or Instant{} if there was none.
   Instant last_contact;
+  /// Time of the last ack from the member, however late. It proves that UDP passes both ways.
+  Instant last_ack;
   /// Time at which this node last started to probe the member. Before the first probe, it is a
   /// pseudo-random time in the past, which shuffles the probe order.
   Instant last_probed;

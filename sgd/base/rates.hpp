@@ -66,6 +66,14 @@ class RateMeter {
     return static_cast<double>(last_total - first_total) / seconds;
   }
 
+  /// Returns true if per_second() is outdated, because no sample has come for twice the time that
+  /// it covers, and for at least two seconds.
+  [[nodiscard]] bool is_outdated(Instant now) const {
+    if (samples_.empty()) return false;
+    const auto covered = samples_.back().first - samples_.front().first;
+    return now - samples_.back().first > 2 * std::max<Instant::duration>(covered, kWindow);
+  }
+
  private:
   static constexpr std::chrono::milliseconds kSampleInterval{50};
   static constexpr double kMinSpanSeconds = 0.2;

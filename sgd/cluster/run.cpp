@@ -105,12 +105,10 @@ RunStatus Run::status(Instant now) const {
   status.is_progressing = phase() == Phase::kTraining && !status.lacks_coordinator;
   if (!status.is_progressing) return status;
 
-  status.local_rate = run_->feeder.rate();
+  status.local_rate = run_->feeder.is_stalled(now) ? 0 : run_->feeder.rate();
   status.cluster_rate = status.local_rate;
   for (const auto& [id, peer] : peers().in_run()) {
-    if (peer.heartbeat.phase == Phase::kTraining) {
-      status.cluster_rate += static_cast<double>(peer.heartbeat.running->rate);
-    }
+    status.cluster_rate += peers().find_current_rate(id, now);
   }
   status.remaining_s = estimate_remaining_sgd_s(*run_, status.elapsed_s, status.cluster_rate);
   return status;

@@ -171,6 +171,8 @@ class Run {
   /// Reports that this node is getting on with a long task, such as loading or finishing. Call it
   /// about once per second then, so that the members that wait for it do not give up.
   void note_progress(Instant now) { local_.note_progress(now); }
+  /// Sets Heartbeat::is_overloaded.
+  void set_overloaded(bool is_overloaded) { is_overloaded_ = is_overloaded; }
   /// Starts a graceful departure. This member stops training, and the run continues without it.
   /// Keep driving this object until has_left() is true and is_ending_alone() is false.
   void leave(Instant now, RunOutbox& out);
@@ -311,7 +313,7 @@ class Run {
   void on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now, RunOutbox& out);
   void on_heartbeat_in_run(PeerId from, const Heartbeat& heartbeat, Instant now, RunOutbox& out);
   [[nodiscard]] RowState row_state() const;
-  [[nodiscard]] RunningSection build_running_section() const;
+  [[nodiscard]] RunningSection build_running_section(Instant now) const;
   [[nodiscard]] EndingSection build_ending_section() const;
   [[nodiscard]] Heartbeat build_heartbeat(Instant now) const;
   void send_heartbeat_to(std::span<const PeerId> to, Instant now, RunOutbox& out);
@@ -391,6 +393,7 @@ class Run {
   bool has_overflowed_ = false;     ///< True if the workers have failed, so the model is worthless.
   std::uint64_t last_updates_ = 0;  ///< The run's updates, which changed at `last_update_at_`.
   bool is_paused_ = false;          ///< True if training waited for a reader at the last tick.
+  bool is_overloaded_ = false;
   Instant last_update_at_{};
   Instant last_tick_at_;
   Instant next_cleanup_at_;

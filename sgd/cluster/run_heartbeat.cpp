@@ -171,7 +171,7 @@ RowState Run::row_state() const {
 }
 
 /// Returns the running section of this member's heartbeat, without the version vector.
-RunningSection Run::build_running_section() const {
+RunningSection Run::build_running_section(Instant now) const {
   const Replica& replica = run_->replica();
   const auto recent_rows =
       std::span(history()).last(std::min(history().size(), kRecentRowsPerHeartbeat));
@@ -179,6 +179,7 @@ RunningSection Run::build_running_section() const {
           .has_workers = is_training(),
           .lacks_memory = run_->lacks_memory(),
           .is_slow = run_->is_slow(),
+          .is_stalled = run_->feeder.is_stalled(now),
           .awaits_download = run_->awaits_download(),
           .updates = run_->updates(),
           .last_seq = replica.last_seq(),
@@ -214,6 +215,7 @@ Heartbeat Run::build_heartbeat(Instant now) const {
                       .rows = row_state(),
                       .shard = data ? data->shard : std::nullopt,
                       .is_summing = reduce_server_.is_computing(),
+                      .is_overloaded = is_overloaded_,
                       .has_test = run_ ? run_->can_evaluate() : data && data->has_test,
                       .is_leaving = !lifecycle().is_staying()};
 
@@ -234,7 +236,7 @@ Heartbeat Run::build_heartbeat(Instant now) const {
   heartbeat.job_key = run_->job_key();
   heartbeat.has_coordinator_task =
       run_->is_evaluating() || (stop_order() && phase() != Phase::kDone);
-  heartbeat.running = build_running_section();
+  heartbeat.running = build_running_section(now);
   if (stop_order()) heartbeat.ending = build_ending_section();
   return heartbeat;
 }

@@ -177,6 +177,7 @@ http::ClusterInfo NodeBackend::cluster() const {
   cluster.name = context_.options.cluster;
   cluster.mode = name_cluster_mode(run, context_.options.mode);
   cluster.members = count_members_for_status(context_.members());
+  cluster.unreachable = services_.address_monitor.list_faults();
 
   // Every run has a coordinator, but only synchronous rounds give it a term.
   const membership::Member* member =
@@ -346,8 +347,8 @@ http::MemberStatus NodeBackend::to_member_status(const membership::Member& membe
   if (!figures.is_progressing) return row;
   if (member.is_self) {
     row.updates_per_second = figures.local_rate;
-  } else if (const sgd::RunningSection* running = run.peers().find_running(id)) {
-    row.updates_per_second = static_cast<double>(running->rate);
+  } else if (run.peers().find_running(id) != nullptr) {
+    row.updates_per_second = run.peers().find_current_rate(id, Clock::now());
   }
   return row;
 }

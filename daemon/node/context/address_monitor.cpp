@@ -3,92 +3,265 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <utility>
 
 #include "daemon/net/addresses.hpp"
 
 namespace hogwild::daemon {
 namespace {
 
+// The limits in this file are judgements. Each symptom is named within about ten seconds.
+
 constexpr std::chrono::milliseconds kAddressPollInterval{500};
-/// The time in which a path to a new member must work. It covers several heartbeats, and a member
-/// that has crashed is suspect by then.
-constexpr std::chrono::seconds kFirstHeartbeatTimeout{4};
+constexpr int kPollsPerLossPeriod = 4;
+/// The time in which a path must deliver a heartbeat. A member that has crashed is suspect by then.
+constexpr std::chrono::seconds kPathTimeout{4};
+constexpr int kMinMissedProbes = 6;
+constexpr int kMinFailedConnections = 3;
+
+constexpr const char* kAddressHint =
+    "use --advertise to give each node an address that all others can reach, and open its port "
+    "for UDP and TCP";
 
 }  // namespace
 
 void AddressMonitor::start() {
+  transport_.set_failed_request_handler([this](const Endpoint& to) {
+    for (auto& [id, path] : paths_) path.needs_connection |= path.address == to;
+  });
   context_.schedule(kAddressPollInterval, [this] { poll(); });
+}
+
+std::vector<http::PathFault> AddressMonitor::list_faults() const {
+  std::vector<http::PathFault> faults;
+  for (const auto& [id, path] : paths_) {
+    if (path.fault) faults.push_back(*path.fault);
+  }
+  std::ranges::sort(faults, {}, &http::PathFault::member);
+  return faults;
 }
 
 void AddressMonitor::poll() {
   if (context_.is_leaving) return;
   context_.schedule(kAddressPollInterval, [this] { poll(); });
-
+  const Instant now = Clock::now();
   const membership::MemberTable& members = context_.members();
-  std::erase_if(checks_, [&](const auto& entry) { return members.find(entry.first) == nullptr; });
+  std::erase_if(paths_, [&](const auto& entry) { return members.find(entry.first) == nullptr; });
+
+  // Tell the other members if the datagrams that this node has lost may be its own fault.
+  const std::uint64_t drops = transport_.data_socket().counters().receive_drops_total;
+  if (std::exchange(receive_drops_, drops) != drops) busy_until_ = now + kPathTimeout;
+  context_.run().set_overloaded(now < busy_until_);
+  if (++polls_ % kPollsPerLossPeriod == 0) measure_losses();
+  if (context_.run().is_training()) doubt_oldest_port(now);
+
+  std::vector<std::uint64_t> doubtful;
   for (const membership::Member& member : members.all()) {
-    if (!member.is_self) check_member(member, Clock::now());
+    if (member.is_self) continue;
+    Path& path = update_path(member, now);
+    if (member.is_live()) try_connection(member.short_id(), path);
+    if (needs_probe(member, path, now)) doubtful.push_back(member.short_id());
+
+    const auto before = std::exchange(path.fault, find_fault(member, path, now));
+    if (path.fault && (!before || before->symptom != path.fault->symptom)) {
+      context_.log.warning("address_unreachable",
+                           {{"reason", path.fault->reason}, {"hint", path.fault->hint}});
+    }
+  }
+
+  // A few probes at a time leave room for those of failure detection.
+  constexpr std::size_t kMaxProbesPerPoll = 2;
+  doubtful.resize(std::min(doubtful.size(), kMaxProbesPerPoll));
+  for (const std::uint64_t id : doubtful) {
+    context_.core->call_swim(now, &membership::Swim::probe, id);
   }
 
   if (const auto& rival = context_.core->address_rival(); rival && !has_reported_rival_) {
     has_reported_rival_ = true;
-    warn(fmt::format("this node and a node on {} both advertise the address {}",
-                     to_host_port(*rival).host, format_own_address()));
+    const std::string reason =
+        fmt::format("this node and a node on {} both advertise the address {}",
+                    to_host_port(*rival).host, format_own_address());
+    context_.log.warning("address_unreachable", {{"reason", reason}, {"hint", kAddressHint}});
   }
 }
 
-void AddressMonitor::check_member(const membership::Member& member, Instant now) {
-  Check& check = checks_.try_emplace(member.short_id(), Check{now}).first->second;
-  if (check.is_done || member.state == membership::MemberState::kLeft) return;
+// ── Evidence ──
 
-  const auto fault = describe_fault(member);
-  if (!fault) {
-    check.is_done = true;
-    return;
+// Returns the path to the present address of `member`, with the news about its datagrams.
+AddressMonitor::Path& AddressMonitor::update_path(const membership::Member& member, Instant now) {
+  Path& path = paths_[member.short_id()];
+  const Endpoint& address = member.profile.gossip;
+  if (path.address != address) {
+    const bool is_remote = address.address != transport_.address().address;
+    path = {.address = address, .started_at = now, .needs_connection = is_remote};
   }
 
-  // A member that has crashed is silent too. An unreachable member differs in that it keeps
-  // joining again, and refutes its accusations.
-  const auto timeout = std::max(kFirstHeartbeatTimeout, context_.options.join_warning_delay);
-  const bool is_running = member.state == membership::MemberState::kAlive ||
-                          member.last_contact > check.started_at + timeout / 2;
-  if (now - check.started_at < timeout || !is_running) return;
-
-  check.is_done = true;
-  warn(*fault);
-}
-
-// Says which direction of the path to `member` has not worked so far, or returns nullopt if both
-// have.
-std::optional<std::string> AddressMonitor::describe_fault(const membership::Member& member) const {
+  Instant reached_at = member.last_ack;
   const auto& peers = context_.core->peer_traffic();
-  const auto found = peers.find(member.short_id());
-  const PeerTraffic traffic = found == peers.end() ? PeerTraffic() : found->second;
-  const bool is_heard = traffic.datagrams_received_total > 0;
-  const bool is_reached = traffic.is_reached || member.rtt.smoothed().has_value();
-  if (is_heard && is_reached) return std::nullopt;
+  if (const auto peer = peers.find(member.short_id()); peer != peers.end()) {
+    path.heard_at = peer->second.last_received;
+    reached_at = std::max(reached_at, peer->second.last_reached);
+  }
+
+  // Only a probe from before the previous poll has had the time to be answered.
+  const Instant probed_at = std::exchange(path.probed_at, member.last_probed);
+  const bool is_unanswered = probed_at > std::max({reached_at, path.missed_at, path.started_at});
+  if (reached_at > path.reached_at) {
+    path.reached_at = reached_at;
+    path.missed_probes = 0;
+  } else if (is_unanswered && member.last_contact > probed_at) {
+    ++path.missed_probes;
+    path.missed_at = probed_at;
+  }
+  return path;
+}
+
+// Returns true if it is in doubt that UDP reaches `member`. Failure detection probes each member
+// only now and then, and even less often while its heartbeats arrive.
+bool AddressMonitor::needs_probe(const membership::Member& member, const Path& path,
+                                 Instant now) const {
+  if (!member.is_live() || path.missed_probes >= kMinMissedProbes) return false;
+
+  // Members without a run send hardly any heartbeats, and so hardly any receipts.
+  const sgd::Run& run = context_.run();
+  const bool expects_receipts = run.peers().find_running(sgd::PeerId(member.short_id())) != nullptr;
+  const auto patience =
+      std::max<Clock::duration>({kPathTimeout / 2, 3 * run.timeouts().heartbeat_interval(),
+                                 context_.options.join_warning_delay});
+  return (expects_receipts || path.missed_probes > 0) &&
+         now - std::max(path.reached_at, path.started_at) > patience;
+}
+
+// Tests the TCP port of the member `id`, if that is in doubt. Each attempt needs new proof that UDP
+// passes, so a crash or an outage fails at most one.
+void AddressMonitor::try_connection(std::uint64_t id, Path& path) {
+  if (!path.needs_connection || path.is_connecting || path.reached_at <= path.tested_at) return;
+  const bool is_reported = path.failed_connections >= kMinFailedConnections;
+  if (is_reported && Clock::now() - path.tested_at < kPathTimeout) return;
+
+  path.is_connecting = true;
+  transport_.test_port(path.address, [this, id, address = path.address](bool is_open) {
+    const auto found = paths_.find(id);
+    if (found == paths_.end() || found->second.address != address) return;
+
+    Path& tested = found->second;
+    tested.is_connecting = false;
+    tested.needs_connection = !is_open;
+    tested.tested_at = Clock::now();
+
+    // On a link that loses most packets, connections fail even if the port is open.
+    const bool may_be_lost = tested.outbound.last_loss() + tested.inbound.last_loss() > 0.5;
+    tested.failed_connections = is_open ? 0 : tested.failed_connections + (may_be_lost ? 0 : 1);
+  });
+}
+
+// SGD may go for hours without a TCP request, so the ports of other machines are tested in turn.
+void AddressMonitor::doubt_oldest_port(Instant now) {
+  Path* oldest = nullptr;
+  for (auto& [id, path] : paths_) {
+    if (path.needs_connection || path.address.address == transport_.address().address) continue;
+    if (oldest == nullptr || path.tested_at < oldest->tested_at) oldest = &path;
+  }
+  if (oldest != nullptr && now - oldest->tested_at > kPathTimeout) oldest->needs_connection = true;
+}
+
+// Ends a period in which the losses of all links are compared.
+void AddressMonitor::measure_losses() {
+  std::vector<LinkLoss*> outbound;
+  std::vector<LinkLoss*> inbound;
+  for (const auto& [id, traffic] : context_.core->peer_traffic()) {
+    const auto found = paths_.find(id);
+    const sgd::Peer* const peer = context_.run().peers().find(sgd::PeerId(id));
+    if (found == paths_.end()) continue;
+
+    // No link leads to a member on this machine, and a dead member is not listened to.
+    Path& path = found->second;
+    if (peer == nullptr || path.address.address == transport_.address().address) {
+      path.outbound = path.inbound = {};
+      continue;
+    }
+
+    path.outbound.end_period(traffic.delivery.total(), peer->heartbeat.is_overloaded);
+    path.inbound.end_period(traffic.receipt, /*was_busy=*/Clock::now() < busy_until_);
+    outbound.push_back(&path.outbound);
+    inbound.push_back(&path.inbound);
+  }
+
+  LinkLoss::compare(outbound);
+  LinkLoss::compare(inbound);
+}
+
+// ── Verdicts ──
+
+// Returns the gravest fault of the `path` to `member`, if it has any.
+std::optional<http::PathFault> AddressMonitor::find_fault(const membership::Member& member,
+                                                          const Path& path, Instant now) const {
+  // An unreachable member may be declared dead, but it keeps joining again.
+  const bool may_return =
+      member.is_lost && now - member.last_contact < membership::kMaxReconnectInterval;
+  if (!member.is_live() && !may_return) return std::nullopt;
 
   const std::string& name = member.profile.name;
-  const std::string address = to_host_port(member.profile.gossip).text();
-  if (is_heard) return fmt::format("this node cannot reach {} at its address {}", name, address);
-  if (is_reached) {
-    return fmt::format("{} cannot reach this node at its address {}", name, format_own_address());
+  if (auto reason = describe_udp_fault(member, path, now)) {
+    return http::PathFault{name, "udp_blocked", std::move(*reason), kAddressHint};
   }
-  return fmt::format("this node at {} and {} at {} cannot reach each other", format_own_address(),
-                     name, address);
+  if (!member.is_live()) return std::nullopt;
+
+  if (path.failed_connections >= kMinFailedConnections) {
+    return http::PathFault{
+        name, "tcp_closed",
+        fmt::format("{} accepts no TCP connections at {}, so other nodes must do its share of the "
+                    "reading and summing",
+                    name, to_host_port(path.address).text()),
+        fmt::format("open TCP port {} in the firewall of {}", path.address.port, name)};
+  }
+
+  const std::optional<double> loss =
+      std::max(path.outbound.excessive_loss(), path.inbound.excessive_loss());
+  if (!loss) return std::nullopt;
+  return http::PathFault{name, "lossy_link",
+                         fmt::format("the link to {} loses {:.0f}% of its datagrams, far more than "
+                                     "the others, which can slow down all nodes",
+                                     name, 100 * *loss),
+                         fmt::format("give {} a better connection, or stop that node", name)};
 }
 
-void AddressMonitor::warn(const std::string& reason) const {
-  context_.log.warning(
-      "address_unreachable",
-      {{"reason", reason},
-       {"hint",
-        "use --advertise to give each node an address that all others can reach, and open its "
-        "port for UDP and TCP"}});
+// Says in which direction datagrams fail to pass, or returns nullopt if there is no proof of that.
+std::optional<std::string> AddressMonitor::describe_udp_fault(const membership::Member& member,
+                                                              const Path& path, Instant now) const {
+  const auto timeout = std::max(kPathTimeout, context_.options.join_warning_delay);
+  bool is_heard = path.heard_at != Instant();
+  bool is_reached = path.reached_at != Instant();
+
+  if (is_heard && is_reached) {
+    // The path has worked before.
+    if (path.missed_probes < kMinMissedProbes || now - path.reached_at < timeout) {
+      return std::nullopt;
+    }
+    is_heard = now - path.heard_at < timeout / 2;
+    is_reached = false;
+  } else {
+    // New members greet each other with heartbeats at once, unless they have crashed.
+    const bool is_running = member.state == membership::MemberState::kAlive ||
+                            member.last_contact > path.started_at + timeout / 2;
+    if (now - path.started_at < timeout || !is_running) return std::nullopt;
+  }
+
+  const std::string& name = member.profile.name;
+  const std::string address = to_host_port(path.address).text();
+  if (is_heard) {
+    return fmt::format("this node cannot reach {} over UDP at its address {}", name, address);
+  }
+  if (is_reached) {
+    return fmt::format("{} cannot reach this node over UDP at its address {}", name,
+                       format_own_address());
+  }
+  return fmt::format("this node at {} and {} at {} cannot reach each other over UDP",
+                     format_own_address(), name, address);
 }
 
 std::string AddressMonitor::format_own_address() const {
-  return to_host_port(context_.members().self().profile.gossip).text();
+  return to_host_port(transport_.address()).text();
 }
 
 }  // namespace hogwild::daemon

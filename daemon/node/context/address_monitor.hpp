@@ -4,42 +4,81 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <vector>
 
+#include "daemon/core/link_loss.hpp"
 #include "daemon/node/context/node_context.hpp"
+#include "daemon/node/context/transport.hpp"
+#include "http/api/types.hpp"
 
 namespace hogwild::daemon {
 
-/// Warns if the address that this node or another member advertises does not work.
+/// Warns of members that are alive, but only partly reachable. Failure detection keeps such a
+/// member, although it can cost a run more than a dead member does.
 ///
-/// A join proves nothing about these addresses, because it uses the address of the seed. Neither
-/// does an ack, which returns to the source of its ping. But all members send each other heartbeats
-/// at their advertised addresses, and each heartbeat says how many datagrams its sender has
-/// received. So both ends of a broken path can tell which address is at fault.
+/// Silence proves nothing, because a member may have crashed, sleep or be busy. So each symptom
+/// needs one route that fails while another works:
 ///
-/// Only a path that has never worked is reported. Later faults are the task of failure detection.
+/// * UDP: neither acks nor receipts confirm this node's datagrams, but the member shows signs of
+///   life. Heartbeats carry the receipts, so both ends can often tell which address is at fault.
+/// * TCP: the member accepts no connection, but UDP passes. Its kernel would accept connections
+///   even while the process is stopped.
+/// * Loss: one link loses far more than the others, although the receiver's queue has room.
+///
 /// Thread safety: network thread only.
 class AddressMonitor {
  public:
-  explicit AddressMonitor(NodeContext& context) : context_(context) {}
+  AddressMonitor(NodeContext& context, Transport& transport)
+      : context_(context), transport_(transport) {}
 
   /// Starts to check the members periodically.
   void start();
+  /// Returns the faults that last at present, at most one for each member.
+  [[nodiscard]] std::vector<http::PathFault> list_faults() const;
 
  private:
-  /// The state of the check of one member.
-  struct Check {
+  /// The evidence about the path to one address of a member.
+  struct Path {
+    Endpoint address;
     Instant started_at;
-    bool is_done = false;  ///< True once the path has worked, or was reported.
+    // UDP.
+    Instant heard_at{};    ///< The last datagram of the run that came to this node's address.
+    Instant reached_at{};  ///< The last ack or receipt for this node's datagrams.
+    Instant probed_at{};   ///< Member::last_probed at the previous poll.
+    /// The probes since `reached_at` after which the member has shown life, and the last of them.
+    int missed_probes = 0;
+    Instant missed_at{};
+    // TCP.
+    bool needs_connection = false;  ///< True while it is in doubt that the port is open.
+    bool is_connecting = false;
+    int failed_connections = 0;  ///< In a row.
+    Instant tested_at{};         ///< The end of the last attempt.
+    // Loss.
+    LinkLoss outbound{};
+    LinkLoss inbound{};
+
+    std::optional<http::PathFault> fault{};
   };
 
   void poll();
-  void check_member(const membership::Member& member, Instant now);
-  [[nodiscard]] std::optional<std::string> describe_fault(const membership::Member& member) const;
-  void warn(const std::string& reason) const;
+  [[nodiscard]] Path& update_path(const membership::Member& member, Instant now);
+  [[nodiscard]] bool needs_probe(const membership::Member& member, const Path& path,
+                                 Instant now) const;
+  void try_connection(std::uint64_t id, Path& path);
+  void doubt_oldest_port(Instant now);
+  void measure_losses();
+  [[nodiscard]] std::optional<http::PathFault> find_fault(const membership::Member& member,
+                                                          const Path& path, Instant now) const;
+  [[nodiscard]] std::optional<std::string> describe_udp_fault(const membership::Member& member,
+                                                              const Path& path, Instant now) const;
   [[nodiscard]] std::string format_own_address() const;
 
   NodeContext& context_;
-  std::map<std::uint64_t, Check> checks_;  ///< By the short id of the member.
+  Transport& transport_;
+  std::map<std::uint64_t, Path> paths_;  ///< By the short id of the member.
+  std::uint64_t polls_ = 0;
+  std::uint64_t receive_drops_ = 0;  ///< The count of this node's socket at the previous poll.
+  Instant busy_until_{};
   bool has_reported_rival_ = false;
 };
 

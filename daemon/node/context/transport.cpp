@@ -143,30 +143,46 @@ void Transport::on_contact(const Endpoint& peer, bool is_inbound) {
   if (address) advertise(*address, has_remote_seed ? AddressSource::kSeed : AddressSource::kPeer);
 }
 
-// Only a route that differs from the guess is evidence. The member's address may itself be a wrong
-// guess that is about to change, and the default route leads to any address.
 void Transport::on_member_changed(const membership::Member& member) {
-  if (address_source_ != AddressSource::kGuess || !member.is_live()) return;
-  const auto address = choose_address_for(member.profile.gossip);
-  if (address && *address != address_) advertise(*address, AddressSource::kPeer);
+  const Endpoint& gossip = member.profile.gossip;
+  const Endpoint before =
+      std::exchange(member_addresses_.try_emplace(member.short_id(), gossip).first->second, gossip);
+  if (before != gossip && is_on_other_machine(to_address(before))) tcp_->close_links_at(before);
+  if (!member.is_live()) member_addresses_.erase(member.short_id());
+  if (address_source_ == AddressSource::kOption || follows_route_ || !member.is_live()) return;
+
+  // Only a route that differs from the guess is evidence. The member's address may itself be a
+  // wrong guess that is about to change, and the default route leads to any address.
+  if (address_source_ == AddressSource::kGuess) {
+    const auto address = choose_address_for(gossip);
+    if (address && *address != address_) advertise(*address, AddressSource::kPeer);
+  }
+  if (is_remote(gossip) && find_address_toward(gossip) == address_) cluster_network_ = gossip;
+}
+
+bool Transport::is_remote(const Endpoint& other) const {
+  return other.address != address_.address && is_on_other_machine(to_address(other));
+}
+
+// Returns this node's address on the route to `peer`, or nullopt if there is no route.
+std::optional<Endpoint> Transport::find_address_toward(const Endpoint& peer) const {
+  const auto local = local_address_toward(to_address(peer), gossip_socket_->is_v6());
+  if (!local) return std::nullopt;
+  return to_endpoint(*local, address_.port);
 }
 
 // Returns this node's address on the route to `peer`. Returns nullopt if `peer` is on this machine,
 // or if a member on another machine relies on the current address.
 std::optional<Endpoint> Transport::choose_address_for(const Endpoint& peer) const {
-  const auto is_remote = [this](const Endpoint& other) {
-    return other.address != address_.address && is_on_other_machine(to_address(other));
-  };
+  if (follows_route_) return std::nullopt;
+
   const auto relies_on_address = [&](const membership::Member& member) {
     return member.is_live() && member.last_contact != Instant() && is_remote(member.profile.gossip);
   };
   if (!is_remote(peer) || std::ranges::any_of(context_.members().all(), relies_on_address)) {
     return std::nullopt;
   }
-
-  const auto local = local_address_toward(to_address(peer), gossip_socket_->is_v6());
-  if (!local) return std::nullopt;
-  return to_endpoint(*local, address_.port);
+  return find_address_toward(peer);
 }
 
 // Announces `address`, which lies on the route to a node on another machine.
@@ -185,6 +201,39 @@ void Transport::advertise(const Endpoint& address, AddressSource source) {
   context_.core->call_swim(Clock::now(), &membership::Swim::set_profile, self);
 }
 
+// DHCP, a VPN or another Wi-Fi may take the advertised address away. From then on, the node keeps
+// following its route to the cluster, because the next address may be only a stopgap.
+void Transport::watch_own_address() {
+  context_.schedule(std::chrono::seconds(1), [this] { watch_own_address(); });
+  if (!follows_route_ && !is_on_other_machine(to_address(address_))) return;
+
+  if (cluster_network_) {
+    follows_route_ = true;
+    follow_route_to_cluster();
+  } else {
+    // No other machine knows this node, so it can start again with a guess.
+    tcp_->close_links_at(address_);
+    advertise(to_endpoint(guess_local_address(gossip_socket_->is_v6()), address_.port),
+              AddressSource::kGuess);
+  }
+}
+
+// Advertises the address on the route to the cluster, once a member has answered over that route.
+// While a VPN is down, the route leads elsewhere. If several nodes announced such addresses, they
+// would look for each other there even after the VPN had returned.
+void Transport::follow_route_to_cluster() {
+  const std::optional<Endpoint> address = find_address_toward(*cluster_network_);
+  if (std::exchange(route_address_, address) != address) route_since_ = Clock::now();
+  if (!address || *address == address_) return;
+
+  const auto has_answered = [this](const membership::Member& member) {
+    return member.last_contact > route_since_ && is_remote(member.profile.gossip);
+  };
+  if (std::ranges::none_of(context_.members().all(), has_answered)) return;
+  tcp_->close_links_at(address_);
+  advertise(*address, address_source_);
+}
+
 Bytes Transport::member_meta(const KeyRing& keys) const {
   MemberMeta meta{context_.options.http.text(), std::string(version())};
 
@@ -199,6 +248,7 @@ Bytes Transport::member_meta(const KeyRing& keys) const {
 
 void Transport::start() {
   warn_of_loopback_name();
+  if (address_source_ != AddressSource::kOption) watch_own_address();
   context_.core->set_contact_handler(
       [this](const Endpoint& peer, bool is_inbound) { on_contact(peer, is_inbound); });
 
@@ -273,6 +323,7 @@ void Transport::send(NodeOutbox& outbox) {
       if (reports_close && !head && head.error() == membership::TcpFailure::kClosed) {
         on_broken_request_(to);
       }
+      if (!head && on_failed_request_) on_failed_request_(to);
       return context_.core->on_tcp_response(token, head, Clock::now());
     };
     tcp_->request(request.to, std::move(request.message), request.timeout, on_response);

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <filesystem>
 #include <functional>
+#include <map>
 #include <optional>
 #include <stdexcept>
 
@@ -31,7 +32,7 @@ struct PortInUse : std::runtime_error {
 ///
 /// A node that listens on all interfaces must tell the other members one address. It starts with a
 /// guess, and then takes its address on the route to a node of its cluster on another machine. That
-/// address stays for as long as a member on another machine is alive.
+/// address stays for as long as a member on another machine is alive, unless this machine loses it.
 ///
 /// Thread safety: network thread only.
 class Transport {
@@ -47,12 +48,21 @@ class Transport {
   /// With `may_adopt_name`, a node without --cluster takes the cluster name of `seed`.
   void join(const Endpoint& seed, bool may_adopt_name);
   /// Corrects a guessed address if `member` is on another network. That is the only evidence for a
-  /// node that has joined through its own machine.
+  /// node that has joined through its own machine. If `member` has moved, drops its old
+  /// connections.
   void on_member_changed(const membership::Member& member);
   /// Calls `handler` with the destination of each membership request that fails without being
   /// refused or timing out, as it does at a port that speaks another protocol.
   void set_broken_request_handler(std::function<void(const Endpoint&)> handler) {
     on_broken_request_ = std::move(handler);
+  }
+  /// Calls `handler` with the destination of each TCP request that gets no response.
+  void set_failed_request_handler(std::function<void(const Endpoint&)> handler) {
+    on_failed_request_ = std::move(handler);
+  }
+  /// See TcpRpc::test_port().
+  void test_port(const Endpoint& to, std::function<void(bool)> callback) {
+    tcp_->test_port(to, std::move(callback));
   }
   /// Sends the datagrams and TCP requests in `outbox`, and logs its traces. The caller clears
   /// `outbox` afterwards.
@@ -107,6 +117,10 @@ class Transport {
   void on_contact(const Endpoint& peer, bool is_inbound);
   [[nodiscard]] std::optional<Endpoint> choose_address_for(const Endpoint& peer) const;
   void advertise(const Endpoint& address, AddressSource source);
+  void watch_own_address();
+  void follow_route_to_cluster();
+  [[nodiscard]] bool is_remote(const Endpoint& other) const;
+  [[nodiscard]] std::optional<Endpoint> find_address_toward(const Endpoint& peer) const;
   void watch_key_file();
 
   NodeContext& context_;
@@ -114,8 +128,15 @@ class Transport {
   std::optional<UdpSocket> gossip_socket_;
   std::optional<UdpSocket> data_socket_;
   std::function<void(const Endpoint&)> on_broken_request_;
+  std::function<void(const Endpoint&)> on_failed_request_;
+  std::map<std::uint64_t, Endpoint> member_addresses_;  ///< Of the live members, by short id.
   Endpoint address_;
   AddressSource address_source_ = AddressSource::kOption;
+  /// An address in the network of the cluster. A member had it before this node lost its own.
+  std::optional<Endpoint> cluster_network_;
+  bool follows_route_ = false;  ///< True once this machine has lost its address in that network.
+  std::optional<Endpoint> route_address_;  ///< This node's address on the route to that network.
+  Instant route_since_{};
   std::filesystem::file_time_type key_file_mtime_;
   TrafficTotals sent_;
   TrafficTotals received_;

@@ -36,7 +36,7 @@ struct NodeServices {
   NodeContext& context;
   Transport transport{context};
   SeedJoiner seeds{context, transport};
-  AddressMonitor address_monitor{context};
+  AddressMonitor address_monitor{context, transport};
   DataLoader loader;
   ProgressMonitor progress_monitor{context, loader};
   WaitMonitor wait_monitor{context, seeds, loader};

@@ -57,7 +57,7 @@ std::vector<NodeRate> TimelineRecorder::current_rates(Instant now) const {
   for (const auto& [id, peer] : run.peers().in_run()) {
     // A member that hangs keeps its last heartbeat until it is declared dead.
     if (peer.heartbeat.phase == sgd::Phase::kTraining && run.peers().is_fresh(peer, now)) {
-      rates.push_back({peer.name, static_cast<double>(peer.heartbeat.running->rate)});
+      rates.push_back({peer.name, run.peers().find_current_rate(id, now)});
     }
   }
   std::ranges::sort(rates, node_name_less, &NodeRate::name);

@@ -387,12 +387,16 @@ std::size_t Termination::count_vouched_members() const {
 }
 
 /// Counts each member that has entered the run as either confirmed or lost, for the report. If
-/// the result `has_reached_all`, every live member counts as confirmed.
+/// the result `has_reached_all`, a live member counts as confirmed unless it says that it is not in
+/// this run.
 Confirmation Termination::tally_confirmations(bool has_reached_all) const {
   const std::uint64_t record = run_.final_record()->id();
   Confirmation tally{.confirmed = 1, .lost = {}};  // This member.
   for (const RunMember& member : run_.attendance().others()) {
-    const bool is_vouched_for = has_reached_all && run_.peers().contains(member.id);
+    const Peer* peer = run_.peers().find(member.id);
+    const bool may_be_in_run =
+        peer != nullptr && (!peer->has_heartbeat || run_.peers().is_in_run(*peer));
+    const bool is_vouched_for = has_reached_all && may_be_in_run;
     if (member.confirmed_record == record || is_vouched_for) {
       ++tally.confirmed;
     } else {

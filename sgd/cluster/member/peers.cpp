@@ -196,6 +196,15 @@ const RunningSection* Peers::find_running(PeerId id) const {
   return &*peer->heartbeat.running;
 }
 
+double Peers::find_current_rate(PeerId id, Instant now) const {
+  const RunningSection* running = find_running(id);
+  if (running == nullptr || running->is_stalled) return 0;
+
+  const Peer& peer = live_.at(id);
+  const bool is_training = peer.heartbeat.phase == Phase::kTraining && is_fresh(peer, now);
+  return is_training ? static_cast<double>(running->rate) : 0;
+}
+
 bool Peers::is_missing_initial_member(PeerId id, const Peer& peer) const {
   return std::ranges::binary_search(initial_members_, id) &&
          !(is_in_run(peer) && peer.heartbeat.phase >= Phase::kTraining);

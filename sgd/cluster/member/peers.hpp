@@ -136,6 +136,8 @@ class Peers {
   /// Returns the running section of the newest heartbeat of `id`, or null unless it holds the state
   /// of this run.
   [[nodiscard]] const RunningSection* find_running(PeerId id) const;
+  /// Returns the updates per second of `id`, or 0 unless it is known to be training at present.
+  [[nodiscard]] double find_current_rate(PeerId id, Instant now) const;
   /// Returns true if member `id` is one of the run's initial members but has not yet reported that
   /// it holds the run's state.
   [[nodiscard]] bool is_missing_initial_member(PeerId id, const Peer& peer) const;

@@ -59,7 +59,7 @@ static void code(Codec& codec, WaitingSection& waiting) {
 static void code(Codec& codec, RunningSection& running) {
   codec.fixed(running.origin, running.applied_hash, running.digest);
   codec.flags(running.has_workers, running.lacks_memory, running.awaits_download,
-              running.rate_limit, running.is_slow);
+              running.rate_limit, running.is_slow, running.is_stalled);
   if (running.rate_limit) codec.fixed(*running.rate_limit);
   codec.counter(running.updates, running.last_seq, running.rate, running.first_epoch,
                 running.history_size);
@@ -86,7 +86,7 @@ void code(Codec& codec, Heartbeat& heartbeat) {
   codec.counter(heartbeat.number, heartbeat.sent_us, heartbeat.echo_us, heartbeat.progress);
   codec.bounded(heartbeat.phase, Phase::kDone);
   codec.bounded(heartbeat.rows, RowState::kReady);
-  codec.flags(heartbeat.is_summing);
+  codec.flags(heartbeat.is_summing, heartbeat.is_overloaded);
   codec.fixed(heartbeat.run, heartbeat.job_key, heartbeat.reading_key);
   code(codec, heartbeat.job);
   codec.flags(heartbeat.has_test, heartbeat.has_coordinator_task, heartbeat.is_leaving,

@@ -92,6 +92,7 @@ struct RunningSection {
   bool has_workers = false;   ///< True if the sender's workers run, so that more deltas may follow.
   bool lacks_memory = false;  ///< See RunContext::lacks_memory().
   bool is_slow = false;       ///< See RunContext::is_slow().
+  bool is_stalled = false;    ///< True if the sender is not training at its last `rate`.
   bool awaits_download = false;        ///< See RunContext::awaits_download().
   std::uint64_t updates = 0;           ///< The updates of all members in the sender's replica.
   std::uint64_t last_seq = 0;          ///< The sequence number of the sender's last delta.
@@ -144,7 +145,9 @@ struct Heartbeat {
   RowState rows = RowState::kNone;
   std::optional<ShardKey> shard{};  ///< The partition that only the sender can read, if any.
   bool is_summing = false;          ///< True while the sender computes its share of a reduction.
-  bool has_test = false;            ///< True if the sender has test rows to evaluate the model on.
+  /// True if the sender's receive queue has just overflowed, so losses are no fault of its link.
+  bool is_overloaded = false;
+  bool has_test = false;  ///< True if the sender has test rows to evaluate the model on.
   /// True if the sender is creating, evaluating or finishing the run, or is waiting to take over
   /// the finishing. Members behind it in the ranking then do not take over
   /// (sgd/cluster/member/coordinator.hpp).

@@ -110,6 +110,8 @@ class RowFeeder {
   [[nodiscard]] std::uint64_t published_rows() const { return published_rows_; }
   /// Returns this member's updates per second, or 0 if the rate is not known yet.
   [[nodiscard]] double rate() const { return rate_.per_second(); }
+  /// Returns true if this member has stopped publishing, so that rate() describes only the past.
+  [[nodiscard]] bool is_stalled(Instant now) const { return rate_.is_outdated(now); }
   /// Returns the first epoch in which this member owns a partition of the rows.
   [[nodiscard]] std::uint64_t first_epoch() const { return block_sampler_.first_epoch(); }
 

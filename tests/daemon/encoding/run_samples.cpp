@@ -335,7 +335,7 @@ Snapshot make_snapshot(const RunSpec& spec, const ReduceRequest& finish,
 // ---- Summaries of the data ----------------------------------------------------------------------
 
 ColumnProfile make_column_profile() {
-  ColumnProfile column{.nesting = {1, 2, {{3, 4}}, true},
+  ColumnProfile column{.nesting = {1, 2, 19, {{3, 4}}, true},
                        .rows = 5,
                        .filled_rows = 6,
                        .values = 7,
@@ -534,6 +534,7 @@ void add_heartbeats(Fingerprints& fingerprints) {
                        .rows = RowState::kReady,
                        .shard = ShardKey{8, 9},
                        .is_summing = true,
+                       .is_overloaded = true,
                        .has_test = true,
                        .is_leaving = true,
                        .running = running,

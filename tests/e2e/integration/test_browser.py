@@ -153,6 +153,14 @@ def test_a_waiting_node_shows_what_it_waits_for_and_how_to_proceed(swarm, browse
     assert_no_errors_or_external_requests(page, f"http://{node.http}/")
 
 
+def test_the_page_names_a_member_that_is_only_partly_reachable(swarm, browser):
+    node = swarm.start("node-1", *DATA, *ENDLESS)
+    swarm.start("node-2", "--join", node.gossip, "--advertise", "127.0.0.1:9")
+    page = open_tab(browser, f"http://{node.http}/")
+    page.wait_for_text("#problems", "node-2 over UDP at its address 127.0.0.1:9. To fix it, use --advertise")
+    save_screenshots(page, "unreachable")
+
+
 @pytest.mark.timing  # the node waits only three seconds for the next poll
 def test_the_page_keeps_the_result_after_its_node_has_exited(swarm, browser):
     node = swarm.start("node-1", *DATA, *ENDLESS)
