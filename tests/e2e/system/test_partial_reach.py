@@ -174,7 +174,7 @@ def test_the_status_shows_no_speed_while_nothing_is_trained(lab):
 
 def test_a_member_that_never_gets_the_run_does_not_count_as_having_the_model(swarm, lab):
     lab.run(f"up {len(HOSTS)}")
-    job = ["--train", synthetic_file(500), *SGD, "--epochs", 1, "--expect", len(HOSTS)]
+    job = ["--train", synthetic_file(500), *SGD, "--epochs", 1, "--seed", 1, "--expect", len(HOSTS)]
     nodes = [lab.start(1, *job), lab.start(2, *job)]
     hidden = lab.start(3, *job, "--advertise", "10.77.0.93")
     swarm.assert_same_result(nodes, accuracy=None)
