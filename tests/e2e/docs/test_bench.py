@@ -117,7 +117,7 @@ def test_the_overview_trains_each_program_and_divides_by_the_fastest_peer(bench,
 
     header, _, *lines = (line[2:-2].split(" | ") for line in details.splitlines())
     results = {cells[1]: dict(zip(header, cells)) for cells in lines}
-    assert list(results) == ["hogwild", "baseline", *peers]
+    assert list(results) == ["hogwild", "baseline", "hogwild, one pass", *peers]
     for result in results.values():
         assert float(result["test log loss"]) < 0.3  # guessing gives at least 0.69
     for peer in peers:
