@@ -37,6 +37,8 @@ namespace {
 constexpr std::uint32_t kMaxMeasuredFeatures = 1U << 17U;
 /// The number of values in the sample from which the distributions are taken.
 constexpr std::uint64_t kSampleValues = 2'000'000;
+/// A sampled row takes about 40 bytes beside its values, so a shorter row counts as this many.
+constexpr std::uint64_t kMinValuesPerSampledRow = 8;
 /// The number of rows from which rough medians are taken.
 constexpr std::uint64_t kPilotRows = 32;
 constexpr int kColumnResolution = 2;  ///< See SketchBuilder.
@@ -532,7 +534,7 @@ std::uint64_t choose_survey_row_count(const ColumnSummary& summary, double share
   const std::uint64_t width = summary.features.size();
   const bool is_dense = is_dense_enough(summary.nonzeros, summary.rows, width);
   const std::uint64_t values_per_row =
-      is_dense ? width : std::max<std::uint64_t>(1, summary.nonzeros / summary.rows);
+      std::max(kMinValuesPerSampledRow, is_dense ? width : summary.nonzeros / summary.rows);
 
   const auto wanted = static_cast<std::uint64_t>(share * kSampleValues) / values_per_row;
   return std::min(summary.rows, std::max(kMinSampleRows, wanted));
@@ -580,7 +582,8 @@ ColumnSummary summarize_columns(const RowSelection& rows, unsigned threads, doub
   summary.mean_weight = weights.sum / static_cast<double>(summary.rows);
   summary.mean_squared_weight = weights.squares / static_cast<double>(summary.rows);
 
-  const std::uint64_t values_per_row = std::max<std::uint64_t>(1, summary.nonzeros / summary.rows);
+  const std::uint64_t values_per_row =
+      std::max(kMinValuesPerSampledRow, summary.nonzeros / summary.rows);
   RowSampler sampler(rows, weights.positive_rows,
                      rows.is_spilled() ? kSampleValues / values_per_row : 0);
   const auto on_batch = [&](std::size_t index) {

@@ -57,6 +57,7 @@ def test_memory_does_not_grow_with_the_rows(swarm, options):
     few, many = 2 * MILLION, 8 * MILLION
     peaks = [measure_peak_bytes(swarm, "train", write_table(swarm, rows), *JOB, *options) for rows in (few, many)]
     assert (peaks[1] - peaks[0]) / (many - few) < 1
+    assert max(peaks) < LIMIT_BYTES / 2  # Without room for the page cache, the disk would thrash.
 
 
 def test_input_of_unknown_size_gives_the_same_model_as_with_enough_memory(swarm):
