@@ -107,7 +107,7 @@ EXPERIMENTS = {
     "wide": [run for pair in WIDE_RUNS.values() for run in pair],
     "scaling": SCALING_RUNS,
     "link": [run for limited in LINK_RUNS for run in (limited.baseline, limited)],
-    "key": [Run(data, has_key=has_key) for data in ("paths", "clicks", "images") for has_key in (False, True)],
+    "key": [Run(data, has_key=has_key) for data in ("paths", "clicks") for has_key in (False, True)],
 }
 
 
