@@ -187,7 +187,7 @@ void Swim::on_tcp_response(TcpToken token,
       // A push-pull without a target begins with a probe, which asks for the peer's id.
       if (pending.target == 0) {
         if (responder != 0) on_peer_identified(pending, responder);
-      } else if (has_type(TcpMessageType::kPushPullResponse)) {
+      } else if (has_type(TcpMessageType::kPushPullResponse) && message->member != 0) {
         on_push_pull_response(pending, *message, now);
       }
       break;

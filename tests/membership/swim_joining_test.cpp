@@ -105,6 +105,13 @@ BOOST_AUTO_TEST_CASE(updates_requested_in_a_push_pull_response_are_sent) {
   BOOST_CHECK(node.out.datagrams[0].to == test_profile(9).gossip);
 }
 
+BOOST_AUTO_TEST_CASE(a_push_pull_response_from_id_zero_is_ignored) {
+  OneNode node(4);
+  node.respond(node.join(9),
+               {.type = TcpMessageType::kPushPullResponse, .member = 0, .wanted = {3}});
+  BOOST_TEST(node.out.datagrams.empty());
+}
+
 BOOST_AUTO_TEST_CASE(digest_mismatch_causes_at_most_one_push_pull_per_second) {
   OneNode node(4);
   node.now += 1s;
