@@ -205,7 +205,10 @@ def test_the_page_shows_a_death_and_a_join_also_after_moving_to_the_new_node(swa
     nodes[0].signal(SIGKILL)
     nodes[2].signal(SIGKILL)
     page.wait_for_text("#origin", "node-4")
-    page.wait_for_text("#events", "node-1 died")
+    # The two deaths share one entry if they are detected within two seconds.
+    deaths = page.page.locator("#events li", has_text="died")
+    for name in ["node-1", "node-3"]:
+        deaths.filter(has_text=name).first.wait_for()
     late.signal(SIGKILL)
     page.wait_for_text("#problems", "This node has not responded since")
     save_screenshots(page, "gone")
