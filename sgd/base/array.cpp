@@ -13,19 +13,38 @@ namespace {
 constexpr std::size_t kHugePage = std::size_t{1} << 21U;
 constexpr std::size_t kCacheLine = 64;
 
+/// Returns `bytes` bytes that start at a cache line.
+///
+/// posix_memalign() looks for a gap of the size plus the alignment, but keeps only the size. So a
+/// freed array is too small for the next one of its size, and the heap can grow with each batch.
+std::shared_ptr<void> allocate_at_cache_line(std::size_t bytes) {
+  std::size_t space = bytes + kCacheLine;
+  void* memory = std::malloc(space);
+  if (memory == nullptr) throw std::bad_alloc();
+
+  const std::shared_ptr<void> owner(memory, [](void* unused) { std::free(unused); });
+  return {owner, std::align(kCacheLine, bytes, memory, space)};
+}
+
+/// Returns `bytes` bytes that start at a huge page.
+std::shared_ptr<void> allocate_at_huge_page(std::size_t bytes) {
+  void* memory = nullptr;
+  if (posix_memalign(&memory, kHugePage, bytes) != 0) throw std::bad_alloc();
+
+  // Only a hint: a kernel without huge pages rejects it, which costs nothing but speed.
+  madvise(memory, bytes / kHugePage * kHugePage, MADV_HUGEPAGE);
+  return {memory, [](void* unused) { std::free(unused); }};
+}
+
 }  // namespace
 
 std::shared_ptr<void> allocate_array(std::size_t bytes) {
-  const std::size_t alignment = bytes >= 2 * kHugePage ? kHugePage : kCacheLine;
-  if (bytes > static_cast<std::size_t>(-1) - alignment - kArrayPadding) throw std::bad_alloc();
+  if (bytes > static_cast<std::size_t>(-1) - kHugePage - kArrayPadding) throw std::bad_alloc();
 
-  void* memory = nullptr;
-  if (posix_memalign(&memory, alignment, bytes + kArrayPadding) != 0) throw std::bad_alloc();
-
-  // Only a hint: a kernel without huge pages rejects it, which costs nothing but speed.
-  if (alignment == kHugePage) madvise(memory, bytes / kHugePage * kHugePage, MADV_HUGEPAGE);
-  std::memset(static_cast<char*>(memory) + bytes, 0, kArrayPadding);
-  return {memory, [](void* unused) { std::free(unused); }};
+  const auto allocate = bytes >= 2 * kHugePage ? allocate_at_huge_page : allocate_at_cache_line;
+  std::shared_ptr<void> memory = allocate(bytes + kArrayPadding);
+  std::memset(static_cast<char*>(memory.get()) + bytes, 0, kArrayPadding);
+  return memory;
 }
 
 void request_huge_pages(std::span<const std::byte> bytes) {
