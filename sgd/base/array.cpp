@@ -7,6 +7,10 @@
 #include <cstdlib>
 #include <new>
 
+#if __has_include(<sanitizer/asan_interface.h>)
+#include <sanitizer/asan_interface.h>
+#endif
+
 namespace hogwild::sgd {
 namespace {
 
@@ -15,15 +19,23 @@ constexpr std::size_t kCacheLine = 64;
 
 /// Returns `bytes` bytes that start at a cache line.
 ///
-/// posix_memalign() looks for a gap of the size plus the alignment, but keeps only the size. So a
-/// freed array is too small for the next one of its size, and the heap can grow with each batch.
+/// posix_memalign() looks for a gap of the size plus the alignment, but keeps only the size, and
+/// glibc does not merge so small a remainder with its neighbours. So a freed array is too small for
+/// the next one of its size, and the heap can grow with each batch.
 std::shared_ptr<void> allocate_at_cache_line(std::size_t bytes) {
   std::size_t space = bytes + kCacheLine;
   void* memory = std::malloc(space);
   if (memory == nullptr) throw std::bad_alloc();
 
   const std::shared_ptr<void> owner(memory, [](void* unused) { std::free(unused); });
-  return {owner, std::align(kCacheLine, bytes, memory, space)};
+  void* const aligned = std::align(kCacheLine, bytes, memory, space);
+
+#ifdef ASAN_POISON_MEMORY_REGION
+  // AddressSanitizer must also report an access to the spare bytes on either side.
+  ASAN_POISON_MEMORY_REGION(owner.get(), bytes + kCacheLine);
+  ASAN_UNPOISON_MEMORY_REGION(aligned, bytes);
+#endif
+  return {owner, aligned};
 }
 
 /// Returns `bytes` bytes that start at a huge page.

@@ -2,9 +2,12 @@
 
 #include <boost/test/unit_test.hpp>
 #include <cstdint>
+#include <set>
 #include <vector>
 
-#include "sgd/data/dataset/row_store.hpp"
+#ifdef __SANITIZE_ADDRESS__
+#include <sanitizer/asan_interface.h>
+#endif
 
 namespace hogwild::sgd {
 namespace {
@@ -38,6 +41,33 @@ BOOST_AUTO_TEST_CASE(values_are_followed_by_zero_padding) {
     BOOST_TEST((size < 2 || array[size / 2 - 1] == 0xffffffffU), size);
   }
 }
+
+#if defined(__SANITIZE_ADDRESS__)
+BOOST_AUTO_TEST_CASE(the_sanitizer_guards_both_ends) {
+  for (const std::size_t size : {1U, 7U, 64U, 100U, 1000U, 1'000'000U, 5'000'000U}) {
+    Array<char> array(size);
+    BOOST_TEST(__asan_address_is_poisoned(array.data() - 1), size);
+    BOOST_TEST(!__asan_region_is_poisoned(array.data(), size + kArrayPadding), size);
+    BOOST_TEST(__asan_address_is_poisoned(array.data() + size + kArrayPadding), size);
+  }
+}
+#elif !defined(__SANITIZE_THREAD__)  // The sanitizers replace the allocator.
+BOOST_AUTO_TEST_CASE(batches_reuse_the_memory_of_freed_ones) {
+  constexpr std::size_t kBatches = 500;
+  for (const std::size_t size : {200'000U, 300'016U, 500'032U, 1'000'048U, 5'000'000U}) {
+    // Small allocations that outlive their batch are what fragments a heap.
+    std::vector<std::vector<char> > lasting;
+    std::set<std::uintptr_t> places;
+    Array<char> batch;
+    for (std::size_t index = 0; index < kBatches; ++index) {
+      batch = Array<char>(size);
+      for (std::size_t bytes = 8; bytes < 128; bytes += 16) lasting.emplace_back(bytes);
+      places.insert(reinterpret_cast<std::uintptr_t>(batch.data()) / size);
+    }
+    BOOST_TEST(places.size() < kBatches / 10, places.size() << " places for the size " << size);
+  }
+}
+#endif
 
 BOOST_AUTO_TEST_SUITE_END()
 
