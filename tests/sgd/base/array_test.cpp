@@ -1,5 +1,7 @@
 #include "sgd/base/array.hpp"
 
+#include <malloc.h>
+
 #include <boost/test/unit_test.hpp>
 #include <cstdint>
 #include <set>
@@ -27,6 +29,14 @@ BOOST_AUTO_TEST_CASE(moved_from_array_is_empty) {
   BOOST_TEST(first[2] == 7);
 }
 
+BOOST_AUTO_TEST_CASE(values_start_at_a_cache_line) {
+  std::vector<Array<char>> arrays;
+  for (std::size_t size = 1; size < 10'000'000; size *= 3) {
+    const auto& array = arrays.emplace_back(size);
+    BOOST_TEST(reinterpret_cast<std::uintptr_t>(array.data()) % 64 == 0U, size);
+  }
+}
+
 BOOST_AUTO_TEST_CASE(values_are_followed_by_zero_padding) {
   const auto padding_is_zero = [](const Array<std::uint32_t>& array) {
     const auto* const after = reinterpret_cast<const char*>(array.data() + array.size());
@@ -42,7 +52,7 @@ BOOST_AUTO_TEST_CASE(values_are_followed_by_zero_padding) {
   }
 }
 
-#if defined(__SANITIZE_ADDRESS__)
+#ifdef __SANITIZE_ADDRESS__
 BOOST_AUTO_TEST_CASE(the_sanitizer_guards_both_ends) {
   for (const std::size_t size : {1U, 7U, 64U, 100U, 1000U, 1'000'000U, 5'000'000U}) {
     Array<char> array(size);
@@ -51,12 +61,16 @@ BOOST_AUTO_TEST_CASE(the_sanitizer_guards_both_ends) {
     BOOST_TEST(__asan_address_is_poisoned(array.data() + size + kArrayPadding), size);
   }
 }
-#elif !defined(__SANITIZE_THREAD__)  // The sanitizers replace the allocator.
+#endif
+
 BOOST_AUTO_TEST_CASE(batches_reuse_the_memory_of_freed_ones) {
+  // A sanitizer replaces glibc's heap, and delays the reuse of memory on purpose.
+  if (::mallinfo2().arena == 0) return;
+
   constexpr std::size_t kBatches = 500;
   for (const std::size_t size : {200'000U, 300'016U, 500'032U, 1'000'048U, 5'000'000U}) {
     // Small allocations that outlive their batch are what fragments a heap.
-    std::vector<std::vector<char> > lasting;
+    std::vector<std::vector<char>> lasting;
     std::set<std::uintptr_t> places;
     Array<char> batch;
     for (std::size_t index = 0; index < kBatches; ++index) {
@@ -67,7 +81,6 @@ BOOST_AUTO_TEST_CASE(batches_reuse_the_memory_of_freed_ones) {
     BOOST_TEST(places.size() < kBatches / 10, places.size() << " places for the size " << size);
   }
 }
-#endif
 
 BOOST_AUTO_TEST_SUITE_END()
 
