@@ -57,7 +57,7 @@ def kill_first_half(directory, nodes):
     names = {f"node-{number + 1}" for number in range(nodes // 2)}
     for name in names:
         log = (directory / name / "all_logs.txt").read_text()
-        os.kill(int(re.search(r"event=started .* process=(\d+)", log).group(1)), signal.SIGKILL)
+        os.kill(int(re.search(r"event=started .* pid=(\d+)", log).group(1)), signal.SIGKILL)
     return names
 
 

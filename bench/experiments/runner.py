@@ -161,7 +161,7 @@ class Measurement:
     def measure_test_loss(self) -> float:
         model, report = self.find_output(self.survivors[0]) / "model.bin", self.directory / "test.json"
         harness.run([self.hogwild, "predict", model, format_source(self.data.test), "--report", report])
-        return round(json.loads(report.read_text())["measures"]["log_loss"], 6)
+        return round(json.loads(report.read_text())["metrics"]["log_loss"], 6)
 
 
 def measure(run: Run, store: Store, options: Namespace) -> dict:

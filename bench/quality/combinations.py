@@ -59,7 +59,7 @@ def measure_error(hogwild: Path, job: Job, files: list[Path], *penalties: str) -
 
     report = run([*command, files[-1], *init, "--test", files[-1].with_name("test.csv"), "--report=-"]).stdout
     result = json.loads(report)["result"]
-    return result["measures"][METRICS[job.loss]] if job.loss in METRICS else result["test_loss"]
+    return result["metrics"][METRICS[job.loss]] if job.loss in METRICS else result["test_loss"]
 
 
 def measure_constant(hogwild: Path, job: Job, files: list[Path]) -> float:

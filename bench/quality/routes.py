@@ -110,7 +110,7 @@ def divide_rows(rows: Rows, source: str, route: str, nodes: int) -> list[Command
 
 
 def read_loss(result: dict) -> float:
-    return result["measures"].get("rmse") or result["test_loss"]
+    return result["metrics"].get("rmse") or result["test_loss"]
 
 
 def compare_routes(name: str, options: argparse.Namespace) -> Iterator[str]:

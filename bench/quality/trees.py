@@ -50,8 +50,8 @@ def fit_hogwild(hogwild: Path, *arguments: str | Path) -> Fit:
     with tempfile.TemporaryDirectory() as directory:
         report = Path(directory, "report.json")
         usage = time_command([hogwild, "train", *arguments, "--threads=1", "--seed=1", "--report", report])
-        measures = json.loads(report.read_text())["result"]["measures"]
-    return Fit(measures.get("log_loss") or measures["rmse"], usage.cpu_seconds)
+        reported = json.loads(report.read_text())["result"]["metrics"]
+    return Fit(reported.get("log_loss") or reported["rmse"], usage.cpu_seconds)
 
 
 def list_arguments(name: str) -> list[str | Path]:

@@ -171,7 +171,7 @@ def compare_training(hogwild: Path, name: str) -> None:
     run([hogwild, "export", MODEL, exported])
     run([hogwild, "predict", exported, write_rows(test, "test.jsonl"), "--report", report])
     result = json.loads(report.read_text())
-    quality = result["measures"]["average_precision"] if task.positive else result["accuracy"]
+    quality = result["metrics"]["average_precision"] if task.positive else result["accuracy"]
     print_row("hogwild", f"{quality:.3f}", *costs, format_size(exported))
 
     for settings in tuned_fasttext.GRIDS[name].chosen:

@@ -122,7 +122,7 @@ def fit_hogwild(build: Command, data: Data) -> Fit:
     with scratch_directory():
         timing = time_command([hogwild, "train", *data.training_arguments, *options, "--model", "model.bin"])
         run([hogwild, "predict", "model.bin", format_source(data.test), "--report", "test.json"])
-        return Fit(timing.seconds, json.loads(Path("test.json").read_text())["measures"]["log_loss"])
+        return Fit(timing.seconds, json.loads(Path("test.json").read_text())["metrics"]["log_loss"])
 
 
 def find_fastest_peer(fits: dict[str, Fit]) -> str:

@@ -34,10 +34,11 @@ struct CommandError {
 CommandError to_command_error(const Options& options, const http::ClientResponse& response) {
   std::string text = options.nodes[0].text() + ": " + http::describe_error_response(response);
   if (response.status == 401) {
-    text += options.http_token_file.empty()
-                ? "; add --http-token-file FILE (event=token_made in the node's log has its path)"
-                : fmt::format("; --http-token-file {} must contain the token of the node",
-                              options.http_token_file.string());
+    text +=
+        options.http_token_file.empty()
+            ? "; add --http-token-file FILE (event=token_generated in the node's log has its path)"
+            : fmt::format("; --http-token-file {} must contain the token of the node",
+                          options.http_token_file.string());
   }
 
   const bool is_denied = response.status == 401 || response.status == 403;

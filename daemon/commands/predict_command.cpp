@@ -47,10 +47,10 @@ NodeReport make_prediction_report(const Options& options, const sgd::Predictor& 
   report.settings = boost::json::object{{"loss", sgd::to_string(model.loss)},
                                         {"threshold", http::to_json(model.threshold)}};
 
-  report.result.measures = make_metrics_report(metrics, model.ascending_labels(), classes);
-  if (!report.result.measures) return report;
+  report.result.metrics = make_metrics_report(metrics, model.ascending_labels(), classes);
+  if (!report.result.metrics) return report;
   report.result.test_accuracy = if_finite(metrics.accuracy());
-  report.result.test_rmse = report.result.measures->rmse;
+  report.result.test_rmse = report.result.metrics->rmse;
 
   // Add the most important features. Only a web page also shows charts of their effects.
   report.data = explain_model(model, {}, metrics);
@@ -84,7 +84,7 @@ std::string format_prediction_json(const Options& options, const sgd::Predictor&
                                 {"labelled_rows", labelled_rows},
                                 {"accuracy", http::to_json(report.result.test_accuracy)},
                                 {"unknown_labels", stats.unknown_labels},
-                                {"measures", http::to_json(report.result.measures)}};
+                                {"metrics", http::to_json(report.result.metrics)}};
   if (options.contributions) {
     fields["contributions"] = http::to_json(predictor.contribution_names());
   }

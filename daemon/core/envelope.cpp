@@ -33,8 +33,8 @@ WireEnvelope read_wire_envelope(std::span<const std::byte> message) {
 
 std::string_view to_string(RefusalReason refusal) {
   constexpr std::array<std::string_view, kRefusalReasonCount> kNames = {
-      "truncated", "not_ours",  "other_version", "other_cluster", "bad_channel",  "not_sealed",
-      "sealed",    "other_key", "forged",        "replayed",      "other_process"};
+      "truncated", "not_ours",  "other_version", "other_cluster", "bad_channel",  "not_encrypted",
+      "encrypted", "other_key", "forged",        "replayed",      "other_process"};
   return kNames[static_cast<std::size_t>(refusal)];
 }
 

@@ -257,8 +257,9 @@ void warn_if_not_private(const std::filesystem::path& path, Logging& log) {
   struct stat status {};
   if (path.empty() || ::stat(path.c_str(), &status) != 0) return;
   if ((status.st_mode & (S_IROTH | S_IWOTH | S_IWGRP)) == 0) return;
-  log.warning("token_file_open", {{"file", path.string()},
-                                  {"hint", "other users can read or change it; use chmod 600"}});
+  log.warning(
+      "token_file_insecure",
+      {{"file", path.string()}, {"hint", "other users can read or change it; use chmod 600"}});
 }
 
 }  // namespace hogwild::daemon

@@ -204,7 +204,7 @@ void ProgressDisplay::print_notes(bool with_previews) {
   for (const std::string& note : notes) {
     if (!options_.log) break;
     erase_line();
-    options_.log(LogLevel::kEvaluations, "raw_data", std::vector<LogField>{{"note", note}});
+    options_.log(LogLevel::kEvaluations, "data_note", std::vector<LogField>{{"note", note}});
   }
   if (options_.notes == nullptr) return;
 

@@ -97,7 +97,7 @@ class EventHandler {
                         {"id", membership::to_string(event.member.profile.id)},
                         {"incarnation", event.member.incarnation},
                         {"gossip", to_host_port(event.member.profile.gossip).text()},
-                        {"evidence", event.evidence}});
+                        {"reason", event.evidence}});
 
     services_.results.record_member_change(
         {http::format_iso_8601(wall_now()), member, std::string(name), event.evidence});
@@ -121,7 +121,7 @@ class EventHandler {
     if (refusal.is_remote) {
       const std::string reason(to_string(refusal.reason));
       const std::string meaning = describe_refusal(refusal, context_.options);
-      const LogField fields[] = {{"peer", from}, {"reason", reason}, {"means", meaning}};
+      const LogField fields[] = {{"peer", from}, {"reason", reason}, {"detail", meaning}};
       const bool is_joining = !context_.options.join.empty() && !context_.has_joined_run();
       // The progress display on this terminal already says why the join fails, so do not
       // warn twice.
@@ -364,7 +364,7 @@ class EventHandler {
 
     // The last node with the data found them invalid, so waiting is of no use.
     if (last_data_failure_ && run.options().is_trainer && !run.options().keeps_serving) {
-      context_.log.warning("data_unusable",
+      context_.log.warning("data_load_failed",
                            {{"reason", last_data_failure_->reason},
                             {"hint", "the last node with the data found this; see its log"}});
       context_.leave(kBadData, last_data_failure_->reason);
@@ -408,7 +408,7 @@ class EventHandler {
   }
 
   void handle(const sgd::notice::FellBehind& notice) {
-    context_.log.event(LogLevel::kMembership, "fell_behind", {{"asking", name_of(notice.source)}});
+    context_.log.event(LogLevel::kMembership, "fell_behind", {{"node", name_of(notice.source)}});
   }
 
   void handle(const sgd::notice::InvalidObject& notice) {
@@ -433,13 +433,13 @@ class EventHandler {
   void handle(const sgd::notice::CoordinatorChanged& notice) {
     context_.log.event(
         LogLevel::kEvaluations, "coordinator",
-        {{"name", name_of(notice.coordinator)}, {"term", notice.term}, {"why", notice.reason}});
+        {{"name", name_of(notice.coordinator)}, {"term", notice.term}, {"reason", notice.reason}});
     services_.timeline.record_event("coordinator", name_of(notice.coordinator), notice.reason);
   }
 
   void handle(const sgd::notice::CoordinatorLost& notice) {
     context_.log.event(LogLevel::kMembership, "coordinator_lost",
-                       {{"name", name_of(notice.coordinator)}, {"why", notice.reason}});
+                       {{"name", name_of(notice.coordinator)}, {"reason", notice.reason}});
   }
 
   /// Logs the last point of the history, unless it has been logged already.

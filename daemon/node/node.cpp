@@ -126,7 +126,7 @@ void Node::init_name_and_directories() {
   }
   if (options.writes_results()) {  // Any other node locks --out only if it has to write.
     if (const auto locked = services_.results.lock_directory(); !locked) {
-      context_.log.warning("out_unusable",
+      context_.log.warning("output_dir_failed",
                            {{"reason", locked.error()}, {"hint", "give this node another --out"}});
       throw std::runtime_error("--out " + locked.error());
     }
@@ -219,18 +219,18 @@ void Node::log_start() {
        {"http", context_.options.http_url()},
        {"cluster", context_.options.cluster},
        {"version", version()},
-       {"process", ::getpid()},
-       {"sealed_with", context_.core->channel().is_encrypted()
-                           ? format_key_id(context_.core->channel().keys().front().id)
-                           : "nothing"},
-       {"join_with",
+       {"pid", ::getpid()},
+       {"key_id", context_.core->channel().is_encrypted()
+                      ? format_key_id(context_.core->channel().keys().front().id)
+                      : "nothing"},
+       {"join_command",
         "hogwild " + format_join_arguments(context_.options, to_host_port(self.gossip).text())}});
 
   if (!backend_->generated_token_file().empty()) {
-    context_.log.event(LogLevel::kEvaluations, "token_made",
+    context_.log.event(LogLevel::kEvaluations, "token_generated",
                        {{"file", backend_->generated_token_file().string()}});
   } else if (context_.options.http_token_file.empty()) {
-    context_.log.warning("changes_refused",
+    context_.log.warning("http_read_only",
                          {{"reason", "no private directory for a token"},
                           {"hint", "use --http-token-file FILE to allow stop and leave"}});
   }
@@ -324,8 +324,8 @@ void Node::drain_outbox() {
 // ── Signals and shutdown ──
 
 void Node::reload_files() {
-  context_.log.warn_if_failed("log_file_kept", context_.log.reopen());
-  context_.log.warn_if_failed("certificate_kept", backend_->server().load_certificate());
+  context_.log.warn_if_failed("log_reopen_failed", context_.log.reopen());
+  context_.log.warn_if_failed("certificate_reload_failed", backend_->server().load_certificate());
   services_.transport.reload_keys();
 }
 

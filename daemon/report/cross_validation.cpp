@@ -68,7 +68,7 @@ void summarize_regression_folds(std::span<const sgd::EvaluationReport> folds, sg
   sgd::Moments targets;
   for (const Report& fold : folds) {
     const sgd::RegressionScores& scores = fold.metrics.regression;
-    targets.add_group(scores.mean_target, scores.mean_rmse, fold.metrics.weight);
+    targets.add_group(scores.mean_target, scores.null_rmse, fold.metrics.weight);
   }
 
   report.rmse = summarize_metric(folds, &Report::test_rmse, /*power=*/2);

@@ -25,8 +25,8 @@ std::string name_outcome_for_title(const NodeReport& report) {
 std::string format_title(const NodeReport& report) {
   const http::ResultInfo& result = report.result;
   const std::string outcome = name_outcome_for_title(report);
-  if (result.measures && result.measures->deviance) {
-    return outcome + ": deviance " + http::to_display(*result.measures->deviance);
+  if (result.metrics && result.metrics->deviance) {
+    return outcome + ": deviance " + http::to_display(*result.metrics->deviance);
   }
   if (result.test_rmse) return outcome + ": RMSE " + http::to_display(result.test_rmse);
   if (!result.test_accuracy) return outcome;

@@ -70,11 +70,11 @@ std::vector<http::CalibrationReport> list_calibration(std::span<const sgd::Proba
   return points;
 }
 
-void add_regression_measures(const sgd::RegressionScores& scores, http::MetricsReport& report) {
+void add_regression_metrics(const sgd::RegressionScores& scores, http::MetricsReport& report) {
   report.rmse = scores.rmse;
   report.mae = scores.mae;
   report.r2 = scores.r2;
-  report.mean_rmse = scores.mean_rmse;
+  report.null_rmse = scores.null_rmse;
   if (scores.deviance) {
     report.deviance = scores.deviance->model;
     report.null_deviance = scores.deviance->baseline;
@@ -98,7 +98,7 @@ std::vector<http::LabelReport> list_label_reports(const sgd::Metrics& metrics,
 }
 
 /// Adds the metrics of the positive one of two classes. REQUIRES: report.labels is set.
-void add_binary_measures(const sgd::Metrics& metrics, http::MetricsReport& report) {
+void add_binary_metrics(const sgd::Metrics& metrics, http::MetricsReport& report) {
   const http::LabelReport& positive = (*report.labels)[metrics.positive];
   report.positive = positive.label;
   report.precision = positive.precision;
@@ -125,7 +125,7 @@ std::optional<http::MetricsReport> make_metrics_report(const sgd::Metrics& metri
   report.rows = metrics.rows;
   report.weight = metrics.weight;
   if (metrics.is_regression()) {
-    add_regression_measures(metrics.regression, report);
+    add_regression_metrics(metrics.regression, report);
     return report;
   }
 
@@ -139,7 +139,7 @@ std::optional<http::MetricsReport> make_metrics_report(const sgd::Metrics& metri
   }
   if (metrics.is_binary()) {
     report.positive_class = sgd::format_label(labels[metrics.positive], names);
-    add_binary_measures(metrics, report);
+    add_binary_metrics(metrics, report);
   }
 
   report.log_loss = metrics.log_loss;

@@ -94,8 +94,8 @@ http::ResultInfo to_reported_result(const sgd::RunSpec& spec, std::uint64_t upda
     result.micro_f1 = test.rows > 0 ? test.micro_f1() : sgd::kUnknown;
     result.macro_f1 = test.rows > 0 ? test.macro_f1() : sgd::kUnknown;
   }
-  result.measures = make_metrics_report(evaluation.metrics, spec.constants.labels.labels,
-                                        sgd::list_class_names(spec.recipe));
+  result.metrics = make_metrics_report(evaluation.metrics, spec.constants.labels.labels,
+                                       sgd::list_class_names(spec.recipe));
   add_update_test(evaluation.update_test, result);
 
   result.objective = if_finite(evaluation.objective);
@@ -182,7 +182,7 @@ void NodeReport::add_node(ReportedNode member) {
 void NodeReport::remove_user_data() {
   data.reset();
   train = nullptr;
-  if (result.measures) result.measures->positive_class.reset();
+  if (result.metrics) result.metrics->positive_class.reset();
 }
 
 std::optional<std::string> find_link(const std::optional<ReportedLinks>& links,

@@ -62,10 +62,10 @@ struct MemberChange {
   std::string time;                  ///< The wall-clock time, in RFC 3339 format.
   std::string name;                  ///< The name of the member.
   std::string event;                 ///< The name of the log event, such as "member_failed".
-  std::string evidence;              ///< A human-readable reason for the change.
+  std::string reason;                ///< A human-readable reason for the change.
   double t_seconds = sgd::kUnknown;  ///< Seconds since the run started; NaN before the run.
 };
-BOOST_DESCRIBE_STRUCT(MemberChange, (), (time, name, event, evidence, t_seconds))
+BOOST_DESCRIBE_STRUCT(MemberChange, (), (time, name, event, reason, t_seconds))
 
 /// Identifies a run and describes its data. This is the `run` object of report.json.
 struct ReportedRun {
@@ -160,7 +160,7 @@ struct NodeReport {
   [[nodiscard]] bool is_regression() const { return http::is_regression_task(task); }
   /// Returns true if the run had test data.
   [[nodiscard]] bool has_test_data() const {
-    return (run && run->test_fingerprint) || result.measures ||
+    return (run && run->test_fingerprint) || result.metrics ||
            (http::get_member(settings, "holdout").is_number() && setting("holdout") != "0");
   }
 };

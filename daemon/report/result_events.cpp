@@ -56,8 +56,8 @@ void log_result(NodeReport report, std::string_view directory, const EventSink& 
   if (!directory.empty()) fields["files"] = directory;
 
   log_scalars(LogLevel::kMinimal, "result", result, sink);
-  if (report.result.measures) {
-    log_scalars(LogLevel::kMinimal, "result_metrics", fields["measures"], sink);
+  if (report.result.metrics) {
+    log_scalars(LogLevel::kMinimal, "result_metrics", fields["metrics"], sink);
   }
 }
 
@@ -90,7 +90,7 @@ void log_upload_failure(const NodeOptions& options, const http::UploadOutcome& o
   const LogField fields[] = {{"to", options.upload},
                              {"reason", outcome.first_error},
                              {"files", options.out.native()},
-                             {"again", retry_command}};
+                             {"retry_command", retry_command}};
   sink(LogLevel::kMinimal, "upload_failed", fields);
 }
 

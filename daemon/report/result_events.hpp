@@ -19,7 +19,7 @@ void log_last_evaluation(const sgd::RunSpec& spec, std::span<const sgd::HistoryP
                          const EventSink& sink);
 
 /// Logs the events `result` and `result_metrics`, which have the known scalar fields of
-/// report.result and of its measures. `directory` has the files of a node.
+/// report.result and of its metrics. `directory` has the files of a node.
 void log_result(NodeReport report, std::string_view directory, const EventSink& sink);
 
 /// Returns the command with which the user can upload the files in --out later.

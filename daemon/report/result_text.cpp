@@ -50,54 +50,53 @@ std::string join_to_fit(std::span<const std::string> names, std::size_t columns)
 // ── The rows of the summary ──
 
 /// Adds the main test metric to `summary`, beside that of a constant prediction: the deviance for
-/// counts, the RMSE for other numbers, or the accuracy. REQUIRES: the result has measures.
+/// counts, the RMSE for other numbers, or the accuracy. REQUIRES: the result has metrics.
 void add_test_metrics(const NodeReport& report, http::Summary& summary) {
-  const http::MetricsReport& measures = *report.result.measures;
-  const bool is_weighted = measures.weight != static_cast<double>(measures.rows);
+  const http::MetricsReport& metrics = *report.result.metrics;
+  const bool is_weighted = metrics.weight != static_cast<double>(metrics.rows);
   const std::string rows =
-      format_count(measures.rows, is_weighted ? "weighted test row" : "test row");
+      format_count(metrics.rows, is_weighted ? "weighted test row" : "test row");
 
-  if (measures.deviance) {
+  if (metrics.deviance) {
     summary.push_back(
         {"deviance",
-         fmt::format("{} on {} (always the mean: {}); RMSE {}", format_rounded(measures.deviance),
-                     rows, format_rounded(measures.null_deviance), format_rounded(measures.rmse))});
+         fmt::format("{} on {} (always the mean: {}); RMSE {}", format_rounded(metrics.deviance),
+                     rows, format_rounded(metrics.null_deviance), format_rounded(metrics.rmse))});
     return;
   }
-  if (measures.rmse) {
+  if (metrics.rmse) {
     summary.push_back(
         {"RMSE",
-         fmt::format("{} on {} (always the mean: {}); R2 {}", format_rounded(measures.rmse), rows,
-                     format_rounded(measures.mean_rmse), format_fixed(measures.r2, 4))});
+         fmt::format("{} on {} (always the mean: {}); R2 {}", format_rounded(metrics.rmse), rows,
+                     format_rounded(metrics.null_rmse), format_fixed(metrics.r2, 4))});
     return;
   }
 
   // A multilabel model has no largest class to compare with, and shows its F1 scores instead.
   std::string text = fmt::format("{} on {}", format_percent(report.result.test_accuracy), rows);
-  if (measures.majority_accuracy) {
-    text += fmt::format(" (always \"{}\": {})", name_class(report, measures.majority.value_or(0)),
-                        format_percent(measures.majority_accuracy));
+  if (metrics.majority_accuracy) {
+    text += fmt::format(" (always \"{}\": {})", name_class(report, metrics.majority.value_or(0)),
+                        format_percent(metrics.majority_accuracy));
   } else {
-    text += fmt::format("; micro-F1 {}, macro-F1 {}", format_fixed(measures.micro_f1, 4),
-                        format_fixed(measures.macro_f1, 4));
+    text += fmt::format("; micro-F1 {}, macro-F1 {}", format_fixed(metrics.micro_f1, 4),
+                        format_fixed(metrics.macro_f1, 4));
   }
   summary.push_back({"accuracy", text});
 
-  const bool has_log_loss = measures.log_loss >= 0.0;  // False if it is unset or NaN.
+  const bool has_log_loss = metrics.log_loss >= 0.0;  // False if it is unset or NaN.
   if (has_log_loss) {
     summary.push_back(
-        {"log loss", fmt::format("{} (best constant: {})", format_fixed(measures.log_loss, 4),
-                                 format_fixed(measures.null_log_loss, 4))});
+        {"log loss", fmt::format("{} (best constant: {})", format_fixed(metrics.log_loss, 4),
+                                 format_fixed(metrics.null_log_loss, 4))});
   }
 
   // With two classes, the positive class gets a row of its own.
-  if (!measures.positive) return;
+  if (!metrics.positive) return;
   summary.push_back(
-      {'"' + name_class(report, *measures.positive) + '"',
+      {'"' + name_class(report, *metrics.positive) + '"',
        fmt::format("precision {}, recall {}, average precision {}; ROC AUC {}",
-                   format_fixed(measures.precision, 3), format_fixed(measures.recall, 3),
-                   format_fixed(measures.average_precision, 3),
-                   format_fixed(measures.roc_auc, 3))});
+                   format_fixed(metrics.precision, 3), format_fixed(metrics.recall, 3),
+                   format_fixed(metrics.average_precision, 3), format_fixed(metrics.roc_auc, 3))});
 }
 
 /// Compares the --init model with the best constant, in the figures that `predict` prints.
@@ -161,7 +160,7 @@ void add_fold_metrics(const CrossValidationReport& folds, http::Summary& summary
 void add_quality(const NodeReport& report, http::Summary& summary) {
   const std::string metric(report.link == "log" ? "deviance"
                                                 : http::primary_metric_name(report.task));
-  if (report.result.measures) add_test_metrics(report, summary);
+  if (report.result.metrics) add_test_metrics(report, summary);
 
   const auto folds =
       http::from_json<CrossValidationReport>(http::get_member(report.train, "cross_validation"));
@@ -266,33 +265,33 @@ void add_problems(const NodeReport& report, http::Summary& summary) {
 // ── Details ──
 
 /// Formats the results by class and the confusion matrix, unless they would not fit on a screen.
-std::string format_class_tables(const NodeReport& report, const http::MetricsReport& measures) {
+std::string format_class_tables(const NodeReport& report, const http::MetricsReport& metrics) {
   constexpr std::size_t kMaxClasses = 12;
-  if (!measures.labels || measures.labels->size() > kMaxClasses) return {};
+  if (!metrics.labels || metrics.labels->size() > kMaxClasses) return {};
 
   std::vector<std::string> names;
   std::size_t width = std::string_view("true/pred").size();
-  for (const http::LabelReport& label : *measures.labels) {
+  for (const http::LabelReport& label : *metrics.labels) {
     names.push_back(name_class(report, label.label));
     width = std::max(width, names.back().size());
   }
 
   constexpr std::string_view kLine = "{:>{}} {:>10} {:>10} {:>9} {:>9} {:>9}\n";
-  const bool is_multilabel = !measures.majority_accuracy;
+  const bool is_multilabel = !metrics.majority_accuracy;
   std::string text = fmt::format(kLine, is_multilabel ? "label" : "class", width, "rows",
                                  "predicted", "precision", "recall", "F1");
-  for (const http::LabelReport& label : *measures.labels) {
+  for (const http::LabelReport& label : *metrics.labels) {
     text += fmt::format(kLine, name_class(report, label.label), width, to_display(label.rows),
                         to_display(label.predicted), format_fixed(label.precision, 4),
                         format_fixed(label.recall, 4), format_fixed(label.f1, 4));
   }
 
   // The confusion matrix has a line for each true class, and a column for each predicted class.
-  if (!measures.confusion || measures.confusion->size() != names.size()) return text;
+  if (!metrics.confusion || metrics.confusion->size() != names.size()) return text;
   text += fmt::format("{0:>{1}} {2:>{1}}\n", "true/pred", width, fmt::join(names, " "));
   for (std::size_t i = 0; i < names.size(); ++i) {
     text += fmt::format("{:>{}}", names[i], width);
-    for (const auto count : (*measures.confusion)[i]) {
+    for (const auto count : (*metrics.confusion)[i]) {
       text += fmt::format(" {:>{}}", to_display(count), width);
     }
     text += '\n';
@@ -300,16 +299,16 @@ std::string format_class_tables(const NodeReport& report, const http::MetricsRep
   return text;
 }
 
-std::string format_other_metrics(const http::MetricsReport& measures) {
-  if (measures.rmse) return fmt::format("MAE {}\n", format_rounded(measures.mae));
-  if (measures.balanced_accuracy) {
+std::string format_other_metrics(const http::MetricsReport& metrics) {
+  if (metrics.rmse) return fmt::format("MAE {}\n", format_rounded(metrics.mae));
+  if (metrics.balanced_accuracy) {
     return fmt::format("balanced accuracy {}, macro-F1 {}\n",
-                       format_percent(measures.balanced_accuracy),
-                       format_fixed(measures.macro_f1, 4));
+                       format_percent(metrics.balanced_accuracy),
+                       format_fixed(metrics.macro_f1, 4));
   }
   return fmt::format("macro precision {}, macro recall {}\n",
-                     format_fixed(measures.macro_precision, 4),
-                     format_fixed(measures.macro_recall, 4));
+                     format_fixed(metrics.macro_precision, 4),
+                     format_fixed(metrics.macro_recall, 4));
 }
 
 /// Formats a row of a summary, with its label in a column of its own.
@@ -371,8 +370,8 @@ std::string format_details(const NodeReport& report) {
                         to_display(result.nonzero_weights));
   }
 
-  if (result.measures) {
-    text += format_class_tables(report, *result.measures) + format_other_metrics(*result.measures);
+  if (result.metrics) {
+    text += format_class_tables(report, *result.metrics) + format_other_metrics(*result.metrics);
   }
 
   if (!report.data) return text;

@@ -32,7 +32,7 @@ std::optional<std::string> describe_absent_shards(const sgd::FinalRecord& record
   return fmt::format(
       "{} of the {} training rows are missing, because the {} of {} did not return; the run ended "
       "early",
-      record.missing_rows(), rows, names.size() == 1 ? "shard" : "shards", fmt::join(names, ", "));
+      record.rows_missing(), rows, names.size() == 1 ? "shard" : "shards", fmt::join(names, ", "));
 }
 
 /// Returns the contribution of each private shard (--shard) to the run that `record` ends.
@@ -60,7 +60,7 @@ void add_cluster_result(const sgd::Run& run, http::ResultInfo& result) {
       result.advice = warning;
     }
     result.stop_reason = record->stop.text();
-    result.missing_rows = record->missing_rows();
+    result.rows_missing = record->rows_missing();
     result.shards = list_shards(*record);
   }
 

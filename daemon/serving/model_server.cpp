@@ -112,7 +112,7 @@ int ModelServer::run() {
               {"digest", *model_.summary.digest},
               {"http", options_.http_url()},
               {"version", version()},
-              {"process", ::getpid()}});
+              {"pid", ::getpid()}});
   warn_of_shifted_probabilities();
 
   wait_for_signal();
@@ -198,8 +198,8 @@ void ModelServer::shut_down(int signal) {
 }
 
 void ModelServer::reload_files() {
-  log_.warn_if_failed("log_file_kept", log_.reopen());
-  log_.warn_if_failed("certificate_kept", server_.load_certificate());
+  log_.warn_if_failed("log_reopen_failed", log_.reopen());
+  log_.warn_if_failed("certificate_reload_failed", server_.load_certificate());
   start_model_reload();
 }
 
@@ -230,7 +230,7 @@ void ModelServer::finish_model_reload(sgd::Result<LoadedModel> loaded) {
     ++failed_reloads_total_;
     // The reason may quote the file, which clients may not read.
     model_.summary.reload_error = "the file could not be loaded; the server's log has the reason";
-    log_.warning("model_kept",
+    log_.warning("model_reload_failed",
                  {{"digest", *model_.summary.digest}, {"reason", loaded.error().message()}});
   }
 

@@ -47,8 +47,8 @@ struct MetricsReport {
 
   std::uint64_t rows = 0;  ///< The number of evaluated rows whose sample weight is not 0.
   double weight = 0;       ///< Their total sample weight. All other row counts are weighted.
-  /// Present only for a regression. `mean_rmse` is the RMSE of always predicting the mean.
-  Metric rmse, mae, r2, mean_rmse;
+  /// Present only for a regression. `null_rmse` is the RMSE of always predicting the mean.
+  Metric rmse, mae, r2, null_rmse;
   /// Present only under the log link. `null_deviance` is that of always predicting the mean rate.
   Metric deviance, null_deviance;
   /// Present with one class per row. `majority_accuracy` is the share of the largest class,
@@ -66,7 +66,7 @@ struct MetricsReport {
   Omissible<std::vector<std::vector<double>>> confusion;
 };
 BOOST_DESCRIBE_STRUCT(MetricsReport, (),
-                      (rows, weight, rmse, mae, r2, mean_rmse, deviance, null_deviance, majority,
+                      (rows, weight, rmse, mae, r2, null_rmse, deviance, null_deviance, majority,
                        majority_accuracy, balanced_accuracy, positive, positive_class, precision,
                        recall, f1, roc_auc, average_precision, thresholds, calibration, log_loss,
                        null_log_loss, macro_precision, macro_recall, macro_f1, micro_f1, labels,
@@ -104,8 +104,8 @@ struct ResultInfo {
   std::optional<std::string> digest;  ///< A checksum of the model, once it is exported.
   std::optional<std::uint64_t> nonzero_weights;
   std::optional<double> test_accuracy, test_rmse, test_loss;
-  Omissible<double> micro_f1, macro_f1;   ///< Present only for multi-label data.
-  std::optional<MetricsReport> measures;  ///< Detailed test metrics. Empty without test data.
+  Omissible<double> micro_f1, macro_f1;  ///< Present only for multi-label data.
+  std::optional<MetricsReport> metrics;  ///< Detailed test metrics. Empty without test data.
   std::optional<double> train_accuracy, train_rmse, train_loss;
   std::optional<double> objective;  ///< The regularized loss on all training rows.
 
@@ -134,7 +134,7 @@ struct ResultInfo {
   std::optional<SamplingInfo> sampling;
   std::uint64_t nodes = 0;  ///< The number of nodes with the final model, including this node.
   std::vector<std::string> lost;   ///< The members that fell silent and did not return.
-  std::uint64_t missing_rows = 0;  ///< The training rows in the absent shards.
+  std::uint64_t rows_missing = 0;  ///< The training rows in the absent shards.
   std::vector<ShardInfo> shards;   ///< Empty without `--shard`.
 };
 BOOST_DESCRIBE_STRUCT(ResultInfo, (),
@@ -144,7 +144,7 @@ BOOST_DESCRIBE_STRUCT(ResultInfo, (),
                        nonzero_weights, outcome, outcome_reason, stop_reason, advice, diverged,
                        updates, epochs, exact_passes, finish, far_from_optimum, optimality_gap,
                        reading_seconds, sgd_seconds, exact_seconds, elapsed_seconds, state_digest,
-                       sampling, nodes, lost, missing_rows, shards, measures))
+                       sampling, nodes, lost, rows_missing, shards, metrics))
 
 /// One line of the summary of a result. Its wording may change, so programs should read ResultInfo.
 struct SummaryRow {

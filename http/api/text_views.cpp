@@ -221,7 +221,7 @@ void add_state(std::string& summary, const NodeStatus& status) {
   add_row(summary, "state",
           {to_display(status.replica.state_digest),
            format_display("{} updates to publish", status.replica.pending_updates),
-           format_display("{} datagrams behind", status.replica.divergence)});
+           format_display("{} datagrams behind", status.replica.lag)});
   add_row(summary, "missing",
           {format_if_nonzero("{} rows of shards whose nodes are gone",
                              status.run.rows_missing.value_or(0))});

@@ -231,11 +231,11 @@ struct ReplicaInfo {
   std::optional<std::uint64_t> pending_updates;
   /// The number of deltas (batches of model updates) that a live member has and this node has not
   /// applied yet.
-  std::optional<std::uint64_t> divergence;
+  std::optional<std::uint64_t> lag;
   /// The sequence number of the last delta (batch of model updates) that this node broadcast.
   std::optional<std::uint64_t> published_seq;
 };
-BOOST_DESCRIBE_STRUCT(ReplicaInfo, (), (state_digest, pending_updates, divergence, published_seq))
+BOOST_DESCRIBE_STRUCT(ReplicaInfo, (), (state_digest, pending_updates, lag, published_seq))
 
 /// Counters of this node's cluster traffic: the `network` field of `GET /v1/status`.
 struct NetworkInfo {
@@ -294,7 +294,7 @@ struct NodeStatus {
   NetworkInfo network;
   std::optional<RoundsInfo> rounds;          ///< Unset in asynchronous runs.
   std::optional<CheckpointInfo> checkpoint;  ///< Unset without `--state`.
-  /// Unset until the run has ended on this node. The tables of `result->measures` are left out.
+  /// Unset until the run has ended on this node. The tables of `result->metrics` are left out.
   std::optional<ResultInfo> result;
   Summary summary;  ///< The result in words.
 };
@@ -319,7 +319,7 @@ struct MemberStatus {
   /// The ids of the member's cluster keys. It encrypts with the first key.
   std::vector<std::string> keys{};
   std::vector<std::string> suspected_by{};  ///< The names of the members that suspect it.
-  std::optional<std::string> evidence{};    ///< The reason for its state, as in the log.
+  std::optional<std::string> reason{};      ///< The reason for its state, as in the log.
   std::vector<std::string> roles{};         ///< Its roles in the run: "coordinator", or none.
   std::optional<std::string> change{};      ///< Its last change, such as "joined" or "suspect".
   /// The number of rows that it trains on per second.
@@ -329,7 +329,7 @@ struct MemberStatus {
 };
 BOOST_DESCRIBE_STRUCT(MemberStatus, (),
                       (id, name, state, gossip, http, incarnation, rtt_seconds, since, self,
-                       version, keys, suspected_by, evidence, roles, change, updates_per_second,
+                       version, keys, suspected_by, reason, roles, change, updates_per_second,
                        exit_code, failure))
 
 /// A notice from another node that it rejects this node's messages, for example because it has a

@@ -47,7 +47,7 @@ function renderMembers(members, timeline, isFinished) {
   const createStatus = (member) =>
     element(
       "span",
-      { class: kMemberStates[member.state], title: member.evidence ?? "" },
+      { class: kMemberStates[member.state], title: member.reason ?? "" },
       describeMember(member, isFinished),
     );
   const ifAlive = (getText) => (member) => (member.state === "alive" ? getText(member) : "–");

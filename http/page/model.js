@@ -67,7 +67,7 @@ function createTableCard(title, note, table) {
   return element("section", { class: "card" }, heading, createScrollBox(title, table));
 }
 
-/// Shows the test results by class. `measures` is as in report.json.
+/// Shows the test results by class. `metrics` is as in report.json.
 function renderClasses({ labels = [], confusion }, classNames) {
   const kMaxMatrixClasses = 40;
   const getName = ({ label }) => getClassName(label, classNames);

@@ -25,7 +25,7 @@ const makeDiagonal = (from, to) => ({
 });
 
 /// Draws precision and recall by threshold, and marks the model's own `threshold`. The thresholds are probabilities if
-/// the measures have a `calibration`, and otherwise scores.
+/// the metrics have a `calibration`, and otherwise scores.
 function drawThresholdChart({ thresholds, calibration, positive }, quoteClass, threshold) {
   const name = quoteClass(positive);
   const makeSeries = (label, colour) => ({

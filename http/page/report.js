@@ -7,7 +7,7 @@
 function toReportedRun(report) {
   const { result, settings, history, timeline } = report;
   const isFinished = isKnown(result.elapsed_seconds);
-  const measures = result.measures ?? {};
+  const metrics = result.metrics ?? {};
   const last = history.at(-1) ?? {};
 
   const seconds = isFinished ? result.sgd_seconds : last.t_seconds;
@@ -21,17 +21,17 @@ function toReportedRun(report) {
     task: report.task,
     link: report.link,
     lossName: settings?.loss,
-    hasTestData: Boolean(report.run?.test_fingerprint || result.measures || Number(settings?.holdout)),
+    hasTestData: Boolean(report.run?.test_fingerprint || result.metrics || Number(settings?.holdout)),
     test: isFinished
       ? {
         accuracy: result.test_accuracy,
         loss: result.test_loss,
-        rmse: measures.rmse,
-        r2: measures.r2,
-        mae: measures.mae,
+        rmse: metrics.rmse,
+        r2: metrics.r2,
+        mae: metrics.mae,
       }
       : { accuracy: last.test_accuracy, loss: last.test_loss, rmse: last.test_rmse, r2: last.test_r2 },
-    baseline: { accuracy: measures.majority_accuracy, rmse: measures.mean_rmse },
+    baseline: { accuracy: metrics.majority_accuracy, rmse: metrics.null_rmse },
     history,
     marked: isFinished ? history.at(-1) : undefined,
     timeline,
@@ -43,14 +43,14 @@ function toReportedRun(report) {
 }
 
 /// Returns the sentences that say from which data the model and its test results come.
-function describeSources({ run, result: { measures, shards } }, { train, test, model }) {
+function describeSources({ run, result: { metrics, shards } }, { train, test, model }) {
   const describeRows = (rows, source) =>
     formatCountOf(rows, "row") + (source ? ` of ${source === "-" ? "standard input" : source}` : "");
   const isHoldout = test?.endsWith("%"); // as in --test 10%
   const describeTestRows = (rows) =>
     isHoldout ? `${formatCount(rows)} others that were held out` : describeRows(rows, test);
 
-  const tested = measures && describeTestRows(measures.rows);
+  const tested = metrics && describeTestRows(metrics.rows);
   if (model) return `The model ${model}, tested on ${tested}.`;
 
   const source = shards.length > 1 ? `${shards.length} shards` : train;
@@ -67,7 +67,7 @@ function makeDevianceTiles({ deviance, null_deviance: baseline }) {
   ];
 }
 
-function makeRegressionTiles({ rmse, mean_rmse: baseline, r2, mae }) {
+function makeRegressionTiles({ rmse, null_rmse: baseline, r2, mae }) {
   const note = `always predicting the mean: ${formatNumber(baseline, 4)}`;
   return [
     { id: "rmse", title: "RMSE", value: formatNumber(rmse, 4), note },
@@ -84,12 +84,10 @@ function makeMultilabelTiles({ micro_f1: microF1, macro_f1: macroF1 }, accuracy)
 }
 
 /// Returns the key figures on how well a model of two classes finds the positive class.
-function makePositiveClassTiles(measures, quoteClass) {
-  const { label, rows, predicted, precision, recall } = measures.labels.find((each) =>
-    each.label === measures.positive
-  );
+function makePositiveClassTiles(metrics, quoteClass) {
+  const { label, rows, predicted, precision, recall } = metrics.labels.find((each) => each.label === metrics.positive);
   const truePositives = formatCount(recall * rows);
-  const positiveShare = rows / measures.weight; // This is the average precision of a random ranking.
+  const positiveShare = rows / metrics.weight; // This is the average precision of a random ranking.
 
   return [
     {
@@ -107,31 +105,31 @@ function makePositiveClassTiles(measures, quoteClass) {
     {
       id: "ranking",
       title: "Average precision",
-      value: formatNumber(measures.average_precision, 3),
+      value: formatNumber(metrics.average_precision, 3),
       note: `guessing: ${formatNumber(positiveShare, 3)}`,
     },
   ];
 }
 
 /// Returns the key figures of the final model, with those of a constant prediction for comparison. The kind of the
-/// model follows from which measures are known.
-function makeResultTiles({ measures, test_accuracy: accuracy }, quoteClass) {
-  if (isKnown(measures.deviance)) return makeDevianceTiles(measures);
-  if (isKnown(measures.rmse)) return makeRegressionTiles(measures);
-  if (!isKnown(measures.majority_accuracy)) return makeMultilabelTiles(measures, accuracy);
+/// model follows from which metrics are known.
+function makeResultTiles({ metrics, test_accuracy: accuracy }, quoteClass) {
+  if (isKnown(metrics.deviance)) return makeDevianceTiles(metrics);
+  if (isKnown(metrics.rmse)) return makeRegressionTiles(metrics);
+  if (!isKnown(metrics.majority_accuracy)) return makeMultilabelTiles(metrics, accuracy);
 
   const accuracyTile = {
     id: "accuracy",
     title: "Accuracy",
     value: formatPercent(accuracy),
-    note: `always predicting ${quoteClass(measures.majority)}: ${formatPercent(measures.majority_accuracy)}`,
+    note: `always predicting ${quoteClass(metrics.majority)}: ${formatPercent(metrics.majority_accuracy)}`,
   };
-  if (isKnown(measures.positive)) return [accuracyTile, ...makePositiveClassTiles(measures, quoteClass)];
+  if (isKnown(metrics.positive)) return [accuracyTile, ...makePositiveClassTiles(metrics, quoteClass)];
 
   const balancedTile = {
     id: "balanced",
     title: "Balanced accuracy",
-    value: formatPercent(measures.balanced_accuracy),
+    value: formatPercent(metrics.balanced_accuracy),
     note: "the mean recall of the classes",
   };
   return [accuracyTile, balancedTile];
@@ -163,26 +161,26 @@ function makeFoldTiles(validation) {
 function renderModel(report, run) {
   const { result, settings, data } = report;
   const { classes = [], predictions = [], label } = data ?? {};
-  const { measures } = result;
+  const { metrics } = result;
   const quoteClass = (value) => `“${getClassName(value, classes)}”`;
 
   const validation = report.train?.cross_validation;
-  if (measures) renderTiles($("results"), [...makeResultTiles(result, quoteClass), ...makeLogLossTiles(measures)]);
+  if (metrics) renderTiles($("results"), [...makeResultTiles(result, quoteClass), ...makeLogLossTiles(metrics)]);
   else if (!run.nodes && !validation) renderTiles($("results"), makeQualityTiles(run));
   if (validation) renderTiles($("folds"), makeFoldTiles(validation));
 
-  renderClasses(measures ?? {}, classes);
+  renderClasses(metrics ?? {}, classes);
   renderEffects(data, isRegressionRun(run));
   renderTermCharts(report);
 
   if (!canDrawCharts) return;
-  if (measures?.thresholds) {
+  if (metrics?.thresholds) {
     // A model without probabilities decides at the score 0.
-    const threshold = measures.calibration ? settings.threshold ?? 0.5 : 0;
-    drawThresholdChart(measures, quoteClass, threshold);
+    const threshold = metrics.calibration ? settings.threshold ?? 0.5 : 0;
+    drawThresholdChart(metrics, quoteClass, threshold);
   }
-  if (measures?.calibration) drawCalibrationChart(measures, quoteClass(measures.positive));
-  if (predictions.length > 0) drawPredictionChart(predictions, label || "value", measures.rows);
+  if (metrics?.calibration) drawCalibrationChart(metrics, quoteClass(metrics.positive));
+  if (predictions.length > 0) drawPredictionChart(predictions, label || "value", metrics.rows);
 }
 
 /// Shows the title and the lines on the run. `names` is the `data` of the report, and is empty in an uploaded copy.
@@ -235,13 +233,13 @@ function renderReportedFiles(names, links) {
 /// Adds a section to "Details" for each part of the report that has content.
 function addReportDetails({ run, result, settings, members, history }) {
   // Separate the fields that have their own tables. renderClasses() shows `labels` and `confusion`.
-  const { measures, shards, ...outcome } = result;
-  const { labels, confusion, thresholds, calibration, ...metrics } = measures ?? {};
+  const { metrics, shards, ...outcome } = result;
+  const { labels, confusion, thresholds, calibration, ...scalars } = metrics ?? {};
 
   $("details").hidden = false;
   if (run) addEvaluations(() => history);
   if (run) addDetails("result", "Result", () => createFieldTable(outcome));
-  if (measures) addDetails("metrics", "Test metrics", () => createFieldTable(metrics));
+  if (metrics) addDetails("metrics", "Test metrics", () => createFieldTable(scalars));
   if (thresholds) addDetails("threshold-table", "Precision and recall by threshold", () => createRowTable(thresholds));
   if (calibration) addDetails("calibration-table", "Calibration", () => createRowTable(calibration));
   if (shards.length > 0) addDetails("shards", "Shards", () => createRowTable(shards));

@@ -19,7 +19,7 @@ _FORWARDED_VARIABLES = ("HOGWILD_CLUSTER", "HOGWILD_ADVERTISE", "HOGWILD_INSECUR
 _INVALID_INPUT_CODES = (2, 3)
 # The events that warn of the data or the model, and not of the cluster.
 _WARNING_EVENTS = ("data_warning", "features_badly_scaled")
-_FAILURE_EVENTS = ("error", "failed", "data_unusable", "diverged", "result_incomplete")
+_FAILURE_EVENTS = ("error", "failed", "data_load_failed", "diverged", "result_incomplete")
 
 _LIBC = ctypes.CDLL(None)
 _MFD_CLOEXEC = 1  # <sys/mman.h>

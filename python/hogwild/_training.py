@@ -134,13 +134,13 @@ class _TrainingLog(ProgramLog):
     _awaited: str | None = None
 
     def on_event(self, event: dict, message: str) -> None:
-        if event["event"] == "join_fails":
+        if event["event"] == "join_failed":
             message = (
                 f"cannot join {event['seed']}: {message}; `join` needs nodes that wait for a run, "
                 f"so start them again for each fit (the timeout is {JOIN_TIMEOUT_S} s)"
             )
         elif event["event"] == "waiting":  # a node repeats this event while a wait lasts
-            if self._awaited == event["for"]:
+            if self._awaited == event["waiting_for"]:
                 warn(f"the run is still waiting for {self._awaited}")
-            self._awaited = event["for"]
+            self._awaited = event["waiting_for"]
         super().on_event(event, message)

@@ -79,7 +79,7 @@ std::optional<Outcome> Run::outcome() const {
 
 Outcome Run::judge_record() const {
   const FinalRecord& record = final_record().value();
-  return derive_outcome(run_->spec(), record.result, {record.stop.reason, record.missing_rows()});
+  return derive_outcome(run_->spec(), record.result, {record.stop.reason, record.rows_missing()});
 }
 
 const Solution* Run::solution() const {

@@ -91,7 +91,7 @@ BOOST_AUTO_TEST_CASE(a_shard_that_is_gone_pauses_the_run_and_is_missing_if_the_u
                  kShardRows);
       cluster.request_stop(0);
       require_consistent_result(cluster, 60s);
-      BOOST_TEST(cluster.run(0).final_record()->missing_rows() == kShardRows);
+      BOOST_TEST(cluster.run(0).final_record()->rows_missing() == kShardRows);
       BOOST_TEST(find_result(cluster, 0, 2).is_missing);
       BOOST_TEST(!find_result(cluster, 0, 1).is_missing);
     });
@@ -108,7 +108,7 @@ BOOST_AUTO_TEST_CASE(a_restarted_node_takes_over_its_shard) {
       require_consistent_result(cluster, 90s);
       const sgd::FinalRecord& record = *cluster.run(0).final_record();
       BOOST_TEST(record.shards.size() == 3U);
-      BOOST_TEST(record.missing_rows() == 0U);
+      BOOST_TEST(record.rows_missing() == 0U);
       BOOST_TEST(find_result(cluster, 0, successor).epochs == 20);
     });
   }
@@ -200,7 +200,7 @@ BOOST_AUTO_TEST_CASE(every_seed_accounts_for_every_shard) {
       require_consistent_result(cluster, 180s);
       const sgd::FinalRecord& record = *cluster.run(cluster.up_nodes().front()).final_record();
       BOOST_TEST(record.shards.size() == shards);
-      BOOST_TEST(record.missing_rows() == (is_restarted ? 0U : 2'000U));
+      BOOST_TEST(record.rows_missing() == (is_restarted ? 0U : 2'000U));
     }
   }
 }

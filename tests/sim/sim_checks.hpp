@@ -77,7 +77,7 @@ inline void require_consistent_result(SimCluster& cluster, milliseconds timeout,
       BOOST_TEST(run.replica()->digest() == record.digest);
       BOOST_TEST(cluster.applied_updates(node) == record.updates);
       // The loss of a shard pauses a run, even before its first update.
-      BOOST_TEST((record.updates > 0U || record.missing_rows() > 0U));
+      BOOST_TEST((record.updates > 0U || record.rows_missing() > 0U));
       BOOST_TEST(run.history().back().updates == record.updates);
       if (const auto& sums = cluster.node(node).model->sums) {
         BOOST_TEST(record.updates == sums->updates());

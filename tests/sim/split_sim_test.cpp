@@ -122,7 +122,7 @@ BOOST_AUTO_TEST_CASE(no_shard_trains_while_others_still_lay_out_their_rows) {
                   for (const std::size_t node : cluster.up_nodes()) {
                     BOOST_TEST(cluster.trained_updates(node) == 8'000U);
                   }
-                  BOOST_TEST(cluster.run(0).final_record()->missing_rows() == 0U);
+                  BOOST_TEST(cluster.run(0).final_record()->rows_missing() == 0U);
                 });
 }
 

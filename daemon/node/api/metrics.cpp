@@ -45,7 +45,7 @@ void NodeBackend::add_membership_metrics(http::MetricsWriter& out) const {
   out.counter("hogwild_messages_refused_by_peers_total",
               "Requests of this node that other nodes did not accept, by reason.")
       .samples("reason", label_by_reason<RefusalReason>(traffic.hints_total));
-  out.counter("hogwild_messages_unsealable_total",
+  out.counter("hogwild_messages_encryption_failed_total",
               "Messages not sent because the encryption nonces are exhausted.")
       .sample(traffic.encrypt_failures_total);
 }
@@ -114,9 +114,9 @@ void NodeBackend::add_training_metrics(http::MetricsWriter& out) const {
       .sample(services_.trainer.pending_updates());
   out.gauge("hogwild_lookahead_ratio", "Updates of the cluster per update of this node.")
       .sample(services_.trainer.lookahead());
-  out.gauge("hogwild_replica_divergence",
+  out.gauge("hogwild_replica_lag_deltas",
             "Deltas that a live member has but this node has not yet applied.")
-      .sample(run.joined()->divergence());
+      .sample(run.joined()->replica_lag());
 }
 
 // Writes the results of the latest evaluation.
@@ -133,7 +133,7 @@ void NodeBackend::add_quality_metrics(const http::TrainingInfo& info,
       .sample(info.test_r2, {{"set", "test"}});
 
   const auto result = status().result;
-  const auto mae = result && result->measures ? result->measures->mae : std::nullopt;
+  const auto mae = result && result->metrics ? result->metrics->mae : std::nullopt;
   out.gauge("hogwild_mae", "Mean absolute error of the final regression model.")
       .sample(mae, {{"set", "test"}});
 

@@ -288,7 +288,7 @@ http::NodeStatus NodeBackend::status() const {
   status.run = run_overview();
   status.replica = {.state_digest = hex(run.replica()->digest()),
                     .pending_updates = services_.trainer.pending_updates(),
-                    .divergence = run.joined()->divergence(),
+                    .lag = run.joined()->replica_lag(),
                     .published_seq = run.replica()->last_seq()};
   status.network.datagrams_lost_total = run.replica()->counters().lost_total;
   status.network.datagrams_repaired_total = run.replica()->counters().repaired_total;
@@ -298,11 +298,11 @@ http::NodeStatus NodeBackend::status() const {
   const NodeReport report = services_.results.build_short_report();
   status.summary = summarize_result(report, services_.results.paths());
   status.result = report.result;
-  if (auto& measures = status.result->measures) {
-    measures->labels.reset();
-    measures->confusion.reset();
-    measures->thresholds.reset();
-    measures->calibration.reset();
+  if (auto& metrics = status.result->metrics) {
+    metrics->labels.reset();
+    metrics->confusion.reset();
+    metrics->thresholds.reset();
+    metrics->calibration.reset();
   }
   return status;
 }
@@ -336,7 +336,7 @@ http::MemberStatus NodeBackend::to_member_status(const membership::Member& membe
   if (const auto found = last_transitions_.find(member.short_id());
       found != last_transitions_.end()) {
     row.change = found->second.name;
-    row.evidence = found->second.evidence;
+    row.reason = found->second.evidence;
   }
 
   // The member's part in the run. A peer's rate comes from its heartbeats.

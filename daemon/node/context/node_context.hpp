@@ -107,7 +107,7 @@ struct NodeContext {
 
     const bool was_leaving = is_leaving.exchange(true);
     if (was_leaving) return;
-    log.event(LogLevel::kMembership, "leave_begins", {{"why", reason}});
+    log.event(LogLevel::kMembership, "leave_started", {{"reason", reason}});
     notify_systemd("STOPPING=1");
     core->leave(Clock::now());
   }

@@ -92,12 +92,12 @@ void SeedJoiner::start() {
   // Also contact the members that an earlier process has saved in --state.
   const auto saved = read_saved_members(context_.options.state);
   if (!saved) {
-    context_.log.warning("peers_forgotten", {{"reason", saved.error()}});
+    context_.log.warning("peers_load_failed", {{"reason", saved.error()}});
     return;
   }
   for (const HostPort& address : *saved) add(address);
   if (saved->empty()) return;
-  context_.log.event(LogLevel::kEvaluations, "peers_remembered",
+  context_.log.event(LogLevel::kEvaluations, "peers_loaded",
                      {{"count", saved->size()},
                       {"first", saved->front().text()},
                       {"file", (context_.options.state / "peers").string()},
@@ -260,7 +260,7 @@ void SeedJoiner::save_members() {
       },
       [this](const std::expected<void, std::string>& written) {
         is_saving_ = false;
-        context_.log.warn_if_failed("peers_unsaved", written);
+        context_.log.warn_if_failed("peers_save_failed", written);
         if (should_save_again_) save_members();
       });
 }

@@ -193,7 +193,7 @@ void Transport::advertise(const Endpoint& address, AddressSource source) {
   context_.log.event(
       LogLevel::kEvaluations, "address_changed",
       {{"gossip", to_host_port(address).text()},
-       {"was", to_host_port(address_).text()},
+       {"old_address", to_host_port(address_).text()},
        {"hint", "the cluster is on that network; use --advertise to choose another"}});
   address_ = address;
   membership::Profile self = context_.members().self().profile;
@@ -374,13 +374,13 @@ void Transport::reload_keys() {
                         ? std::unexpected("--key-file is a pipe, which can only be read at startup")
                         : read_key_file(file);
   if (!keys) {
-    context_.log.warning("keys_kept", {{"reason", keys.error()}});
+    context_.log.warning("keys_reload_failed", {{"reason", keys.error()}});
     return;
   }
 
   context_.log.event(
       LogLevel::kMinimal, "keys_loaded",
-      {{"seals_with", format_key_id(keys->front().id)}, {"accepts", format_key_ids(*keys, ",")}});
+      {{"key_id", format_key_id(keys->front().id)}, {"accepts", format_key_ids(*keys, ",")}});
   tcp_->set_keys(*keys);
   context_.core->set_keys(*keys);
 

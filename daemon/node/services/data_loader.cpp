@@ -102,14 +102,14 @@ void DataLoader::run_next_step() {
 
 void DataLoader::reject_data(const DataFailure& failure) {
   if (is_failure(context_.exit_code)) return;  // The first failure has been reported.
-  context_.log.log_sensitive(LogLevel::kMinimal, "data_unusable", "reason", failure.message);
+  context_.log.log_sensitive(LogLevel::kMinimal, "data_load_failed", "reason", failure.message);
   context_.leave(failure.exit_code, redact_data_failure(failure));
 }
 
 void DataLoader::log_note(const SensitiveText& note) {
   // A user who watches the progress display gets plain sentences in place of log lines.
   if (!context_.options.log.is_watched) {
-    context_.log.log_sensitive(LogLevel::kEvaluations, "raw_data", "note", note);
+    context_.log.log_sensitive(LogLevel::kEvaluations, "data_note", "note", note);
   } else if (context_.options.log.level > 0) {
     // On a terminal, the note overwrites the live status line.
     if (terminal_width(STDOUT_FILENO)) redraw_line(stdout);
@@ -197,7 +197,7 @@ void DataLoader::run_statistics_pass(const sgd::command::ComputeStatistics& comm
   const std::vector<std::uint32_t>& segments = command.segments;
   context_.log.event(
       LogLevel::kMembership, "statistics_pass_started",
-      {{"segments", segments.size()}, {"of", data_->description.segment_bytes.size()}});
+      {{"segments", segments.size()}, {"total", data_->description.segment_bytes.size()}});
   start_loading([command](RowLoader& rows) {
     return rows.summarize(command.segments, command.segment_starts);
   });

@@ -166,7 +166,7 @@ void RunResults::open() {
                                                    sgd::hex(run.spec()->id));
   if (keeps_records_) return;
 
-  context_.log.warn_if_failed("earlier_files_stay", archive_earlier_files(*out_));
+  context_.log.warn_if_failed("archive_failed", archive_earlier_files(*out_));
   context_.log.warn_if_failed("log_files_unusable", context_.log.open_files(*out_));
 }
 
@@ -428,9 +428,10 @@ void RunResults::complete() {
     const std::string command = format_upload_command(context_.options);
     if (uploader_id_) {
       const std::string name = context_.members().name(uploader_id_->short_id());
-      context_.log.event(LogLevel::kMinimal, "uploader", {{"node", name}, {"again", command}});
+      context_.log.event(LogLevel::kMinimal, "uploader",
+                         {{"node", name}, {"retry_command", command}});
     } else {
-      context_.log.event(LogLevel::kMinimal, "not_uploaded", {{"again", command}});
+      context_.log.event(LogLevel::kMinimal, "not_uploaded", {{"retry_command", command}});
     }
   }
 

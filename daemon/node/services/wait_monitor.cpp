@@ -127,7 +127,7 @@ void WaitMonitor::warn_of_other_version() const {
   const NodeTraffic& traffic = context_.core->traffic();
   if (traffic.refused_total[kIndex] == 0 && traffic.hints_total[kIndex] == 0) return;
   context_.log.warning(
-      "run_starts_over",
+      "run_restarted",
       {{"reason",
         "this node has met nodes with another protocol version, and starts a new run "
         "that does not continue their work"},
@@ -179,7 +179,7 @@ void WaitMonitor::log_wait_if_due(Instant now) {
   if (is_joining()) {
     log_join_failure();
   } else if (!loader_.is_loading()) {
-    context_.log.event(LogLevel::kEvaluations, "waiting", {{"for", wait->text}});
+    context_.log.event(LogLevel::kEvaluations, "waiting", {{"waiting_for", wait->text}});
   }
 }
 
@@ -191,9 +191,9 @@ void WaitMonitor::log_join_failure() const {
 
   const LogField fields[] = {{"reason", reason}, {"seed", seed}};
   if (context_.options.log.has_viewer) {  // The viewer prints the reason as a sentence.
-    context_.log.event(LogLevel::kMinimal, "join_fails", fields);
+    context_.log.event(LogLevel::kMinimal, "join_failed", fields);
   } else {
-    context_.log.warning("join_fails", fields);
+    context_.log.warning("join_failed", fields);
   }
 }
 

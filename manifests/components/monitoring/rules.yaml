@@ -41,7 +41,7 @@ spec:
             summary: '{{ $labels.instance }} is training, but the run makes no updates'
             description: 'Run `hogwild status` to see what the run is waiting for.'
         - alert: HogwildReplicaBehind
-          expr: hogwild_replica_divergence > 1000
+          expr: hogwild_replica_lag_deltas > 1000
           for: 1m
           labels: {severity: warning}
           annotations:

@@ -78,8 +78,8 @@ void Lifecycle::enter_run(SnapshotSource source, Instant now, RunOutbox& out) {
   assert(state_ == State::kJoining || state_ == State::kFollowing || state_ == State::kStopped);
   assert(target_run_ != 0 && is_staying());
   if (state_ != State::kJoining) {
-    out.warn("run_given_up",
-             {{"for", hex(target_run_)}, {"reason", "another run of this job continues"}});
+    out.warn("run_abandoned",
+             {{"run", hex(target_run_)}, {"reason", "another run of this job continues"}});
   }
 
   target_run_ = 0;

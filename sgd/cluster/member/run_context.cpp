@@ -395,7 +395,7 @@ bool RunContext::is_acknowledged_by_all() const {
 }
 
 // Deltas that no live member has are lost for good, and are not counted.
-std::uint64_t RunContext::divergence() const {
+std::uint64_t RunContext::replica_lag() const {
   std::uint64_t sum = 0;
   for (const Gap& gap : replica_->gaps()) {
     const auto has_some = [&](const Peer& peer) {

@@ -239,7 +239,7 @@ class RunContext {
   [[nodiscard]] bool is_acknowledged_by_all() const;
   /// Returns the number of deltas that this member is missing and could still get
   /// from a live member.
-  [[nodiscard]] std::uint64_t divergence() const;
+  [[nodiscard]] std::uint64_t replica_lag() const;
   /// Returns how many of this member's deltas a typical peer is not known to have. The value is the
   /// median over the next kMaxWitnesses members in the ring of ids.
   [[nodiscard]] std::uint64_t lag() const;

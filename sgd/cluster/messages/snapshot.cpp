@@ -88,7 +88,7 @@ std::uint64_t FinalRecord::id() const {
          (result.is_checked ? 0 : kUncheckedBit);
 }
 
-std::uint64_t FinalRecord::missing_rows() const {
+std::uint64_t FinalRecord::rows_missing() const {
   std::uint64_t rows = 0;
   for (const ShardResult& shard : shards) rows += shard.is_missing ? shard.shard.rows : 0;
   return rows;
@@ -193,7 +193,7 @@ static void code(Codec& codec, Metrics& metrics, const RunSpec& spec) {
   codec.array(metrics.confusion, kMaxConfusionClasses * kMaxConfusionClasses);
 
   codec.fixed(metrics.roc_auc, metrics.average_precision, metrics.log_loss, metrics.regression.rmse,
-              metrics.regression.mae, metrics.regression.r2, metrics.regression.mean_rmse,
+              metrics.regression.mae, metrics.regression.r2, metrics.regression.null_rmse,
               metrics.regression.mean_target, metrics.weight, metrics.correct, metrics.mean_loss);
   if (traits(spec.settings.loss).has_log_link()) {
     Deviance deviance = metrics.regression.deviance.value_or(Deviance());

@@ -47,7 +47,7 @@ struct FinalRecord {
   std::vector<ShardResult> shards{};  ///< Empty unless the run uses --shard.
 
   /// Returns the number of training rows in the missing shards.
-  [[nodiscard]] std::uint64_t missing_rows() const;
+  [[nodiscard]] std::uint64_t rows_missing() const;
   /// Returns a nonzero hash that identifies this record in heartbeats.
   [[nodiscard]] std::uint64_t id() const;
   /// Returns true if another final record of the same run wins over this record. The record with

@@ -539,7 +539,7 @@ void Bootstrap::set_checkpoint(Snapshot checkpoint) {
 
     // A checkpoint has an incomplete result only if the run diverged or overflowed. More training
     // does not repair that, so ignore the checkpoint, and let the job start again.
-    const RunEnd end{.stop_reason = record->stop.reason, .missing_rows = record->missing_rows()};
+    const RunEnd end{.stop_reason = record->stop.reason, .rows_missing = record->rows_missing()};
     if (derive_outcome(spec, record->result, end).is_incomplete()) return;
   }
 

@@ -52,7 +52,7 @@ void AntiEntropy::on_heartbeat(PeerId from, const RunningSection& heartbeat, Ins
   if (is_mismatch && !has_mismatch_) {
     has_mismatch_ = true;
     out.warn("digest_mismatch",
-             {{"with", from},
+             {{"node", from},
               {"hint", "the same deltas gave different sums; this is a bug or a hardware fault"}});
   }
 }
@@ -185,7 +185,7 @@ void AntiEntropy::collect_garbage(bool should_keep_deltas, Instant now) {
   run_.replica().drop_unconfirmed_origins(is_available);
   retire_origins();
 
-  if (behind_since_ && run_.divergence() == 0) behind_since_.reset();
+  if (behind_since_ && run_.replica_lag() == 0) behind_since_.reset();
 }
 
 /// Retires the oldest origins without a live owner, once there are too many.

@@ -31,7 +31,7 @@ std::optional<Shortfall> find_shortfall(const RunSpec& spec, const EvaluationRep
   if (result.update_test.is_refused) return Shortfall::kUpdateRefused;
   if (result.has_diverged) return Shortfall::kDiverged;
   if (end.stop_reason == StopReason::kOverflow) return Shortfall::kOverflowed;
-  if (end.missing_rows > 0 || end.stop_reason == StopReason::kDataMissing) {
+  if (end.rows_missing > 0 || end.stop_reason == StopReason::kDataMissing) {
     return Shortfall::kRowsMissing;
   }
   if (!has_all_steps(spec, result, end.stop_reason) ||

@@ -37,7 +37,7 @@ struct Outcome {
 /// The facts about the end of a run that its final evaluation does not show.
 struct RunEnd {
   StopReason stop_reason = StopReason::kEpochs;
-  std::uint64_t missing_rows = 0;
+  std::uint64_t rows_missing = 0;
 };
 
 /// Returns the outcome of the run `spec`, whose final evaluation is `result`.

@@ -116,11 +116,11 @@ UpdateTest compare_classifier(const Metrics& metrics) {
 UpdateTest compare_regression(const Metrics& metrics, Loss loss) {
   const RegressionScores& errors = metrics.regression;
   UpdateTest test{.model = {.loss = metrics.mean_loss, .rmse = errors.rmse},
-                  .best_constant = {.rmse = errors.mean_rmse}};
+                  .best_constant = {.rmse = errors.null_rmse}};
   if (errors.deviance) {
     test.best_constant.loss = errors.deviance->baseline / 2;
   } else if (!traits(loss).is_robust()) {
-    test.best_constant.loss = errors.mean_rmse * errors.mean_rmse / 2;
+    test.best_constant.loss = errors.null_rmse * errors.null_rmse / 2;
   }
   return test;
 }

@@ -97,7 +97,7 @@ RegressionScores compute_regression_scores(const MetricSums& sums) {
       .rmse = std::sqrt(sums.squared_error / sums.weight),
       .mae = sums.absolute_error / sums.weight,
       .r2 = sums.target_scatter > 0.0 ? 1.0 - sums.squared_error / sums.target_scatter : 0.0,
-      .mean_rmse = std::sqrt(sums.target_scatter / sums.weight),
+      .null_rmse = std::sqrt(sums.target_scatter / sums.weight),
       .mean_target = sums.target_mean};
 
   // A deviance is twice a mean loss. Always predicting the mean target m has the mean loss

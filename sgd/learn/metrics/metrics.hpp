@@ -67,9 +67,9 @@ struct Deviance {
 struct RegressionScores {
   double rmse = 0.0;  ///< The root mean squared error.
   double mae = 0.0;   ///< The mean absolute error.
-  /// R² = 1 − (rmse / mean_rmse)², or 0 if the targets are constant. Predicting the mean gives 0.
+  /// R² = 1 − (rmse / null_rmse)², or 0 if the targets are constant. Predicting the mean gives 0.
   double r2 = 0.0;
-  double mean_rmse = 0.0;    ///< The RMSE of a baseline that always predicts the mean target.
+  double null_rmse = 0.0;    ///< The RMSE of a baseline that always predicts the mean target.
   double mean_target = 0.0;  ///< Relative to the LabelEncoding::offset of the rows.
   std::optional<Deviance> deviance{};  ///< Only under the log link.
 

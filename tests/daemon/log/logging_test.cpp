@@ -107,10 +107,10 @@ BOOST_AUTO_TEST_CASE(sensitive_text_goes_only_to_the_console) {
   const SensitiveText secret(std::string("ann@example.com"));
   log->log_sensitive(LogLevel::kMinimal, "early", "reason", secret);
   BOOST_TEST_REQUIRE(log->open_files(path()).has_value());
-  log->log_sensitive(LogLevel::kEvaluations, "raw_data", "note", secret);
+  log->log_sensitive(LogLevel::kEvaluations, "data_note", "note", secret);
   log->log_sensitive(LogLevel::kMembership, "too_much", "note", secret);
   BOOST_TEST_REQUIRE(log->finish_files().has_value());
-  BOOST_TEST(events() == "early raw_data ");
+  BOOST_TEST(events() == "early data_note ");
   BOOST_TEST(read_file_to_string(path() / "log").contains("note=ann@example.com"));
   BOOST_TEST(events("filtered_logs.txt") + events("all_logs.txt") == "");
   BOOST_TEST(log->lines({}).empty());

@@ -150,7 +150,7 @@ BOOST_FIXTURE_TEST_CASE(saved_members_become_seeds_and_an_invalid_line_is_report
   std::string saved = "# comment\n[::1]:1 b.c-d\n";
   BOOST_TEST(log_after(saved + "nobody\n").contains("peers, line 3: expected HOST:PORT"));
   for (int port = 1; port < 100; ++port) saved += fmt::format("127.0.0.1:{} a\n", port);
-  BOOST_TEST(log_after(saved).contains("event=peers_remembered count=100 first=[::1]:1"));
+  BOOST_TEST(log_after(saved).contains("event=peers_loaded count=100 first=[::1]:1"));
   BOOST_TEST(seeds.add({"::1", 1}));
   BOOST_TEST(!seeds.add({"::1", 2}));  // The list is full.
 }

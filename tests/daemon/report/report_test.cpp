@@ -24,14 +24,14 @@ const auto kReport = http::from_json<NodeReport>(json::parse(R"json({
             "test_loss":0.2096,"objective":0.26025,"elapsed_seconds":0.5,"stop_reason":"epochs",
             "reading_seconds":0.25,"sgd_seconds":0.2,"exact_seconds":0.3,"exact_passes":7,
             "outcome":"complete","digest":"0123456789abcdef","nodes":3,
-            "measures":{"rows":100,"weight":100,"majority":2,"majority_accuracy":0.97,"positive":1,
+            "metrics":{"rows":100,"weight":100,"majority":2,"majority_accuracy":0.97,"positive":1,
                         "precision":0.5,"recall":0.25,"average_precision":0.4,"roc_auc":0.875}},
   "data":{"classes":["fraud","ok"],
           "effects":[{"name":"amount","label":""},{"name":"hour","label":""},{"name":"x","label":"ok"}]},
   "history":[{"t_seconds":0.1,"updates":500},{"t_seconds":0.2,"updates":2500,"test_loss":0.3},
              {"t_seconds":0.5,"updates":2500,"test_loss":0.25,"exact_passes":7}],
   "nodes":[{"id":"a","name":"node-1","state":"alive","gossip":"127.0.0.1:7420"}],
-  "members":[{"time":"t","name":"<b>","event":"member_failed","evidence":"no answer & no ack",
+  "members":[{"time":"t","name":"<b>","event":"member_failed","reason":"no answer & no ack",
               "t_seconds":0.3}],
   "links":{"model.bin":"https://x.example/w","val_stats.csv":"javascript:alert(1)"}})json"));
 const std::vector<http::ReportFile> kFiles = {{"model.bin"}, {"val_stats.csv"}};

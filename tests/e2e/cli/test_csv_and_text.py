@@ -55,7 +55,7 @@ def test_a_model_trained_on_converted_text_predicts_plain_text(swarm):
             model,
         )["result"]
         hogwild("predict", "--model", model, "--from", "text", "--data", test, "--report", report)
-        assert json.loads(report.read_text())["measures"] == result["measures"]
+        assert json.loads(report.read_text())["metrics"] == result["metrics"]
         assert result["test_accuracy"] > 0.97
 
     # The input is compressed and has no labels. The empty line gets a prediction too.

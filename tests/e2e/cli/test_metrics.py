@@ -53,20 +53,20 @@ def predict(swarm, held_out, output_flag, model="m"):
         "predict", "--model", swarm.directory / model, "--data", held_out, "--report", report, output_flag
     ).stdout.splitlines()
     labels, values = zip(*((int(fields[0]), float(fields[1].removeprefix("1:"))) for fields in map(str.split, lines)))
-    return labels, values, json.loads(report.read_text())["measures"]
+    return labels, values, json.loads(report.read_text())["metrics"]
 
 
-def up_to_rounding(measures):
+def up_to_rounding(metrics):
     """Returns what `predict` must report, which reads the values unscaled and so rounds them differently."""
-    calibration = [pytest.approx(point, rel=1e-6) for point in measures["calibration"]]
-    return measures | {"log_loss": pytest.approx(measures["log_loss"], rel=1e-6), "calibration": calibration}
+    calibration = [pytest.approx(point, rel=1e-6) for point in metrics["calibration"]]
+    return metrics | {"log_loss": pytest.approx(metrics["log_loss"], rel=1e-6), "calibration": calibration}
 
 
 def test_a_logistic_model_has_probabilities_and_its_metrics_match_scikit_learn(swarm, data, held_out, labels):
     report = fit(swarm, data, "--loss", "logistic")
     _, scores, _ = predict(swarm, held_out, "--scores")
     predictions, probabilities, reported = predict(swarm, held_out, "--probabilities")
-    assert report["result"]["measures"] == up_to_rounding(reported)
+    assert report["result"]["metrics"] == up_to_rounding(reported)
     assert reported["log_loss"] == pytest.approx(report["result"]["test_loss"], abs=5e-7)
     for probability, score in zip(probabilities, scores):
         assert probability == pytest.approx(1 / (1 + math.exp(-score)), abs=5e-8)
@@ -101,7 +101,7 @@ def test_a_threshold_decides_in_train_predict_and_serve(swarm, data, held_out, m
     predictions, probabilities, reported = predict(swarm, held_out, "--probabilities", model)
     assert any(0.1 < each < 0.3 for each in probabilities)
     assert list(predictions) == [1 if each > 0.1 else -1 for each in probabilities]
-    assert result["measures"]["confusion"] == reported["confusion"]
+    assert result["metrics"]["confusion"] == reported["confusion"]
     assert result["test_accuracy"] == (reported["confusion"][0][0] + reported["confusion"][1][1]) / 2000
     server = swarm.serve(swarm.directory / model)
     assert server.json("/v1/model")["threshold"] == 0.1
@@ -115,9 +115,9 @@ def test_a_threshold_decides_in_train_predict_and_serve(swarm, data, held_out, m
 def test_a_node_that_joins_gets_the_threshold(swarm, data, held_out):
     first = swarm.start("node-1", *data, "--expect", 2, "--threshold", 0.1)
     second = swarm.start("node-2", "--join", first.gossip)
-    measures = swarm.assert_same_result([second, first])["result"]["measures"]
+    metrics = swarm.assert_same_result([second, first])["result"]["metrics"]
     predictions, probabilities, _ = predict(swarm, held_out, "--probabilities", second.out / "model.bin")
-    assert measures["labels"][1]["predicted"] == predictions.count(1) == sum(each > 0.1 for each in probabilities)
+    assert metrics["labels"][1]["predicted"] == predictions.count(1) == sum(each > 0.1 for each in probabilities)
 
 
 def test_a_threshold_needs_two_classes_and_probabilities(swarm, held_out):
@@ -133,8 +133,8 @@ def test_all_nodes_end_with_the_same_probabilities(swarm, data, held_out):
     assert re.search(r"\A(-?1 1:[\d.e-]+ -1:[\d.e-]+\n){50}\Z", response)
     for node in nodes:
         node.signal(SIGTERM)
-    reported = swarm.assert_same_result(nodes, accuracy=0.9)["result"]["measures"]
-    assert [reported, reported["rows"]] == [nodes[1].report()["result"]["measures"], 2000]
+    reported = swarm.assert_same_result(nodes, accuracy=0.9)["result"]["metrics"]
+    assert [reported, reported["rows"]] == [nodes[1].report()["result"]["metrics"], 2000]
     for key in ["majority_accuracy", "balanced_accuracy", "f1", "roc_auc", "log_loss"]:
-        assert result["measures"][key] == reported[key]
+        assert result["metrics"][key] == reported[key]
     assert predict(swarm, held_out, "--probabilities", "node-1/model.bin")[2] == up_to_rounding(reported)

@@ -215,7 +215,7 @@ def test_the_hour_and_the_weekday_are_features(tables):
         rows.append(f"{time},{load:.0f}")
     table = tables.write_lines("t.csv", "time,load", *rows)
     _, report = tables.train(table, "--label", "load", "--loss", "squared", "--test", "20%")
-    assert report["result"]["measures"]["r2"] > 0.9
+    assert report["result"]["metrics"]["r2"] > 0.9
 
 
 def test_dates_after_the_training_range_do_not_reduce_the_accuracy(swarm, tables):
@@ -250,7 +250,7 @@ def write_pets(tables, name, classes):
 
 def test_large_regression_targets_keep_their_precision(tables):
     _, report = tables.train(write_arrivals(tables), "--loss", "squared", "--test", "20%")
-    assert report["result"]["measures"]["r2"] > 0.99
+    assert report["result"]["metrics"]["r2"] > 0.99
     (arrival,) = tables.predict_numbers(tables.write_lines("new.csv", "km", 77))
     assert arrival == pytest.approx(1_760_000_077, abs=0.5)
 
@@ -329,8 +329,8 @@ def test_a_cross_of_a_number_and_a_category_learns_one_slope_per_category(tables
     rows = [(x, tables.rng.choice(list(slopes))) for (x,) in tables.gaussians(600, 1)]
     table = tables.write_lines("t.csv", "x,grade,label", *(f"{x},{g},{slopes[g] * x:.3f}" for x, g in rows))
     arguments = [table, "--loss", "squared", "--test", "20%"]
-    assert tables.train(*arguments)[1]["result"]["measures"]["r2"] < 0.3
-    assert tables.train(*arguments, "--cross", "x:grade")[1]["result"]["measures"]["r2"] > 0.99
+    assert tables.train(*arguments)[1]["result"]["metrics"]["r2"] < 0.3
+    assert tables.train(*arguments, "--cross", "x:grade")[1]["result"]["metrics"]["r2"] > 0.99
     new = tables.write_lines("new.csv", "grade,x", "low,1", "high,2")
     assert [round(y) for y in tables.predict_numbers(new)] == [-20, 60]
 

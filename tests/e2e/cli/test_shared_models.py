@@ -95,25 +95,25 @@ def test_info_fits_on_one_screen(swarm):
 )
 def test_metrics_scores_and_the_threshold_mean_the_same_class(swarm, classes, options, positive):
     rows, model, newer = write_patients(swarm, classes), swarm.directory / "m.model", swarm.directory / "n.model"
-    measures = trained(rows, *options, "--test", rows, "--threshold", 0.3, "--model", model)["result"]["measures"]
-    assert measures["positive_class"] == describe(model)["positive_class"] == positive
+    metrics = trained(rows, *options, "--test", rows, "--threshold", 0.3, "--model", model)["result"]["metrics"]
+    assert metrics["positive_class"] == describe(model)["positive_class"] == positive
     lines = [line.split() for line in hogwild("predict", model, rows, "--scores").stdout.splitlines()]
     assert all((label == positive) == (float(score) > math.log(0.3 / 0.7)) for label, score in lines)
     actual = [line.rpartition(",")[2] for line in rows.read_text().splitlines()[1:]]
     found = [truth for truth, (label, _) in zip(actual, lines) if label == positive]
-    assert measures["precision"] == pytest.approx(found.count(positive) / len(found))
-    assert next(row for row in measures["thresholds"] if row["threshold"] == 0.3)["precision"] == measures["precision"]
-    again = json.loads(hogwild("predict", model, rows, "--output", "/dev/null", "--report", "-").stdout)["measures"]
+    assert metrics["precision"] == pytest.approx(found.count(positive) / len(found))
+    assert next(row for row in metrics["thresholds"] if row["threshold"] == 0.3)["precision"] == metrics["precision"]
+    again = json.loads(hogwild("predict", model, rows, "--output", "/dev/null", "--report", "-").stdout)["metrics"]
     for metric in "precision", "recall", "roc_auc", "average_precision", "log_loss":
-        assert again[metric] == pytest.approx(measures[metric], rel=1e-4)
+        assert again[metric] == pytest.approx(metrics[metric], rel=1e-4)
 
     # In the new rows, the other class is the rare one.
     header, *more = write_patients(swarm, classes, "more.csv").read_text().splitlines(True)
     day = swarm.write("day.csv", [header, *more[::5], more[1]])
-    after = trained(day, "--init", model, "--test", rows, "--model", newer)["result"]["measures"]
+    after = trained(day, "--init", model, "--test", rows, "--model", newer)["result"]["metrics"]
     assert (describe(newer)["positive_class"], describe(newer)["threshold"]) == (positive, 0.3)
-    assert after["roc_auc"] == pytest.approx(measures["roc_auc"], abs=0.02)
-    assert after["log_loss"] < 1.15 * measures["log_loss"]
+    assert after["roc_auc"] == pytest.approx(metrics["roc_auc"], abs=0.02)
+    assert after["log_loss"] < 1.15 * metrics["log_loss"]
 
 
 @pytest.mark.parametrize("classes", [("ill", "well"), ("sick", "healthy")], ids=str)

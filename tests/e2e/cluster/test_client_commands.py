@@ -96,7 +96,7 @@ def test_a_failed_join_is_explained_in_a_sentence(swarm):
     seed = swarm.start("node-2", *IDLE, "--cluster", "one")
     terminal = start_on_terminal(swarm, "--join", seed.gossip, "--cluster", "another", columns=500)
     address = terminal.await_text(r"node-1  http://([\d.:]+)\n")[1]
-    wait_until(lambda: b"join_fails" in urlopen(f"http://{address}/v1/logs").read(), "the failure is logged")
+    wait_until(lambda: b"join_failed" in urlopen(f"http://{address}/v1/logs").read(), "the failure is logged")
     assert "event=" not in interrupt(terminal, rf"node-1 waits for [^\r]*{seed.gossip}: [^\r]*\n")
 
 

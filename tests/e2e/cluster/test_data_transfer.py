@@ -44,7 +44,7 @@ def test_test_rows_of_a_class_unseen_in_training_are_transferred(swarm):
     )
     joiner = join(swarm, donor)
     finish(swarm, donor, joiner)
-    metrics = joiner.report()["result"]["measures"]
+    metrics = joiner.report()["result"]["metrics"]
     assert (metrics["balanced_accuracy"], metrics["majority_accuracy"]) == (0.75, 0.4)
 
 

@@ -74,8 +74,8 @@ def test_a_bad_line_in_shared_files_ends_all_nodes_before_the_run_and_no_value_i
     without_data.await_alive(2)
     nodes = [swarm.launch(f"node-{number}", *split, "--join", observer.gossip) for number in range(4)]
     for node in nodes:
-        node.assert_ends(3, f"event=data_unusable .*2.svm.gz:2401:5: .*{SECRET}")
-    without_data.assert_ends(3, "event=data_unusable .*2.svm.gz:2401: invalid data")
+        node.assert_ends(3, f"event=data_load_failed .*2.svm.gz:2401:5: .*{SECRET}")
+    without_data.assert_ends(3, "event=data_load_failed .*2.svm.gz:2401: invalid data")
     observer.await_log("event=member_left .*2.svm.gz:2401: invalid data")
     assert SECRET not in without_data.log + observer.log + observer.text("/v1/members")
 
@@ -113,9 +113,9 @@ def test_a_changed_shared_file_ends_all_nodes_of_a_run(swarm):
     owner.signal(SIGTERM)
     for node in nodes:
         if node is not owner:
-            node.assert_ends(3, "event=data_unusable .*differ from the run's data")
+            node.assert_ends(3, "event=data_load_failed .*differ from the run's data")
             assert "event=left exit_code=3" in node.log
-    without_data.assert_ends(3, "event=data_unusable .*invalid or changed data")
+    without_data.assert_ends(3, "event=data_load_failed .*invalid or changed data")
 
 
 def test_two_newcomers_with_the_same_wrong_copy_do_not_end_a_run(swarm):
@@ -163,7 +163,7 @@ def test_a_run_that_waits_for_a_file_can_be_stopped_with_its_model(swarm):
 
 @pytest.mark.slow
 def test_a_node_leaves_with_code_1_if_files_stay_missing(swarm):
-    lose_files_and_a_node(swarm).assert_ends(1, "(?s)event=data_unusable .*event=left exit_code=1")
+    lose_files_and_a_node(swarm).assert_ends(1, "(?s)event=data_load_failed .*event=left exit_code=1")
 
 
 def test_a_node_with_a_damaged_row_file_leaves_and_says_why(swarm):

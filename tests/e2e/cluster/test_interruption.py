@@ -98,7 +98,7 @@ def test_a_leaving_node_refuses_to_stop_the_run(swarm):
     await_some_training(leaver, other)
     other.signal(signal.SIGSTOP)  # The leaver now waits for seconds for this node's acknowledgement.
     leaver.text("/v1/leave", "POST", status=202)
-    leaver.await_log("event=leave_begins")
+    leaver.await_log("event=leave_started")
     assert "is leaving" in leaver.text("/v1/stop", "POST", status=409)
 
 

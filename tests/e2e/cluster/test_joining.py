@@ -13,7 +13,7 @@ UNNAMED = {"HOGWILD_CLUSTER": ""}
 
 def join_arguments(node):
     """Returns the options of the join command that `node` has logged."""
-    command = json.loads(node.await_log(r'event=started .* join_with=(".*")')[1])
+    command = json.loads(node.await_log(r'event=started .* join_command=(".*")')[1])
     program, subcommand, *arguments = shlex.split(command)
     assert (program, subcommand) == ("hogwild", "node")
     return arguments
@@ -70,5 +70,5 @@ def test_a_joiner_without_a_key_is_told_so(swarm):
     seed = swarm.start("seed", *IDLE, "--key-file", key)
     near = swarm.start("near", *IDLE, "--join", seed.gossip, env=UNNAMED)
     far = swarm.start("far", *IDLE, "--join", "203.0.113.1")  # reserved for documentation, and never contacted
-    near.await_log("event=join_fails .*belongs to another user, or has a --key-file")
-    far.await_log("event=join_fails .*on another machine, and this node has no shared key; .*--key-file")
+    near.await_log("event=join_failed .*belongs to another user, or has a --key-file")
+    far.await_log("event=join_failed .*on another machine, and this node has no shared key; .*--key-file")

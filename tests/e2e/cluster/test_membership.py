@@ -31,7 +31,7 @@ def test_running_nodes_join_and_leave_on_request(swarm):
     second.text("/v1/leave", "POST", status=202)
     second.assert_ends()
     first.await_members(alive=1, suspect=0, dead=0, left=1)
-    first.await_log("event=member_left name=second .*evidence=")
+    first.await_log("event=member_left name=second .*reason=")
     assert "member_suspect" not in first.log
 
 
@@ -52,7 +52,7 @@ def test_a_restarted_node_rejoins_from_its_peers_file_and_a_corrupt_file_is_igno
     peers = swarm.write("state/peers", "nonsense\n")
     seed, _ = swarm.start_idle(2)
     joiner = swarm.start("lonely", *IDLE, "--state", state, "--join", seed.gossip)
-    joiner.await_log("event=peers_forgotten.*line 1")
+    joiner.await_log("event=peers_load_failed.*line 1")
     wait_until(lambda: peers.read_text().count("node-") == 2, "both peers are saved")
     for node in [joiner, seed]:
         node.signal(SIGKILL)

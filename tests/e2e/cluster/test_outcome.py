@@ -152,7 +152,7 @@ def test_a_node_that_needs_rows_of_a_changed_file_writes_the_model_so_far(swarm,
     node.await_updates(3000)
     damage(row_file)
     other.signal(SIGKILL)
-    node.assert_ends(3, "event=data_unusable .*rows.hwd")
+    node.assert_ends(3, "event=data_load_failed .*rows.hwd")
     assert sorted(os.listdir(node.out)) == FILES
     assert get_outcome(node.report()) == ("incomplete", "interrupted")
     assert node.report()["result"]["test_accuracy"] > 0.7

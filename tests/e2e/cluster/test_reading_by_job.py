@@ -62,7 +62,7 @@ def test_the_printed_join_command_works_for_a_table(swarm, division):
     own = write_table(swarm, "own", ROWS)
     other = own if division == "--split" else write_table(swarm, "other", TEST_ROWS)
     first = swarm.start("first", division, "--train", own, *JOB, "--test", "20%", "--expect", 2)
-    command = first.await_log('join_with="hogwild node (.*?)"')[1].replace("DATA", str(other))
+    command = first.await_log('join_command="hogwild node (.*?)"')[1].replace("DATA", str(other))
     get_result(swarm, [first, swarm.launch("second", *shlex.split(command))])
 
 
@@ -98,7 +98,7 @@ def test_a_joiner_reads_again_for_a_job_that_replaces_another(swarm):
 
 def test_every_shard_holds_out_the_share_that_one_node_states(swarm):
     nodes = start_job(swarm, list_shard_arguments(swarm, SHARDS["label"]), *JOB, "--test", "20%")
-    counts = [label["rows"] for label in get_result(swarm, nodes)["measures"]["labels"]]
+    counts = [label["rows"] for label in get_result(swarm, nodes)["metrics"]["labels"]]
     assert sorted(counts) == pytest.approx(sorted(len(rows) / 5 for rows in SHARDS["label"]), abs=1)
 
 

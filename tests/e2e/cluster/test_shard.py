@@ -93,7 +93,7 @@ def test_a_run_pauses_for_a_lost_shard_and_its_result_names_it(swarm):
         ("node-2", 3000, False),
         ("node-3", 3000, True),
     ]
-    assert (result["stop_reason"], result["missing_rows"]) == ("data_missing", 3000)
+    assert (result["stop_reason"], result["rows_missing"]) == ("data_missing", 3000)
     assert "shard of node-3" in result["advice"]
 
 
@@ -153,7 +153,7 @@ def test_a_lost_shard_is_reported_and_a_replacement_must_be_compatible(swarm):
     first.stop_run()
     result = swarm.assert_same_result([first, second, again])["result"]
     assert [shard["node"] for shard in result["shards"]] == ["node-1", "node-2", "node-3"]
-    assert result["missing_rows"] == 0
+    assert result["rows_missing"] == 0
 
 
 @pytest.mark.slow

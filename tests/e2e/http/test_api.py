@@ -103,7 +103,7 @@ def test_write_requests_need_the_token_from_the_token_file(swarm):
 def test_without_a_token_file_the_node_creates_a_token_that_local_clients_find(swarm):
     for state in [[], ["--state", swarm.directory / "state"]]:
         node = swarm.start("node", *IDLE, *state)
-        path = pathlib.Path(node.await_log(r"event=token_made file=(\S+)")[1])
+        path = pathlib.Path(node.await_log(r"event=token_generated file=(\S+)")[1])
         assert node.json("/v1/config")["settings"]["http_token_file"] == str(path)
         assert path.stat().st_mode & 0o7777 == 0o600
         assert path.read_text().strip() not in node.log
@@ -126,7 +126,7 @@ def test_another_local_user_cannot_stop_the_node(swarm):
 
 def test_write_requests_are_refused_if_the_token_cannot_be_stored_privately(swarm):
     node = swarm.start("node", *IDLE, env={"XDG_RUNTIME_DIR": "/nonexistent", "TMPDIR": "/proc"})
-    node.await_log("event=changes_refused .*--http-token-file")
+    node.await_log("event=http_read_only .*--http-token-file")
     assert node.request("/v1/leave", method="POST", headers={"Authorization": "Bearer "})[0] == 403
     assert "--http-token-file" in hogwild("leave", node.http, code=4).stderr
 

@@ -227,7 +227,7 @@ def test_a_waiting_node_reports_what_it_waits_for_and_how_to_proceed(swarm):
     for node, (_, reason, message) in zip(nodes, cases):
         status = node.await_status(lambda status: message in (status["node"]["waiting_for"] or ""), message)
         assert status["node"]["wait_reason"] == reason
-        node.await_log(r"event=(waiting|join_fails) ")
+        node.await_log(r"event=(waiting|join_failed) ")
         assert message in run("status", node.http).stdout
         config = node.json("/v1/config")
         assert (config["settings"]["lambda"], config["sources"]["lambda"]) == (0.001, "flag")

@@ -145,7 +145,7 @@ def test_a_broken_file_leaves_the_old_model_in_place(swarm, model):
         summary = server.json("/v1/model")
         assert summary["reload_error"]
         assert summary | {"reload_error": None} == before
-    server.await_log("event=model_kept .*my.model")
+    server.await_log("event=model_reload_failed .*my.model")
     swarm.write("next", make_model(2)).replace(model)
     reload("ok", 1)
     assert server.json("/v1/model")["reload_error"] is None

@@ -62,7 +62,7 @@ def test_the_report_command_retries_a_failed_upload(swarm):
     with Target([403] * len(FILES)) as target:
         node = train(swarm, "--upload", target.url, "--upload-model")
         assert not node.report()["links"]
-    retry_command = re.search(r'again="hogwild (report \S+) --upload', node.log).group(1).split()
+    retry_command = re.search(r'retry_command="hogwild (report \S+) --upload', node.log).group(1).split()
     with Target([500]) as target:
         completed = hogwild(*retry_command, "--upload", target.url, "--upload-model")
         assert f"to {target.url}" in completed.stderr
@@ -179,7 +179,7 @@ def test_nobody_waits_for_the_uploader_and_it_completes_after_sigterm(swarm):
     nodes = swarm.start_swarm(3, "--epochs", "1", "--upload", target.url)
     uploader = await_uploader(target, nodes)
     for node in set(nodes) - {uploader}:
-        node.assert_ends(0, rf'(?s)event=result .*event=uploader node={uploader.name} again="hogwild report ')
+        node.assert_ends(0, rf'(?s)event=result .*event=uploader node={uploader.name} retry_command="hogwild report ')
     uploader.process.terminate()
     uploader.await_log("event=leaving")
     target.released.set()
@@ -277,7 +277,7 @@ def test_a_failed_upload_of_train_is_no_error_event(tmp_path):
         printed = hogwild("train", *DATA, "--epochs", 1, *outputs, "--upload", target.url).stderr
     events = {event["event"]: event for event in map(json.loads, printed.splitlines())}
     assert "error" not in events
-    assert events["upload_failed"]["again"] == f"hogwild report {tmp_path} --upload {target.url}"
+    assert events["upload_failed"]["retry_command"] == f"hogwild report {tmp_path} --upload {target.url}"
 
 
 @pytest.mark.parametrize("command", [["train"], ["node", *ANY_PORTS]], ids=["train", "node"])

@@ -32,7 +32,7 @@ FAULTS = {
     "MembersDead": ('hogwild_members{state="dead"}', "1x9"),
     "ViewsDiffer": ('hogwild_members{state="alive"}', "1x9"),
     "StandsStill": ('hogwild_updates_total{source="local"}', "5x9"),
-    "ReplicaBehind": ("hogwild_replica_divergence", "2000x9"),
+    "ReplicaBehind": ("hogwild_replica_lag_deltas", "2000x9"),
     "DatagramsDropped": ("hogwild_udp_receive_drops_total", "0+60000x9"),
     "ForgedTraffic": ('hogwild_messages_refused_total{reason="forged"}', "0+1x9"),
     "Unhealthy": ("hogwild_local_health_score", "4x9"),
@@ -75,7 +75,7 @@ def test_panels_have_data_and_alerts_fire_for_their_faults_only(swarm):
     healthy = {name: f"{value}+0x9" for name, value in metrics_after_a_restart(swarm).items()}
     healthy['hogwild_updates_total{source="local"}'] = "0+1000x9"
     # These two depend on the load of the machine.
-    healthy["hogwild_local_health_score"] = healthy["hogwild_replica_divergence"] = "0x9"
+    healthy["hogwild_local_health_score"] = healthy["hogwild_replica_lag_deltas"] = "0x9"
     assert [alert for alert, (name, _) in FAULTS.items() if name not in healthy] == []
     queries = [
         target["expr"].replace("$namespace", "ns").replace("[1m]", "[5m]")

@@ -21,7 +21,7 @@ RUSH_HOURS = "hour@24:workday"
 
 class Fit(NamedTuple):
     options: list  # those that the run has chosen
-    measures: dict
+    metrics: dict
 
     @property
     def crosses(self):
@@ -37,7 +37,7 @@ def fit(swarm, rows, *options):
     report = swarm.directory / "report.json"
     run = hogwild("train", write(swarm, rows) if isinstance(rows, pd.DataFrame) else rows, *options, "--report", report)
     chosen = re.search(r"chosen features: (.*)", run.stdout + run.stderr)
-    return Fit(shlex.split(chosen[1]) if chosen else [], json.loads(report.read_text())["result"]["measures"])
+    return Fit(shlex.split(chosen[1]) if chosen else [], json.loads(report.read_text())["result"]["metrics"])
 
 
 def predict(swarm, model, table):
@@ -66,8 +66,8 @@ def test_the_rush_hours_are_found_and_the_printed_options_give_the_same_model(sw
     rides = make_rides().rename(columns={"workday": "work, or: 'not'@home"})
     found = fit(swarm, rides, AUTO, "--test", "20%")
     assert found.options == ["--splines", "--cross", "hour@24:work\\, or: 'not'@home"]
-    assert found.measures["rmse"] < 10.5
-    assert fit(swarm, rides, *found.options, "--test", "20%").measures["rmse"] == pytest.approx(found.measures["rmse"])
+    assert found.metrics["rmse"] < 10.5
+    assert fit(swarm, rides, *found.options, "--test", "20%").metrics["rmse"] == pytest.approx(found.metrics["rmse"])
 
 
 @pytest.mark.parametrize(
@@ -94,7 +94,7 @@ def test_numbers_that_are_codes_get_a_weight_each(swarm):
     table["label"] += 3 * np.sin(table["code"] ** 2)
     found = fit(swarm, table, AUTO, "--test", "20%")
     assert found.crosses == ["code@values"]
-    assert found.measures["rmse"] < 1.1
+    assert found.metrics["rmse"] < 1.1
 
 
 def test_a_pair_without_noise_is_found_although_all_its_rows_repeat(swarm):
@@ -119,9 +119,9 @@ def test_pieces_of_words_recognize_new_forms(swarm):
     rng = np.random.default_rng(1)
     lines = [f"{stem}\t{stem}{rng.integers(10**9)} news\n" for stem in ["play", "vote"] * 200]
     job = swarm.write("lines.txt", lines), "--from", "text", "--test", "20%"
-    assert fit(swarm, *job).measures["log_loss"] > 0.6
+    assert fit(swarm, *job).metrics["log_loss"] > 0.6
     for option in AUTO, "--char-ngrams":
-        assert fit(swarm, *job, option).measures["log_loss"] < 0.1
+        assert fit(swarm, *job, option).metrics["log_loss"] < 0.1
 
 
 # ── What is not found ──
@@ -194,7 +194,7 @@ def test_a_cross_has_bins_only_if_it_asks_for_them(swarm):
         fit(swarm, make_rides(), "--splines", "--cross", cross, "--test", "20%")
         for cross in ["hour:workday", RUSH_HOURS]
     )
-    assert bins.measures["rmse"] < 10.5 < 50 < slope.measures["rmse"]
+    assert bins.metrics["rmse"] < 10.5 < 50 < slope.metrics["rmse"]
 
 
 def test_values_that_training_lacked_fall_back_on_their_neighbours_or_their_columns(swarm):
@@ -223,7 +223,7 @@ def test_an_update_learns_new_codes(swarm):
     for table in first, second:
         table["label"] += 3 * np.sin(table["code"] ** 2)
     fit(swarm, first, "--cross", "code@values", "--model", model)
-    assert fit(swarm, second, "--init", model, "--test", "20%").measures["rmse"] < 1.1
+    assert fit(swarm, second, "--init", model, "--test", "20%").metrics["rmse"] < 1.1
 
 
 @pytest.mark.parametrize(
@@ -270,13 +270,13 @@ def test_an_update_keeps_the_terms(swarm):
 @pytest.mark.parametrize("options", [[], ["--split"]], ids=["whole", "split"])
 def test_three_nodes_with_one_death_reach_the_loss_of_one_machine(swarm, options):
     rows = write(swarm, make_rides())
-    expected = fit(swarm, rows, AUTO, "--test", "20%").measures["rmse"]
+    expected = fit(swarm, rows, AUTO, "--test", "20%").metrics["rmse"]
     first, *others = swarm.start_swarm(3, AUTO, "--rate", 2000, *options, data=("--train", rows, "--test", "20%"))
     for node in others:
         node.await_training()
     first.signal(signal.SIGKILL)
     result = swarm.assert_same_result(others, accuracy=None)["result"]
-    assert result["measures"]["rmse"] == pytest.approx(expected, rel=0.002)
+    assert result["metrics"]["rmse"] == pytest.approx(expected, rel=0.002)
 
 
 def test_shards_refuse_the_search_but_agree_on_bins(swarm):

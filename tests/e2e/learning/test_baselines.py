@@ -22,7 +22,7 @@ def fraud(swarm):
 def test_a_good_ranking_is_blamed_only_for_its_accuracy(fraud):
     result = trained(fraud, "--test", "20%")["result"]
     assert result["advice"].startswith("the accuracy is no better")
-    assert result["measures"]["log_loss"] < result["measures"]["null_log_loss"]
+    assert result["metrics"]["log_loss"] < result["metrics"]["null_log_loss"]
 
 
 def test_overconfident_probabilities_get_a_warning(swarm):
@@ -58,8 +58,8 @@ def test_folds_of_a_useless_model_stand_beside_a_constant(swarm, fraud):
     [
         ("logistic", 0, "accuracy", "majority_accuracy"),
         ("logistic", 0, "log_loss", "null_log_loss"),
-        ("squared", 0, "rmse", "mean_rmse"),
-        ("squared", 10**9, "rmse", "mean_rmse"),
+        ("squared", 0, "rmse", "null_rmse"),
+        ("squared", 10**9, "rmse", "null_rmse"),
         ("poisson", 0, "deviance", "null_deviance"),
     ],
 )
@@ -68,4 +68,4 @@ def test_folds_of_single_rows_share_the_constant_of_all_rows(swarm, loss, offset
     rows = swarm.write("rows.csv", ["x,w,label\n", *lines])
     options = [rows, "--columns", "w=weight", "--loss", loss]
     baseline = trained(*options, "--cv", 13)["train"]["cross_validation"][metric]["baseline"]
-    assert baseline == pytest.approx(trained(*options, "--test", rows)["result"]["measures"][constant], rel=1e-5)
+    assert baseline == pytest.approx(trained(*options, "--test", rows)["result"]["metrics"][constant], rel=1e-5)

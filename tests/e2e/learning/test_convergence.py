@@ -113,7 +113,7 @@ def test_class_weights_move_errors_to_the_other_class():
     def positives(*weights):
         return sum(
             row[1]
-            for row in trained(*DATA, *SGD, "--epochs", 2, "--seed", 1, *weights)["result"]["measures"]["confusion"]
+            for row in trained(*DATA, *SGD, "--epochs", 2, "--seed", 1, *weights)["result"]["metrics"]["confusion"]
         )
 
     assert positives("--class-weight", "1=5") > 1.05 * positives()

@@ -133,7 +133,7 @@ def test_the_huber_loss_ignores_labels_that_are_off_by_a_billion(swarm):
     x, y = correlated_rows(1000, "number")
     test = write_xy(swarm, "test.csv", x, y)
     train = write_xy(swarm, "train.csv", x, [1e9] * 5 + y[5:])
-    assert trained(train, "--loss", "huber", "--test", test)["result"]["measures"]["rmse"] == pytest.approx(10, abs=0.5)
+    assert trained(train, "--loss", "huber", "--test", test)["result"]["metrics"]["rmse"] == pytest.approx(10, abs=0.5)
 
 
 def test_the_hinge_loss_learns_ordered_classes(swarm):
@@ -196,7 +196,7 @@ def test_prices_get_the_squared_loss_in_every_format(swarm):
     for data in [table, svmlight, row_file]:
         report, output = train_verbosely(swarm, data, "--test", "10%")
         assert report["settings"]["loss"] == "squared"
-        assert report["result"]["measures"]["r2"] > 0.92  # the true model has 0.94
+        assert report["result"]["metrics"]["r2"] > 0.92  # the true model has 0.94
         assert output.count(REGRESSION_NOTICE) == 1
 
 
@@ -206,7 +206,7 @@ def test_prices_get_the_squared_loss_when_nodes_split_the_data(swarm, name):
     nodes = swarm.start_swarm(2, "--split", *SGD, "--epochs", 20, data=("--train", data, "--test", data))
     report = swarm.assert_same_result(nodes, accuracy=None)
     assert report["settings"]["loss"] == "squared"
-    assert report["result"]["measures"]["r2"] > 0.92
+    assert report["result"]["metrics"]["r2"] > 0.92
 
 
 @pytest.mark.parametrize("ids", [range(40), range(1, 41), [3, 17, 100_000], [0.5, 1.5]])
@@ -335,7 +335,7 @@ def test_the_settings_of_the_model_are_kept_unless_they_are_given(swarm, model, 
     for report in [before, after]:
         kept = [report["settings"][key] for key in ["loss", "lambda", "l1", "class-weight"]]
         assert kept == [loss, 1e-3, 1e-4, "balanced"]
-        assert report["result"]["measures"]["balanced_accuracy"] == pytest.approx(0.77, abs=0.04)
+        assert report["result"]["metrics"]["balanced_accuracy"] == pytest.approx(0.77, abs=0.04)
     changed = trained(tuesday, "--init", first, "--lambda", 0.01)
     assert (changed["settings"]["lambda"], changed["settings"]["class-weight"]) == (0.01, "balanced")
 
@@ -358,7 +358,7 @@ def test_a_column_that_was_constant_in_the_first_file_is_learned_later(swarm, mo
 
     later = write_sales("later.csv", [0, 1])
     hogwild("train", write_sales("first.csv", [0]), "--label", "sales", "--model", model)
-    assert trained(later, "--init", model, "--test", later)["result"]["measures"]["rmse"] == pytest.approx(1, abs=0.1)
+    assert trained(later, "--init", model, "--test", later)["result"]["metrics"]["rmse"] == pytest.approx(1, abs=0.1)
 
 
 # ---- Cluster --------------------------------------------------------------------------------------------------------

@@ -110,7 +110,7 @@ def test_a_large_model_of_many_classes_omits_negligible_weights(swarm, solver):
     assert model.stat().st_size < 3 * read_model(model)["weights"]["size"]
     report = swarm.directory / "predicted.json"
     hogwild("predict", model, test, "--report", report)
-    assert json.loads(report.read_text())["measures"]["log_loss"] == pytest.approx(result["test_loss"], rel=1e-5)
+    assert json.loads(report.read_text())["metrics"]["log_loss"] == pytest.approx(result["test_loss"], rel=1e-5)
     assert swarm.serve(model).json("/v1/model")["digest"] == result["digest"]
 
     new = write_rows(swarm, "new", draw_texts(rng, 300, 1, 10, 3000))

@@ -58,8 +58,8 @@ def test_every_route_holds_out_the_same_groups(swarm, route):
         for node in swarm.launch("node-2", *sources[route][1], "--join", first.gossip), first:
             node.assert_ends()
         report = json.loads((first.out / "report.json").read_text())
-    assert report["result"]["measures"]["rows"] == expected["result"]["measures"]["rows"]
-    assert expected["result"]["measures"]["rows"] % 20 == 0
+    assert report["result"]["metrics"]["rows"] == expected["result"]["metrics"]["rows"]
+    assert expected["result"]["metrics"]["rows"] % 20 == 0
     if route != "row file":  # Its recipe was fitted to the test rows too.
         assert report["result"]["test_loss"] == pytest.approx(expected["result"]["test_loss"], rel=0.02)
 

@@ -210,7 +210,7 @@ def test_nodes_with_divided_rows_find_a_signal_in_the_difference_of_two_columns(
     visits, out = write_visits(swarm, "visits.csv", "squared", 520, 50_000), swarm.directory / "out"
     hogwild("local", "sync", 2, "--train", visits, "--split", "--test=20%", "--out", out)
     # The noise is 1. Without the signal, the RMSE is 3.
-    assert json.loads((out / "node-1/report.json").read_text())["result"]["measures"]["rmse"] < 1.1
+    assert json.loads((out / "node-1/report.json").read_text())["result"]["metrics"]["rmse"] < 1.1
 
 
 @pytest.mark.slow

@@ -94,11 +94,11 @@ def test_useless_ids_do_not_harm_a_wide_table(swarm, loss):
     model = swarm.directory / "m.bin"
 
     def measure(*options):
-        return trained(*options, "--test", test, "--loss", loss)["result"]["measures"]["rmse"]
+        return trained(*options, "--test", test, "--loss", loss)["result"]["metrics"]["rmse"]
 
     limit = 1.02 * measure(rows, "--columns", "user=ignored,ad=ignored")
     assert measure(rows, "--model", model) < limit
     for count in 10, 3000:
         assert measure(write_sales(swarm, "next.csv", count), "--init", model) < limit
     nodes = swarm.start_together(*[["--split", "--train", rows, "--test", test, "--loss", loss]] * 2)
-    assert swarm.assert_same_result(nodes, accuracy=None)["result"]["measures"]["rmse"] < limit
+    assert swarm.assert_same_result(nodes, accuracy=None)["result"]["metrics"]["rmse"] < limit

@@ -31,7 +31,7 @@ def test_prices_are_learned_and_predicted(swarm, data):
     report, model = swarm.directory / "report.json", swarm.directory / "model"
     for loss in ["squared", "huber"]:
         stdout = hogwild("train", *data, "--loss", loss, "--model", model, "--report", report, "--log-level", 2).stdout
-        metrics = json.loads(report.read_text())["result"]["measures"]
+        metrics = json.loads(report.read_text())["result"]["metrics"]
         assert_near_noise_level(metrics["rmse"])
         assert metrics["r2"] > 0.99
         assert re.search("what predicts a higher value.*\n.* area\n", stdout)
@@ -42,7 +42,7 @@ def test_prices_are_learned_and_predicted(swarm, data):
     assert abs(prices[1] - 368_000) < 5_000
     # One more update leaves the RMSE unchanged only if the model was loaded correctly.
     assert_near_noise_level(
-        trained(*data, "--loss", "squared", "--init", model, "--updates", 1)["result"]["measures"]["rmse"]
+        trained(*data, "--loss", "squared", "--init", model, "--updates", 1)["result"]["metrics"]["rmse"]
     )
 
 

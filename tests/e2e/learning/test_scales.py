@@ -146,4 +146,4 @@ def test_init_keeps_the_precision_of_large_labels(swarm):
     for source in write_formats(swarm, *times(np.random.default_rng(5))):
         hogwild("train", *source, "--model", model)
         report = trained("--train", *source, "--test", source[0], "--init", model)
-        assert report["result"]["measures"]["rmse"] == pytest.approx(1, abs=0.1)
+        assert report["result"]["metrics"]["rmse"] == pytest.approx(1, abs=0.1)

@@ -41,15 +41,15 @@ def fit(swarm, *arguments):
 
 def assert_equals_predict(result, model, rows):
     report = json.loads(hogwild("predict", model, rows, "--output", "/dev/null", "--report", "-").stdout)
-    measures = report["measures"]
+    metrics = report["metrics"]
     if report["accuracy"] is None:
-        expected = {"init_rmse": measures["rmse"], "init_baseline_rmse": measures["mean_rmse"]}
+        expected = {"init_rmse": metrics["rmse"], "init_baseline_rmse": metrics["null_rmse"]}
     else:
-        expected = {"init_accuracy": report["accuracy"], "init_baseline_accuracy": measures["majority_accuracy"]}
-    if measures.get("log_loss"):
-        expected["init_loss"] = measures["log_loss"]
-    if measures.get("deviance"):
-        expected |= {"init_loss": measures["deviance"] / 2, "init_baseline_loss": measures["null_deviance"] / 2}
+        expected = {"init_accuracy": report["accuracy"], "init_baseline_accuracy": metrics["majority_accuracy"]}
+    if metrics.get("log_loss"):
+        expected["init_loss"] = metrics["log_loss"]
+    if metrics.get("deviance"):
+        expected |= {"init_loss": metrics["deviance"] / 2, "init_baseline_loss": metrics["null_deviance"] / 2}
     assert {name: result[name] for name in expected} == pytest.approx(expected, rel=1e-6)
 
 

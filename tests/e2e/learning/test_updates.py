@@ -24,7 +24,7 @@ def update(swarm, days, *options):
 
 
 def measure(model, test):
-    report = json.loads(hogwild("predict", model, test, "--output", "/dev/null", "--report", "-").stdout)["measures"]
+    report = json.loads(hogwild("predict", model, test, "--output", "/dev/null", "--report", "-").stdout)["metrics"]
     return report.get("deviance") or report.get("rmse") or report["log_loss"]
 
 

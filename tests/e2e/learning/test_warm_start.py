@@ -273,7 +273,7 @@ def test_daily_tables_are_as_good_as_all_at_once(swarm, trainer, task, options):
         result = trainer.train(day, "--init", trainer.model, "--test", test, f"--force={day == days[1]}".lower())[
             "result"
         ]
-    loss, best = (each["measures"].get("rmse") or each["test_loss"] for each in (result, expected))
+    loss, best = (each["metrics"].get("rmse") or each["test_loss"] for each in (result, expected))
     assert loss < 1.03 * best
 
 

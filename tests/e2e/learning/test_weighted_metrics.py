@@ -73,7 +73,7 @@ def measure(swarm, model, X, y, weights, thresholds=()):
             "rmse": metrics.mean_squared_error(y, values) ** 0.5,
             "mae": metrics.mean_absolute_error(y, values),
             "r2": metrics.r2_score(y, values),
-            "mean_rmse": y.std(),
+            "null_rmse": y.std(),
         }
     lines, _ = predict(swarm, model, path, "--probabilities")
     probability = np.array([[p for _, p in sorted(re.findall(r"(\d):(\S+)", line))] for line in lines], float)
@@ -111,11 +111,11 @@ def test_a_row_of_weight_three_is_three_rows(swarm, task, route):
     else:
         nodes = swarm.start_together(*([route, "--train", file, *options] for file in files))
         result, model = swarm.assert_same_result(nodes, accuracy=None)["result"], nodes[0].out / "model.bin"
-    expected = measure(swarm, model, X, y, weights, result["measures"].get("thresholds"))
+    expected = measure(swarm, model, X, y, weights, result["metrics"].get("thresholds"))
     reports = [predict(swarm, model, path)[1] for path in [test, swarm.directory / "repeated.svm"]]
     for report in [result | {"accuracy": result["test_accuracy"]}, *reports]:
         for name, value in (expected | {"weight": weights.sum()}).items():
-            found = (report | report["measures"])[name]
+            found = (report | report["metrics"])[name]
             if name in ["thresholds", "calibration"]:
                 found = [list(row.values()) for row in found]
             np.testing.assert_allclose(found, value, rtol=1e-5, err_msg=name)
@@ -133,13 +133,13 @@ def test_a_weight_column_counts_in_predict_in_folds_and_in_private_test_rows(swa
     files = [write_clicks(swarm, f"{count}.csv", count) for count in [3000, 4000]]
     report = trained(files[0], *options, "--cv", 3, "--model", model)
     assert report["train"]["cross_validation"]["accuracy"]["pooled"] == pytest.approx(0.9)
-    expected = predict(swarm, model, files[1])[1]["measures"]
+    expected = predict(swarm, model, files[1])[1]["metrics"]
     assert (expected["precision"], expected["recall"]) == pytest.approx((0.9, 9 / 11))
     recipe = swarm.directory / "recipe.model"
     hogwild("data", "convert", files[0], swarm.directory / "all.hwd", "--model", recipe, *options[:-2])
     options = ["--recipe", recipe, "--seed", 1]
     nodes = swarm.start_together(*(["--shard", "--train", file, "--test", "40%", *options] for file in files))
-    found = swarm.assert_same_result(nodes)["result"]["measures"]
+    found = swarm.assert_same_result(nodes)["result"]["metrics"]
     progress = list(csv.DictReader((nodes[0].out / "train_stats.csv").read_text().splitlines()))
     assert float(progress[-1]["accuracy"]) > 0.8
     for name in ["precision", "recall", "roc_auc", "average_precision", "log_loss"]:
@@ -160,9 +160,9 @@ def write_frauds(swarm, common):
 def test_the_rare_class_is_named_and_the_advised_threshold_finds_it(swarm, common):
     path, model = write_frauds(swarm, common), swarm.directory / "model.bin"
     result = trained(path, "--label", "y", "--test", path, "--model", model)["result"]
-    before = result["measures"]
+    before = result["metrics"]
     threshold = re.search(r"--threshold \S+", result["advice"])[0].split()
-    after = predict(swarm, model, path, *threshold, "--positive", "fraud")[1]["measures"]
+    after = predict(swarm, model, path, *threshold, "--positive", "fraud")[1]["metrics"]
     assert before["positive_class"] == after["positive_class"] == "fraud"
     assert before["average_precision"] < 0.2
     assert before["recall"] == 0

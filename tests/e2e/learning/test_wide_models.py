@@ -38,7 +38,7 @@ def test_rounded_weights_predict_like_the_run_although_columns_are_far_from_zero
     assert np.array_equal(weights, weights.astype(np.float32))
     report = swarm.directory / "predicted.json"
     assert run("predict", "--model", model, "--data", rows, "--report", report).returncode == 0
-    assert json.loads(report.read_text())["measures"]["rmse"] == pytest.approx(result["test_rmse"], rel=1e-5)
+    assert json.loads(report.read_text())["metrics"]["rmse"] == pytest.approx(result["test_rmse"], rel=1e-5)
 
 
 @pytest.mark.parametrize(

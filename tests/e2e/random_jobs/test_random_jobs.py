@@ -223,8 +223,8 @@ def test_train_and_predict_report_the_metrics_of_the_predictions(job, runner, mo
 
     trained, predicted = model.trainings[-1].result, runner.report("predict", model.file, "test.csv")
     reports = {
-        "predict": predicted["measures"] | {"accuracy": predicted.get("accuracy")},
-        "train": trained["measures"] | {"accuracy": trained["test_accuracy"]},
+        "predict": predicted["metrics"] | {"accuracy": predicted.get("accuracy")},
+        "train": trained["metrics"] | {"accuracy": trained["test_accuracy"]},
     }
     for command, reported in reports.items():
         assert {name: reported[name] for name in expected} == up_to_rounding(expected), command
@@ -246,14 +246,14 @@ def test_an_update_reports_what_predict_says_of_the_old_model(job, runner, model
 
     for old, new in zip(trainings, trainings[1:]):
         predicted = runner.report("predict", old.model, new.data)
-        measures = predicted["measures"]
+        metrics = predicted["metrics"]
         if job.loss == "poisson":
-            expected = {"init_loss": measures["deviance"] / 2, "init_baseline_loss": measures["null_deviance"] / 2}
+            expected = {"init_loss": metrics["deviance"] / 2, "init_baseline_loss": metrics["null_deviance"] / 2}
         elif job.is_regression:
-            expected = {"init_rmse": measures["rmse"], "init_baseline_rmse": measures["mean_rmse"]}
+            expected = {"init_rmse": metrics["rmse"], "init_baseline_rmse": metrics["null_rmse"]}
         else:
-            expected = {"init_accuracy": predicted["accuracy"], "init_baseline_accuracy": measures["majority_accuracy"]}
+            expected = {"init_accuracy": predicted["accuracy"], "init_baseline_accuracy": metrics["majority_accuracy"]}
         if job.loss == "logistic":
-            expected["init_loss"] = measures["log_loss"]
+            expected["init_loss"] = metrics["log_loss"]
 
         assert {name: new.result[name] for name in expected} == up_to_rounding(expected), new.data

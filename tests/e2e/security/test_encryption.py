@@ -39,7 +39,7 @@ def test_an_encrypted_run_on_a_lossy_network_ends_with_the_same_model(swarm):
     nodes = swarm.start_swarm(
         4, "--key-file", key_file(swarm, "all", key), *ENDLESS, "--fault", "drop=0.3,dup=0.1,reorder=0.1,seed=5"
     )
-    nodes[0].await_log(f"sealed_with={key_id}")
+    nodes[0].await_log(f"key_id={key_id}")
     expected = {node.name: [key_id] for node in nodes}
     wait_until(lambda: keys_seen(nodes[3]) == expected, "all members are alive and have the key")
     nodes[0].await_status(lambda s: s["network"]["datagrams_rejected_total"] > 0, "duplicates are dropped")
@@ -82,7 +82,7 @@ def test_a_key_file_replaced_by_a_pipe_is_ignored(swarm):
     (swarm.directory / "second.key").unlink()
     os.mkfifo(swarm.directory / "second.key", 0o600)
     second.signal(SIGHUP)
-    second.await_log("event=keys_kept .*pipe")
+    second.await_log("event=keys_reload_failed .*pipe")
     assert keys_seen(first) == {"node-1": [key_id], "node-2": [key_id]}
 
 
@@ -91,8 +91,8 @@ def test_refused_nodes_exit_with_4_and_log_why_and_members_count_the_refusals(sw
     encrypted, plaintext = swarm.start_idle(2, *key), swarm.start_idle(2, "--insecure")
     cases = [
         (encrypted, other, "other_key", "does not have the key"),
-        (encrypted, ["--insecure"], "not_sealed", "this node has none"),
-        (plaintext, other, "sealed", "has no key"),
+        (encrypted, ["--insecure"], "not_encrypted", "this node has none"),
+        (plaintext, other, "encrypted", "has no key"),
         (encrypted, [*key, "--cluster", "other"], "other_cluster", "another cluster, so set --cluster"),
     ]
     outsiders = [swarm.start(reason, *IDLE, *flags, "--join", members[0].gossip) for members, flags, reason, _ in cases]
@@ -105,10 +105,10 @@ def test_refused_nodes_exit_with_4_and_log_why_and_members_count_the_refusals(sw
     assert "refuse messages from this one" in outsiders[0].text("/v1/members?format=text")
     metrics = outsiders[0].text("/metrics")
     assert re.search(r'hogwild_messages_refused_by_peers_total\{reason="other_key"\} [1-9]', metrics)
-    assert "\nhogwild_messages_unsealable_total 0\n" in metrics
+    assert "\nhogwild_messages_encryption_failed_total 0\n" in metrics
     for outsider, (members, _, reason, message) in zip(outsiders, cases):
         outsider.await_log(f"event=refused_by_peer .*reason={reason}")
-        outsider.await_log(f"event=join_fails .*{message}")
+        outsider.await_log(f"event=join_failed .*{message}")
         members[0].await_log(f"reason={reason}")
         assert re.search(rf'hogwild_messages_refused_total{{reason="{reason}"}} [1-9]', members[0].text("/metrics"))
     for node in impatient:

@@ -59,7 +59,7 @@ def test_column_notes_and_class_names_appear_only_on_stderr(swarm, table):
         node.request("/v1/leave", "POST")
         node.assert_ends()
         assert_no_data_were_sent(target)
-    assert re.search(f"event=raw_data .*{MARK}mail", node.log)
+    assert re.search(f"event=data_note .*{MARK}mail", node.log)
     assert_local_report_has_names(node, table)
     assert_clean(node)
     assert_local_report_has_names(node, table)  # `hogwild report --upload` has rewritten it
@@ -71,5 +71,5 @@ def test_unparsable_values_appear_only_on_stderr(swarm, table):
     second = swarm.start(
         "node-2", "--join", first.gossip, "--test", swarm.write("bad.csv", generate_csv(20, amount=f"{MARK}{{}}"))
     )
-    second.assert_ends(3, f"event=data_unusable .*{MARK}amount")
+    second.assert_ends(3, f"event=data_load_failed .*{MARK}amount")
     assert_clean(second)

@@ -69,7 +69,7 @@ NUMBER = r"-?\d+(?:\.\d+)?(?:e[-+]\d+)?"
 VARYING_TEXT = [
     r"\b[0-9a-f]{8,}\b(?!\.\d)",  # ids and digests
     r"\d{4}-\d\d-\d\dT[\d:.]+Z",
-    r"(?:seed\s+|process=|kill -9 |local-|127\.0\.0\.1:)\d+",
+    r"(?:seed\s+|pid=|kill -9 |local-|127\.0\.0\.1:)\d+",
     r"\d+\s+threads?",
     r"[\d.]+ ?[kMG]?(?:B| rows/s)",
     r"(?:\d+ (?:h|min) )?[\d.]+ ?(?:s|min)\b",

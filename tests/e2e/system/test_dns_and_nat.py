@@ -93,7 +93,7 @@ def test_a_name_that_resolves_later_is_retried_on_all_addresses_by_single_nodes_
     alone, near = (swarm.start(name, *IDLE, "--join", "swarm.test:7420") for name in ["alone", "near"])
     other = swarm.start("other", *IDLE, "--join", near.gossip)
     other.await_alive(2)
-    alone.await_log("event=join_fails")
+    alone.await_log("event=join_failed")
     alone.await_alive(1, limit=0)
     write_hosts_file(swarm, "127.0.0.9", "127.0.0.1")  # nothing listens on the first address
     for node in [far, alone, near, other]:
@@ -149,7 +149,7 @@ def test_a_single_pod_trains_without_a_failed_join(swarm):
         "serve",
     )
     pod.await_finished()
-    assert "join_fails" not in pod.log
+    assert "join_failed" not in pod.log
 
 
 def test_nodes_find_each_other_by_name_on_an_ipv6_only_network(swarm):

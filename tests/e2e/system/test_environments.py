@@ -386,7 +386,7 @@ def test_a_hundred_nodes_that_start_at_once_create_one_key(swarm):
     nodes = [swarm.launch(f"node-{number}", *IDLE, program=program) for number in range(100)]
     fcntl.flock(gate, fcntl.LOCK_UN)
 
-    assert len({node.await_log(r"sealed_with=([0-9a-f]{4}) ")[1] for node in nodes}) == 1
+    assert len({node.await_log(r"key_id=([0-9a-f]{4}) ")[1] for node in nodes}) == 1
     (key,) = (server.home / ".hogwild").iterdir()
     assert key.stat().st_mode & 0o777 == 0o600
 

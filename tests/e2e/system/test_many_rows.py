@@ -84,7 +84,7 @@ def test_a_survivor_takes_over_all_rows_without_more_memory(swarm):
 
     survivor.assert_ends(0)
     result = survivor.report()["result"]
-    assert (result["missing_rows"], result["test_accuracy"]) == (0, pytest.approx(0.8, abs=0.005))
+    assert (result["rows_missing"], result["test_accuracy"]) == (0, pytest.approx(0.8, abs=0.005))
 
 
 def test_a_joiner_downloads_more_rows_than_its_memory_holds(swarm):

@@ -91,7 +91,7 @@ def test_slow_links_lose_no_work(lab):
     )
     # The hosts need several seconds for their first snapshots, so the run must not end by the clock.
     for host in ALL:
-        lab.nodes[host].await_log("network_is_full")
+        lab.nodes[host].await_log("network_saturated")
     stop_run(lab)
     await_same_result(lab)
     for host in ALL:

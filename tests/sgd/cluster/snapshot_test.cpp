@@ -67,7 +67,7 @@ Snapshot full_snapshot() {
                            .roc_auc = 0.75,
                            .average_precision = 0.25,
                            .log_loss = 0.5,
-                           .regression = {.rmse = 2.5, .mae = 2, .r2 = 0.25, .mean_rmse = 3}};
+                           .regression = {.rmse = 2.5, .mae = 2, .r2 = 0.25, .null_rmse = 3}};
   record.history = snapshot.state.history;
   record.shards = {{{31, 60}, "a", 2.0, false}, {{32, 40}, "", 0.25, true}};
   snapshot.state.final_record = record;
@@ -181,7 +181,7 @@ BOOST_AUTO_TEST_CASE(the_results_of_shards_round_trip) {
   BOOST_CHECK((shards[0].shard == ShardKey{31, 60}));
   BOOST_TEST(shards[0].holder == "a");
   BOOST_TEST(shards[0].epochs == 2.0);
-  BOOST_TEST(got.final_record->missing_rows() == 40U);
+  BOOST_TEST(got.final_record->rows_missing() == 40U);
   BOOST_TEST(is_refused([](Snapshot& s) { s.state.final_record->shards[0].shard.rows = 0; }));
   BOOST_TEST(is_refused([](Snapshot& s) { s.state.final_record->shards[0].epochs = kUnknown; }));
 }

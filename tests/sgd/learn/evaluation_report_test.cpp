@@ -87,7 +87,7 @@ void check_merge(const LabelEncoding& encoding, const LabelRule& find_labels) {
   BOOST_CHECK(std::ranges::equal(merged.metrics.probability_bins, whole.metrics.probability_bins,
                                  {}, &ProbabilityBin::rows, &ProbabilityBin::rows));
   check_close(merged.metrics.regression.mae, whole.metrics.regression.mae);
-  check_close(merged.metrics.regression.mean_rmse, whole.metrics.regression.mean_rmse);
+  check_close(merged.metrics.regression.null_rmse, whole.metrics.regression.null_rmse);
 }
 
 }  // namespace
