@@ -301,10 +301,12 @@ read_pods() {
 {.status.conditions[?(@.reason=='Unschedulable')].message}{'\n'}{end}" 2>/dev/null) || pods=
 }
 
-# print_last_error POD: prints the last line of the pod's termination message, apart from hints and the event `left`.
+# print_last_error POD: prints the last line of the pod's termination message, apart from hints and routine events.
+# A log line is reduced to its reason, or else to the name of its event.
 print_last_error() {
   kube get pod "$1" --output="jsonpath={$status.state.terminated.message}{$status.lastState.terminated.message}" |
-    grep -v '^see \| event=left ' | tail -n 1
+    grep -Ev '^see | level=(debug|info) | event=member_' | tail -n 1 |
+    sed -E 's/.* event=.* reason="(([^"\\]|\\.)*)".*/\1/; s/\\(["\\])/\1/g; s/.* event=([a-z_]*).*/\1/'
 }
 
 # Prints the permanent failures that keep pods from starting. Prints nothing if all pods can still start.

@@ -132,7 +132,7 @@ def find_failed_checks(run, nodes, single, tolerance):
         f"{len(digests)} digests": len(digests) == 1,
         "outcome": {report["result"]["outcome"] for report in run.reports} == {"complete"},
         f"{len(false_deaths)} false deaths": not false_deaths,
-        "warnings": " event=" not in run.output,
+        "warnings": not re.search(r" \| (warning|error): ", run.output),
         "idle nodes": run.contributors == survivors,
         "too many updates": result["stop_reason"] != single["stop_reason"]
         or excess <= max(0.05 * single["updates"], MAX_BLOCK_ROWS * nodes),

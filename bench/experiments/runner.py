@@ -95,7 +95,9 @@ class Measurement:
 
     def find_event(self, event: str) -> list[float]:
         """Return the seconds from the start to the first `event` of each node that has logged it."""
-        matches = [re.search(rf"(?m)^(\S+)Z event={event} ", self.group.read_log(index)) for index in self.survivors]
+        matches = [
+            re.search(rf"(?m)^(\S+)Z level=\w+ event={event} ", self.group.read_log(index)) for index in self.survivors
+        ]
         times = [datetime.fromisoformat(f"{match[1]}+00:00") for match in matches if match]
         return [moment.timestamp() - self.group.start_time for moment in times]
 

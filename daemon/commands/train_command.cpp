@@ -143,10 +143,11 @@ struct TrainJob {
 /// Returns the sink that writes the events of `job` to --log-file, and as JSON to `stream` unless
 /// that is null.
 EventSink make_event_sink(const TrainJob& job, std::FILE* stream) {
-  return [&job, stream](LogLevel level, std::string_view event, std::span<const LogField> fields) {
-    if (job.log) job.log->event(level, event, fields);
-    if (stream != nullptr && static_cast<int>(level) <= job.options.log.level) {
-      print_json_event(stream, level, event, {fields.begin(), fields.end()});
+  return [&job, stream](LogPriority priority, std::string_view event,
+                        std::span<const LogField> fields) {
+    if (job.log) job.log->event(priority, event, fields);
+    if (stream != nullptr && static_cast<int>(priority.verbosity) <= job.options.log.level) {
+      print_json_event(stream, priority, event, {fields.begin(), fields.end()});
     }
   };
 }

@@ -63,6 +63,13 @@ void append_wrapped_line(std::string_view line, std::size_t columns, std::size_t
   }
 }
 
+/// Returns the escape sequence that highlights a line on a terminal, or an empty string.
+std::string_view select_style(LogPriority priority) {
+  if (priority.severity == Severity::kError) return "\x1b[31m\x1b[1m";  // Red, bold.
+  if (priority.severity == Severity::kWarn) return "\x1b[33m\x1b[1m";   // Yellow, bold.
+  return priority.verbosity == LogLevel::kMinimal ? "\x1b[1m" : "";
+}
+
 }  // namespace
 
 std::optional<std::size_t> terminal_width(int descriptor) {
@@ -116,13 +123,22 @@ std::expected<void, std::string> Console::open() {
   return {};
 }
 
-void Console::print(std::string_view line, LogLevel level, bool is_warning) {
-  const bool shares_screen = options_.is_watched && options_.file.empty();
-  if (shares_screen && !is_warning && level <= LogLevel::kEvaluations) return;
+void Console::print(std::string_view line, LogPriority priority) {
+  write_line(options_.prefix + std::string(line), priority);
+}
 
-  std::string text = options_.prefix + std::string(line);
-  if (is_terminal_ && level == LogLevel::kMinimal && get_env("NO_COLOR").empty()) {
-    text = fmt::format("{}\x1b[1m{}\x1b[m", is_warning ? "\x1b[33m" : "", text);  // Yellow, bold.
+void Console::print_sentence(std::string_view sentence, LogPriority priority) {
+  const std::size_t columns = terminal_width(descriptor_).value_or(SIZE_MAX);
+  const std::size_t indent = std::max<std::size_t>(options_.prefix.size(), 2);
+  std::string wrapped;
+  append_wrapped_line(options_.prefix + std::string(sentence), columns, indent, wrapped);
+  write_line(std::move(wrapped), priority);
+}
+
+void Console::write_line(std::string text, LogPriority priority) {
+  const std::string_view style = select_style(priority);
+  if (is_terminal_ && !style.empty() && get_env("NO_COLOR").empty()) {
+    text = fmt::format("{}{}\x1b[m", style, text);
   }
   if (is_terminal_ && options_.is_watched) text.insert(0, "\r\x1b[K");  // Erase the live line.
 

@@ -44,11 +44,14 @@ class Console {
   /// Opens --log-file, or reopens it after log rotation. Does nothing without --log-file. On
   /// failure, keeps the previous destination and returns a message that names the file.
   [[nodiscard]] std::expected<void, std::string> open();
-  /// Writes `line` and a newline. `level` and `is_warning` select its colour on a terminal. Skips
-  /// lines that `hogwild watch` shows on the same terminal.
-  void print(std::string_view line, LogLevel level, bool is_warning);
+  /// Writes `line` and a newline. `priority` selects its colour on a terminal.
+  void print(std::string_view line, LogPriority priority);
+  /// Writes `sentence` like print(), but wraps it between words on a terminal.
+  void print_sentence(std::string_view sentence, LogPriority priority);
 
  private:
+  void write_line(std::string text, LogPriority priority);
+
   const LogOptions options_;
   int descriptor_;
   const bool is_terminal_ = terminal_width(descriptor_).has_value();

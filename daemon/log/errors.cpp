@@ -43,11 +43,11 @@ void exit_if_shortage(const std::exception_ptr& exception) {
 
 }  // namespace
 
-void print_json_event(std::FILE* stream, LogLevel level, std::string_view event,
+void print_json_event(std::FILE* stream, LogPriority priority, std::string_view event,
                       const std::vector<LogField>& fields) {
-  print_to(
-      stream, "{}\n",
-      format_json_line({.time = wall_now(), .level = level, .event = event, .fields = fields}));
+  print_to(stream, "{}\n",
+           format_json_line(
+               {.time = wall_now(), .priority = priority, .event = event, .fields = fields}));
   std::fflush(stream);
 }
 
@@ -81,7 +81,7 @@ void exit_on_uncaught_shortage() {
 
 void report_data_warning(std::string_view message) {
   if (use_json_errors) {
-    print_json_event(stderr, LogLevel::kMinimal, "data_warning", {{"reason", message}});
+    print_json_event(stderr, kLogWarning, "data_warning", {{"reason", message}});
   } else {
     print_prose(stderr, message);
   }
@@ -89,7 +89,7 @@ void report_data_warning(std::string_view message) {
 
 int report_error(std::string_view command, std::string_view message, int exit_code) {
   if (use_json_errors) {
-    print_json_event(stderr, LogLevel::kMinimal, "error",
+    print_json_event(stderr, kLogError, "error",
                      {{"command", command}, {"exit_code", exit_code}, {"reason", message}});
   } else {
     print_prose(stderr, fmt::format("hogwild {}: {}", command, message));

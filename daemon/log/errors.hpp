@@ -11,7 +11,7 @@
 namespace hogwild::daemon {
 
 /// Prints an event as one line of JSON, in the format of a node's log, and flushes `stream`.
-void print_json_event(std::FILE* stream, LogLevel level, std::string_view event,
+void print_json_event(std::FILE* stream, LogPriority priority, std::string_view event,
                       const std::vector<LogField>& fields);
 
 /// Returns the message for the user that stands for `error`.

@@ -1,9 +1,12 @@
 #include "daemon/log/log_line.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
+#include <array>
 #include <utility>
+#include <vector>
 
 #include "daemon/log/message_parts.hpp"
 #include "http/util/json.hpp"
@@ -43,10 +46,34 @@ const std::string_view* find_message(const LogField& field) {
   return std::get_if<std::string_view>(&field.value.variant());
 }
 
+/// Converts a snake_case name to words.
+std::string to_words(std::string_view name) {
+  std::string words(name);
+  std::ranges::replace(words, '_', ' ');
+  return words;
+}
+
+/// Formats `field` as `key: value`, without quotes.
+std::string format_detail(const LogField& field) {
+  std::string detail = to_words(field.key) + ": ";
+  if (const auto* text = std::get_if<std::string_view>(&field.value.variant())) {
+    detail += *text;
+  } else {
+    append_value(detail, field.value, /*is_json=*/false);
+  }
+  return detail;
+}
+
 }  // namespace
 
+std::string_view to_string(Severity severity) {
+  constexpr std::array kNames{"debug", "info", "warn", "error"};
+  return kNames[static_cast<std::size_t>(severity) - static_cast<std::size_t>(Severity::kDebug)];
+}
+
 std::string format_text_line(const LogRecord& record) {
-  std::string line = fmt::format("{} event={}", http::format_iso_8601(record.time), record.event);
+  std::string line = fmt::format("{} level={} event={}", http::format_iso_8601(record.time),
+                                 to_string(record.priority.severity), record.event);
   for (const auto& field : record.fields) {
     line += fmt::format(" {}=", field.key);
     append_value(line, field.value, /*is_json=*/false);
@@ -54,25 +81,29 @@ std::string format_text_line(const LogRecord& record) {
   return line;
 }
 
-std::optional<std::string> format_sentence(const LogRecord& record) {
-  if (record.fields.empty()) return std::nullopt;
-  std::string sentence(record.event);
-  std::ranges::replace(sentence, '_', ' ');
-
-  std::string_view separator = ": ";
+std::string format_sentence(const LogRecord& record) {
+  std::vector<std::string> details;
+  std::vector<std::string_view> messages;
   for (const auto& field : record.fields) {
-    const auto* const text = find_message(field);
-    if (text == nullptr) return std::nullopt;
-    sentence.append(separator).append(http::to_printable(*text));
-    separator = "; ";
+    if (const auto* const text = find_message(field)) {
+      messages.push_back(*text);
+    } else {
+      details.push_back(format_detail(field));
+    }
   }
-  return sentence;
+
+  std::string sentence = record.priority.severity == Severity::kError ? "error: " : "warning: ";
+  sentence += to_words(record.event);
+  if (!details.empty()) sentence += fmt::format(" ({})", fmt::join(details, ", "));
+  if (!messages.empty()) sentence += fmt::format(": {}", fmt::join(messages, "; "));
+  return http::to_printable(sentence);
 }
 
 std::string format_json_line(const LogRecord& record) {
   std::string line =
-      fmt::format(R"({{"time":"{}","level":{},"event":"{}")", http::format_iso_8601(record.time),
-                  static_cast<unsigned>(record.level), record.event);
+      fmt::format(R"({{"time":"{}","level":"{}","verbosity":{},"event":"{}")",
+                  http::format_iso_8601(record.time), to_string(record.priority.severity),
+                  static_cast<unsigned>(record.priority.verbosity), record.event);
   for (const auto& field : record.fields) {
     line += fmt::format(R"(,"{}":)", field.key);
     append_value(line, field.value, /*is_json=*/true);

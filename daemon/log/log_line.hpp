@@ -4,7 +4,6 @@
 #include <cstdint>
 #include <filesystem>
 #include <functional>
-#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -33,11 +32,51 @@ struct LogOptions {
 /// The verbosity of the log (--log-level). Each level includes the lower levels.
 enum class LogLevel : std::uint8_t {
   kMinimal = 0,      ///< Warnings, the final result and upload links.
-  kEvaluations = 1,  ///< Evaluations and coordinators. The oldest node also logs joins and deaths.
-  kMembership = 2,   ///< Joins, leaves, suspicions and elections.
+  kEvaluations = 1,  ///< Evaluations, coordinators, joins, departures and deaths.
+  kMembership = 2,   ///< Suspicions, elections and the stages of a run.
   kTraffic = 3,      ///< Rounds, and every send and receive.
 };
 inline constexpr std::size_t kLogLevelCount = 4;
+
+/// The severity of an event, printed as the field `level`. The values are spdlog's levels.
+enum class Severity : std::uint8_t {
+  kDebug = 1,  ///< A detail of normal operation.
+  kInfo = 2,   ///< Progress or a result.
+  kWarn = 3,   ///< A problem that the process can survive.
+  kError = 4,  ///< The process has to exit, or has failed to deliver a result.
+};
+
+/// Returns "debug", "info", "warn" or "error".
+[[nodiscard]] std::string_view to_string(Severity severity);
+
+/// Describes how serious an event is, and when it is printed. The two are independent: the result
+/// is printed at every verbosity but is not a problem, while a suspected member is a problem that
+/// is printed only on request.
+struct LogPriority {
+  /// Creates the priority of a routine event: info up to the default verbosity, and debug above it.
+  constexpr LogPriority(LogLevel level = LogLevel::kMinimal)
+      : verbosity(level),
+        severity(level <= LogLevel::kEvaluations ? Severity::kInfo : Severity::kDebug),
+        is_covered_by_viewer(level <= LogLevel::kEvaluations) {}
+  constexpr LogPriority(LogLevel level, Severity event_severity)
+      : verbosity(level), severity(event_severity) {}
+
+  /// Returns a copy with `is_covered_by_viewer` set.
+  [[nodiscard]] constexpr LogPriority covered_by_viewer() const {
+    LogPriority copy = *this;
+    copy.is_covered_by_viewer = true;
+    return copy;
+  }
+
+  LogLevel verbosity;  ///< The lowest --log-level at which the event is printed.
+  Severity severity;
+  /// True if the progress display replaces this event on the terminal. Log files still include it.
+  bool is_covered_by_viewer = false;
+};
+
+/// The priorities of problems that are printed at every verbosity.
+inline constexpr LogPriority kLogWarning{LogLevel::kMinimal, Severity::kWarn};
+inline constexpr LogPriority kLogError{LogLevel::kMinimal, Severity::kError};
 
 /// The value of a log field: a bool, a number or a string. A string is not copied, so it must
 /// outlive the logging call.
@@ -80,30 +119,32 @@ struct LogField {
 };
 
 /// Writes one event to a log.
-using EventSink = std::function<void(LogLevel, std::string_view event, std::span<const LogField>)>;
+using EventSink =
+    std::function<void(LogPriority, std::string_view event, std::span<const LogField>)>;
 
 /// One log entry before formatting. `event` is a snake_case name such as `member_joined`.
 struct LogRecord {
   http::WallTime time;
-  LogLevel level = LogLevel::kMinimal;
+  LogPriority priority;
   std::string_view event;
   std::span<const LogField> fields;
 };
 
 /// Formats `record` as one line, without a newline:
-/// `2026-11-23T04:13:00.123Z event=member_suspect name=b incarnation=3`.
+/// `2026-11-23T04:13:00.123Z level=warn event=member_suspect name=b incarnation=3`.
 ///
 /// Floating-point values have six significant digits. A string is quoted as in JSON if it is empty,
 /// is invalid UTF-8, or contains a space, a quote, `=`, a backslash or a control character. So no
 /// value can forge a line or send commands to a terminal.
 [[nodiscard]] std::string format_text_line(const LogRecord& record);
 
-/// Formats `record` for a person: `nodes missing: REASON; HINT`, without control characters.
-/// Returns nothing unless it has fields, and all of them are texts named `reason` or `hint`.
-[[nodiscard]] std::optional<std::string> format_sentence(const LogRecord& record);
+/// Formats a warning or an error for a person, without control characters:
+/// `warning: slow node (node: b): REASON; HINT`. Fields other than `reason` and `hint` are listed
+/// in the parentheses.
+[[nodiscard]] std::string format_sentence(const LogRecord& record);
 
 /// Formats `record` as one JSON object, without a newline:
-/// `{"time":"…","level":2,"event":"member_suspect","name":"b","incarnation":3}`.
+/// `{"time":"…","level":"warn","verbosity":2,"event":"member_suspect","name":"b"}`.
 /// Non-finite numbers become null and invalid UTF-8 becomes U+FFFD, so the JSON is always valid.
 [[nodiscard]] std::string format_json_line(const LogRecord& record);
 

@@ -4,13 +4,13 @@
 #include <spdlog/details/thread_pool.h>
 #include <spdlog/sinks/sink.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <array>
 #include <atomic>
 #include <chrono>
 #include <condition_variable>
+#include <cstring>
 #include <deque>
 #include <mutex>
 #include <optional>
@@ -24,23 +24,25 @@
 namespace hogwild::daemon {
 namespace {
 
-// spdlog's levels warn, info, debug and trace stand for the four LogLevels. That leaves its level
-// err to mark our warnings.
-constexpr auto kWarning = spdlog::level::err;
-
-/// The name of the logger whose lines go only to the console.
-constexpr const char* kConsoleOnlyLogger = "console";
-
-constexpr spdlog::level::level_enum to_spdlog(LogLevel level) {
-  constexpr std::array kLevels{spdlog::level::warn, spdlog::level::info, spdlog::level::debug,
-                               spdlog::level::trace};
-  return kLevels[static_cast<std::size_t>(level)];
+constexpr spdlog::level::level_enum to_spdlog(Severity severity) {
+  return static_cast<spdlog::level::level_enum>(severity);
 }
+static_assert(to_spdlog(Severity::kDebug) == spdlog::level::debug &&
+              to_spdlog(Severity::kError) == spdlog::level::err);
 
-constexpr LogLevel from_spdlog(spdlog::level::level_enum level) {
-  return level >= spdlog::level::warn
-             ? LogLevel::kMinimal
-             : static_cast<LogLevel>(spdlog::level::warn - static_cast<int>(level));
+/// The destinations of a queued line. spdlog's messages have no custom fields, so this header
+/// precedes the text in the payload.
+struct LineHeader {
+  LogLevel verbosity;
+  bool is_sentence;  ///< Printed only on the screen, next to the progress display.
+  bool is_printed;   ///< Written to standard error or --log-file, if the verbosity allows it.
+  bool is_stored;    ///< Written to the run's log files and the ring buffers.
+};
+
+/// Returns true if an event is printed as a sentence, next to the progress display.
+bool needs_sentence(const LogOptions& options, LogPriority priority) {
+  if (!options.is_watched || (options.has_viewer && priority.is_covered_by_viewer)) return false;
+  return priority.verbosity == LogLevel::kMinimal && priority.severity >= Severity::kWarn;
 }
 
 }  // namespace
@@ -65,8 +67,7 @@ class Logging::Sink final : public spdlog::sinks::sink {
 
   std::mutex mutex;  // Guards the rest of this group.
   Console console;
-  // Standard error, if a watched node has --log-file. It repeats the warnings, and takes the
-  // sensitive lines in place of the file.
+  // Standard error, if a watched node has --log-file. It receives the sentences.
   std::optional<Console> screen;
   LogFile filtered{kMaxFileBytes};
   LogFile all{kMaxFileBytes};
@@ -78,29 +79,20 @@ class Logging::Sink final : public spdlog::sinks::sink {
   std::uint64_t last_sequence = 0;
   std::array<std::deque<http::LogLine>, kLogLevelCount> recent;
 
-  /// Writes one line to all its destinations, on the writer thread. A line is sensitive if it may
-  /// quote the user's data.
+  /// Writes one line to all its destinations, on the writer thread.
   void log(const spdlog::details::log_msg& message) override {
+    LineHeader header{};
+    std::memcpy(&header, message.payload.data(), sizeof header);
+    const std::string_view text(message.payload.begin() + sizeof header, message.payload.end());
+    const LogPriority priority(header.verbosity, static_cast<Severity>(message.level));
+
     const std::scoped_lock lock(mutex);
-    const std::string_view text(message.payload.data(), message.payload.size());
-    const LogLevel line_level = from_spdlog(message.level);
-    const bool is_warning = message.level == kWarning;
-    const bool is_sensitive = message.logger_name == kConsoleOnlyLogger;
-
-    // `console` is standard error or --log-file. `screen` exists only if the log goes to a file
-    // while the user watches standard error. It repeats the warnings, and alone gets the
-    // sensitive lines.
-    if (is_enabled(line_level)) {
-      if (screen && (is_warning || is_sensitive)) screen->print(text, line_level, is_warning);
-      if (!screen || !is_sensitive) console.print(text, line_level, is_warning);
-    }
-
-    // Keep sensitive lines out of filtered_logs.txt and all_logs.txt, which may be uploaded, and
-    // out of the remembered lines, which /v1/logs serves without a token.
-    if (!is_sensitive) {
-      if (is_enabled(line_level)) filtered.append(line_level, text);
-      all.append(line_level, text);
-      remember(line_level, floor<std::chrono::milliseconds>(message.time), text);
+    if (header.is_sentence) (screen ? *screen : console).print_sentence(text, priority);
+    if (header.is_printed && is_enabled(header.verbosity)) console.print(text, priority);
+    if (header.is_stored) {
+      if (is_enabled(header.verbosity)) filtered.append(header.verbosity, text);
+      all.append(header.verbosity, text);
+      remember(priority, floor<std::chrono::milliseconds>(message.time), text);
     }
 
     // Tell drain() about the progress.
@@ -108,15 +100,16 @@ class Logging::Sink final : public spdlog::sinks::sink {
     line_handled.notify_all();
   }
 
-  /// Adds a line to the ring buffer of its level.
-  void remember(LogLevel line_level, http::WallTime time, std::string_view text) {
+  /// Adds a line to the ring buffer of its verbosity.
+  void remember(LogPriority priority, http::WallTime time, std::string_view text) {
     const std::scoped_lock lock(recent_mutex);
-    auto& lines = recent[std::to_underlying(line_level)];
+    auto& lines = recent[std::to_underlying(priority.verbosity)];
     if (lines.size() == kRingLinesPerLevel) lines.pop_front();
     ++last_sequence;
     lines.push_back({.sequence = last_sequence,
                      .time = time,
-                     .level = std::to_underlying(line_level),
+                     .level = std::string(to_string(priority.severity)),
+                     .verbosity = std::to_underlying(priority.verbosity),
                      .text = std::string(text)});
   }
 
@@ -138,54 +131,68 @@ std::expected<std::unique_ptr<Logging>, std::string> Logging::open(const LogOpti
 }
 
 Logging::Logging(const LogOptions& options)
-    : format_(options.format),
-      shows_sentences_(options.is_watched && ::isatty(STDERR_FILENO) == 1),
+    : options_(options),
       sink_(std::make_shared<Sink>(options)),
-      pool_(std::make_shared<spdlog::details::thread_pool>(kMaxQueuedLines, /*threads_n=*/1)) {
-  const auto make_logger = [this](const char* name) {
-    auto logger = std::make_shared<spdlog::async_logger>(
-        name, sink_, pool_, spdlog::async_overflow_policy::overrun_oldest);
-    logger->set_level(spdlog::level::trace);
-    logger->flush_on(spdlog::level::info);
-    return logger;
-  };
-  main_logger_ = make_logger("hogwild");
-  console_logger_ = make_logger(kConsoleOnlyLogger);
+      pool_(std::make_shared<spdlog::details::thread_pool>(kMaxQueuedLines, /*threads_n=*/1)),
+      logger_(std::make_shared<spdlog::async_logger>(
+          "hogwild", sink_, pool_, spdlog::async_overflow_policy::overrun_oldest)) {
+  logger_->set_level(spdlog::level::debug);
+  logger_->flush_on(spdlog::level::info);
 }
 
 Logging::~Logging() {
   drain();
-  pool_.reset();  // Join the writer thread first, because queued lines refer to the loggers.
+  pool_.reset();  // Join the writer thread first, because queued lines refer to the logger.
 }
 
 // Formats an event on the calling thread, and queues the line for the writer thread.
-void Logging::log(spdlog::async_logger& logger, LogLevel level, bool is_warning,
-                  std::string_view event, std::span<const LogField> fields) {
+void Logging::log(LogPriority priority, std::string_view event, std::span<const LogField> fields,
+                  bool is_sensitive) {
   // The last quarter of the queue is reserved for lines that matter more than traffic.
-  if (level == LogLevel::kTraffic && pool_->queue_size() > kMaxQueuedLines * 3 / 4) {
+  if (priority.verbosity == LogLevel::kTraffic && pool_->queue_size() > kMaxQueuedLines * 3 / 4) {
     dropped_lines_.fetch_add(1, std::memory_order_relaxed);  // Only a counter.
     return;
   }
 
-  const LogRecord record{wall_now(), level, event, fields};
-  const auto line =
-      format_ == LogFormat::kJson ? format_json_line(record) : format_text_line(record);
-  const auto enqueue = [&](spdlog::async_logger& to, bool as_warning, const std::string& text) {
+  const LogRecord record{wall_now(), priority, event, fields};
+  const auto enqueue = [&](LineHeader header, std::string text) {
+    text.insert(0, reinterpret_cast<const char*>(&header), sizeof header);
     queued_lines_.fetch_add(1, std::memory_order_relaxed);  // Only a counter, for drain().
-    to.log(record.time, {}, as_warning ? kWarning : to_spdlog(level), text);
+    logger_->log(record.time, {}, to_spdlog(priority.severity), text);
   };
 
-  // A terminal that shows a run's progress gets a warning as a readable sentence. The structured
-  // line is then queued as an ordinary event, which that terminal hides, but the files keep.
-  const auto sentence = is_warning && shows_sentences_ ? format_sentence(record) : std::nullopt;
-  if (sentence) enqueue(*console_logger_, /*as_warning=*/true, *sentence);
-  enqueue(logger, /*as_warning=*/is_warning && !sentence, line);
+  const bool has_sentence = needs_sentence(options_, priority);
+  if (has_sentence) {
+    enqueue({.verbosity = priority.verbosity,
+             .is_sentence = true,
+             .is_printed = false,
+             .is_stored = false},
+            format_sentence(record));
+  }
+
+  // A screen with a progress display shows structured lines only if the user has asked for details.
+  // The --log-file of `hogwild local` has all lines except those that may quote the data.
+  bool is_printed = true;
+  if (options_.is_watched && options_.file.empty()) {
+    is_printed =
+        is_enabled(LogLevel::kMembership) && !has_sentence && !priority.is_covered_by_viewer;
+  } else if (options_.is_watched) {
+    is_printed = !is_sensitive;
+  }
+
+  // Sensitive lines are not stored, because the files may be uploaded and /v1/logs needs no token.
+  enqueue(
+      {.verbosity = priority.verbosity,
+       .is_sentence = false,
+       .is_printed = is_printed,
+       .is_stored = !is_sensitive},
+      options_.format == LogFormat::kJson ? format_json_line(record) : format_text_line(record));
 }
 
-void Logging::log_sensitive(LogLevel level, std::string_view event, std::string_view key,
+void Logging::log_sensitive(LogPriority priority, std::string_view event, std::string_view key,
                             const SensitiveText& text) {
   const LogField field{key, std::string_view(text)};
-  log(*console_logger_, level, /*is_warning=*/level == LogLevel::kMinimal, event, {&field, 1});
+  log(priority, event, {&field, 1}, /*is_sensitive=*/true);
 }
 
 bool Logging::is_enabled(LogLevel level) const { return sink_->is_enabled(level); }

@@ -9,6 +9,9 @@
 //   LogFile            filtered_logs.txt (the same lines) and all_logs.txt (every level)
 //   ring buffers       the most recent lines of each level, for GET /v1/logs
 //
+// If a progress display shares standard error with the log, as in `hogwild local`, warnings and
+// errors are printed there as sentences. Structured lines appear only from verbosity 2 on.
+//
 // Logging never blocks the caller: under overload, lines are dropped and counted. The two files may
 // be uploaded and /v1/logs needs no token, so text that quotes the user's data has its own type,
 // SensitiveText, and goes only to the console.
@@ -56,30 +59,31 @@ class Logging {
   Logging(const Logging&) = delete;
   Logging& operator=(const Logging&) = delete;
 
-  /// Logs `event`, a snake_case name such as `member_joined`, with `fields` at `level`.
-  void event(LogLevel level, std::string_view event, std::initializer_list<LogField> fields = {}) {
-    this->event(level, event, std::span(fields));
+  /// Logs `event`, a snake_case name such as `member_joined`, with `fields`. For a routine event,
+  /// pass a LogLevel as the priority.
+  void event(LogPriority priority, std::string_view event,
+             std::initializer_list<LogField> fields = {}) {
+    this->event(priority, event, std::span(fields));
   }
-  /// Logs `event` at `level`, with a list of fields that was built at run time.
-  void event(LogLevel level, std::string_view event, std::span<const LogField> fields) {
-    log(*main_logger_, level, /*is_warning=*/false, event, fields);
+  /// Logs `event` with a list of fields that was built at run time.
+  void event(LogPriority priority, std::string_view event, std::span<const LogField> fields) {
+    log(priority, event, fields, /*is_sensitive=*/false);
   }
-  /// Logs `event` with `fields` as a warning, which is printed at every log level. A terminal shows
-  /// it in yellow.
-  void warning(std::string_view event, std::initializer_list<LogField> fields = {}) {
-    warning(event, std::span(fields));
+  /// Logs a problem that the process can survive. It is printed at every verbosity.
+  void warning(std::string_view name, std::initializer_list<LogField> fields = {}) {
+    event(kLogWarning, name, fields);
+  }
+  /// Logs a problem that ends the process or loses a result. It is printed at every verbosity.
+  void error(std::string_view name, std::initializer_list<LogField> fields) {
+    event(kLogError, name, fields);
   }
   /// Logs the error of `result`, if it has one, as the reason of the warning `name`.
   void warn_if_failed(std::string_view name, const std::expected<void, std::string>& result) {
     if (!result) warning(name, {{"reason", result.error()}});
   }
-  /// Logs `event` as a warning, with a list of fields that was built at run time.
-  void warning(std::string_view event, std::span<const LogField> fields) {
-    log(*main_logger_, LogLevel::kMinimal, /*is_warning=*/true, event, fields);
-  }
   /// Logs `event` with the field `key`=`text` to the console only, because the log files may be
-  /// uploaded and /v1/logs needs no token. At kMinimal the line is shown as a warning.
-  void log_sensitive(LogLevel level, std::string_view event, std::string_view key,
+  /// uploaded and /v1/logs needs no token.
+  void log_sensitive(LogPriority priority, std::string_view event, std::string_view key,
                      const SensitiveText& text);
   /// Returns true if lines at `level` reach the console. Use it to skip building expensive lines.
   [[nodiscard]] bool is_enabled(LogLevel level) const;
@@ -117,16 +121,14 @@ class Logging {
  private:
   class Sink;
   explicit Logging(const LogOptions& options);
-  void log(spdlog::async_logger& logger, LogLevel level, bool is_warning, std::string_view event,
-           std::span<const LogField> fields);
+  void log(LogPriority priority, std::string_view event, std::span<const LogField> fields,
+           bool is_sensitive);
 
   // Constant after construction.
-  LogFormat format_;
-  bool shows_sentences_;  ///< True if warnings appear on a terminal, among the progress of a run.
+  LogOptions options_;  ///< The initial options. The current level is in `sink_`.
   std::shared_ptr<Sink> sink_;
   std::shared_ptr<spdlog::details::thread_pool> pool_;
-  std::shared_ptr<spdlog::async_logger> main_logger_;
-  std::shared_ptr<spdlog::async_logger> console_logger_;
+  std::shared_ptr<spdlog::async_logger> logger_;
 
   // Counters that any thread updates, with relaxed ordering.
   std::atomic<std::uint64_t> queued_lines_{0};

@@ -150,8 +150,9 @@ DisplayOptions choose_display(const LogOptions& log) {
   if (log.level == 0) return {.prints_lines = false, .notes = nullptr};
   if (log.format == LogFormat::kText) return {};
 
-  const auto print = [](LogLevel level, std::string_view event, std::span<const LogField> fields) {
-    print_json_event(stderr, level, event, {fields.begin(), fields.end()});
+  const auto print = [](LogPriority priority, std::string_view event,
+                        std::span<const LogField> fields) {
+    print_json_event(stderr, priority, event, {fields.begin(), fields.end()});
   };
   return {.prints_lines = false, .notes = nullptr, .log = print};
 }

@@ -71,7 +71,7 @@ class EventHandler {
     }
 
     if (event.type == Type::kNameConflict) {
-      context_.log.warning(
+      context_.log.error(
           "name_in_use",
           {{"name", context_.options.name},
            {"holder", to_host_port(event.member.profile.gossip).text()},
@@ -121,15 +121,11 @@ class EventHandler {
     if (refusal.is_remote) {
       const std::string reason(to_string(refusal.reason));
       const std::string meaning = describe_refusal(refusal, context_.options);
-      const LogField fields[] = {{"peer", from}, {"reason", reason}, {"detail", meaning}};
+      const LogField fields[] = {{"peer", from}, {"reason", reason}, {"hint", meaning}};
       const bool is_joining = !context_.options.join.empty() && !context_.has_joined_run();
-      // The progress display on this terminal already says why the join fails, so do not
-      // warn twice.
-      if (is_joining && context_.options.log.has_viewer) {
-        context_.log.event(LogLevel::kMinimal, "refused_by_peer", fields);
-      } else {
-        context_.log.warning("refused_by_peer", fields);
-      }
+      // The progress display already explains why a join fails.
+      context_.log.event(is_joining ? kLogWarning.covered_by_viewer() : kLogWarning,
+                         "refused_by_peer", fields);
       return;
     }
 
@@ -267,7 +263,7 @@ class EventHandler {
 
   void handle(const sgd::command::LeaveRefused& command) {
     context_.log.log_sensitive(
-        LogLevel::kMinimal, "refused_by_run", "reason",
+        kLogError, "refused_by_run", "reason",
         command.reason +
             "; start this node with the settings and data of the run, or with "
             "another --cluster or --state");
@@ -280,7 +276,7 @@ class EventHandler {
   }
 
   void handle(const sgd::command::LeaveTimedOut& command) {
-    context_.log.warning("nodes_missing", {{"reason", command.reason}});
+    context_.log.error("nodes_missing", {{"reason", command.reason}});
     context_.leave(context_.has_joined_run() ? kIncomplete : kRefused, command.reason);
   }
 
@@ -295,7 +291,7 @@ class EventHandler {
       const auto* text = std::get_if<std::string>(&value);
       fields.push_back({key, text ? LogValue(*text) : LogValue(std::get<std::uint64_t>(value))});
     }
-    context_.log.warning(warning.name, fields);
+    context_.log.event(kLogWarning, warning.name, fields);
   }
 
   /// Prepares the services for the run that this node has created, resumed or joined.
@@ -348,8 +344,7 @@ class EventHandler {
     const sgd::Run& run = context_.run();
 
     if (context_.options.is_observer) {
-      context_.log.warning("data_missing",
-                           {{"reason", "none of the remaining nodes has the rows"}});
+      context_.log.error("data_missing", {{"reason", "none of the remaining nodes has the rows"}});
       context_.leave(kIncomplete, "no node is left to continue the run");
       return;
     }
@@ -364,9 +359,9 @@ class EventHandler {
 
     // The last node with the data found them invalid, so waiting is of no use.
     if (last_data_failure_ && run.options().is_trainer && !run.options().keeps_serving) {
-      context_.log.warning("data_load_failed",
-                           {{"reason", last_data_failure_->reason},
-                            {"hint", "the last node with the data found this; see its log"}});
+      context_.log.error("data_load_failed",
+                         {{"reason", last_data_failure_->reason},
+                          {"hint", "the last node with the data found this; see its log"}});
       context_.leave(kBadData, last_data_failure_->reason);
       return;
     }
@@ -408,7 +403,8 @@ class EventHandler {
   }
 
   void handle(const sgd::notice::FellBehind& notice) {
-    context_.log.event(LogLevel::kMembership, "fell_behind", {{"node", name_of(notice.source)}});
+    context_.log.event({LogLevel::kMembership, Severity::kWarn}, "fell_behind",
+                       {{"node", name_of(notice.source)}});
   }
 
   void handle(const sgd::notice::InvalidObject& notice) {
@@ -438,7 +434,7 @@ class EventHandler {
   }
 
   void handle(const sgd::notice::CoordinatorLost& notice) {
-    context_.log.event(LogLevel::kMembership, "coordinator_lost",
+    context_.log.event({LogLevel::kMembership, Severity::kWarn}, "coordinator_lost",
                        {{"name", name_of(notice.coordinator)}, {"reason", notice.reason}});
   }
 

@@ -126,8 +126,8 @@ void Node::init_name_and_directories() {
   }
   if (options.writes_results()) {  // Any other node locks --out only if it has to write.
     if (const auto locked = services_.results.lock_directory(); !locked) {
-      context_.log.warning("output_dir_failed",
-                           {{"reason", locked.error()}, {"hint", "give this node another --out"}});
+      context_.log.error("output_dir_failed",
+                         {{"reason", locked.error()}, {"hint", "give this node another --out"}});
       throw std::runtime_error("--out " + locked.error());
     }
   }

@@ -83,7 +83,7 @@ void log_upload_failure(const NodeOptions& options, const http::UploadOutcome& o
                         const EventSink& sink) {
   for (const auto& [name, reason] : outcome.errors) {
     const LogField fields[] = {{"file", name}, {"reason", reason}};
-    sink(LogLevel::kMembership, "file_not_uploaded", fields);
+    sink({LogLevel::kMembership, Severity::kWarn}, "file_not_uploaded", fields);
   }
 
   const std::string retry_command = format_upload_command(options);
@@ -91,7 +91,7 @@ void log_upload_failure(const NodeOptions& options, const http::UploadOutcome& o
                              {"reason", outcome.first_error},
                              {"files", options.out.native()},
                              {"retry_command", retry_command}};
-  sink(LogLevel::kMinimal, "upload_failed", fields);
+  sink(kLogError.covered_by_viewer(), "upload_failed", fields);
 }
 
 void log_links(const http::UploadOutcome& outcome, const EventSink& sink) {

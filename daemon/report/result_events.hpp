@@ -28,7 +28,7 @@ void log_result(NodeReport report, std::string_view directory, const EventSink& 
 /// Logs the event `uploading`, with the server and the files of `plan`.
 void log_upload_start(const NodeOptions& options, const UploadPlan& plan, const EventSink& sink);
 
-/// Logs `file_not_uploaded` for each error of `outcome`, and then `upload_failed` at kMinimal.
+/// Logs `file_not_uploaded` for each error of `outcome`, and then the error `upload_failed`.
 void log_upload_failure(const NodeOptions& options, const http::UploadOutcome& outcome,
                         const EventSink& sink);
 

@@ -427,10 +427,11 @@ BOOST_DESCRIBE_STRUCT(ModelSummary, (),
 struct LogLine {
   std::uint64_t sequence = 0;  ///< The line number, which increases by one per line.
   WallTime time;
-  int level = 0;  ///< The verbosity, from 0 (always shown) to 3 (every send and receive).
+  std::string level;  ///< The severity: "debug", "info", "warn" or "error".
+  int verbosity = 0;  ///< From 0 (always shown) to 3 (every send and receive).
   std::string text;
 };
-BOOST_DESCRIBE_STRUCT(LogLine, (), (sequence, time, level, text))
+BOOST_DESCRIBE_STRUCT(LogLine, (), (sequence, time, level, verbosity, text))
 
 /// The response of `GET /v1/logs`: the selected log lines, oldest first.
 struct Logs {
@@ -440,7 +441,7 @@ BOOST_DESCRIBE_STRUCT(Logs, (), (lines))
 
 /// The filter that selects log lines for `GET /v1/logs`.
 struct LogQuery {
-  int level = 3;            ///< Selects lines with this level or a lower level.
+  int level = 3;            ///< Selects lines up to this verbosity.
   std::size_t limit = 100;  ///< The maximum number of lines. The newest are returned.
   std::uint64_t since = 0;  ///< Selects lines with a greater sequence number.
 };

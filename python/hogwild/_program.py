@@ -114,14 +114,14 @@ class ProgramLog:
         """Handle any event. `message` is empty unless it has a reason or a hint."""
         name = event["event"]
 
-        # The events of level 0 are those that the program shows at every log level: results and problems.
+        # The events of verbosity 0 are those that the program shows at every log level: results and problems.
         if name == "evaluation" and self._on_progress and not event["exact_passes"]:
             self._on_progress(f"epoch {event['epoch']:.2f}, training loss {event.get('train_loss')}")
         elif name in _WARNING_EVENTS:
             self.on_warning(message)
-        elif name == "advice" and event["level"] == 0:
+        elif name == "advice" and event["verbosity"] == 0:
             self.advice = message
-        elif message and event["level"] == 0 and not self._has_failed:  # later errors follow from the first
+        elif message and event["verbosity"] == 0 and not self._has_failed:  # later errors follow from the first
             self._problems.append(message)
             self._has_failed = name == "error"
             if name not in _FAILURE_EVENTS:

@@ -240,7 +240,7 @@ columns            name=age,kind=numeric,mean=41.5,categories=
 columns            name=city,kind=categorical,mean=,categories=
 
 === sync: /v1/logs?format=json
-{"lines":[{"sequence":7,"time":"1970-01-01T00:00:00.000Z","level":2,"text":"event=member_joined name=b"},{"sequence":8,"time":"1970-01-01T00:00:00.000Z","level":0,"text":"end"}]}
+{"lines":[{"sequence":7,"time":"1970-01-01T00:00:00.000Z","level":"debug","verbosity":2,"text":"event=member_joined name=b"},{"sequence":8,"time":"1970-01-01T00:00:00.000Z","level":"info","verbosity":0,"text":"end"}]}
 
 === sync: /v1/logs?format=text
 event=member_joined name=b
@@ -409,7 +409,7 @@ label_column       -
 columns            -
 
 === odd: /v1/logs?format=json
-{"lines":[{"sequence":18446744073709551615,"time":"1970-01-01T00:00:00.000Z","level":3,"text":"\u001b[2J\"\\\n\t�\u009bé"}]}
+{"lines":[{"sequence":18446744073709551615,"time":"1970-01-01T00:00:00.000Z","level":"debug","verbosity":3,"text":"\u001b[2J\"\\\n\t�\u009bé"}]}
 
 === odd: /v1/logs?format=text
 ?[2J"\??�?é

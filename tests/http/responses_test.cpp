@@ -80,7 +80,8 @@ void fill(FakeBackend& node) {
   node.model_value.classes = {"no", "yes"};
   node.model_value.input_format = "csv";
   node.model_value.columns = {{"age", "numeric", 41.5}, {"city", "categorical", {}}};
-  node.logs_value = {{7, WallTime{}, 2, "event=member_joined name=b"}, {8, WallTime{}, 0, "end"}};
+  node.logs_value = {{7, WallTime{}, "debug", 2, "event=member_joined name=b"},
+                     {8, WallTime{}, "info", 0, "end"}};
   node.config_value.add("lambda", 1e-4, "flag");
   node.config_value.add("threads", 2, "default");
   node.config_value.add("join", boost::json::array{"a:1", "b:2"}, "environment");
@@ -111,7 +112,7 @@ void fill_with_edge_cases(FakeBackend& node) {
   node.members_value = {{member}, odd, {}, {}};
   node.history_value = {{1234567.5, UINT64_MAX, 1e-300, INFINITY, -0.0, 1}};
   node.model_value.norm = 100000.5;
-  node.logs_value = {{UINT64_MAX, WallTime{}, 3, odd}};
+  node.logs_value = {{UINT64_MAX, WallTime{}, "debug", 3, odd}};
   node.config_value.add("reason", odd.c_str(), odd);
   node.config_value.add("rate", 2.0, "file");
   node.report_value = {false, odd, {{odd, UINT64_MAX, odd, odd}}};

@@ -123,7 +123,7 @@ struct NodeContext {
   void fail(const std::string& reason) {
     if (has_failed) return;
     has_failed = true;
-    log.warning("failed", {{"reason", reason}});
+    log.error("failed", {{"reason", reason}});
     leave(kFailed, reason);
   }
 

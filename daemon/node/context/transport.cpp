@@ -38,7 +38,7 @@ void log_if_buffer_is_small(const UdpSocket& socket, Logging& log) {
   const std::string hint = fmt::format(
       "large deltas may need retransmission; to avoid that, run: sysctl -w net.core.rmem_max={}",
       kReceiveBufferBytes);
-  log.event(LogLevel::kMembership, "receive_buffer_small",
+  log.event({LogLevel::kMembership, Severity::kWarn}, "receive_buffer_small",
             {{"bytes", granted_bytes}, {"hint", hint}});
 }
 

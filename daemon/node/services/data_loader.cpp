@@ -102,7 +102,7 @@ void DataLoader::run_next_step() {
 
 void DataLoader::reject_data(const DataFailure& failure) {
   if (is_failure(context_.exit_code)) return;  // The first failure has been reported.
-  context_.log.log_sensitive(LogLevel::kMinimal, "data_load_failed", "reason", failure.message);
+  context_.log.log_sensitive(kLogError, "data_load_failed", "reason", failure.message);
   context_.leave(failure.exit_code, redact_data_failure(failure));
 }
 
@@ -126,14 +126,15 @@ void DataLoader::log_posted_notes(bool with_previews) {
 void DataLoader::log_notes(const TrainingData& data) {
   // The notes below include these warnings. This separate event lets a program recognize them.
   for (const SensitiveText& warning : data.warnings) {
-    context_.log.log_sensitive(LogLevel::kMembership, "data_warning", "reason", warning);
+    context_.log.log_sensitive({LogLevel::kMembership, Severity::kWarn}, "data_warning", "reason",
+                               warning);
   }
 
   for (const SensitiveText& note : data.notes) log_note(note);
   log_posted_notes(/*with_previews=*/false);
 
   if (!data.feature_warning.text.empty()) {
-    context_.log.log_sensitive(LogLevel::kMinimal, "features_badly_scaled", "reason",
+    context_.log.log_sensitive(kLogWarning, "features_badly_scaled", "reason",
                                data.feature_warning);
   }
   if (data.unknown_test_entries > 0) {

@@ -36,10 +36,10 @@ void ProgressMonitor::poll() {
   }
   if (!schedule_.is_due(progress, Clock::now())) return;
 
-  log_progress(*progress,
-               [this](LogLevel level, std::string_view event, std::span<const LogField> fields) {
-                 context_.log.event(level, event, fields);
-               });
+  log_progress(*progress, [this](LogPriority priority, std::string_view event,
+                                 std::span<const LogField> fields) {
+    context_.log.event(priority, event, fields);
+  });
 }
 
 }  // namespace hogwild::daemon

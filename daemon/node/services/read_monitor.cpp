@@ -97,7 +97,7 @@ void ReadMonitor::on_disk_full(const std::string& reason, bool is_kept) {
 
 void ReadMonitor::on_failure(const sgd::DataError& error) {
   if (context_.is_leaving) return;
-  context_.log.log_sensitive(LogLevel::kMinimal, "data_load_failed", "reason", error.message());
+  context_.log.log_sensitive(kLogError, "data_load_failed", "reason", error.message());
   context_.leave(to_exit_code(error), redact_data_error(error));
 }
 

@@ -257,7 +257,7 @@ void RunResults::on_model_written(SavedResult saved) {
 }
 
 void RunResults::fail_export(const std::string& reason) {
-  context_.log.warning("export_failed", {{"reason", reason}});
+  context_.log.error("export_failed", {{"reason", reason}});
   context_.set_failure(kFailed, reason);
 }
 
@@ -334,17 +334,10 @@ bool RunResults::start_upload() {
 // Records the outcome of the upload. After a failure, the evaluations are printed instead.
 void RunResults::on_upload_finished(http::UploadOutcome outcome) {
   if (!outcome.first_error.empty()) {
-    // A viewer, the progress display on the same terminal, prints the failure and the evaluations
-    // itself. Without a viewer, the most important lines (kMinimal) become warnings.
-    const bool has_viewer = context_.options.log.has_viewer;
-    log_upload_failure(context_.options, outcome, [&](LogLevel level, auto event, auto fields) {
-      if (level == LogLevel::kMinimal && !has_viewer) {
-        context_.log.warning(event, fields);
-      } else {
-        context_.log.event(level, event, fields);
-      }
-    });
-    if (!has_viewer) {
+    log_upload_failure(context_.options, outcome,
+                       [&](auto... event) { context_.log.event(event...); });
+    // A progress display on the same terminal prints the evaluations itself.
+    if (!context_.options.log.has_viewer) {
       context_.log.drain();
       const NodeReport report = build_report();
       write_with_timeout(STDOUT_FILENO,
@@ -377,7 +370,7 @@ void RunResults::write_report() {
   writer.write_reports(report);
 
   for (const std::string& error : writer.result().errors) {
-    context_.log.warning("report_failed", {{"reason", error}});
+    context_.log.error("report_failed", {{"reason", error}});
     if (context_.exit_code == kDone && has_final_model()) context_.set_failure(kFailed, error);
   }
 }
@@ -389,7 +382,7 @@ void RunResults::log_outcome() {
   const http::ResultInfo& result = report.result;
   log_result(report, out_.value_or("").native(), [&](auto... event) { log.event(event...); });
   if (!result.lost.empty()) {
-    log.event(LogLevel::kEvaluations, "nodes_lost",
+    log.event({LogLevel::kEvaluations, Severity::kWarn}, "nodes_lost",
               {{"names", fmt::to_string(fmt::join(result.lost, ", "))}});
   }
 
@@ -402,15 +395,17 @@ void RunResults::log_outcome() {
     log.event(LogLevel::kMinimal, "advice", {{"hint", *result.advice}});
   }
 
-  // A progress display on the same terminal prints the following warnings in its summary.
-  if (context_.options.log.has_viewer) return;
+  // A progress display on the same terminal prints the following problems in its summary.
   if (result.outcome_reason) {
     const std::string outcome = http::format_outcome(result.outcome, result.outcome_reason);
-    log.warning("result_incomplete", {{"reason", "the result is " + outcome}});
+    log.event(kLogError.covered_by_viewer(), "result_incomplete",
+              {{"reason", "the result is " + outcome}});
   }
-  if (result.diverged) log.warning("diverged", {{"reason", sgd::kDivergedWarning}});
+  if (result.diverged) {
+    log.event(kLogError.covered_by_viewer(), "diverged", {{"reason", sgd::kDivergedWarning}});
+  }
   if (const auto& leak = saved_.names.leak_warning) {
-    log.log_sensitive(LogLevel::kMinimal, "data_warning", "reason", *leak);
+    log.log_sensitive(kLogWarning.covered_by_viewer(), "data_warning", "reason", *leak);
   }
 }
 

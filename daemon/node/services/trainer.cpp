@@ -118,7 +118,7 @@ void Trainer::update_waiting_ratio(Instant now) {
 
   if (waiting_ratio_ < kWaitingRatioThreshold || has_logged_saturation_) return;
   has_logged_saturation_ = true;
-  context_.log.event(LogLevel::kEvaluations, "network_saturated",
+  context_.log.event({LogLevel::kEvaluations, Severity::kWarn}, "network_saturated",
                      {{"waiting_ratio", waiting_ratio_},
                       {"hint", "workers wait for the network: more nodes will not help"}});
 }

@@ -189,12 +189,8 @@ void WaitMonitor::log_join_failure() const {
   const std::string seed = refused_by.empty() ? context_.options.join.front().text()
                                               : to_host_port(refused_by.back().from).text();
 
-  const LogField fields[] = {{"reason", reason}, {"seed", seed}};
-  if (context_.options.log.has_viewer) {  // The viewer prints the reason as a sentence.
-    context_.log.event(LogLevel::kMinimal, "join_failed", fields);
-  } else {
-    context_.log.warning("join_failed", fields);
-  }
+  context_.log.event(kLogWarning.covered_by_viewer(), "join_failed",
+                     {{"reason", reason}, {"seed", seed}});
 }
 
 }  // namespace hogwild::daemon

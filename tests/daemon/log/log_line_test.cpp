@@ -35,15 +35,28 @@ BOOST_AUTO_TEST_CASE(floats_have_six_significant_digits_and_integers_are_exact) 
   BOOST_TEST(as_text(std::uint64_t{6413631}) == "6413631");
 }
 
-BOOST_AUTO_TEST_CASE(a_text_line_is_time_event_and_fields) {
+BOOST_AUTO_TEST_CASE(a_text_line_is_time_severity_event_and_fields) {
   const std::array fields{LogField{"name", "b"}, LogField{"incarnation", 3}};
-  const LogRecord record{
-      .time = kTime, .level = LogLevel::kMembership, .event = "member_suspect", .fields = fields};
+  const LogRecord record{.time = kTime,
+                         .priority = {LogLevel::kMembership, Severity::kWarn},
+                         .event = "member_suspect",
+                         .fields = fields};
   BOOST_TEST(format_text_line(record) ==
-             "2026-11-23T04:13:00.123Z event=member_suspect name=b incarnation=3");
+             "2026-11-23T04:13:00.123Z level=warn event=member_suspect name=b incarnation=3");
   BOOST_TEST(
       format_json_line(record) ==
-      R"({"time":"2026-11-23T04:13:00.123Z","level":2,"event":"member_suspect","name":"b","incarnation":3})");
+      R"({"time":"2026-11-23T04:13:00.123Z","level":"warn","verbosity":2,"event":"member_suspect","name":"b","incarnation":3})");
+}
+
+BOOST_AUTO_TEST_CASE(any_fields_make_a_printable_sentence) {
+  const std::array fields{LogField{"node", "a b"}, LogField{"reason", "it hangs"},
+                          LogField{"lost_rows", 3}, LogField{"hint", "restart it"}};
+  BOOST_TEST(format_sentence({kTime, kLogWarning, "slow_node", fields}) ==
+             "warning: slow node (node: a b, lost rows: 3): it hangs; restart it");
+  BOOST_TEST(format_sentence({kTime, kLogError, "disk_full", {}}) == "error: disk full");
+
+  const std::array escape{LogField{"node", "\x1b[2J"}};
+  BOOST_TEST(!format_sentence({kTime, kLogWarning, "e", escape}).contains('\x1b'));
 }
 
 BOOST_AUTO_TEST_CASE(a_json_reason_lists_its_references_but_not_those_in_quoted_data) {

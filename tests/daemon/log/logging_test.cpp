@@ -76,8 +76,8 @@ BOOST_AUTO_TEST_CASE(all_logs_file_and_memory_keep_lines_that_the_level_filters_
   BOOST_TEST(events("filtered_logs.txt") == "result evaluation slow ");
   BOOST_TEST(events("all_logs.txt") == "early result evaluation joined sent slow ");
   const http::LogLine last = log->lines({}).at(5);
-  BOOST_TEST((last.sequence == 6 && last.level == 0));
-  BOOST_TEST(last.text == http::format_iso_8601(last.time) + " event=slow");
+  BOOST_TEST((last.sequence == 6 && last.level == "warn" && last.verbosity == 0));
+  BOOST_TEST(last.text == http::format_iso_8601(last.time) + " level=warn event=slow");
 }
 
 BOOST_AUTO_TEST_CASE(each_level_keeps_its_newest_lines_in_memory_and_a_query_merges_them) {

@@ -45,7 +45,7 @@ def test_a_cluster_does_not_credit_sgd_with_the_exact_passes(swarm, mode):
     for node in nodes:
         node.assert_ends()
     stamps = re.findall(
-        r"(\S+)Z event=exact_pass ", max((node.log for node in nodes), key=lambda log: log.count("pass="))
+        r"(\S+)Z level=debug event=exact_pass ", max((node.log for node in nodes), key=lambda log: log.count("pass="))
     )
     first, *_, last = map(datetime.datetime.fromisoformat, stamps)
     for node in nodes:

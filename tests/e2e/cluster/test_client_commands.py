@@ -104,7 +104,7 @@ def test_a_refusal_by_the_run_is_a_sentence(swarm):
     seed = swarm.start("node-2", *DATA, *ENDLESS, "--seed", 1)
     terminal = start_on_terminal(swarm, "--join", seed.gossip, "--seed", 2)
     assert terminal.end() == 4
-    assert "refused by run: --seed is 2 here" in terminal.read()
+    assert "error: refused by run: --seed is 2 here" in terminal.read()
     assert "event=" not in terminal.read()
 
 

@@ -162,7 +162,9 @@ def test_log_level_0_prints_a_short_result_and_the_link_of_every_uploaded_file(s
     assert local.end() == 0, local.screen
     assert sorted(target.stored) == SENT_FILES
     assert sorted(re.findall(rf"{target.url}/link/(\S+)", local.screen)) == SENT_FILES
-    others = [line for line in local.screen.splitlines() if line and target.url not in line and " event=" not in line]
+    others = [
+        line for line in local.screen.splitlines() if line and target.url not in line and " | warning: " not in line
+    ]
     assert len(others) <= 12, local.screen
 
 
@@ -174,8 +176,22 @@ def test_only_paths_are_wider_than_a_narrow_terminal(swarm, command, code):
     terminal = swarm.enter(Terminal([HOGWILD, *command, *PENGUINS, *out], columns=72))
     assert terminal.end() == code, terminal.read()
     lines = strip_ansi_escapes(terminal.read()).splitlines()
-    prose = [line for line in lines if not re.search(" /| event=", line)]
+    prose = [line for line in lines if " /" not in line]
     assert 60 < max(map(len, prose)) <= 72, terminal.read()
+
+
+def test_a_warning_is_a_wrapped_sentence_on_a_terminal_and_one_line_in_a_pipe(swarm):
+    token = swarm.write("token", "0123456789abcdef" * 2)
+    token.chmod(0o644)
+    command = ["local", "async", 1, *PENGUINS, "--first-port", 0, "--out", swarm.directory / "out"]
+    command += ["--http-token-file", token]
+    sentence = re.search(rf"node-1 \| warning: [a-z ]+ \(file: {token}\): .*chmod 600", hogwild(*command).stderr)[0]
+
+    terminal = swarm.enter(Terminal([HOGWILD, *command], columns=50))
+    assert terminal.end() == 0
+    assert sentence not in terminal.read()
+    assert sentence in " ".join(terminal.read().split())
+    assert "event=" not in terminal.read()
 
 
 def test_rows_from_standard_input_reach_all_nodes(swarm):

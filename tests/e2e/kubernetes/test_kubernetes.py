@@ -424,7 +424,7 @@ def test_a_failed_start_shows_the_reason(new_namespace):
         [
             ("IMAGE=registry.example/hogwild:none", "registry.example/hogwild:none cannot be pulled: "),
             ("HOGWILD_LAMBDA=x", "ended: hogwild: HOGWILD_LAMBDA 'x'"),
-            ("TRAIN=synth:rcv1?n=x", "ended: .* event=data_load_failed reason="),
+            ("TRAIN=synth:rcv1?n=x", "ended: (?!.*event=).*synth:rcv1"),
             ("kubectl create quota none --hard=pods=0;", "the cluster refuses the pods: .* exceeded quota"),
         ],
     )

@@ -24,8 +24,8 @@ def start_donor(swarm, lab, megabytes, *arguments):
 
 def await_download(joiner):
     """Waits until a node has fetched the rows, and returns the rate of the download in Mbit/s."""
-    started = joiner.await_log(r"(\S+) event=fetching_data ")
-    fetched = joiner.await_log(r"(\S+) event=data_fetched .*bytes=(\d+)")
+    started = joiner.await_log(r"(\S+) level=\w+ event=fetching_data ")
+    fetched = joiner.await_log(r"(\S+) level=\w+ event=data_fetched .*bytes=(\d+)")
     return 8e-6 * int(fetched[2]) / (logged_at(fetched) - logged_at(started)).total_seconds()
 
 
