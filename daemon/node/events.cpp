@@ -17,12 +17,17 @@
 namespace hogwild::daemon {
 namespace {
 
-/// Returns true if no alive member started before this node.
-bool is_oldest(const membership::MemberTable& members) {
-  return std::ranges::none_of(members.all(), [&](const membership::Member& other) {
-    return other.state == membership::MemberState::kAlive &&
-           started_before(other.profile, members.self().profile);
-  });
+/// Returns the log priority of a membership change. `has_failed` is true if the member has reported
+/// a failure. Other departures are routine once the run is over.
+LogPriority select_priority(membership::MemberEventType type, bool has_failed, bool is_run_over) {
+  using Type = membership::MemberEventType;
+  if (type == Type::kFailed || has_failed) return {LogLevel::kEvaluations, Severity::kWarn};
+  if (type == Type::kSuspected) return {LogLevel::kMembership, Severity::kWarn};
+
+  const bool has_arrived = type == Type::kJoined || type == Type::kReturned;
+  const bool has_left_early = type == Type::kLeft && !is_run_over;
+  if (has_arrived || has_left_early) return {LogLevel::kEvaluations, Severity::kInfo};
+  return LogLevel::kMembership;
 }
 
 /// Makes the calling thread yield to training and gossip.
@@ -88,11 +93,8 @@ class EventHandler {
     const std::string_view name = to_string(event.type);
     const std::string& member = event.member.profile.name;
 
-    // At the default log level, only the oldest member logs a join or failure, so it appears once.
-    const bool is_join_or_failure = event.type == Type::kJoined || event.type == Type::kFailed ||
-                                    event.type == Type::kReturned || has_failure_report;
-    const bool logs_by_default = is_join_or_failure && is_oldest(context_.members());
-    context_.log.event(logs_by_default ? LogLevel::kEvaluations : LogLevel::kMembership, name,
+    const bool is_run_over = static_cast<bool>(context_.run().final_record());
+    context_.log.event(select_priority(event.type, has_failure_report, is_run_over), name,
                        {{"name", member},
                         {"id", membership::to_string(event.member.profile.id)},
                         {"incarnation", event.member.incarnation},
@@ -101,6 +103,8 @@ class EventHandler {
 
     services_.results.record_member_change(
         {http::format_iso_8601(wall_now()), member, std::string(name), event.evidence});
+    const bool is_join_or_failure = event.type == Type::kJoined || event.type == Type::kFailed ||
+                                    event.type == Type::kReturned || has_failure_report;
     if (is_join_or_failure || event.type == Type::kLeft) {
       const std::string_view change = name.substr(std::string_view("member_").size());
       services_.timeline.record_event(change, member, event.evidence);

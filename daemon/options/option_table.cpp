@@ -386,7 +386,7 @@ constexpr OptionSpec kOptions[] = {
     // Logs.
     {"log-level", "0..3", kLearning, "1", {},
      "Log verbosity. 0: warnings, the summary and links. 1: also the progress, the coordinator, "
-     "and joins and deaths on the oldest node. 2: also the details of the result, and all "
+     "joins, departures and deaths. 2: also the details of the result, and all "
      "membership changes and elections. "
      "3: also rounds, and every send and receive.",
      member_target<&Options::log, &LogOptions::level>(), ValueRange{0, 3}},

@@ -91,20 +91,27 @@ def test_nodes_with_text_compressed_text_and_a_row_file_train_together(swarm):
     )
 
 
-def test_the_cluster_logs_each_join_and_death_once_at_the_default_level(swarm):
-    first, second, third = swarm.start_swarm(3, "--mode", "idle", data=())
-    first.await_log("event=member_joined name=node-3")
-    second.await_alive(3)
-    third.await_alive(3)
-    first.signal(SIGKILL)
-    third.await_members(dead=1)
-    second.await_log("event=member_failed name=node-1")
-    logged = [re.findall(r"event=(member_\w+) name=(\S+)", node.log) for node in (first, second, third)]
-    assert list(map(sorted, logged)) == [
-        [("member_joined", "node-2"), ("member_joined", "node-3")],
-        [("member_failed", "node-1")],
-        [],
-    ]
+def test_every_node_logs_joins_departures_and_deaths_at_the_default_level(swarm):
+    *survivors, victim = swarm.start_swarm(3, *ENDLESS)
+    victim.await_training()
+    visitor = swarm.start("visitor", "--join", victim.gossip)
+    for node in survivors:
+        node.await_alive(4)
+
+    visitor.process.terminate()
+    for node in survivors:
+        node.await_members(left=1)
+    victim.signal(SIGKILL)
+    for node in survivors:
+        node.await_members(dead=1)
+    survivors[0].stop_run()
+
+    for node in survivors:
+        node.assert_ends()
+        log = (node.out / "filtered_logs.txt").read_text()
+        assert "level=info event=member_joined name=visitor" in log
+        assert "level=warn event=member_failed name=node-3" in log
+        assert re.findall(r"level=info event=member_left name=(\S+)", log) == ["visitor"]
 
 
 def test_the_filtered_log_follows_the_log_level_and_the_full_log_has_everything(swarm):

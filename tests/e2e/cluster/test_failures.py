@@ -59,7 +59,7 @@ def test_the_reason_of_a_failure_is_in_members_log_watch_and_report(swarm):
     first.stop_run()
     assert re.search(rf"bad failed with exit code 3 \({reason}", watch.stdout.read())
     second.assert_ends()
-    assert "event=member_left" not in second.log  # only the oldest member logs it
+    assert "level=warn event=member_left name=bad" in second.log
     nodes = {node["name"]: node for node in second.report()["nodes"]}
     assert (nodes["bad"]["exit_code"], nodes["node-1"]["exit_code"]) == (3, None)
     assert re.search(reason, (second.out / "report.html").read_text())

@@ -318,6 +318,8 @@ def test_a_slow_run_shows_how_to_kill_a_node_survives_it_and_serves_until_ctrl_c
     hogwild("stop", address)
     local.await_text("Serving the result; Ctrl-C ends it")
     assert "identical on both nodes" in local.screen
+    assert local.screen.count("node-3 died") == 1
+    assert not re.search("event=|member failed", local.screen)
     hogwild("status", address)
     local.process.send_signal(SIGINT)
     assert local.end() == 130

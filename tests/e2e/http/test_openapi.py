@@ -200,11 +200,11 @@ def test_log_levels_filter_events_and_can_change_at_runtime(swarm):
 
     wait_until(lambda: is_printed("evaluation"), "evaluations are printed")
     wait_until(
-        lambda: is_buffered(3, "sent") and is_buffered(3, "received") and is_buffered(2, "member_joined"),
+        lambda: is_buffered(3, "sent") and is_buffered(3, "received") and is_buffered(2, "run_joined"),
         "all levels are buffered",
     )
     assert not is_printed("sent")
-    assert "event=member_joined" not in nodes[1].log
+    assert not is_printed("run_joined")
     assert not is_buffered(2, "sent")
     assert nodes[0].request("/v1/log-level?level=3", method="PUT")[0] == 200
     wait_until(lambda: is_printed("sent") and is_printed("received"), "traffic is printed")
