@@ -24,6 +24,7 @@
 #include "daemon/os/messages.hpp"
 #include "daemon/os/process.hpp"
 #include "daemon/secrets/user_key.hpp"
+#include "http/util/strings.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -88,6 +89,7 @@ class TerminalView {
     options.log.has_viewer = foreground_group <= 0 || foreground_group == ::getpgrp();
     options.log.is_watched = true;
 
+    options.on_join = print_join;
     options.on_end = [this](const http::NodeStatus& status) { last_status_ = status; };
     options.on_start = [this, &options](const NodeOptions& started, std::string_view /*id*/) {
       on_node_started(options, started);
@@ -115,7 +117,8 @@ class TerminalView {
  private:
   /// Starts to follow the node, whose actual name and ports are in `started`.
   void on_node_started(const Options& options, const NodeOptions& started) {
-    print_addresses(started);
+    print_to(stdout, "{}  {}\n", started.name, started.http_url());
+    if (started.join.empty()) print_join_advice(started);
     if (!options.log.has_viewer) {
       print_to(stdout, "To follow the run: hogwild watch\n");
       return;
@@ -127,9 +130,17 @@ class TerminalView {
     watcher_ = watch_own_nodes(options, {node}, {.stop = stop_.get_token()});
   }
 
-  /// Prints the URL of the node, and how other nodes can join it.
-  static void print_addresses(const NodeOptions& started) {
-    print_to(stdout, "{}  {}\n", started.name, started.http_url());
+  /// Prints that the node has joined `cluster`, in place of the live line.
+  static void print_join(std::string_view cluster, std::size_t node_count) {
+    ::flockfile(stdout);  // The watcher thread must not draw between the two calls.
+    redraw_line(stdout);
+    print_prose(stdout, fmt::format("Joined the cluster \"{}\", which now has {} nodes",
+                                    http::to_printable(cluster), node_count));
+    ::funlockfile(stdout);
+  }
+
+  /// Prints how other nodes can join the first node of a cluster.
+  static void print_join_advice(const NodeOptions& started) {
     print_to(stdout, "Add a node: hogwild {}\n",
              format_join_arguments(started, started.advertise->text()));
 
@@ -142,7 +153,7 @@ class TerminalView {
 
     // The first node of a cluster is expected at the default port, so warn if it is elsewhere.
     const bool has_moved_port = is_address_default && started.gossip.port != kDefaultGossipPort;
-    if (!has_moved_port || !started.join.empty()) return;
+    if (!has_moved_port) return;
     print_prose(
         stdout,
         fmt::format(

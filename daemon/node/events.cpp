@@ -49,6 +49,7 @@ class EventHandler {
       std::visit([this](const auto& content) { handle(content); }, event);
     }
     for (const RefusalEvent& refusal : outbox.refusals) on_refusal(refusal);
+    if (!outbox.member_events.empty()) announce_join();
   }
 
  private:
@@ -109,6 +110,25 @@ class EventHandler {
       const std::string_view change = name.substr(std::string_view("member_").size());
       services_.timeline.record_event(change, member, event.evidence);
     }
+  }
+
+  /// Reports once that this node has joined the cluster named by --join.
+  void announce_join() {
+    const NodeOptions& options = context_.options;
+    if (has_announced_join_ || options.join.empty() || context_.is_leaving) return;
+
+    std::size_t node_count = 1;
+    for (const membership::Member& member : context_.members().all()) {
+      if (member.profile.id == context_.id || !member.is_live()) continue;
+      if (member.profile.name == options.name) return;  // This node may still be refused.
+      ++node_count;
+    }
+    if (node_count == 1) return;
+
+    has_announced_join_ = true;
+    context_.log.event(LogLevel::kEvaluations, "cluster_joined",
+                       {{"cluster", options.cluster}, {"nodes", node_count}});
+    if (options.on_join) options.on_join(options.cluster, node_count);
   }
 
   /// Records that this node has taken the cluster name of its seed.
@@ -462,6 +482,7 @@ class EventHandler {
   /// The updates and the exact passes of the last logged evaluation.
   std::pair<std::uint64_t, std::uint64_t> logged_evaluation_;
   Instant next_invalid_object_warning_at_{};
+  bool has_announced_join_ = false;
   /// The latest Evaluate command.
   struct {
     std::shared_ptr<sgd::StepwiseEvaluation> steps;  ///< Null once the report is there.

@@ -198,6 +198,8 @@ struct NodeOptions {
   /// Called once the node is listening, with its actual name, ports and `advertise` filled in, and
   /// with its member id.
   std::function<void(const NodeOptions&, std::string_view id)> on_start{};
+  /// Called once, when a node with --join has joined. `node_count` includes this node.
+  std::function<void(std::string_view cluster, std::size_t node_count)> on_join{};
   /// Called with the node's last status, when all its files are written.
   std::function<void(const http::NodeStatus&)> on_end{};
   /// Polled in each turn of the event loop. If it returns true, the node leaves as after SIGTERM.

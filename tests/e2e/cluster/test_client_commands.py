@@ -100,6 +100,22 @@ def test_a_failed_join_is_explained_in_a_sentence(swarm):
     assert "event=" not in interrupt(terminal, rf"node-1 waits for [^\r]*{seed.gossip}: [^\r]*\n")
 
 
+def test_a_joiner_names_the_cluster_and_its_size(swarm):
+    seed = swarm.start("node-2", *IDLE, "--cluster", "one")
+    terminal = start_on_terminal(swarm, "--join", seed.gossip, HOGWILD_CLUSTER="")
+    screen = interrupt(terminal, 'Joined the cluster "one", which now has 2 nodes')
+    assert screen.count("Joined") == 1
+    assert "Add a node" not in screen
+
+
+def test_a_joiner_with_a_duplicate_name_prints_only_the_error(swarm):
+    seed = swarm.start("node-1", *IDLE)
+    terminal = start_on_terminal(swarm, "--join", seed.gossip)
+    assert terminal.end() == 4
+    assert "error: name in use (name: node-1, " in terminal.read()
+    assert not re.search("event=|Joined|Add a node", terminal.read())
+
+
 def test_a_refusal_by_the_run_is_a_sentence(swarm):
     seed = swarm.start("node-2", *DATA, *ENDLESS, "--seed", 1)
     terminal = start_on_terminal(swarm, "--join", seed.gossip, "--seed", 2)
