@@ -24,6 +24,7 @@
 #include "daemon/log/progress_display.hpp"
 #include "daemon/node/context/join_command.hpp"
 #include "daemon/os/exit_code.hpp"
+#include "daemon/os/interrupt_tracker.hpp"
 #include "daemon/os/memory_limits.hpp"
 #include "daemon/os/messages.hpp"
 #include "daemon/os/process.hpp"
@@ -250,7 +251,9 @@ class LocalCluster {
   int start_nodes() {
     // From here on, wait() receives these signals.
     ::sigemptyset(&signals_);
-    for (const int signal : {SIGCHLD, SIGINT, SIGTERM, SIGHUP}) ::sigaddset(&signals_, signal);
+    for (const int signal : {SIGCHLD, SIGINT, SIGTERM}) ::sigaddset(&signals_, signal);
+    // Linux queues a blocked signal even if it is ignored, which would defeat nohup.
+    if (!is_sighup_ignored()) ::sigaddset(&signals_, SIGHUP);
     ::sigprocmask(SIG_BLOCK, &signals_, &previous_mask_);
 
     for (std::size_t i = 0; i < nodes_.size(); ++i) {
@@ -515,7 +518,8 @@ class LocalCluster {
     if (signal == SIGCHLD) {
       reap_exited_nodes();
     } else if (signal > 0) {
-      signal_ = signal;
+      if (signal_ == 0) signal_ = signal;
+      if (signal == SIGINT && interrupts_.record() == Interrupt::kSecond) should_abort_ = true;
     }
   }
 
@@ -547,11 +551,11 @@ class LocalCluster {
     print_to(stdout, "{} ended without a result, exit code {}\n", node.name, *node.exit_code);
   }
 
-  /// Makes the remaining nodes leave, and kills them after a timeout or a second signal. Returns
+  /// Makes the remaining nodes leave, and kills them after a timeout or a second Ctrl-C. Returns
   /// the termination signal that had arrived before, or 0.
   int stop_nodes() {
     stop_watcher_.request_stop();
-    const int signal = std::exchange(signal_, 0);
+    const int signal = signal_;
     const bool has_observer = nodes_.size() > options_.node_count;
     if (signal != 0 && has_observer) {
       print_to(stdout, "\n{}: leaving the run to the nodes that you have added\n",
@@ -565,22 +569,22 @@ class LocalCluster {
     // that has not got its signal yet, and so write no model.
     *is_stopping_ = true;
     signal_nodes_and_wait(SIGTERM);
+
+    if (should_abort_) print_to(stdout, "\nAborted: killing the nodes\n");
+    should_abort_ = false;  // Wait for the killed nodes, unless the user presses Ctrl-C yet again.
     signal_nodes_and_wait(SIGKILL);
     return signal;
   }
 
   /// Sends `signal` to the running nodes. Waits until they have exited, kShutdownTimeout has
-  /// passed, or this process gets another termination signal.
+  /// passed, or the user presses Ctrl-C again.
   void signal_nodes_and_wait(int signal) {
     for (const NodeProcess& node : nodes_) {
       if (node.is_running()) ::kill(node.pid, signal);
     }
 
     const auto deadline = std::chrono::steady_clock::now() + kShutdownTimeout;
-    while (is_any_running()) {
-      const bool is_interrupted = has_termination_signal();
-      signal_ = 0;
-      if (is_interrupted || std::chrono::steady_clock::now() >= deadline) return;
+    while (is_any_running() && !should_abort_ && std::chrono::steady_clock::now() < deadline) {
       wait(seconds(1));
     }
   }
@@ -624,7 +628,9 @@ class LocalCluster {
   unsigned cpus_ = 0;  ///< The CPUs to divide among the nodes; 0 if --threads was given.
   sigset_t signals_{};
   sigset_t previous_mask_{};  ///< The blocked signals with which the nodes start.
-  int signal_ = 0;            ///< The termination signal that has arrived, or 0.
+  int signal_ = 0;            ///< The first termination signal that has arrived, or 0.
+  InterruptTracker interrupts_;
+  bool should_abort_ = false;  ///< Set by a second Ctrl-C.
   std::shared_ptr<std::atomic<bool>> is_stopping_ = share_with_children<std::atomic<bool>>();
   std::stop_source stop_watcher_;
   std::future<WatchOutcome> watcher_;

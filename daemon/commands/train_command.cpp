@@ -23,6 +23,7 @@
 #include "daemon/log/logging.hpp"
 #include "daemon/log/progress_display.hpp"
 #include "daemon/os/exit_code.hpp"
+#include "daemon/os/interrupt_tracker.hpp"
 #include "daemon/os/memory_limits.hpp"
 #include "daemon/os/messages.hpp"
 #include "daemon/os/process.hpp"
@@ -83,13 +84,14 @@ class Interruption {
   }
 
   static void on_signal(int signal) {
-    if (!is_training_ || (signal == SIGINT && is_requested_)) {
+    const auto interrupt = signal == SIGINT ? std::optional(interrupts_.record()) : std::nullopt;
+    if (!is_training_ || interrupt == Interrupt::kSecond) {
       write_notice("\nInterrupted: nothing was saved\n");
       ::_exit(128 + signal);
     }
 
     request(128 + signal);
-    if (signal == SIGINT) {
+    if (interrupt == Interrupt::kFirst) {
       write_notice("\nFinishing with the model so far; press Ctrl-C again to abort\n");
     }
   }
@@ -100,6 +102,7 @@ class Interruption {
     static_cast<void>(!::write(STDERR_FILENO, text.data(), text.size()));
   }
 
+  static inline InterruptTracker interrupts_;
   static inline std::atomic<bool> is_training_ = false;
   static inline std::atomic<bool> is_requested_ = false;
   static inline std::atomic<int> cause_ = kDone;

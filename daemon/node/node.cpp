@@ -329,18 +329,18 @@ void Node::reload_files() {
   services_.transport.reload_keys();
 }
 
-// SIGHUP reloads files, unless the terminal has hung up. A second SIGINT exits immediately.
-void Node::wait_for_signal(bool is_interrupted) {
-  signals_.async_wait([this, is_interrupted](const boost::system::error_code& error, int signal) {
+// SIGHUP reloads files, unless the terminal has hung up. A second Ctrl-C exits immediately.
+void Node::wait_for_signal() {
+  signals_.async_wait([this](const boost::system::error_code& error, int signal) {
     if (error) return;
-    if (signal == SIGINT && is_interrupted) ::_exit(kInterrupted);
+    if (signal == SIGINT && interrupts_.record() == Interrupt::kSecond) ::_exit(kInterrupted);
 
     if (signal == SIGHUP && !terminal_.has_hung_up()) {
       reload_files();
     } else {
       handle_exit_signal(signal);
     }
-    wait_for_signal(is_interrupted || signal == SIGINT);
+    wait_for_signal();
   });
 }
 

@@ -35,6 +35,7 @@
 #include "daemon/node/context/node_context.hpp"
 #include "daemon/node/services/services.hpp"
 #include "daemon/os/coroutine.hpp"
+#include "daemon/os/interrupt_tracker.hpp"
 #include "daemon/os/process.hpp"
 #include "sgd/job/stages/stepwise_evaluation.hpp"
 
@@ -84,7 +85,7 @@ class Node {
   void drain_outbox();
   /// Reopens the log file, and reloads the TLS certificate and the cluster keys (SIGHUP).
   void reload_files();
-  void wait_for_signal(bool is_interrupted = false);
+  void wait_for_signal();
   void handle_exit_signal(int signal);
   /// Waits for the end of the run, or of this node's part in it, and takes all steps from there.
   Coroutine run_to_end();
@@ -99,6 +100,7 @@ class Node {
   /// It must be initialized before signals_ replaces the handler of SIGHUP.
   Terminal terminal_;
   boost::asio::signal_set signals_{context_.io, SIGTERM, SIGINT, SIGHUP};
+  InterruptTracker interrupts_;
   // Event loop
   Coroutine end_ = run_to_end();
   boost::asio::steady_timer timer_{context_.io};

@@ -45,10 +45,14 @@ void set_sighup_blocked(bool is_blocked) {
   ::pthread_sigmask(is_blocked ? SIG_BLOCK : SIG_UNBLOCK, &sighup, nullptr);
 }
 
-Terminal::Terminal() {
+bool is_sighup_ignored() {
   struct sigaction hang_up {};
   ::sigaction(SIGHUP, nullptr, &hang_up);
-  if (hang_up.sa_handler == SIG_IGN) return;
+  return hang_up.sa_handler == SIG_IGN;
+}
+
+Terminal::Terminal() {
+  if (is_sighup_ignored()) return;
 
   descriptor_ = ::open("/dev/tty", O_RDONLY | O_NOCTTY | O_CLOEXEC);
   if (descriptor_ < 0) descriptor_ = STDERR_FILENO;

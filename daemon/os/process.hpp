@@ -4,6 +4,7 @@
 // other, and know nothing of the cluster protocol:
 //
 //   process.hpp              child processes, signals, the host name, and systemd notifications
+//   interrupt_tracker.hpp    detection of a second Ctrl-C
 //   exit_code.hpp            the program's exit codes
 //   cpu_limits.hpp           the CPUs available under affinity and cgroup limits; thread pinning
 //   memory_limits.hpp        the available memory; the out-of-memory watchdog
@@ -40,6 +41,9 @@ void exit_with_parent();
 /// Blocks or unblocks SIGHUP in this thread and in the threads that it starts later. A blocked
 /// signal stays pending, so a process can postpone it until it has installed a handler.
 void set_sighup_blocked(bool is_blocked);
+
+/// Returns true if this process ignores SIGHUP, as it does under nohup.
+[[nodiscard]] bool is_sighup_ignored();
 
 /// The terminal that started this process. Its state shows whether a SIGHUP is a real hangup or a
 /// request to reload.

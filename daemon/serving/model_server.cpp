@@ -173,18 +173,19 @@ void ModelServer::metrics(http::MetricsWriter& out) const {
 
 // ── Signals ──
 
-// SIGHUP reloads files, unless the terminal has hung up. SIGINT during a shutdown exits at once.
+// SIGHUP reloads files, unless the terminal has hung up. A second Ctrl-C exits immediately.
 void ModelServer::wait_for_signal() {
   signals_.async_wait([this](const boost::system::error_code& error, int signal) {
     if (error) return;
+    if (signal == SIGINT && interrupts_.record() == Interrupt::kSecond) ::_exit(kInterrupted);
 
     const bool is_shutting_down = exit_code_.has_value();
-    if (is_shutting_down) {
-      if (signal == SIGINT) ::_exit(kInterrupted);
-    } else if (signal == SIGHUP && !terminal_.has_hung_up()) {
-      reload_files();
-    } else {
-      shut_down(signal);
+    if (!is_shutting_down) {
+      if (signal == SIGHUP && !terminal_.has_hung_up()) {
+        reload_files();
+      } else {
+        shut_down(signal);
+      }
     }
     wait_for_signal();
   });

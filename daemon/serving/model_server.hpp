@@ -13,6 +13,7 @@
 #include "daemon/log/logging.hpp"
 #include "daemon/options/options.hpp"
 #include "daemon/os/exit_code.hpp"
+#include "daemon/os/interrupt_tracker.hpp"
 #include "daemon/os/process.hpp"
 #include "daemon/serving/served_model.hpp"
 #include "daemon/serving/waiting_bytes.hpp"
@@ -77,7 +78,8 @@ class ModelServer final : public http::PredictionBackend {
   bool is_reloading_ = false;
   bool is_reload_pending_ = false;  ///< True if a SIGHUP arrived during a reload.
   std::optional<int> exit_code_;    ///< Set once the shutdown has begun.
-  Terminal terminal_;               ///< Reads how SIGHUP is handled, so it precedes `signals_`.
+  InterruptTracker interrupts_;
+  Terminal terminal_;  ///< Reads how SIGHUP is handled, so it precedes `signals_`.
   boost::asio::io_context io_{1};
   boost::asio::signal_set signals_;
   http::Server server_;
