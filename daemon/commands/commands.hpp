@@ -61,6 +61,8 @@ struct WatchControl {
   std::stop_token stop{};
   /// Is called with the name of each coordinator that the watcher announces. May be empty.
   std::function<void(const std::string& name)> on_coordinator{};
+  /// Called when the result has been printed. The upload may still be running. May be empty.
+  std::function<void()> on_result{};
   /// Returns true if the node with this index has exited, so that its port may belong to another
   /// process. May be empty.
   std::function<bool(std::size_t node)> has_exited{};

@@ -37,10 +37,17 @@
 namespace hogwild::daemon {
 namespace {
 
+using std::chrono::milliseconds;
 using std::chrono::seconds;
 
 /// How long the nodes may take to exit after SIGTERM, before they are killed.
 constexpr seconds kShutdownTimeout{15};
+/// The silence after which a node that was suspended, as by SIGSTOP, counts as hung.
+constexpr seconds kMaxSuspendedSilence{2};
+/// The silence after which any other node counts as hung. It allows for a slow disk or a busy host.
+constexpr seconds kMaxNodeSilence{30};
+/// How often the nodes are checked for hangs.
+constexpr milliseconds kHangCheckInterval{250};
 
 /// Creates a value that this process shares with the children that it forks afterwards.
 template <typename T>
@@ -51,6 +58,19 @@ std::shared_ptr<T> share_with_children() {
   return {new (memory) T(), [](T* value) { ::munmap(value, sizeof(T)); }};
 }
 
+/// Measures how long the event loop of a node has been silent. It lives in shared memory: the
+/// parent advances it, and the node resets it. Unlike a timestamp, it excludes any time for which
+/// the parent was frozen too, as in a paused container.
+class SilenceTimer {
+ public:
+  void advance(milliseconds time) { elapsed_ms_ += time.count(); }
+  void reset() { elapsed_ms_ = 0; }
+  [[nodiscard]] milliseconds elapsed() const { return milliseconds(elapsed_ms_.load()); }
+
+ private:
+  std::atomic<milliseconds::rep> elapsed_ms_ = 0;
+};
+
 /// The facts that a node tells the process that has forked it.
 struct NodeFacts {
   std::array<char, 64> id;  ///< The member id, as text that ends with a zero byte.
@@ -58,6 +78,52 @@ struct NodeFacts {
   std::atomic<std::uint16_t> gossip_port;  ///< Set last, when the node has started.
   std::atomic<bool> has_result;            ///< Set when the node exits.
   std::atomic<bool> has_exited;            ///< Set by the parent, for its watcher thread.
+  SilenceTimer silence;
+};
+
+/// The child process that runs one node.
+struct NodeProcess {
+  std::string name;
+  pid_t pid = 0;
+  std::optional<int> exit_code;  ///< As in a shell: 128 + N if killed by signal N.
+  bool is_suspended = false;     ///< True between a stop signal, such as SIGSTOP, and SIGCONT.
+  bool was_killed_as_hung = false;
+  std::shared_ptr<NodeFacts> facts = share_with_children<NodeFacts>();
+
+  [[nodiscard]] bool is_running() const { return pid > 0 && !exit_code; }
+  [[nodiscard]] bool is_awake() const { return is_running() && !is_suspended; }
+
+  [[nodiscard]] bool is_hung() const {
+    const seconds limit = is_suspended ? kMaxSuspendedSilence : kMaxNodeSilence;
+    return is_running() && facts->silence.elapsed() >= limit;
+  }
+
+  /// Fetches the state of the process from the kernel. Returns true if it has just exited.
+  bool update_state() {
+    if (!is_running()) return false;
+    int status = 0;
+    if (::waitpid(pid, &status, WNOHANG | WUNTRACED | WCONTINUED) <= 0) return false;
+
+    is_suspended = WIFSTOPPED(status);
+    if (WIFCONTINUED(status)) facts->silence.reset();
+    if (is_suspended || WIFCONTINUED(status)) return false;
+
+    exit_code = WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
+    facts->has_exited = true;
+    return true;
+  }
+
+  /// Sends `signal` to the process, unless it has exited.
+  void send(int signal) const {
+    if (is_running()) ::kill(pid, signal);
+  }
+
+  /// Kills the process if it hangs.
+  void kill_if_hung() {
+    if (!is_hung()) return;
+    was_killed_as_hung = true;
+    send(SIGKILL);
+  }
 };
 
 /// Returns the word that tells the user which termination `signal` has arrived.
@@ -134,15 +200,6 @@ class LocalCluster {
   }
 
  private:
-  struct NodeProcess {
-    std::string name;
-    pid_t pid = 0;
-    std::optional<int> exit_code;  ///< As in a shell: 128 + N if killed by signal N.
-    std::shared_ptr<NodeFacts> facts = share_with_children<NodeFacts>();
-
-    [[nodiscard]] bool is_running() const { return pid > 0 && !exit_code; }
-  };
-
   /// Locks the output directory for this run. If another run holds the lock, appends a number to
   /// the directory's name.
   std::expected<void, std::string> lock_output_directory() {
@@ -291,7 +348,7 @@ class LocalCluster {
     for (const NodeProcess& node : std::span(nodes_).first(count)) {
       while (node.facts->gossip_port == 0 && !has_termination_signal()) {
         if (node.exit_code) return node.exit_code;
-        wait(std::chrono::milliseconds(1));
+        wait(milliseconds(1));
       }
     }
     return std::nullopt;
@@ -327,6 +384,7 @@ class LocalCluster {
       facts->gossip_port = started.gossip.port;
     };
     node.on_end = [facts](const auto& status) { facts->has_result = status.result.has_value(); };
+    node.on_turn = [facts] { facts->silence.reset(); };
     node.should_leave = [this] { return is_stopping_->load(); };
     return node;
   }
@@ -432,11 +490,26 @@ class LocalCluster {
         options_, endpoints,
         {.stop = stop_watcher_.get_token(),
          .on_coordinator = [this](const std::string& name) { suggest_election(name); },
+         .on_result = [this] { is_result_printed_ = true; },
          .has_exited = [this](std::size_t node) { return nodes_[node].facts->has_exited.load(); },
          .history = watched_.history});
 
-    while (!has_termination_signal() && is_any_running()) wait(seconds(1));
+    while (!has_termination_signal() && is_any_running()) {
+      wait(kHangCheckInterval);
+
+      // A hung node may wake up and rejoin for as long as the others train or serve the result.
+      if (has_run_ended() && options_.on_finish != OnFinish::kServe) {
+        for (NodeProcess& node : nodes_) node.kill_if_hung();
+      }
+    }
     if (!has_termination_signal()) join_watcher();
+  }
+
+  /// Returns true once a node has delivered a result. The watcher alone can miss that result, for
+  /// example while it waits for a hung node.
+  [[nodiscard]] bool has_run_ended() const {
+    const auto has_result = [](const NodeProcess& node) { return node.facts->has_result.load(); };
+    return is_result_printed_ || std::ranges::any_of(nodes_, has_result);
   }
 
   /// Ends the watcher thread if there is one, and keeps its outcome in watched_.
@@ -460,9 +533,7 @@ class LocalCluster {
 
   /// Returns true if all nodes of this process have gone without a result, but others remain.
   [[nodiscard]] bool needs_observer() const {
-    const auto has_result = [](const NodeProcess& node) { return node.facts->has_result.load(); };
-    return !has_termination_signal() && !watched_.exit_code &&
-           std::ranges::none_of(nodes_, has_result) && !list_added_members().empty();
+    return !has_termination_signal() && !has_run_ended() && !list_added_members().empty();
   }
 
   /// Starts the observer as the last of nodes_. Returns true once it listens.
@@ -510,26 +581,27 @@ class LocalCluster {
     return std::ranges::any_of(nodes_, &NodeProcess::is_running);
   }
 
-  /// Waits up to `timeout` for a termination signal or the exit of a node, and records either.
-  void wait(std::chrono::nanoseconds timeout) {
+  /// Waits up to `timeout` for a termination signal or a change in a node's state, and records it.
+  void wait(milliseconds timeout) {
     std::fflush(stdout);
-    const timespec time{timeout / seconds(1), (timeout % seconds(1)).count()};
+    const timespec time{timeout / seconds(1),
+                        std::chrono::nanoseconds(timeout % seconds(1)).count()};
     const int signal = ::sigtimedwait(&signals_, nullptr, &time);
     if (signal == SIGCHLD) {
-      reap_exited_nodes();
+      update_node_states();
     } else if (signal > 0) {
       if (signal_ == 0) signal_ = signal;
       if (signal == SIGINT && interrupts_.record() == Interrupt::kSecond) should_abort_ = true;
+    } else {
+      for (const NodeProcess& node : nodes_) node.facts->silence.advance(timeout);
     }
   }
 
-  /// Records the exit code of each node that has exited, and prints unexpected exits.
-  void reap_exited_nodes() {
+  /// Updates the state of each node, and prints unexpected exits.
+  void update_node_states() {
     for (NodeProcess& node : nodes_) {
-      int status = 0;
-      if (!node.is_running() || ::waitpid(node.pid, &status, WNOHANG) <= 0) continue;
-      node.exit_code = WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
-      node.facts->has_exited = true;
+      const bool has_exited = node.update_state();
+      if (!has_exited || node.was_killed_as_hung) continue;
 
       const bool is_run_under_way = !*is_stopping_ && watcher_.valid();
       if (node.facts->has_result || !is_run_under_way) continue;
@@ -579,14 +651,34 @@ class LocalCluster {
   /// Sends `signal` to the running nodes. Waits until they have exited, kShutdownTimeout has
   /// passed, or the user presses Ctrl-C again.
   void signal_nodes_and_wait(int signal) {
-    for (const NodeProcess& node : nodes_) {
-      if (node.is_running()) ::kill(node.pid, signal);
-    }
+    for (const NodeProcess& node : nodes_) node.send(signal);
 
     const auto deadline = std::chrono::steady_clock::now() + kShutdownTimeout;
     while (is_any_running() && !should_abort_ && std::chrono::steady_clock::now() < deadline) {
-      wait(seconds(1));
+      end_hung_nodes();
+      wait(kHangCheckInterval);
     }
+  }
+
+  /// Keeps hung nodes from delaying a shutdown. Their models are stale, so they are killed once
+  /// another node has saved a model. If no other node is left to do that, they are resumed.
+  void end_hung_nodes() {
+    if (has_run_ended()) {
+      for (NodeProcess& node : nodes_) node.kill_if_hung();
+    } else if (std::ranges::none_of(nodes_, &NodeProcess::is_awake)) {
+      for (const NodeProcess& node : nodes_) node.send(SIGCONT);
+    }
+  }
+
+  /// Names the nodes that were killed because they hung.
+  void print_hung_nodes() const {
+    std::vector<std::string_view> names;
+    for (const NodeProcess& node : nodes_) {
+      if (node.was_killed_as_hung) names.push_back(node.name);
+    }
+    if (names.empty()) return;
+    print_prose(stdout,
+                fmt::format("Killed {}, which had stopped responding", fmt::join(names, ", ")));
   }
 
   /// Prints the result of the run, unless the watcher thread has done so. Returns the exit code of
@@ -607,12 +699,13 @@ class LocalCluster {
       report.out = options_.out / best->name;
       static_cast<void>(run_report(report));
     }
+    print_hung_nodes();
 
-    const bool is_terminated_after_run = signal == SIGTERM && has_result;
+    const bool is_terminated_after_run = signal == SIGTERM && has_run_ended();
     if (signal != 0 && !is_terminated_after_run) return 128 + signal;
-    // If only the watcher has seen a result, the nodes were killed while they served that result,
-    // and their exit codes say nothing about the run.
-    if (!has_result && watched_code) return *watched_code;
+    // If all nodes were killed after the result, their exit codes say nothing about the run.
+    const bool were_all_killed = !has_result || best->was_killed_as_hung;
+    if (were_all_killed && watched_code) return *watched_code;
     if (has_result) return best->exit_code.value_or(kFailed);
 
     if (last_killed_) print_early_exit(*last_killed_);
@@ -632,6 +725,7 @@ class LocalCluster {
   InterruptTracker interrupts_;
   bool should_abort_ = false;  ///< Set by a second Ctrl-C.
   std::shared_ptr<std::atomic<bool>> is_stopping_ = share_with_children<std::atomic<bool>>();
+  std::atomic<bool> is_result_printed_ = false;  ///< Set by the watcher thread.
   std::stop_source stop_watcher_;
   std::future<WatchOutcome> watcher_;
   WatchOutcome watched_;  ///< The outcome of the last watch that has ended.

@@ -488,6 +488,7 @@ class RunWatcher {
         run_end_->status.summary.push_back({"files", "on " + end.status.node.name});
       }
       print_result();
+      if (control_.on_result) control_.on_result();
       live_line_.clear();
     }
 

@@ -202,6 +202,8 @@ struct NodeOptions {
   std::function<void(std::string_view cluster, std::size_t node_count)> on_join{};
   /// Called with the node's last status, when all its files are written.
   std::function<void(const http::NodeStatus&)> on_end{};
+  /// Called in each turn of the event loop, to show that the node does not hang.
+  std::function<void()> on_turn{};
   /// Polled in each turn of the event loop. If it returns true, the node leaves as after SIGTERM.
   std::function<bool()> should_leave{};
 };

@@ -8,6 +8,7 @@
 #include <cstdlib>
 #include <string>
 
+#include "daemon/os/interrupt_tracker.hpp"
 #include "tests/support/temporary_directory.hpp"
 
 namespace hogwild::daemon {
@@ -43,6 +44,17 @@ BOOST_AUTO_TEST_CASE(watchdog_interval_is_half_the_timeout_if_it_applies_to_this
   }
   for (const char* id : {"0", "x", "99999999999999999999"}) BOOST_TEST(interval("30", id) == -1);
   for (const char* limit : {"", "0", "-5", "1s"}) BOOST_TEST(interval(limit, "") == -1);
+}
+
+BOOST_AUTO_TEST_CASE(a_duplicate_sigint_is_not_a_second_ctrl_c) {
+  InterruptTracker tracker;
+  const auto record_at = [&](int time_ms) {
+    return tracker.record(InterruptTracker::Clock::time_point(std::chrono::milliseconds(time_ms)));
+  };
+  BOOST_CHECK(record_at(0) == Interrupt::kFirst);
+  BOOST_CHECK(record_at(1) == Interrupt::kDuplicate);
+  BOOST_CHECK(record_at(150) == Interrupt::kDuplicate);
+  BOOST_CHECK(record_at(300) == Interrupt::kSecond);  // Duplicates do not extend the window.
 }
 
 BOOST_AUTO_TEST_SUITE_END()

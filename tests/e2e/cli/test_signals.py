@@ -94,6 +94,39 @@ def test_ctrl_c_saves_the_current_model_and_reports_what_was_saved(swarm, model,
         assert [process.returncode, model.exists()] == [130, "so far" in message]
 
 
+def deliver(process, number):
+    """Sends a signal and waits for its delivery, so that the kernel cannot merge it with the next signal."""
+    process.send_signal(number)
+    status = pathlib.Path(f"/proc/{process.pid}/status")
+    while process.poll() is None and not re.search(r"ShdPnd:\s*0+\n", status.read_text()):
+        os.sched_yield()
+
+
+@pytest.mark.extended(except_for=["term-term-local", "term-int-train"])
+@pytest.mark.parametrize(
+    "command", [["train"], ["local", 2, "--first-port", 0, "--rate", 4000]], ids=["train", "local"]
+)
+@pytest.mark.parametrize(
+    ("first", "second"),
+    [
+        pytest.param(SIGTERM, SIGTERM, id="term-term"),
+        pytest.param(SIGTERM, SIGINT, id="term-int"),
+        pytest.param(SIGINT, SIGTERM, id="int-term"),
+        pytest.param(SIGHUP, SIGHUP, id="hup-hup"),
+        pytest.param(SIGINT, SIGINT, id="int-duplicate", marks=pytest.mark.timing),
+    ],
+)
+def test_two_signals_do_not_lose_the_model(swarm, data, command, first, second):
+    out = swarm.directory / "out"
+    process = swarm.spawn(*command, "--train", data, *SGD, "--epochs", 1000000, "--out", out)
+    assert any("train_loss" in line for line in process.stdout)
+    deliver(process, first)
+    deliver(process, second)
+    output = process.communicate(timeout=LIMIT_SECONDS)
+    assert process.returncode in (128 + first, 128 + second), output
+    assert list(out.rglob("model.bin")), output
+
+
 @pytest.mark.timing
 @needs_root
 @pytest.mark.parametrize("number", [SIGINT, SIGTERM])

@@ -1,10 +1,12 @@
 """`hogwild local`, which starts a cluster on one machine, and `hogwild watch`, which follows a run."""
 
 import contextlib
+import functools
 import json
 import os
 import pathlib
 import re
+import signal
 import subprocess
 
 import pytest
@@ -80,6 +82,9 @@ class BackgroundCommand:
         """Stops the run through its first node, once that node has evaluated the model."""
         self.await_text(ROW)
         hogwild("stop", self.await_text(r"node-1  (http://\S+)\s")[1])
+
+    def signal_node(self, name, number):
+        os.kill(int(self.await_text(rf"{name} .* process (\d+)\n")[1]), number)
 
     def end(self):
         return self.process.wait(LIMIT_SECONDS)
@@ -253,6 +258,83 @@ def test_after_ctrl_c_every_node_has_the_model_so_far(swarm, mode):
     assert "Serving" not in local.screen
 
 
+def start_stalled_upload(swarm):
+    """Starts one node, and returns the command once it has printed the result and waits for the upload."""
+    target = swarm.enter(Target(["stall"]))
+    local = start_in_background(swarm, "local", 1, "--epochs", 1, "--upload", target.url, "--first-port", 0)
+    assert target.stalled.wait(LIMIT_SECONDS)
+    local.await_text(r"/model\.bin")
+    return local
+
+
+def test_a_second_ctrl_c_kills_the_nodes(swarm):
+    local = start_stalled_upload(swarm)
+
+    def press_ctrl_c():
+        local.process.send_signal(SIGINT)
+        return local.process.poll()
+
+    assert wait_until(press_ctrl_c, "the command has exited") == 130
+    assert "Aborted: killing the nodes" in local.screen
+    assert_no_processes_remain(swarm)
+
+
+@pytest.mark.extended
+def test_sighup_is_ignored_under_nohup(swarm):
+    swarm.defer(functools.partial(signal.signal, SIGHUP, signal.signal(SIGHUP, signal.SIG_IGN)))
+    local = start_in_background(swarm, "local", 1, *ENDLESS, "--first-port", 0)
+    local.await_text(ROW)
+    local.process.send_signal(SIGHUP)
+    local.stop_run()
+    assert local.end() == 0, local.screen
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(("mode", "name"), [("async", "node-2"), ("sync", "node-1")])
+def test_a_hung_node_is_killed_after_the_result(swarm, mode, name):
+    local = start_in_background(swarm, "local", mode, 3, *ENDLESS, "--first-port", 0)
+    local.await_text(ROW)
+    local.signal_node(name, signal.SIGSTOP)
+    hogwild("stop", local.await_text(r"node-3  (http://\S+)\s")[1])
+    assert local.end() == 0, local.screen
+    assert "identical on both nodes" in local.screen
+    assert local.screen.endswith(f"Killed {name}, which had stopped responding\n")
+    assert_no_processes_remain(swarm)
+
+
+@pytest.mark.extended
+def test_a_hung_uploader_fails_only_the_upload(swarm):
+    local = start_stalled_upload(swarm)
+    local.signal_node("node-1", signal.SIGSTOP)
+    assert local.end() == 0, local.screen
+    assert re.search(r"(?s)upload +node-1 cannot be reached.*Killed node-1", local.screen)
+
+
+@pytest.mark.extended
+def test_a_node_that_wakes_during_the_run_returns(swarm):
+    local = start_in_background(swarm, "local", "async", 3, *ENDLESS, "--first-port", 0)
+    local.await_text(ROW)
+    local.signal_node("node-1", signal.SIGSTOP)
+    local.await_text("node-1 died")
+    local.signal_node("node-1", signal.SIGCONT)
+    local.await_text("node-1 is back")
+    local.stop_run()
+    assert local.end() == 0, local.screen
+    assert "identical on all 3 nodes" in local.screen
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("count", [1, 2])
+def test_ctrl_c_saves_the_model_although_a_node_is_suspended(swarm, count):
+    local = start_in_background(swarm, "local", "async", count, *ENDLESS, "--first-port", 0)
+    local.await_text(ROW)
+    local.signal_node("node-1", signal.SIGSTOP)
+    local.process.send_signal(SIGINT)
+    assert local.end() == 130, local.screen
+    assert (swarm.directory / f"out/node-{count}/model.bin").exists()
+    assert ("Killed node-1" in local.screen) == (count > 1)  # The only node is resumed instead.
+
+
 def test_sigterm_after_the_result_exits_with_0(swarm):
     local = start_in_background(swarm, "local", "async", "1", "--epochs", "1", "--on-finish", "serve")
     local.await_text("Serving the result")
@@ -345,7 +427,7 @@ def replace_all_nodes(swarm, local, count):
     added = swarm.start("added", "--join", seed, env={"HOGWILD_CLUSTER": ""})
     added.await_own_updates()
     for number in range(1, count + 1):
-        os.kill(int(local.await_text(rf"node-{number} .* process (\d+)\n")[1]), SIGKILL)
+        local.signal_node(f"node-{number}", SIGKILL)
     local.await_text(r"the run is left to added\.")
     wait_until((swarm.directory / "out/observer/all_logs.txt").exists, "the observer has entered the run")
     return added
