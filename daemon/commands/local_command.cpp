@@ -591,7 +591,7 @@ class LocalCluster {
       update_node_states();
     } else if (signal > 0) {
       if (signal_ == 0) signal_ = signal;
-      if (signal == SIGINT && interrupts_.record() == Interrupt::kSecond) should_abort_ = true;
+      if (signal == SIGINT && interrupts_.record() == InterruptKind::kSecond) should_abort_ = true;
     } else {
       for (const NodeProcess& node : nodes_) node.facts->silence.advance(timeout);
     }

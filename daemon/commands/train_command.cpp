@@ -85,13 +85,13 @@ class Interruption {
 
   static void on_signal(int signal) {
     const auto interrupt = signal == SIGINT ? std::optional(interrupts_.record()) : std::nullopt;
-    if (!is_training_ || interrupt == Interrupt::kSecond) {
+    if (!is_training_ || interrupt == InterruptKind::kSecond) {
       write_notice("\nInterrupted: nothing was saved\n");
       ::_exit(128 + signal);
     }
 
     request(128 + signal);
-    if (interrupt == Interrupt::kFirst) {
+    if (interrupt == InterruptKind::kFirst) {
       write_notice("\nFinishing with the model so far; press Ctrl-C again to abort\n");
     }
   }

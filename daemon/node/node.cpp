@@ -334,7 +334,7 @@ void Node::reload_files() {
 void Node::wait_for_signal() {
   signals_.async_wait([this](const boost::system::error_code& error, int signal) {
     if (error) return;
-    if (signal == SIGINT && interrupts_.record() == Interrupt::kSecond) ::_exit(kInterrupted);
+    if (signal == SIGINT && interrupts_.record() == InterruptKind::kSecond) ::_exit(kInterrupted);
 
     if (signal == SIGHUP && !terminal_.has_hung_up()) {
       reload_files();

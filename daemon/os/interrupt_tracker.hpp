@@ -7,7 +7,7 @@
 namespace hogwild::daemon {
 
 /// The meaning of a SIGINT.
-enum class Interrupt : std::uint8_t {
+enum class InterruptKind : std::uint8_t {
   kFirst,      ///< Requests a graceful shutdown.
   kDuplicate,  ///< Another delivery of the first request.
   kSecond,     ///< Requests an immediate exit, without saving.
@@ -24,10 +24,10 @@ class InterruptTracker {
   using Clock = std::chrono::steady_clock;
 
   /// Records a SIGINT that arrived at `now`, and returns its meaning.
-  [[nodiscard]] Interrupt record(Clock::time_point now = Clock::now()) {
+  [[nodiscard]] InterruptKind record(Clock::time_point now = Clock::now()) {
     Clock::time_point first = kNever;
-    if (first_.compare_exchange_strong(first, now)) return Interrupt::kFirst;
-    return now - first < kDuplicateWindow ? Interrupt::kDuplicate : Interrupt::kSecond;
+    if (first_.compare_exchange_strong(first, now)) return InterruptKind::kFirst;
+    return now - first < kDuplicateWindow ? InterruptKind::kDuplicate : InterruptKind::kSecond;
   }
 
  private:

@@ -177,7 +177,7 @@ void ModelServer::metrics(http::MetricsWriter& out) const {
 void ModelServer::wait_for_signal() {
   signals_.async_wait([this](const boost::system::error_code& error, int signal) {
     if (error) return;
-    if (signal == SIGINT && interrupts_.record() == Interrupt::kSecond) ::_exit(kInterrupted);
+    if (signal == SIGINT && interrupts_.record() == InterruptKind::kSecond) ::_exit(kInterrupted);
 
     const bool is_shutting_down = exit_code_.has_value();
     if (!is_shutting_down) {

@@ -51,10 +51,10 @@ BOOST_AUTO_TEST_CASE(a_duplicate_sigint_is_not_a_second_ctrl_c) {
   const auto record_at = [&](int time_ms) {
     return tracker.record(InterruptTracker::Clock::time_point(std::chrono::milliseconds(time_ms)));
   };
-  BOOST_CHECK(record_at(0) == Interrupt::kFirst);
-  BOOST_CHECK(record_at(1) == Interrupt::kDuplicate);
-  BOOST_CHECK(record_at(150) == Interrupt::kDuplicate);
-  BOOST_CHECK(record_at(300) == Interrupt::kSecond);  // Duplicates do not extend the window.
+  BOOST_CHECK(record_at(0) == InterruptKind::kFirst);
+  BOOST_CHECK(record_at(1) == InterruptKind::kDuplicate);
+  BOOST_CHECK(record_at(150) == InterruptKind::kDuplicate);
+  BOOST_CHECK(record_at(300) == InterruptKind::kSecond);  // Duplicates do not extend the window.
 }
 
 BOOST_AUTO_TEST_SUITE_END()
