@@ -138,7 +138,7 @@ BOOST_AUTO_TEST_CASE(wrong_key_and_wrong_cluster_have_distinct_refusal_reasons) 
   BOOST_TEST(receive({"d", kB, {kOld}}, message) == "refused: other_cluster");
   BOOST_TEST(receive({"c", kB, {key(9, kOld.id)}}, message) == "refused: forged");
   b.set_keys({});
-  BOOST_TEST(receive(b, message) == "refused: sealed");
+  BOOST_TEST(receive(b, message) == "refused: encrypted");
   BOOST_TEST(receive(a, datagram(b, "x")) == "refused: not_encrypted");
 }
 
