@@ -27,7 +27,13 @@ void View::accuse(std::uint64_t short_id, bool refused, std::string evidence, In
   if (member == nullptr || member->is_self || !member->is_live()) return;
   MemberUpdate update = make_update(MemberState::kSuspect, short_id, member->incarnation);
   update.accusations = {{.accuser = table_.self().short_id(), .refused = refused}};
-  apply_suspect(*member, update, {.now = now}, std::move(evidence));
+  const ApplyResult result = apply_suspect(*member, update, {.now = now}, std::move(evidence));
+
+  // Repeat an accusation that still needs confirmations. The other members may have ignored it
+  // because this node had just been accused itself, typically by the suspect; see can_accuse().
+  if (result == ApplyResult::kIgnored && member->suspected_by.size() < kMaxAccusations) {
+    rumors_.enqueue(make_update(*member));
+  }
 }
 
 void View::declare_dead(std::uint64_t short_id, std::string evidence, Instant now) {
