@@ -196,6 +196,7 @@ void Transport::advertise(const Endpoint& address, AddressSource source) {
        {"old_address", to_host_port(address_).text()},
        {"hint", "the cluster is on that network; use --advertise to choose another"}});
   address_ = address;
+  if (!follows_route_) cluster_network_.reset();  // It was the network of the old address.
   membership::Profile self = context_.members().self().profile;
   self.gossip = address;
   context_.core->call_swim(Clock::now(), &membership::Swim::set_profile, self);
@@ -205,7 +206,11 @@ void Transport::advertise(const Endpoint& address, AddressSource source) {
 // following its route to the cluster, because the next address may be only a stopgap.
 void Transport::watch_own_address() {
   context_.schedule(std::chrono::seconds(1), [this] { watch_own_address(); });
-  if (!follows_route_ && !is_on_other_machine(to_address(address_))) return;
+
+  // An interface that goes down keeps its address, but loses its routes.
+  const bool has_address = !is_on_other_machine(to_address(address_));
+  const bool has_route = !cluster_network_ || find_address_toward(*cluster_network_) == address_;
+  if (!follows_route_ && has_address && has_route) return;
 
   if (cluster_network_) {
     follows_route_ = true;

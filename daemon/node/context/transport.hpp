@@ -32,7 +32,8 @@ struct PortInUse : std::runtime_error {
 ///
 /// A node that listens on all interfaces must tell the other members one address. It starts with a
 /// guess, and then takes its address on the route to a node of its cluster on another machine. That
-/// address stays for as long as a member on another machine is alive, unless this machine loses it.
+/// address stays for as long as a member on another machine is alive, unless this machine loses the
+/// address or its route to the cluster.
 ///
 /// Thread safety: network thread only.
 class Transport {
@@ -134,7 +135,7 @@ class Transport {
   AddressSource address_source_ = AddressSource::kOption;
   /// An address in the network of the cluster. A member had it before this node lost its own.
   std::optional<Endpoint> cluster_network_;
-  bool follows_route_ = false;  ///< True once this machine has lost its address in that network.
+  bool follows_route_ = false;  ///< True once this machine has lost its route to that network.
   std::optional<Endpoint> route_address_;  ///< This node's address on the route to that network.
   Instant route_since_{};
   std::filesystem::file_time_type key_file_mtime_;
