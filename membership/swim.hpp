@@ -159,6 +159,9 @@ class Swim {
   [[nodiscard]] const MemberTable& members() const { return view_.table(); }
   [[nodiscard]] const SwimCounters& counters() const { return view_.counters(); }
   [[nodiscard]] const View& view() const { return view_; }
+  /// Returns the time of the last ping from any member, which proves that this node receives
+  /// datagrams at its advertised address.
+  [[nodiscard]] Instant last_pinged_at() const { return last_pinged_at_; }
   /// Returns the number of TCP requests that wait for a response.
   [[nodiscard]] std::size_t pending_request_count() const { return pending_tcp_.size(); }
 
@@ -311,6 +314,7 @@ class Swim {
   ReconnectSchedule reconnect_;
   /// Time at which any member last responded to a probe or to a ping request.
   Instant last_response_;
+  Instant last_pinged_at_{};
 };
 
 }  // namespace hogwild::membership

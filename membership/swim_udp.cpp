@@ -82,6 +82,7 @@ void Swim::append_refutation(Packet& response) const {
 /// Responds with an ack. The ack also announces this node's leave,
 /// or refutes an accusation in the ping.
 void Swim::on_ping(const Packet& packet, Endpoint from, std::uint64_t sender, Instant now) {
+  last_pinged_at_ = now;
   const Member& self = members().self();
   Packet ack{
       .type = PacketType::kAck, .sequence = packet.sequence, .digest = members().view_digest()};
@@ -105,8 +106,8 @@ void Swim::on_ack(const Packet& packet, Endpoint from, std::uint64_t sender, Ins
 
   const auto relay = std::ranges::find(relays_, packet.sequence, &Relay::sequence);
   if (relay != relays_.end() && relay->target == sender) {
-    send({.type = PacketType::kRelayedAck, .sequence = relay->requester_sequence}, relay->requester,
-         relay->requester_id);
+    send({.type = PacketType::kRelayedAck, .sequence = relay->requester_sequence, .target = sender},
+         relay->requester, relay->requester_id);
     relays_.erase(relay);
   } else if (const auto probe = prober_.on_ack(packet.sequence, sender)) {
     ++view_.counters().probes_acked_total;
@@ -146,6 +147,7 @@ void Swim::on_ping_request(const Packet& packet, Endpoint from, std::uint64_t se
 
 /// Ends a probe whose target has responded to the helper `sender`.
 void Swim::on_relayed_ack(const Packet& packet, std::uint64_t sender, Instant now) {
+  view_.record_relayed_ack(packet.target, now);  // The TCP probe may have ended the probe already.
   if (!prober_.on_relayed_ack(packet.sequence, sender)) return;
   ++view_.counters().probes_relayed_total;
   on_probe_succeeded(now);

@@ -45,12 +45,16 @@ bool is_repair(const sgd::PeerDatagram& datagram) {
   return type == sgd::MessageType::kDelta || type == sgd::MessageType::kNack;
 }
 
-/// Returns the peers that the run needs to know: the members that are live, lost or left.
-std::vector<sgd::MemberView> list_members_for_run(const membership::MemberTable& table) {
+/// Returns the peers that the run needs to know: the members that are live, lost or left. An
+/// unreachable member remains lost even after it has exited, because it may have another result.
+std::vector<sgd::MemberView> list_members_for_run(const membership::MemberTable& table,
+                                                  const Reachability& reachability) {
   std::vector<sgd::MemberView> members;
   for (const membership::Member& member : table.all()) {
-    const bool has_left = member.state == membership::MemberState::kLeft;
-    if (member.is_self || !(member.is_live() || member.is_lost || has_left)) continue;
+    const bool is_unreachable = reachability.is_unreachable(member.short_id());
+    const bool is_lost = member.is_lost || is_unreachable;
+    const bool has_left = member.state == membership::MemberState::kLeft && !is_unreachable;
+    if (member.is_self || !(member.is_live() || is_lost || has_left)) continue;
 
     // A leave reason starts with the exit code. `has_failed` is for a refusal or invalid input. It
     // excludes kFailed, a fault of the machine, which the run treats like a death.
@@ -59,12 +63,19 @@ std::vector<sgd::MemberView> list_members_for_run(const membership::MemberTable&
     members.push_back({.id = sgd::PeerId(member.short_id()),
                        .start_time = member.profile.start_time_unix_ms,
                        .name_key = hash_member_name(member.profile.name),
-                       .is_lost = member.is_lost,
+                       .is_lost = is_lost,
                        .has_left = has_left,
                        .name = member.profile.name,
                        .has_failed = has_failed});
   }
   return members;
+}
+
+/// Returns true for the events by which a member moves between alive, suspect and dead.
+bool is_liveness_change(membership::MemberEventType type) {
+  using Type = membership::MemberEventType;
+  return type == Type::kSuspected || type == Type::kRefuted || type == Type::kFailed ||
+         type == Type::kReturned;
 }
 
 /// Returns true if `datagram` can become the last segment of `batch`.
@@ -82,6 +93,7 @@ NodeCore::NodeCore(NodeCoreOptions options, Instant now)
       channel_(options.cluster, self_, options.keys),
       is_name_open_(options.adopts_cluster_name),
       swim_(options.swim, options.self, options.random_seed, now),
+      reachability_(now),
       // An arbitrary constant gives the run other random numbers than Swim.
       run_(with_name(options.run, options.self.name), sgd::PeerId(self_),
            options.self.start_time_unix_ms, options.random_seed ^ 0x5bd1e9955bd1e995U, now),
@@ -112,13 +124,14 @@ void NodeCore::on_datagram(Endpoint from, std::span<const std::byte> datagram, I
 }
 
 /// Counts a decrypted datagram of the training run and passes it to the run, if its sender is a
-/// live member.
+/// live, reachable member.
 void NodeCore::on_run_datagram(Endpoint from, const DecryptedMessage& message,
                                std::size_t datagram_bytes, Instant now) {
   const std::uint64_t sender = message.envelope.sender;
   const membership::Member* member = swim_.members().find(sender);
   if (member == nullptr || !member->is_live()) return;
   swim_.record_contact(sender, now);
+  reachability_.record_datagram(now);
 
   PeerTraffic& peer = peers_[sender];
   ++peer.datagrams_received_total;
@@ -140,13 +153,16 @@ void NodeCore::on_run_datagram(Endpoint from, const DecryptedMessage& message,
 
     // A receipt says how many datagrams were sent and how many arrived. Prepare the receipt that
     // goes back to the peer, and record the peer's receipt for the datagrams of this node.
-    if (trailer.receipt.arrived != peer.delivery.total().arrived) peer.last_reached = now;
+    if (trailer.receipt.arrived != peer.delivery.total().arrived) {
+      reachability_.record_receipt(sender, now);
+    }
     peer.receipt = {.sent = trailer.sent,
                     .arrived = static_cast<std::uint32_t>(peer.datagrams_received_total)};
     const double delivered_bytes = peer.delivery.on_receipt(trailer.receipt);
     congestion_.on_delivered(delivered_bytes);
   }
 
+  if (reachability_.is_unreachable(sender)) return;
   trace(Direction::kReceived, sender, Channel::kReplication, Carrier::kDatagram, payload);
   call_run(now, &sgd::Run::on_datagram, sgd::PeerId(sender), payload);
 }
@@ -307,6 +323,7 @@ void NodeCore::on_tick(Instant now) {
   if (now >= swim_.next_deadline()) {
     call_swim(now, &Swim::on_tick);
   }
+  if (now >= reachability_.next_poll_at()) poll_reachability(now);
   if (run_.needs_seed() && swim_.has_joined()) run_.allow_start(now);
 
   if (now >= run_.next_deadline()) {
@@ -321,7 +338,37 @@ void NodeCore::on_tick(Instant now) {
 }
 
 Instant NodeCore::next_deadline() const {
-  return std::min(swim_.next_deadline(), run_.next_deadline());
+  return std::min({swim_.next_deadline(), reachability_.next_poll_at(), run_.next_deadline()});
+}
+
+/// Probes the members whose paths are in doubt. Reports a member that has become unreachable as
+/// failed, and a member that is reachable again as returned.
+void NodeCore::poll_reachability(Instant now) {
+  const auto poll = reachability_.poll(swim_, run_.peers(), run_.spec() != nullptr, now);
+
+  std::vector<membership::MemberEvent> events;
+  for (const std::uint64_t id : poll.changed) {
+    const membership::Member member = effective_member(*swim_.members().find(id));
+    if (member.is_live()) {
+      events.push_back({membership::MemberEventType::kReturned, member, "reachable again"});
+    } else {
+      events.push_back(
+          {membership::MemberEventType::kFailed, member, "running, but unreachable over UDP"});
+    }
+  }
+  publish_member_events(std::move(events), now);
+
+  for (const std::uint64_t id : poll.to_probe) call_swim(now, &Swim::probe, id);
+}
+
+membership::Member NodeCore::effective_member(membership::Member member) const {
+  if (member.is_live() && reachability_.is_unreachable(member.short_id())) {
+    member.state = membership::MemberState::kDead;
+    member.since = reachability_.unreachable().at(member.short_id());
+    member.is_lost = true;
+    member.suspected_by.clear();
+  }
+  return member;
 }
 
 void NodeCore::join(Endpoint seed, Instant now) { call_swim(now, &Swim::join, seed); }
@@ -367,12 +414,25 @@ void NodeCore::route_membership(Instant now) {
                      {request.bytes}, request.timeout);
   }
 
-  if (actions.events.empty()) return;
-  for (membership::MemberEvent& event : actions.events) {
+  // An unreachable member has already been reported as failed, whatever SWIM concludes later.
+  std::erase_if(actions.events, [this](const membership::MemberEvent& event) {
+    return is_liveness_change(event.type) && reachability_.is_unreachable(event.member.short_id());
+  });
+  publish_member_events(std::move(actions.events), now);
+}
+
+/// Appends `events` to the outbox, and passes the resulting member list to the run.
+void NodeCore::publish_member_events(std::vector<membership::MemberEvent> events, Instant now) {
+  if (events.empty()) return;
+
+  for (membership::MemberEvent& event : events) {
+    if (event.type == membership::MemberEventType::kLeft) {
+      reachability_.record_departure(event.member.short_id(), now);
+    }
     on_member_changed(event.member);
     outbox_.member_events.push_back(std::move(event));
   }
-  const std::vector<sgd::MemberView> members = list_members_for_run(swim_.members());
+  const std::vector<sgd::MemberView> members = list_members_for_run(swim_.members(), reachability_);
   call_run(now, &sgd::Run::set_members, members);
 }
 

@@ -9,6 +9,7 @@
 //   sender and the recipient.
 // * SecureChannel encrypts and authenticates datagrams with the keys from cluster_key.hpp.
 // * CongestionControl (congestion.hpp) adapts the send rate to the measured packet loss.
+// * Reachability (reachability.hpp) detects members that are alive, but cut off from UDP.
 // * MemberMeta is the HTTP address, version and key ids that a node gossips.
 // * message_trace.hpp names the kind of each message, for the log.
 //
@@ -33,6 +34,7 @@
 #include "daemon/core/congestion.hpp"
 #include "daemon/core/member_meta.hpp"
 #include "daemon/core/message_trace.hpp"
+#include "daemon/core/reachability.hpp"
 #include "daemon/core/secure_channel.hpp"
 #include "membership/swim.hpp"
 #include "sgd/cluster/run.hpp"
@@ -141,7 +143,6 @@ struct PeerTraffic {
   Instant last_received{};
   DeliveryReceipt receipt;   ///< Reports to the peer how many of its datagrams arrived here.
   DeliveryTracker delivery;  ///< Measures how many of this node's datagrams reach the peer.
-  Instant last_reached{};    ///< When the peer last reported that further datagrams had arrived.
 };
 
 /// Counters of a node's traffic since it started. The delta_ fields count all UDP datagrams of the
@@ -165,8 +166,11 @@ struct NodeTraffic {
 /// routes them to the membership protocol or to the training run, which it both owns. It encrypts
 /// and addresses their outgoing messages, and appends them to a NodeOutbox.
 ///
-/// Invariant: after each call, the run knows exactly the peers that are live or lost (dead only by
-/// silence) in the member table.
+/// A member that is alive but unreachable over UDP (see reachability.hpp) is reported as dead: to
+/// the run, in the member events, and by effective_member().
+///
+/// Invariant: after each call, the live peers of the run are exactly the members that are live in
+/// the member table and are not unreachable.
 /// Thread safety: use it only on the network thread.
 class NodeCore {
  public:
@@ -174,7 +178,7 @@ class NodeCore {
 
   /// Handles an untrusted UDP datagram of the membership protocol or the training run, and appends
   /// the resulting messages and events to the outbox. Drops and counts a datagram that fails
-  /// authentication. Ignores run messages from senders that are not live members.
+  /// authentication. Ignores run messages from senders that are dead or unreachable.
   void on_datagram(Endpoint from, std::span<const std::byte> datagram, Instant now);
   /// Handles the head of an untrusted TCP request, and returns the response. `has_key` says whether
   /// TLS has authenticated the sender. Appends events and any further messages to the outbox. For a
@@ -251,6 +255,9 @@ class NodeCore {
   [[nodiscard]] NodeOutbox& outbox() { return outbox_; }
   /// Returns the membership protocol, which holds the member table.
   [[nodiscard]] const membership::Swim& swim() const { return swim_; }
+  /// Returns a copy of a row of the member table, marked as dead if the member is unreachable.
+  [[nodiscard]] membership::Member effective_member(membership::Member member) const;
+  [[nodiscard]] const Reachability& reachability() const { return reachability_; }
   /// Returns this node's state of the training run.
   [[nodiscard]] const sgd::Run& run() const { return run_; }
   [[nodiscard]] sgd::Run& run() { return run_; }
@@ -279,6 +286,8 @@ class NodeCore {
                        Instant now);
   void record_tcp_contact(Endpoint peer, std::uint64_t id, bool is_inbound);
   void route_membership(Instant now);
+  void poll_reachability(Instant now);
+  void publish_member_events(std::vector<membership::MemberEvent> events, Instant now);
   void on_member_changed(const membership::Member& member);
   void route(sgd::RunOutbox& actions, Instant now);
   void send_broadcasts(const sgd::DatagramBatch& deltas, std::span<sgd::PeerId> recipients);
@@ -333,6 +342,7 @@ class NodeCore {
   bool is_name_open_;                 ///< True while this node may adopt another cluster name.
   std::vector<Endpoint> open_seeds_;  ///< The seeds that were asked while the name was open.
   membership::Swim swim_;
+  Reachability reachability_;
   sgd::Run run_;
   std::unordered_map<std::uint64_t, InFlightRequest> pending_tcp_;
   std::uint64_t last_token_ = 0;

@@ -127,6 +127,8 @@ struct Member {
   Instant last_contact;
   /// Time of the last ack from the member, however late. It proves that UDP passes both ways.
   Instant last_ack;
+  /// Time at which a helper last relayed an ack from the member, however late.
+  Instant last_relayed_ack;
   /// Time at which this node last started to probe the member. Before the first probe, it is a
   /// pseudo-random time in the past, which shuffles the probe order.
   Instant last_probed;

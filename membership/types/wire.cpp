@@ -125,7 +125,9 @@ void code_header(WireCodec& codec, Packet& packet) {
 
   if (packet.type != PacketType::kGossip) codec.fields(packet.sequence);
   if (has_digest(packet.type)) codec.fields(packet.digest);
-  if (packet.type == PacketType::kPingRequest) codec.fields(packet.target);
+  if (packet.type == PacketType::kPingRequest || packet.type == PacketType::kRelayedAck) {
+    codec.fields(packet.target);
+  }
   codec.require(carries_updates(packet.type) || !codec.has_input());
 }
 

@@ -21,7 +21,7 @@ namespace hogwild::membership {
 //       ack           2 seq:4 digest:8 update*
 //       ping request  3 seq:4 target:8           Asks a helper to ping the target.
 //       nack          4 seq:4                    The target did not ack the helper's ping.
-//       relayed ack   5 seq:4                    The target acked the helper's ping.
+//       relayed ack   5 seq:4 target:8           The target acked the helper's ping.
 //       gossip        6 update*
 //       leave         7 seq:4 update*            The first update says that the sender has left.
 //       leave ack     8 seq:4
@@ -78,7 +78,8 @@ struct Packet {
   std::uint32_t sequence = 0;  ///< Matches a response to its request. Unused in gossip packets.
   /// In pings and acks: a hash of the sender's live members, to detect that two views differ.
   std::uint64_t digest = 0;
-  std::uint64_t target = 0;  ///< In ping requests: the short id of the member to ping.
+  /// In ping requests and relayed acks: the short id of the member that the helper pings.
+  std::uint64_t target = 0;
   /// Gossip about members. Only ping, ack, gossip and leave packets carry it.
   std::vector<MemberUpdate> updates{};
 

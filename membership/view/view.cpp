@@ -208,6 +208,11 @@ void View::record_ack(std::uint64_t short_id, Instant now) {
   if (member != nullptr) member->last_ack = now;
 }
 
+void View::record_relayed_ack(std::uint64_t short_id, Instant now) {
+  Member* member = table_.find(short_id);
+  if (member != nullptr) member->last_relayed_ack = now;
+}
+
 void View::record_probe(std::uint64_t short_id, Instant now) {
   Member* member = table_.find(short_id);
   if (member != nullptr) member->last_probed = now;

@@ -96,6 +96,8 @@ class View {
   void record_contact(std::uint64_t short_id, Instant now);
   /// Records that an ack from the member arrived at `now`. Ignores an unknown id.
   void record_ack(std::uint64_t short_id, Instant now);
+  /// Records that a helper relayed an ack from the member at `now`. Ignores an unknown id.
+  void record_relayed_ack(std::uint64_t short_id, Instant now);
   /// Records that this node started to probe the member at `now`. Ignores an unknown id.
   void record_probe(std::uint64_t short_id, Instant now);
   /// Returns true if the caller should verify an ICMP error that says that the member's port is

@@ -39,7 +39,8 @@ struct FaultInjector {
     }
   }
 
-  /// Injects up to five faults in sequence. All links work again afterwards.
+  /// Injects up to five faults in sequence. All links work again afterwards. Every fourth seed
+  /// concentrates on one-way faults.
   void inject(SimCluster& cluster) {
     for (std::uint64_t faults = random_below(6); faults > 0; --faults) {
       cluster.run_for(std::chrono::microseconds(random_below(1'000'000)));
@@ -48,6 +49,11 @@ struct FaultInjector {
       // Prefer the coordinator, because its failure matters most.
       const std::size_t victim =
           coordinator && random_below(3) != 0 ? *coordinator : up[random_below(up.size())];
+      if (seed % 4 == 0 && random_below(2) == 0) {
+        block_udp_one_way(cluster, victim);
+        continue;
+      }
+
       const std::uint64_t kind = random_below(9);
       allows_partitions |= kind != 3;
       switch (kind) {
@@ -86,6 +92,17 @@ struct FaultInjector {
           cluster.heal();
       }
     }
+  }
+
+  /// Drops the datagrams to or from `victim` for a while, often long enough to exclude that node.
+  void block_udp_one_way(SimCluster& cluster, std::size_t victim) {
+    allows_partitions = true;
+    const bool is_inbound = random_below(2) == 0;
+    for (const std::size_t other : cluster.up_nodes()) {
+      cluster.cut_udp(is_inbound ? other : victim, is_inbound ? victim : other);
+    }
+    cluster.run_for(milliseconds(random_below(15'000)));
+    cluster.heal();
   }
 
   /// Starts a node with other data and options, which meets the cluster through `seed_node`. It may

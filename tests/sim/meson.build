@@ -7,6 +7,7 @@ sim_tests = files(
   'joining_sim_test.cpp',
   'leaving_sim_test.cpp',
   'overload_sim_test.cpp',
+  'reachability_sim_test.cpp',
   'replication_sim_test.cpp',
   'resources_sim_test.cpp',
   'restarts_sim_test.cpp',

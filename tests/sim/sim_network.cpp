@@ -65,7 +65,7 @@ void SimCluster::send_datagram(std::size_t from, const daemon::OutgoingDatagrams
     return;
   }
   const auto to = node_at(datagrams.to);
-  if (!to || is_cut(from, *to)) return;
+  if (!to || is_cut(from, *to) || udp_cuts_.contains({address(from), address(*to)})) return;
 
   // The network may duplicate the datagram, and drops or delays each copy independently.
   const Endpoint source = node_endpoint(address(from), kGossipPort);

@@ -83,17 +83,22 @@ std::string name_cluster_mode(const sgd::Run& run, NodeMode own_mode) {
 
 /// Counts the members by state. A dead member is left out if a new process has rejoined under the
 /// same name.
-http::MemberCounts count_members_for_status(const membership::MemberTable& members) {
-  const membership::MemberCounts all = members.counts();
-  http::MemberCounts counts{all.alive, all.suspect, all.dead, all.left};
-
+http::MemberCounts count_members_for_status(const NodeCore& core) {
+  const membership::MemberTable& members = core.swim().members();
   std::set<std::string_view> live_names;
   for (const membership::Member& member : members.all()) {
     if (member.is_live()) live_names.insert(member.profile.name);
   }
+
+  http::MemberCounts counts;
   for (const membership::Member& member : members.all()) {
-    const bool is_dead = member.state == membership::MemberState::kDead;
-    if (is_dead && live_names.contains(member.profile.name)) --counts.dead;
+    using State = membership::MemberState;
+    const bool is_replaced = !member.is_live() && live_names.contains(member.profile.name);
+    const State state = core.effective_member(member).state;
+    if (state == State::kAlive) ++counts.alive;
+    if (state == State::kSuspect) ++counts.suspect;
+    if (state == State::kDead && !is_replaced) ++counts.dead;
+    if (state == State::kLeft) ++counts.left;
   }
   return counts;
 }
@@ -176,7 +181,7 @@ http::ClusterInfo NodeBackend::cluster() const {
   http::ClusterInfo cluster;
   cluster.name = context_.options.cluster;
   cluster.mode = name_cluster_mode(run, context_.options.mode);
-  cluster.members = count_members_for_status(context_.members());
+  cluster.members = count_members_for_status(*context_.core);
   cluster.unreachable = services_.address_monitor.list_faults();
 
   // Every run has a coordinator, but only synchronous rounds give it a term.
@@ -357,7 +362,7 @@ http::MemberList NodeBackend::members() const {
   const membership::MemberTable& table = context_.members();
   http::MemberList list;
   for (const membership::Member& member : table.all()) {
-    list.members.push_back(to_member_status(member));
+    list.members.push_back(to_member_status(context_.core->effective_member(member)));
   }
   list.now = wall_now();
 

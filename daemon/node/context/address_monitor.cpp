@@ -16,7 +16,6 @@ constexpr std::chrono::milliseconds kAddressPollInterval{500};
 constexpr int kPollsPerLossPeriod = 4;
 /// The time in which a path must deliver a heartbeat. A member that has crashed is suspect by then.
 constexpr std::chrono::seconds kPathTimeout{4};
-constexpr int kMinMissedProbes = 6;
 constexpr int kMinFailedConnections = 3;
 
 constexpr const char* kAddressHint =
@@ -55,25 +54,16 @@ void AddressMonitor::poll() {
   if (++polls_ % kPollsPerLossPeriod == 0) measure_losses();
   if (context_.run().is_training()) doubt_oldest_port(now);
 
-  std::vector<std::uint64_t> doubtful;
   for (const membership::Member& member : members.all()) {
     if (member.is_self) continue;
     Path& path = update_path(member, now);
     if (member.is_live()) try_connection(member.short_id(), path);
-    if (needs_probe(member, path, now)) doubtful.push_back(member.short_id());
 
     const auto before = std::exchange(path.fault, find_fault(member, path, now));
     if (path.fault && (!before || before->symptom != path.fault->symptom)) {
       context_.log.warning("address_unreachable",
                            {{"reason", path.fault->reason}, {"hint", path.fault->hint}});
     }
-  }
-
-  // A few probes at a time leave room for those of failure detection.
-  constexpr std::size_t kMaxProbesPerPoll = 2;
-  doubtful.resize(std::min(doubtful.size(), kMaxProbesPerPoll));
-  for (const std::uint64_t id : doubtful) {
-    context_.core->call_swim(now, &membership::Swim::probe, id);
   }
 
   if (const auto& rival = context_.core->address_rival(); rival && !has_reported_rival_) {
@@ -87,7 +77,7 @@ void AddressMonitor::poll() {
 
 // ── Evidence ──
 
-// Returns the path to the present address of `member`, with the news about its datagrams.
+// Returns the path to the current address of `member`.
 AddressMonitor::Path& AddressMonitor::update_path(const membership::Member& member, Instant now) {
   Path& path = paths_[member.short_id()];
   const Endpoint& address = member.profile.gossip;
@@ -95,47 +85,20 @@ AddressMonitor::Path& AddressMonitor::update_path(const membership::Member& memb
     const bool is_remote = address.address != transport_.address().address;
     path = {.address = address, .started_at = now, .needs_connection = is_remote};
   }
-
-  Instant reached_at = member.last_ack;
-  const auto& peers = context_.core->peer_traffic();
-  if (const auto peer = peers.find(member.short_id()); peer != peers.end()) {
-    path.heard_at = peer->second.last_received;
-    reached_at = std::max(reached_at, peer->second.last_reached);
-  }
-
-  // Only a probe from before the previous poll has had the time to be answered.
-  const Instant probed_at = std::exchange(path.probed_at, member.last_probed);
-  const bool is_unanswered = probed_at > std::max({reached_at, path.missed_at, path.started_at});
-  if (reached_at > path.reached_at) {
-    path.reached_at = reached_at;
-    path.missed_probes = 0;
-  } else if (is_unanswered && member.last_contact > probed_at) {
-    ++path.missed_probes;
-    path.missed_at = probed_at;
-  }
   return path;
 }
 
-// Returns true if it is in doubt that UDP reaches `member`. Failure detection probes each member
-// only now and then, and even less often while its heartbeats arrive.
-bool AddressMonitor::needs_probe(const membership::Member& member, const Path& path,
-                                 Instant now) const {
-  if (!member.is_live() || path.missed_probes >= kMinMissedProbes) return false;
-
-  // Members without a run send hardly any heartbeats, and so hardly any receipts.
-  const sgd::Run& run = context_.run();
-  const bool expects_receipts = run.peers().find_running(sgd::PeerId(member.short_id())) != nullptr;
-  const auto patience =
-      std::max<Clock::duration>({kPathTimeout / 2, 3 * run.timeouts().heartbeat_interval(),
-                                 context_.options.join_warning_delay});
-  return (expects_receipts || path.missed_probes > 0) &&
-         now - std::max(path.reached_at, path.started_at) > patience;
+// Returns the state of the direct UDP route to the member `id`.
+RouteHealth AddressMonitor::find_udp_route(std::uint64_t id) const {
+  const Reachability::Path* path = context_.core->reachability().find_path(id);
+  return path == nullptr ? RouteHealth() : path->direct;
 }
 
 // Tests the TCP port of the member `id`, if that is in doubt. Each attempt needs new proof that UDP
 // passes, so a crash or an outage fails at most one.
 void AddressMonitor::try_connection(std::uint64_t id, Path& path) {
-  if (!path.needs_connection || path.is_connecting || path.reached_at <= path.tested_at) return;
+  if (!path.needs_connection || path.is_connecting) return;
+  if (find_udp_route(id).confirmed_at() <= path.tested_at) return;
   const bool is_reported = path.failed_connections >= kMinFailedConnections;
   if (is_reported && Clock::now() - path.tested_at < kPathTimeout) return;
 
@@ -201,12 +164,10 @@ std::optional<http::PathFault> AddressMonitor::find_fault(const membership::Memb
       member.is_lost && now - member.last_contact < membership::kMaxReconnectInterval;
   if (!member.is_live() && !may_return) return std::nullopt;
 
-  const std::string& name = member.profile.name;
-  if (auto reason = describe_udp_fault(member, path, now)) {
-    return http::PathFault{name, "udp_blocked", std::move(*reason), kAddressHint};
-  }
+  if (auto fault = find_udp_fault(member, path, now)) return fault;
   if (!member.is_live()) return std::nullopt;
 
+  const std::string& name = member.profile.name;
   if (path.failed_connections >= kMinFailedConnections) {
     return http::PathFault{
         name, "tcp_closed",
@@ -226,38 +187,48 @@ std::optional<http::PathFault> AddressMonitor::find_fault(const membership::Memb
                          fmt::format("give {} a better connection, or stop that node", name)};
 }
 
-// Says in which direction datagrams fail to pass, or returns nullopt if there is no proof of that.
-std::optional<std::string> AddressMonitor::describe_udp_fault(const membership::Member& member,
+// Returns the fault of the direct UDP route to `member`, or nullopt if there is no evidence of one.
+std::optional<http::PathFault> AddressMonitor::find_udp_fault(const membership::Member& member,
                                                               const Path& path, Instant now) const {
-  const auto timeout = std::max(kPathTimeout, context_.options.join_warning_delay);
-  bool is_heard = path.heard_at != Instant();
-  bool is_reached = path.reached_at != Instant();
-
-  if (is_heard && is_reached) {
-    // The path has worked before.
-    if (path.missed_probes < kMinMissedProbes || now - path.reached_at < timeout) {
-      return std::nullopt;
-    }
-    is_heard = now - path.heard_at < timeout / 2;
-    is_reached = false;
-  } else {
-    // New members greet each other with heartbeats at once, unless they have crashed.
-    const bool is_running = member.state == membership::MemberState::kAlive ||
-                            member.last_contact > path.started_at + timeout / 2;
-    if (now - path.started_at < timeout || !is_running) return std::nullopt;
-  }
-
   const std::string& name = member.profile.name;
   const std::string address = to_host_port(path.address).text();
-  if (is_heard) {
-    return fmt::format("this node cannot reach {} over UDP at its address {}", name, address);
+  const auto make_fault = [&](std::string reason, std::string hint) {
+    return http::PathFault{name, "udp_blocked", std::move(reason), std::move(hint)};
+  };
+
+  const RouteHealth route = find_udp_route(member.short_id());
+  const auto& peers = context_.core->peer_traffic();
+  const auto peer = peers.find(member.short_id());
+  const bool was_heard = peer != peers.end() && peer->second.datagrams_received_total > 0;
+  const bool was_reached = route.confirmed_at() != Instant() || member.last_ack != Instant();
+
+  // If the route has worked before, both addresses are correct.
+  if (was_heard && was_reached) {
+    if (!route.is_blocked()) return std::nullopt;
+    return make_fault(
+        fmt::format("this node can no longer exchange UDP datagrams with {} at {}", name, address),
+        "check the firewalls and the network interfaces of both machines");
   }
-  if (is_reached) {
-    return fmt::format("{} cannot reach this node over UDP at its address {}", name,
-                       format_own_address());
+
+  // New members exchange heartbeats immediately, unless they have crashed.
+  const auto timeout = std::max(kPathTimeout, context_.options.join_warning_delay);
+  const bool is_running = member.state == membership::MemberState::kAlive ||
+                          member.last_contact > path.started_at + timeout / 2;
+  if (now - path.started_at < timeout || !is_running) return std::nullopt;
+
+  if (was_heard) {
+    return make_fault(
+        fmt::format("this node cannot reach {} over UDP at its address {}", name, address),
+        kAddressHint);
   }
-  return fmt::format("this node at {} and {} at {} cannot reach each other over UDP",
-                     format_own_address(), name, address);
+  if (was_reached) {
+    return make_fault(fmt::format("{} cannot reach this node over UDP at its address {}", name,
+                                  format_own_address()),
+                      kAddressHint);
+  }
+  return make_fault(fmt::format("this node at {} and {} at {} cannot reach each other over UDP",
+                                format_own_address(), name, address),
+                    kAddressHint);
 }
 
 std::string AddressMonitor::format_own_address() const {

@@ -13,14 +13,13 @@
 
 namespace hogwild::daemon {
 
-/// Warns of members that are alive, but only partly reachable. Failure detection keeps such a
-/// member, although it can cost a run more than a dead member does.
+/// Warns of members that are alive, but only partly reachable. This class only reports faults.
+/// NodeCore decides whether a member can take part in the run.
 ///
 /// Silence proves nothing, because a member may have crashed, sleep or be busy. So each symptom
 /// needs one route that fails while another works:
 ///
-/// * UDP: neither acks nor receipts confirm this node's datagrams, but the member shows signs of
-///   life. Heartbeats carry the receipts, so both ends can often tell which address is at fault.
+/// * UDP: Reachability has found the direct route blocked, or a new member is never heard.
 /// * TCP: the member accepts no connection, but UDP passes. Its kernel would accept connections
 ///   even while the process is stopped.
 /// * Loss: one link loses far more than the others, although the receiver's queue has room.
@@ -41,13 +40,6 @@ class AddressMonitor {
   struct Path {
     Endpoint address;
     Instant started_at;
-    // UDP.
-    Instant heard_at{};    ///< The last datagram of the run that came to this node's address.
-    Instant reached_at{};  ///< The last ack or receipt for this node's datagrams.
-    Instant probed_at{};   ///< Member::last_probed at the previous poll.
-    /// The probes since `reached_at` after which the member has shown life, and the last of them.
-    int missed_probes = 0;
-    Instant missed_at{};
     // TCP.
     bool needs_connection = false;  ///< True while it is in doubt that the port is open.
     bool is_connecting = false;
@@ -62,14 +54,13 @@ class AddressMonitor {
 
   void poll();
   [[nodiscard]] Path& update_path(const membership::Member& member, Instant now);
-  [[nodiscard]] bool needs_probe(const membership::Member& member, const Path& path,
-                                 Instant now) const;
+  [[nodiscard]] RouteHealth find_udp_route(std::uint64_t id) const;
   void try_connection(std::uint64_t id, Path& path);
   void doubt_oldest_port(Instant now);
   void measure_losses();
   [[nodiscard]] std::optional<http::PathFault> find_fault(const membership::Member& member,
                                                           const Path& path, Instant now) const;
-  [[nodiscard]] std::optional<std::string> describe_udp_fault(const membership::Member& member,
+  [[nodiscard]] std::optional<http::PathFault> find_udp_fault(const membership::Member& member,
                                                               const Path& path, Instant now) const;
   [[nodiscard]] std::string format_own_address() const;
 

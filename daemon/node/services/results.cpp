@@ -8,6 +8,7 @@
 
 #include <algorithm>
 #include <cassert>
+#include <set>
 #include <tuple>
 
 #include "daemon/log/console.hpp"
@@ -108,6 +109,29 @@ struct FinalModelJob {
   }
 };
 
+/// Logs the nodes that have not confirmed `result`. Unless they are a minority, this node may be
+/// the one that was cut off, so the warning appears at every verbosity.
+void log_lost_nodes(const http::ResultInfo& result, NodeContext& context) {
+  std::set<std::string> lost(result.lost.begin(), result.lost.end());
+  if (result.nodes == 1) {  // The result omits nodes that were cut off before the run began.
+    for (const auto& [id, since] : context.core->reachability().unreachable()) {
+      lost.insert(context.members().name(id));
+    }
+  }
+  if (lost.empty()) return;
+
+  const std::string names = fmt::to_string(fmt::join(lost, ", "));
+  if (lost.size() < result.nodes) {
+    context.log.event({LogLevel::kEvaluations, Severity::kWarn}, "nodes_lost", {{"names", names}});
+    return;
+  }
+  context.log.warning("nodes_lost",
+                      {{"names", names},
+                       {"reason",
+                        "this node finished without half or more of the cluster; if the lost nodes "
+                        "were only cut off, its model may differ from theirs"}});
+}
+
 }  // namespace
 
 NodeReport RunResults::build_short_report() const {
@@ -129,9 +153,10 @@ NodeReport RunResults::build_report() const {
   }
 
   for (const membership::Member& member : context_.members().all()) {
-    ReportedNode node{membership::to_string(member.profile.id), member.profile.name,
-                      std::string(membership::to_string(member.state)),
-                      to_host_port(member.profile.gossip).text()};
+    ReportedNode node{
+        membership::to_string(member.profile.id), member.profile.name,
+        std::string(membership::to_string(context_.core->effective_member(member).state)),
+        to_host_port(member.profile.gossip).text()};
     if (const auto failure = find_failure_report(member)) {
       node.exit_code = failure->exit_code;
       node.failure = failure->reason;
@@ -381,10 +406,7 @@ void RunResults::log_outcome() {
   const NodeReport report = build_short_report();
   const http::ResultInfo& result = report.result;
   log_result(report, out_.value_or("").native(), [&](auto... event) { log.event(event...); });
-  if (!result.lost.empty()) {
-    log.event({LogLevel::kEvaluations, Severity::kWarn}, "nodes_lost",
-              {{"names", fmt::to_string(fmt::join(result.lost, ", "))}});
-  }
+  log_lost_nodes(result, context_);
 
   if (!report.has_test_data()) {
     const std::string_view metric = http::primary_metric_name(report.task);

@@ -283,11 +283,13 @@ bool Bootstrap::is_expect_met(const Job& job) const {
 }
 
 // A member that is refused, or whose input is unusable, was never one of the expected members. Nor
-// was a member that no heartbeat has reached, as with a wrong --advertise.
+// was a member that has never seen the job, as with a wrong --advertise.
 void Bootstrap::on_member_departed(PeerId id, const Peer& peer) {
   if (!met_job_ || peer.heartbeat.job_key == hash_job(*met_job_)) return;
   const bool was_never_reached = peer.has_heartbeat && peer.heartbeat.echo_us == 0;
-  if (was_never_reached) met_job_.reset();
+  const bool defines_job =
+      peer.heartbeat.job.is_stated && !find_conflict(peer.heartbeat.job, *met_job_);
+  if (was_never_reached && !defines_job) met_job_.reset();
   for (const MemberView& member : local_.peers().gone()) {
     if (member.id == id && member.has_failed) met_job_.reset();
   }

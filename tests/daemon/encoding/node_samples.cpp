@@ -55,7 +55,7 @@ void add_swim_packets(Fingerprints& fingerprints) {
   add("swim_ack", {.type = kAck, .sequence = 1, .digest = 2, .updates = updates});
   add("swim_ping_request", {.type = kPingRequest, .sequence = 1, .target = 2});
   add("swim_nack", {.type = kNack, .sequence = 1});
-  add("swim_relayed_ack", {.type = kRelayedAck, .sequence = 1});
+  add("swim_relayed_ack", {.type = kRelayedAck, .sequence = 1, .target = 2});
   add("swim_gossip", {.type = kGossip, .updates = updates});
   add("swim_leave", {.type = kLeave, .sequence = 1, .updates = {updates.back()}});
   add("swim_leave_ack", {.type = kLeaveAck, .sequence = 1});

@@ -1,4 +1,4 @@
-"""A member that moves stays in the run, and a member that is only partly reachable is named."""
+"""A member that moves stays in the run, and a member that is only partly reachable is named or excluded."""
 
 import time
 from signal import SIGCONT, SIGKILL, SIGSTOP
@@ -110,10 +110,50 @@ def test_udp_that_stops_in_mid_run_is_named_while_it_lasts(swarm, lab, chain):
     nodes = start_run(lab, *DATA)
     lab.run(f"exec 3 iptables --wait --append {chain} -p udp --jump DROP")
     await_faults(lab, 1, {"h3": "udp_blocked"})
-    nodes[0].await_log("address_unreachable .*h3.*UDP.*open its port")
+    nodes[0].await_log("address_unreachable .*UDP.*h3.*check the firewalls")
+    with lab.on(1) as node:
+        node.await_members(alive=2, dead=1)
 
     lab.run("exec 3 iptables --wait --flush")
     await_faults(lab, 1, {})
+    await_progress(lab)
+    finish(swarm, lab, nodes)
+
+
+@pytest.mark.parametrize(
+    ("option", "chain"),
+    [
+        pytest.param("--mode=sync", "INPUT", marks=pytest.mark.smoke),
+        ("--mode=sync", "OUTPUT"),
+        ("--split", "INPUT"),
+        ("--split", "OUTPUT"),
+    ],
+)
+def test_a_run_ends_without_a_node_whose_udp_passes_only_one_way(swarm, lab, option, chain):
+    # tests/sim/reachability_sim_test.cpp checks how long that takes.
+    lab.run(f"up {len(HOSTS)}")
+    job = ["--train", synthetic_file(2000), option, *SGD, "--epochs", 10, "--rate", 1000, "--expect", len(HOSTS)]
+    victim, *others = nodes = [lab.start(host, *job) for host in HOSTS]
+    for node in nodes:
+        node.await_log("training_started")
+    lab.run(f"exec 1 iptables --wait --append {chain} -p udp --jump DROP")
+
+    assert swarm.assert_same_result(others, accuracy=None)["result"]["lost"] == ["h1"]
+    assert not any("may differ" in node.log for node in others)
+    victim.assert_ends(0, "nodes_lost .*its model may differ")
+
+
+def test_a_node_whose_interface_goes_down_moves_to_its_remaining_route(swarm, lab):
+    nodes = start_run(lab, *DATA, "--mode=sync", address="0.0.0.0")
+    lab.run(f"exec switch ip link add spare master bridge0 up type veth peer name eth1 netns {nodes[0].process.pid}")
+    for command in "address add 10.78.0.1/24 dev eth1", "link set eth1 up", "route replace default dev eth1":
+        lab.run(f"exec 1 ip {command}")
+    lab.run("exec 1 iptables --wait --append INPUT -i eth1 -d 10.77.0.1 --jump DROP")
+    for host in 2, 3:
+        lab.run(f"exec {host} ip route add 10.78.0.0/24 dev eth0")
+
+    lab.run("exec 1 ip link set eth0 down")
+    nodes[0].await_log("address_changed gossip=10.78.0.1:7420")
     await_progress(lab)
     finish(swarm, lab, nodes)
 
@@ -125,9 +165,10 @@ def test_udp_that_stops_in_mid_run_is_named_while_it_lasts(swarm, lab, chain):
     ids=["lossy", "slow"],
 )
 def test_a_link_that_loses_far_more_than_the_others_is_named(lab, fault):
-    start_run(lab, *DATA)
+    nodes = start_run(lab, *DATA)
     lab.run(fault)
     await_faults(lab, 1, {"h3": "lossy_link"})
+    assert not any("member_failed" in node.log for node in nodes)
 
 
 @pytest.mark.parametrize("fault", ["crashed", "sleeping", "busy"])
@@ -154,11 +195,12 @@ def test_a_node_that_is_merely_silent_causes_no_warning(lab, fault):
 
 
 def test_the_status_shows_no_speed_while_nothing_is_trained(lab):
-    start_run(lab, *DATA, "--mode=sync")
-    coordinator = int(read_status(lab, 1)["cluster"]["coordinator"]["name"][1:])
-    lab.run(f"exec {coordinator} iptables --wait --append INPUT -p udp --jump DROP")
+    start_run(lab, *DATA, "--mode=sync", "--broadcast-interval=200i")
+    # These rounds wait for all deltas. Probes and heartbeats are smaller and still pass, so no node is excluded.
+    for host in HOSTS:
+        lab.run(f"exec {host} iptables --wait --append INPUT -p udp -m length --length 1000:65535 --jump DROP")
 
-    with lab.on(coordinator % len(HOSTS) + 1) as node:
+    with lab.on(2) as node:
         updates, changed_at = 0, time.monotonic()
         end = changed_at + 10
         while time.monotonic() < end:

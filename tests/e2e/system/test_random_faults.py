@@ -16,14 +16,16 @@ import threading
 import numpy as np
 import pytest
 
-from support import LIMIT_SECONDS, SIGKILL, SIGTERM, cpu_limit, hogwild, synthetic_rows, trained, wait_until
+from support import LIMIT_SECONDS, SIGKILL, SIGTERM, cpu_limit, hogwild, shell, synthetic_rows, trained, wait_until
 from support.environment import get_caller_setting
-from support.host import block_reads
+from support.host import block_reads, own_network
 from support.model_file import read_model
 
 FIRST_SEED = int(get_caller_setting("HOGWILD_SIM_FIRST_SEED", "1"))
 RUNS = int(os.environ.get("E2E_FAULT_RUNS", "12"))
-FAULTS = os.environ.get("E2E_FAULTS", "loss,loss,restart,freeze,join,power cut,slow,slow,hang").split(",")
+FAULTS = os.environ.get("E2E_FAULTS", "loss,loss,restart,freeze,join,power cut,slow,slow,hang,one-way,one-way").split(
+    ","
+)
 READ_TIMEOUT_SECONDS = 60  # after which a member gives up on a read
 ROWS = 3000
 # The log events that begin the phases of a run, in their order.
@@ -56,8 +58,8 @@ class Cluster:
         self.division = rng.choice(["copied", "downloaded", "--split", "--shard"])
         self.has_state = rng.random() < 0.7
         self.anchor = 0 if self.division == "downloaded" else rng.randrange(size)
-        # A restarted node needs its old address, and other test processes must not take it meanwhile.
-        self.addresses = [f"127.{os.getpid() >> 8 & 255}.{os.getpid() & 255}.{i + 2}:17420" for i in range(size + 1)]
+        # A restarted node needs its old address.
+        self.addresses = [f"127.0.0.{i + 2}:17420" for i in range(size + 1)]
         # The limits stretch the phases. Serving nodes stay for those that are restarted late.
         common = ["--log-level", 2, "--rate", 2 * ROWS, "--bandwidth", "200Mbit", "--on-finish", "serve"]
         if rng.random() < 0.5:
@@ -66,6 +68,7 @@ class Cluster:
         self.arguments = []
         self.files = {}  # the training file of each machine that has one
         self.hangs = {}  # the result of block_reads() for each machine whose storage hangs
+        self.outages = []  # for each one-way fault, the timer that ends it
         for i in range(size + 1):  # the last machine is a spare
             if (self.division == "downloaded" and i > 0) or (self.division == "--shard" and i == size):
                 self.arguments.append(common)
@@ -78,6 +81,7 @@ class Cluster:
             self.arguments.append(common + data)
         self.arguments[0] = [*self.arguments[0], *settings, "--expect", size, "--mode", rng.choice(["async", "sync"])]
         self.size, self.nodes = size, {}
+        self.processes = []  # including those that have ended
         print(f"{size} nodes, rows {self.division}, anchor {self.anchor}, state {self.has_state}, {settings}")
         self.start(*range(size))
 
@@ -88,6 +92,7 @@ class Cluster:
             self.nodes[i] = self.swarm.start(
                 f"node-{i}", *self.arguments[i], *network, *(state if self.has_state else [])
             )
+            self.processes.append(self.nodes[i])
 
     def end(self, *machines):
         number = self.rng.choice([SIGKILL, SIGTERM])
@@ -124,6 +129,8 @@ class Cluster:
 
     def await_results(self):
         """Waits until each node has finished, or has given up on a read. Returns the result of each finished node."""
+        for outage in self.outages:
+            outage.join()
         self.wait(lambda: all(map(has_finished, self.nodes.values())), "the results", 0.5)
         return {node: node.await_finished()["result"] for node in self.nodes.values()}
 
@@ -136,6 +143,16 @@ class Cluster:
         else:
             self.end(machine)
             self.start(machine)
+
+    def block_udp(self, machine):
+        """Drops the datagrams to or from a machine for a while, often long enough to exclude its node."""
+        host = self.addresses[machine].split(":")[0]
+        rule = f"INPUT -p udp {self.rng.choice(['--source', '--destination'])} {host} --jump DROP"
+        seconds = self.rng.uniform(1, 12)
+        print(f"{rule} for {seconds:.1f} s")
+        shell(f"iptables --wait --append {rule}")
+        self.outages.append(threading.Timer(seconds, shell, [f"iptables --wait --delete {rule}"]))
+        self.outages[-1].start()
 
     def has_reached(self, phase, machines):
         return any(re.search(f" event=({'|'.join(PHASES[phase:])})", self.nodes[i].log) for i in machines)
@@ -156,6 +173,8 @@ class Cluster:
             node, cpus = self.rng.choice(list(self.nodes.values())), self.rng.uniform(0.02, 0.1)
             print(f"{node.name} gets {cpus:.2f} CPUs")
             self.swarm.enter(cpu_limit(cpus))(node.process.pid)
+        elif fault == "one-way":
+            self.block_udp(self.rng.choice(list(self.nodes)))
         elif fault == "hang" and readers:
             self.hang(readers[0])
         elif fault == "join" and self.size not in self.nodes:
@@ -180,6 +199,7 @@ def test_random_faults_leave_the_model_of_train(swarm, seed):
     model = swarm.directory / "expected.bin"
     expected = trained("--train", swarm.write("all.svm", rows), "--test", test, *settings, "--model", model)["result"]
 
+    swarm.enter(own_network())  # for the firewall rules
     cluster = Cluster(swarm, rng, rows, test, settings)
     for phase in sorted(rng.choices(range(len(PHASES)), k=3)):
         cluster.hit(phase)
@@ -194,4 +214,7 @@ def test_random_faults_leave_the_model_of_train(swarm, seed):
             assert result["objective"] == pytest.approx(expected["objective"], rel=1e-3)
         difference = read_model(node.out / "model.bin")["weights"] - weights
         assert np.linalg.norm(difference) <= (0.02 if has_lambda else 0.15) * np.linalg.norm(weights)
-    assert len({result["digest"] for result in results.values()}) == 1
+
+    # A node that was cut off may have finished with a model of its own, but never without a warning.
+    was_cut_off = cluster.outages and any("its model may differ" in node.log for node in cluster.processes)
+    assert len({result["digest"] for result in results.values()}) <= 1 + (len(cluster.outages) if was_cut_off else 0)
