@@ -29,7 +29,7 @@ constexpr std::chrono::seconds kDrainTimeout{10};
 /// Raises the limit on open files as far as is useful, and returns how many connections fit in it.
 std::size_t claim_connections() {
   constexpr rlim_t kMaxConnections = 4096;
-  constexpr rlim_t kOtherFiles = 128;  // Includes the connections that are being refused.
+  constexpr rlim_t kOtherFiles = 128;
   rlimit files{};
   if (::getrlimit(RLIMIT_NOFILE, &files) != 0) return http::ServerOptions().max_connections;
 

@@ -58,6 +58,9 @@ class ModelServer final : public http::PredictionBackend {
   [[nodiscard]] std::string model_tag() const override { return *model_.summary.digest; }
   void export_model(http::ModelFormat format, http::ExportCallback completion) override;
   void predict(http::PredictionQuery query, http::PredictCallback completion) override;
+  void warn_of_overload(std::string_view reason) override {
+    log_.warning("http_overloaded", {{"reason", reason}});
+  }
 
  private:
   void wait_for_signal();

@@ -94,6 +94,8 @@ class PredictionBackend {
   virtual void export_model(ModelFormat format, ExportCallback completion) = 0;
   /// Applies the current model to the rows of `query` and passes the output to `completion`.
   virtual void predict(PredictionQuery query, PredictCallback completion) = 0;
+  /// Logs that the server delays or refuses requests. It is called at most once per minute.
+  virtual void warn_of_overload(std::string_view reason) = 0;
 };
 
 /// The interface through which the HTTP API reads the state of a node and controls the node.

@@ -1,6 +1,7 @@
 #include "http/server/server.hpp"
 
 #include <fmt/format.h>
+#include <netinet/tcp.h>
 
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/detached.hpp>
@@ -26,9 +27,7 @@ namespace asio = boost::asio;
 namespace beast = boost::beast;
 using asio::ip::tcp;
 
-/// The number of connections beyond max_connections that receive a 503 response. Further
-/// connections are closed without a response.
-constexpr std::size_t kMaxRejectedConnections = 64;
+using RequestParser = beast::http::request_parser<beast::http::string_body>;
 
 /// Returns the label of `method` in metrics. Unknown methods share one label, so that clients
 /// cannot create any number of time series.
@@ -39,8 +38,13 @@ std::string_view method_label(std::string_view method) {
   return "other";
 }
 
-Response make_busy_response() {
-  return make_error_response(503, "too many large requests and responses at once; try again");
+/// Returns how long a newly accepted `socket` has waited in the listen queue, or 0 if unknown.
+std::chrono::milliseconds measure_queue_time(tcp::socket& socket) {
+  tcp_info info{};
+  socklen_t size = sizeof info;
+  if (::getsockopt(socket.native_handle(), IPPROTO_TCP, TCP_INFO, &info, &size) != 0) return {};
+  // Nothing has been sent yet, so this time counts from the TCP handshake.
+  return std::chrono::milliseconds(info.tcpi_last_data_sent);
 }
 
 /// Reopens `acceptor` and makes it listen at the address `at`. Returns the first error.
@@ -78,7 +82,7 @@ struct Server::Shared {
   const ServerOptions options;
   PredictionBackend* backend;  ///< Null after the Server has been destroyed.
   tcp::acceptor acceptor;
-  asio::steady_timer timer;  ///< Delays accepting after an error, and times out drain().
+  asio::steady_timer timer;  ///< Delays accepting, and times out drain().
   EventLog events;
   AccessPolicy access{};
   TlsContext tls{};  ///< Null if the server does not use TLS.
@@ -86,6 +90,27 @@ struct Server::Shared {
   bool is_draining = false;
   std::move_only_function<void()> on_drained{};
   ServerMetrics metrics{};
+  bool has_waiting_connection = false;  ///< True while a new connection waits for a free slot.
+  Clock::time_point next_warning_at{};
+
+  /// Reports an overload to the backend, at most once per minute.
+  void warn_of_overload(std::string_view reason) {
+    if (backend == nullptr || Clock::now() < next_warning_at) return;
+    next_warning_at = Clock::now() + std::chrono::minutes(1);
+    backend->warn_of_overload(reason);
+  }
+
+  /// Returns true if there is room for another connection. At the limit, tries to evict a client
+  /// that had stalled by `time`.
+  bool make_room_for_connection(Clock::time_point time) {
+    if (limiter.slots().size() < options.max_connections) return true;
+
+    warn_of_overload(
+        "too many HTTP connections are open, so new ones wait and idle ones are closed");
+    if (!limiter.evict_stalled(time)) return false;
+    ++metrics.connections_evicted_total;
+    return true;
+  }
 };
 
 /// Serves one connection: reads a request, writes the response, and repeats.
@@ -113,94 +138,102 @@ class Server::Session {
   Session(const Session&) = delete;
   Session& operator=(const Session&) = delete;
 
-  /// Starts a session for `socket`. At the connection limit, evicts another client, or rejects this
-  /// client if no other can be evicted.
+  /// Starts a session for `socket`.
   static void start(const std::shared_ptr<Shared>& server, tcp::socket socket) {
     Connection::Error ignored;
     socket.set_option(tcp::no_delay(true), ignored);
 
-    const std::size_t count = server->limiter.slots().size();
-    const std::size_t max_connections = server->options.max_connections;
-    // A rejected client holds a connection until it has got its 503, so those clients are
-    // limited too.
-    const bool can_respond = count < max_connections + kMaxRejectedConnections;
-    bool is_admitted = count < max_connections;
-    if (!is_admitted && can_respond) {
-      is_admitted = server->limiter.evict_least_active();
-      if (is_admitted) ++server->metrics.connections_evicted_total;
-    }
-
-    if (!is_admitted) {
-      ++server->metrics.connections_refused_total;
-      // With TLS, close without a 503, because the handshake would be too expensive under overload.
-      if (!can_respond || server->tls) return;
-    }
-
     // The coroutine takes ownership of the session.
     auto session = std::make_unique<Session>(std::move(socket), server);
     Session& served = *session;
-    asio::co_spawn(server->acceptor.get_executor(),
-                   is_admitted ? served.serve(std::move(session)) : reject(std::move(session)),
+    asio::co_spawn(server->acceptor.get_executor(), served.serve(std::move(session)),
                    asio::detached);
   }
 
   /// Accepts connections until the acceptor is closed.
   static asio::awaitable<void> accept(std::shared_ptr<Shared> server) {
+    constexpr std::chrono::milliseconds kPollInterval{10};
+    // Stalls are judged as of the start of the latest pause. The sessions have handled their
+    // pending input since then, so a delay of this thread is not mistaken for a stall of a client.
+    Clock::time_point paused_at{};
+
     while (server->acceptor.is_open()) {
       auto [error, socket] = co_await server->acceptor.async_accept(kAwait);
       if (!server->acceptor.is_open()) break;
-      if (!error) {
-        start(server, std::move(socket));
-      } else {  // Probably out of file descriptors. Retrying immediately would spin.
+      if (error) {  // Probably out of file descriptors. Retrying immediately would spin.
         server->timer.expires_after(std::chrono::milliseconds(100));
         co_await server->timer.async_wait(kAwait);
+        continue;
       }
+
+      while (!server->make_room_for_connection(paused_at)) {
+        if (!server->has_waiting_connection) ++server->metrics.connections_delayed_total;
+        server->has_waiting_connection = true;
+        paused_at = Clock::now();
+        server->timer.expires_after(kPollInterval);
+        co_await server->timer.async_wait(kAwait);
+        if (!server->acceptor.is_open()) co_return;
+      }
+      server->has_waiting_connection = false;
+      start(server, std::move(socket));
     }
   }
 
  private:
   struct IncomingRequest {
     Request request{};
-    std::optional<Response> rejection{};  ///< The error response, if the request is invalid.
+    std::optional<Response> rejection{};  ///< The error response, if the request is refused.
     bool keep_alive = false;
   };
 
   asio::any_io_executor executor() { return connection_.socket().get_executor(); }
   const ServerOptions& options() const { return server_->options; }
-  /// Records activity on this connection, so that the limiter evicts other clients first.
-  void mark_active() { server_->limiter.touch(slot_); }
   /// Returns true if the Server has been destroyed, which can happen during any co_await.
   [[nodiscard]] bool is_server_gone() const { return server_->backend == nullptr; }
 
-  /// Records that this client buffers `bytes`. Returns false if the server has no room for them.
-  [[nodiscard]] bool reserve_bytes(std::size_t bytes) {
-    return server_->limiter.reserve_bytes(slot_, bytes, options().max_buffered_bytes);
+  /// Logs that the server has no room for a body, and returns the 503 response for the client.
+  Response refuse_for_lack_of_memory() {
+    server_->warn_of_overload(
+        "too many large HTTP requests arrive at once, so some get status 503");
+    return make_error_response(503, "too many large requests and responses at once; try again");
+  }
+
+  /// Starts the stall deadline of a new connection. The time in the listen queue counts, or else a
+  /// long queue of silent clients would advance only once per stall timeout.
+  void start_first_stall_deadline() {
+    // This leaves the session time to read a request that has already arrived.
+    constexpr auto kMaxQueueTime = StallDeadline::kTimeout - std::chrono::milliseconds(100);
+    auto queue_time = std::min(measure_queue_time(connection_.socket()), kMaxQueueTime);
+
+    Connection::Error ignored;
+    const bool awaits_handshake = server_->tls && connection_.socket().available(ignored) > 0;
+    if (awaits_handshake) queue_time = {};
+    slot_.stall_deadline.start(Clock::now() - queue_time);
   }
 
   // ── Requests ──
 
-  /// Responds with 503 to a client beyond the connection limit, and closes the connection.
-  static asio::awaitable<void> reject(std::unique_ptr<Session> session) {
-    // Keep this variable: GCC 12 can miscompile a co_await in a condition if the coroutine has no
-    // variable before it.
-    const bool is_sent = co_await session->send(
-        make_error_response(503, "there are too many open connections; try again"));
-    if (is_sent) co_await session->linger();
-  }
-
   /// Serves requests until the connection ends. `self` keeps this session alive until then.
   asio::awaitable<void> serve([[maybe_unused]] std::unique_ptr<Session> self) {
     Connection::Error error;
-    connection_.set_timeout(options().read_timeout);
-    if (server_->tls) error = co_await connection_.handshake(*server_->tls);
-    mark_active();
-    if (error) co_return;
+    start_first_stall_deadline();
+    if (server_->tls) {
+      connection_.set_timeout(options().read_timeout);
+      error = co_await connection_.handshake(*server_->tls);
+      if (error) co_return;
+      slot_.stall_deadline.start(Clock::now());
+    }
 
-    while (co_await wait_for_request()) {
+    for (bool is_first = true;; is_first = false) {
+      const bool has_request = co_await wait_for_request();
+      if (!has_request) co_return;
+      if (!is_first) slot_.stall_deadline.start(Clock::now());
+
       auto incoming = co_await read_request();
       if (!incoming || is_server_gone()) co_return;
       const Request& request = incoming->request;
       const auto begin = Clock::now();
+      slot_.stall_deadline.suspend();
 
       // Compute the result, a Response or an EventStream. The initial value is only a placeholder.
       RouteResult routed{kUnmatchedRoute, EventStream{}};
@@ -210,23 +243,20 @@ class Server::Session {
         routed = co_await dispatch(request);
       }
       if (is_server_gone()) co_return;
-      count_request(request, routed);
-      mark_active();
 
-      // The server limits the bytes that all clients buffer. Charge this client for the response
-      // now, in place of its request. An event stream buffers no body, and lasts until the
-      // connection closes.
+      std::string().swap(incoming->request.body());  // Unlike clear(), this frees the memory.
+      server_->limiter.release_bytes(slot_);
       auto* const response = std::get_if<Response>(&routed.result);
-      const bool is_event_stream = response == nullptr;
-      const bool is_reserved =
-          reserve_bytes(is_event_stream ? 0 : count_owned_body_bytes(*response));
-      if (is_event_stream) {
+      if (response != nullptr) reserve_or_refuse(*response);
+      count_request(request, routed);
+      if (response == nullptr) {
         co_await stream_events(request);
         co_return;
       }
-      if (!is_reserved) *response = make_busy_response();
 
-      const bool keep_alive = incoming->keep_alive && !server_->is_draining;
+      // If other clients wait for a connection, this client must give up its own.
+      const bool keep_alive =
+          incoming->keep_alive && !server_->is_draining && !server_->has_waiting_connection;
       const bool is_head = request.method() == beast::http::verb::head;
       const bool is_sent = co_await send(std::move(*response), keep_alive, is_head);
       server_->metrics.request_duration_seconds.observe(
@@ -234,10 +264,21 @@ class Server::Session {
       if (!is_sent) co_return;
 
       server_->limiter.release_bytes(slot_);  // An idle connection holds no body.
+      slot_.stall_deadline.start(Clock::now());
       if (!keep_alive) {
+        const bool may_send_more = incoming->rejection || connection_.buffer.size() > 0;
+        if (!may_send_more) slot_.stall_deadline.expire();
         co_await linger();
         co_return;
       }
+    }
+  }
+
+  /// Reserves memory for `response`, or replaces it with a 503 response if there is no room.
+  void reserve_or_refuse(Response& response) {
+    const std::size_t bytes = count_owned_body_bytes(response);
+    if (!server_->limiter.reserve_bytes(slot_, bytes, 2 * options().max_buffered_bytes)) {
+      response = refuse_for_lack_of_memory();
     }
   }
 
@@ -256,21 +297,19 @@ class Server::Session {
     slot_.is_idle = true;
     connection_.set_timeout(options().idle_timeout);
     const auto error = co_await connection_.read_some();
-    mark_active();
     slot_.is_idle = false;
     co_return !error && !server_->is_draining;
   }
 
-  /// Reads one request. Returns std::nullopt if the client disconnects or times out. For an invalid
+  /// Reads one request. Returns std::nullopt if the client disconnects or times out. For a refused
   /// request, the result has a `rejection`, the error response to send.
   asio::awaitable<std::optional<IncomingRequest>> read_request() {
     // Read the header.
-    beast::http::request_parser<beast::http::string_body> parser;
+    RequestParser parser;
     parser.header_limit(kMaxHeaderBytes);
     parser.body_limit(boost::none);  // The limit depends on the path, so it is set below.
     connection_.set_timeout(options().read_timeout);
     auto error = co_await connection_.read_some(parser);
-    mark_active();
 
     // Copy the header, because the parser would add trailer fields to it (see RFC 9112, 7.1.2).
     IncomingRequest incoming{parser.get()};
@@ -283,27 +322,58 @@ class Server::Session {
       parser.eager(true);  // Parse all buffered chunks in each call.
       if (request.count("Expect") > 0 && !rejection && !parser.is_done()) {
         if (!co_await write("HTTP/1.1 100 Continue\r\n\r\n")) co_return std::nullopt;
+        slot_.stall_deadline.start(Clock::now());
       }
-      connection_.set_timeout(options().read_timeout);
     }
 
-    // Read the body, and charge it to the server's memory budget as it grows.
-    while (!error && !rejection && !parser.is_done()) {
-      error = co_await connection_.read_some(parser);
-      // Newer versions of Beast apply the header limit to the trailer, before the buffer is full.
-      // Report an oversized trailer in the same way with all versions.
-      if (error == beast::http::error::header_limit) error = beast::http::error::buffer_overflow;
-      mark_active();
-      if (!reserve_bytes(parser.get().body().size())) rejection = make_busy_response();
-    }
-
+    slot_.upload.emplace();
+    if (!error && !rejection && !parser.is_done()) error = co_await read_body(parser);
+    std::optional<std::string> body = std::exchange(slot_.upload, std::nullopt);
     if (error) {
       if (!is_malformed_request(error)) co_return std::nullopt;  // The client is gone.
       rejection = make_parse_error_response(error, parser.get());
     }
-    request.body() = std::move(parser.get().body());
+
     keep_alive = !rejection && parser.keep_alive();
+    if (body) {
+      request.body() = std::move(*body);
+    } else if (!rejection) {
+      rejection = refuse_for_lack_of_memory();
+    }
     co_return incoming;
+  }
+
+  /// Reads the request body into `slot_.upload`. If the server runs out of room for the body, that
+  /// field is reset, and the rest of the body is discarded.
+  Connection::Operation read_body(RequestParser& parser) {
+    constexpr std::size_t kBytesPerTimeout = 64 * 1024;
+    std::size_t received_bytes = 0;
+    connection_.set_timeout(options().read_timeout);
+
+    while (!parser.is_done()) {
+      auto error = co_await connection_.read_some(parser);
+      // Newer versions of Beast apply the header limit to the trailer, before the buffer is full.
+      // Report an oversized trailer in the same way with all versions.
+      if (error == beast::http::error::header_limit) error = beast::http::error::buffer_overflow;
+      if (error) co_return error;
+
+      // Only whole blocks count as progress, so a client gains no time by trickling bytes.
+      const std::string piece = std::exchange(parser.get().body(), {});
+      received_bytes += piece.size();
+      const auto completes_block = [&](std::size_t block_bytes) {
+        return received_bytes % block_bytes < piece.size();
+      };
+      if (completes_block(StallDeadline::kProgressBytes)) slot_.stall_deadline.extend(Clock::now());
+      if (completes_block(kBytesPerTimeout)) connection_.set_timeout(options().read_timeout);
+
+      if (!slot_.upload) continue;
+      if (server_->limiter.reserve_bytes(slot_, received_bytes, options().max_buffered_bytes)) {
+        slot_.upload->append(piece);
+      } else {
+        slot_.upload.reset();
+      }
+    }
+    co_return Connection::Error();
   }
 
   /// Routes `request` and waits for any deferred work. The result is never a DeferredResponse.
@@ -313,6 +383,10 @@ class Server::Session {
 
       if (auto* const deferred = std::get_if<DeferredResponse>(&routed.result)) {
         routed.result = co_await wait_for(std::move(*deferred));
+        if (std::get<Response>(routed.result).result_int() == 503) {
+          server_->warn_of_overload(
+              "predictions or model downloads cannot keep up, so some get status 503");
+        }
       } else if (std::holds_alternative<EventStream>(routed.result)) {
         if (options().max_streams == 0) {
           routed.result = make_error_response(503, "event streams are disabled on this node");
@@ -350,9 +424,7 @@ class Server::Session {
     if (pending->response) co_return std::move(*pending->response);  // It was delivered at once.
 
     // Sleep until the callback cancels the timer, or until the timer expires.
-    slot_.is_awaiting_handler = true;
     co_await pending->timer.async_wait(kAwait);
-    slot_.is_awaiting_handler = false;
     if (pending->response) co_return std::move(*pending->response);
     co_return make_error_response(503, "the request timed out on the server; try again");
   }
@@ -362,12 +434,11 @@ class Server::Session {
   asio::awaitable<bool> write(std::string_view first, std::string_view second = {}) {
     connection_.set_timeout(options().write_timeout);
     const auto error = co_await connection_.write(first, second);
-    mark_active();
     co_return !error;
   }
 
   /// Writes `response` to the client. `is_head` omits the body, as a HEAD request demands.
-  asio::awaitable<bool> send(Response response, bool keep_alive = false, bool is_head = false) {
+  asio::awaitable<bool> send(Response response, bool keep_alive, bool is_head) {
     auto body = BodyReader::open(std::move(response.body));
     if (!body) {
       co_return co_await send(
@@ -378,6 +449,7 @@ class Server::Session {
     // In 304 Not Modified, a Content-Length would describe the cached body, so it is left out.
     if (response.result_int() != 304) response.set("Content-Length", std::to_string(body->size()));
     std::string head = format_response_head(response, keep_alive);
+    slot_.stall_deadline.start(Clock::now());
     if (is_head) co_return co_await write(head);
 
     // The head goes out with the first chunk, even if the body is empty.
@@ -385,6 +457,7 @@ class Server::Session {
       const auto chunk = body->next();
       if (!chunk) co_return false;  // The file was truncated after Content-Length was set.
       if (!co_await write(head, *chunk)) co_return false;
+      slot_.stall_deadline.extend(Clock::now());
       head.clear();
     }
     co_return true;
@@ -435,11 +508,9 @@ class Server::Session {
     slot_.is_idle = true;
     if (server_->is_draining && connection_.buffer.size() == 0) co_return;
 
-    mark_active();
     while (!error) {
       connection_.buffer.clear();
       error = co_await connection_.read_some();
-      mark_active();
     }
   }
 
@@ -459,9 +530,9 @@ void ServerMetrics::write_to(MetricsWriter& out) const {
                 request_duration_seconds);
 
   out.gauge("hogwild_http_connections", "Open HTTP connections.").sample(connections);
-  out.counter("hogwild_http_connections_refused_total",
-              "HTTP connections refused, because too many were open.")
-      .sample(connections_refused_total);
+  out.counter("hogwild_http_connections_delayed_total",
+              "Times that a new HTTP connection had to wait, because too many were open.")
+      .sample(connections_delayed_total);
   out.counter("hogwild_http_connections_closed_for_room_total",
               "Inactive HTTP connections closed to admit new connections.")
       .sample(connections_evicted_total);

@@ -10,8 +10,13 @@
 //
 // Clients are untrusted, and the server shares its thread with the cluster protocol. So every phase
 // has a timeout, and ConnectionLimiter (connection_limiter.hpp) bounds the connections, the
-// buffered bytes and the event streams. At a limit it evicts an existing client instead of refusing
-// the new one, so that idle connections cannot lock others out.
+// buffered bytes and the event streams. Under overload, every client that keeps up gets a response:
+//   * Connections beyond the limit wait in the kernel's listen queue, where they cost neither a
+//     file descriptor nor a TLS handshake.
+//   * A request without room in memory is read to its end, discarded, and answered with 503. Many
+//     clients cannot read a response before they have sent the whole request.
+//   * Memory is reserved as a body arrives. Reserving its Content-Length in advance would let a few
+//     headers without bodies occupy all of it.
 
 #include <chrono>
 #include <cstddef>
@@ -33,8 +38,8 @@ class io_context;
 
 namespace hogwild::http {
 
-/// The TLS files, limits and timeouts of the HTTP server. Exceeding a limit closes a connection,
-/// but never stops the server. docs/reference/http.md lists the limits for users.
+/// The TLS files, limits and timeouts of the HTTP server.
+/// docs/reference/http.md lists the limits for users.
 struct ServerOptions {
   using Time = std::chrono::milliseconds;
 
@@ -44,13 +49,15 @@ struct ServerOptions {
   std::string instance = "0";   ///< The prefix of event ids. It should be unique to this process.
 
   std::size_t max_connections = 256;
-  /// The maximum total size of the request and response bodies that are held in memory.
+  /// The total size of the bodies in memory beyond which requests are refused. Responses may raise
+  /// the total to twice this size, so that waiting requests leave room for their own answers.
   std::size_t max_buffered_bytes = 32 << 20;
   /// The maximum number of clients of /v1/events. 0 disables that endpoint.
   std::size_t max_streams = 64;
 
   Time idle_timeout{60'000};  ///< The time allowed between two requests on a connection.
-  Time read_timeout{10'000};  ///< The time allowed for each of TLS handshake, header and body.
+  /// The time allowed for the TLS handshake, for the header, and for each 64 KiB of the body.
+  Time read_timeout{10'000};
   /// The time allowed for a handler that responds asynchronously, such as a model export.
   Time response_timeout{30'000};
   Time write_timeout{20'000};   ///< The time allowed for sending each 64 KiB of a response.
@@ -70,7 +77,7 @@ struct ServerMetrics {
   std::map<std::tuple<std::string_view, std::string_view, unsigned>, std::uint64_t> requests;
   Histogram request_duration_seconds{{0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.1, 0.5, 2.5}};
   std::uint64_t connections = 0;                ///< The number of connections that are open now.
-  std::uint64_t connections_refused_total = 0;  ///< New connections rejected at the limit.
+  std::uint64_t connections_delayed_total = 0;  ///< New connections that waited at the limit.
   std::uint64_t connections_evicted_total = 0;  ///< Connections closed to admit new connections.
 
   /// Writes these statistics to `out` as the `hogwild_http_*` metrics.

@@ -27,6 +27,7 @@ class FakeBackend : public Backend {
   }
   Config config() const override { return config_value; }
   ReportStatus report() const override { return report_value; }
+  void warn_of_overload(std::string_view) override { ++overload_warnings; }
 
   void export_model(ModelFormat format, ExportCallback completion) override {
     calls.push_back(fmt::format("export {}", std::to_underlying(format)));
@@ -78,7 +79,8 @@ class FakeBackend : public Backend {
   std::string tag_value = "0123456789abcdef";
   RowFormat own_format = RowFormat::kSvmlight;
   ApiResult<std::string> predictions = "1 0.5\n";
-  ApiResult<void> outcome;      ///< The result of every mutating call.
+  ApiResult<void> outcome;  ///< The result of every mutating call.
+  int overload_warnings = 0;
   bool defers_exports = false;  ///< If true, exports wait in deferred_exports.
 
   // The recorded calls

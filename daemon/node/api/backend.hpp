@@ -123,6 +123,10 @@ class NodeBackend final : public http::Backend {
   /// Applies the current model to the rows of `query`, and passes the output or an error to
   /// `completion`, possibly on another thread.
   void predict(http::PredictionQuery query, http::PredictCallback completion) override;
+  /// Logs that the HTTP server delays or refuses requests.
+  void warn_of_overload(std::string_view reason) override {
+    context_.log.warning("http_overloaded", {{"reason", reason}});
+  }
   /// Asks the whole cluster to stop the run. `reason` is reported as the run's `stop_reason`.
   http::ApiResult<void> request_stop(std::string_view reason) override;
   /// Asks this node to leave the cluster and exit.

@@ -2,6 +2,7 @@
 
 import concurrent.futures
 import contextlib
+import functools
 import http.client
 import json
 import os
@@ -161,6 +162,49 @@ def test_two_hundred_waiting_requests_are_all_answered_by_servers_and_nodes(swar
         for connection in connections:
             connection.request("POST", "/v1/predict", body.encode())
         assert {connection.getresponse().status for connection in connections} == {200}
+
+
+@pytest.mark.extended(except_for=["plain"])
+@pytest.mark.parametrize("kind", ["plain", "chunked", "expect", "tls", "node"])
+def test_each_request_of_a_burst_gets_its_answer_or_503(swarm, model, kind):
+    if kind == "tls":
+        certificate, key = swarm.certificate()
+        server = swarm.serve(model, "--http-cert", certificate, "--http-key", key)
+        context = ssl.create_default_context(cafile=certificate)
+        make_connection = functools.partial(http.client.HTTPSConnection, context=context)
+    else:
+        server = swarm.start_finished() if kind == "node" else swarm.serve(model)
+        make_connection = http.client.HTTPConnection
+
+    clients, rows = 100, 9000
+    body = (b"1:1".ljust(99) + b"\n") * rows
+    headers = {} if kind == "chunked" else {"Content-Length": len(body)}
+    if kind == "expect":
+        headers["Expect"] = "100-continue"
+    barrier = threading.Barrier(clients, timeout=LIMIT_SECONDS)
+
+    def send_in_step():
+        """Yields the body in pieces, so that all uploads are in progress at the same time."""
+        for start in range(0, len(body), 100_000):
+            barrier.wait()
+            yield body[start : start + 100_000]
+
+    def ask(_):
+        with contextlib.closing(make_connection(server.http, timeout=LIMIT_SECONDS)) as connection:
+            try:
+                connection.request("POST", "/v1/predict", send_in_step(), headers)
+            except OSError:
+                barrier.abort()
+                raise
+            response = connection.getresponse()
+            return response.status, response.getheader("Retry-After"), response.read().count(b"\n")
+
+    with concurrent.futures.ThreadPoolExecutor(clients) as pool:
+        answers = list(pool.map(ask, range(clients)))
+    assert set(answers) == {(200, None, rows), (503, "1", 1)}
+    assert answers.count((200, None, rows)) >= 25
+    server.await_log("event=http_overloaded")
+    assert server.log.count("event=http_overloaded") == 1
 
 
 def test_sigterm_lets_an_open_request_finish(swarm, model):
