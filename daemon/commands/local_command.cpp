@@ -433,7 +433,7 @@ class LocalCluster {
     const std::string url = format_url(survivor);
     const std::string curl = options_.http_cert.empty() ? "curl" : "curl --insecure";
     print_to(stdout, "Look at it:     {} in a browser\n", url);
-    suggest_command("Ask a node:", curl, url + "/v1/status");
+    suggest_command("Ask a node:", curl, url);
     if (options_.learn.job.table.format == sgd::InputFormat::kText) {
       suggest_command("Classify text:", curl + " -d 'a bird'", url + "/v1/predict");
     }

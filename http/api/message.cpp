@@ -60,6 +60,41 @@ bool matches_any_etag(std::string_view tag, std::string_view if_none_match) {
   return false;
 }
 
+/// Returns the length of the first token of `json`: a string, an empty object or array, or else one
+/// character.
+std::size_t measure_json_token(std::string_view json) {
+  if (json.starts_with("{}") || json.starts_with("[]")) return 2;
+  if (!json.starts_with('"')) return 1;
+
+  std::size_t end = 1;
+  while (end < json.size() && json[end] != '"') end += json[end] == '\\' ? 2U : 1U;
+  return end + 1;
+}
+
+/// Returns the valid, compact `json` with one value per line. It works on the text, because parsing
+/// and serializing would change the spelling of numbers.
+std::string indent_json(std::string_view json) {
+  std::string out;
+  std::size_t depth = 0;
+  const auto start_line = [&] { out.append(1, '\n').append(2 * depth, ' '); };
+
+  while (!json.empty()) {
+    const std::string_view token = json.substr(0, measure_json_token(json));
+    json.remove_prefix(token.size());
+
+    if (token == "}" || token == "]") {
+      --depth;
+      start_line();
+    }
+    out += token;
+    const bool is_opening = token == "{" || token == "[";
+    if (is_opening) ++depth;
+    if (is_opening || token == ",") start_line();
+    if (token == ":") out += ' ';
+  }
+  return out;
+}
+
 }  // namespace
 
 std::size_t max_body_bytes(const Request& request) {
@@ -145,6 +180,19 @@ Response apply_etag(Response response, std::string_view tag, std::string_view if
     response.body = std::string();
   }
   return response;
+}
+
+void indent_json_for_curl(const Request& request, Response& response) {
+  constexpr std::size_t kMaxIndentedBytes = 256 * 1024;
+  if (!request["User-Agent"].starts_with("curl/")) return;
+
+  auto* const text = std::get_if<std::string>(&response.body);
+  const bool is_json = response["Content-Type"].ends_with("json");
+  if (!is_json || text == nullptr || text->size() > kMaxIndentedBytes) return;
+
+  *text = indent_json(*text);
+  // A strong tag would promise the same bytes that other clients receive (RFC 9110, 8.8.1).
+  if (response.count("ETag") > 0) response.set("ETag", "W/" + std::string(response["ETag"]));
 }
 
 std::string_view negotiate_content_type(std::string_view accept,

@@ -58,6 +58,10 @@ inline constexpr std::uint32_t kMaxHeaderBytes = 8 * 1024;
 [[nodiscard]] Response apply_etag(Response response, std::string_view tag,
                                   std::string_view if_none_match);
 
+/// Indents the JSON body of `response` if `request` comes from curl, as the Kubernetes API does.
+/// Leaves files unchanged, and also bodies that are too long for a person to read.
+void indent_json_for_curl(const Request& request, Response& response);
+
 /// Returns the media type in `offered` that the Accept header `accept` prefers (RFC 9110, 12.5.1).
 /// In a tie, or if no type is acceptable, the earliest wins. REQUIRES: `offered` is not empty.
 [[nodiscard]] std::string_view negotiate_content_type(

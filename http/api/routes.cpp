@@ -537,6 +537,14 @@ std::string toggle_version(std::string_view path) {
   return path.starts_with("/v1/") ? std::string(path.substr(3)) : std::string("/v1").append(path);
 }
 
+/// Returns the path that `path` is an alias of, or else `path` itself. GET routes may omit /v1, and
+/// /healthz is the older name of /livez in Kubernetes.
+std::string resolve_path_alias(const std::string& path) {
+  if (path == "/healthz") return "/livez";
+  const Route* const versioned = find_route("/v1" + path);
+  return versioned != nullptr && versioned->method == "GET" ? "/v1" + path : path;
+}
+
 /// Returns true if `backend` has `route`. A node has all routes, and `hogwild serve` only some.
 bool supports_route(PredictionBackend& backend, const Route& route) {
   return route.is_shared || backend.as_node() != nullptr;
@@ -588,7 +596,7 @@ bool offers_token_for_model(const ApiCall& call) {
 // Checks `request` and calls its handler. The result includes the route's pattern, for the metrics.
 RouteResult route_request(const Request& request, const AccessPolicy& access,
                           PredictionBackend& backend) {
-  const auto target = parse_target(request.target());
+  auto target = parse_target(request.target());
   if (!target) {
     return {
         kUnmatchedRoute,
@@ -600,6 +608,7 @@ RouteResult route_request(const Request& request, const AccessPolicy& access,
   if (!host && request.count("Host") > 0) host = request["Host"];
   if (auto error = check_host(request, host, access)) return {kUnmatchedRoute, std::move(*error)};
 
+  target->path = resolve_path_alias(target->path);
   const Route* const route = find_route(target->path);
   if (route == nullptr || !supports_route(backend, *route)) {
     return {kUnmatchedRoute, make_unknown_path_response(target->path, backend)};

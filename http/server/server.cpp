@@ -247,7 +247,10 @@ class Server::Session {
       std::string().swap(incoming->request.body());  // Unlike clear(), this frees the memory.
       server_->limiter.release_bytes(slot_);
       auto* const response = std::get_if<Response>(&routed.result);
-      if (response != nullptr) reserve_or_refuse(*response);
+      if (response != nullptr) {
+        indent_json_for_curl(request, *response);
+        reserve_or_refuse(*response);
+      }
       count_request(request, routed);
       if (response == nullptr) {
         co_await stream_events(request);

@@ -149,8 +149,23 @@ BOOST_AUTO_TEST_CASE(unknown_path_is_404_whatever_the_method) {
   check_all(404, "GET /assets/", {"page", "..", "%2e%2e", "embed.py"});
 }
 
+BOOST_AUTO_TEST_CASE(get_routes_work_without_the_version_and_keep_their_access_rules) {
+  for (const Texts& paths :
+       {kTables, Texts{"/v1/model.bin", "/v1/report/model.bin", "/v1/events"}}) {
+    for (const std::string& path : paths) {
+      for (const char* header :
+           {"", "\n-Authorization", "\nAuthorization: Bearer x", "\nHost: evil"}) {
+        BOOST_TEST(send_request("GET " + path.substr(3) + header) ==
+                   send_request("GET " + path + header));
+      }
+    }
+  }
+  BOOST_TEST(send_request("GET /healthz") == send_request("GET /livez"));
+  check("DELETE /members/1f", 404);
+}
+
 BOOST_AUTO_TEST_CASE(a_path_with_a_missing_or_needless_version_names_the_route) {
-  check_all(404, "GET ", {"/status"}, {"use /v1/status"});
+  check_all(404, "POST ", {"/stop", "/predict"}, {"use /v1/"});
   check_all(404, "GET ", {"/v1/metrics"}, {"use /metrics"});
 }
 

@@ -216,7 +216,7 @@ def test_the_cgroup_cpu_quota_sets_the_thread_count(swarm):
         config = shell(f"curl -s {re.search('http=([^ ]+)', process.stderr.readline())[1]}/v1/config || :")
         process.kill()
         process.wait()
-    assert '"threads":1,' in config
+    assert '"threads": 1,' in config
 
 
 def read_clock_offset_days(node):

@@ -190,3 +190,13 @@ def test_with_a_certificate_the_node_serves_only_https_and_reloads_it_on_sighup(
         wait_until(lambda: run("status", url, "--ca-file", certificate).returncode == 0, "the new certificate is used")
     hogwild("leave", url, "--ca-file", certificate)
     node.assert_ends()
+
+
+def test_json_is_indented_only_for_curl(swarm):
+    node = swarm.start_finished()
+    # The last path is an error, whose message quotes JSON's special characters.
+    for path, status in [("/openapi.json", 200), ("/status?a%22,%7B:%5C", 400)]:
+        compact = node.text(path, status=status)
+        assert compact.count("\n") == 1
+        expected = json.dumps(json.loads(compact), indent=2, ensure_ascii=False) + "\n"
+        assert shell(f"curl -s '{node.http}{path}'") == expected
