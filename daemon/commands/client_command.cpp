@@ -60,12 +60,7 @@ struct NodeClient {
                                  .token = token,
                                  .is_tls = options.is_tls,
                                  .ca_file = options.ca_file});
-    if (!response) {
-      auto [text, is_node_down] = response.error();
-      if (is_node_down) text += kNoNodeHint;
-      return std::unexpected(CommandError{std::move(text)});
-    }
-
+    if (!response) return std::unexpected(CommandError{describe_fetch_error(response.error())});
     if (response->status >= 300) return std::unexpected(to_command_error(options, *response));
     return std::move(response->body);
   }
@@ -160,6 +155,18 @@ std::optional<http::NodeStatus> probe_node_status(const HostPort& server) {
 }
 
 }  // namespace
+
+std::string describe_fetch_error(const http::FetchError& error) {
+  if (!error.is_node_down) return error.message;
+
+  const char* const cause = error.is_refused
+                                ? "no node is listening there"
+                                : "this may be a gossip port, and HTTP is usually on the next port";
+  return fmt::format(
+      "{}; {} (use the --http address that the node prints at startup, with https:// if it uses "
+      "TLS)",
+      error.message, cause);
+}
 
 // Probes the default ports of this machine for the node that the user most likely means. A node
 // with an active run wins at once. Other nodes compare by their rank, and then by the latest run.

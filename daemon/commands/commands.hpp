@@ -24,6 +24,7 @@
 
 #include "daemon/options/options.hpp"
 #include "http/api/types.hpp"
+#include "http/client/client.hpp"
 
 namespace hogwild::daemon {
 
@@ -85,10 +86,8 @@ struct WatchOutcome {
                                                         std::vector<HostPort> nodes,
                                                         WatchControl control);
 
-/// The hint appended to a client command's error if no node is listening at the address.
-inline constexpr const char* kNoNodeHint =
-    "; no node is listening there (use the --http address that the node prints at startup, with "
-    "https:// if it uses TLS)";
+/// Returns the message of `error`, with a hint if the user may have given a wrong address.
+[[nodiscard]] std::string describe_fetch_error(const http::FetchError& error);
 
 /// Probes the default HTTP ports on 127.0.0.1 and returns the endpoint for a client command that
 /// was given no address. Prefers a node with an active run, then a node that is waiting for a run,

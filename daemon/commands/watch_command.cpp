@@ -121,12 +121,12 @@ class RunWatcher {
     while (true) {
       // Try each node once. The loop uses an index and a copy, because follow() may add to nodes_.
       bool is_any_node_up = false;
-      std::string reason;
+      http::FetchError failure;
       for (std::size_t i = 0; i < nodes_.size(); ++i) {
         if (control_.stop.stop_requested()) break;
         if (control_.has_exited && control_.has_exited(i)) continue;
         has_responded_ = false;  // follow() sets it when the first event arrives.
-        const http::FetchError failure = follow(HostPort(nodes_[i]));
+        failure = follow(HostPort(nodes_[i]));
         if (has_run_ended()) {
           follow_upload();
           return conclude(nodes_[i]);
@@ -134,7 +134,6 @@ class RunWatcher {
 
         if (has_responded_) last_response = Clock::now();
         if (has_responded_ || !failure.is_node_down) is_any_node_up = true;
-        reason = failure.message;
       }
 
       // No node has reported a result. Give up, or try again after a pause.
@@ -144,9 +143,11 @@ class RunWatcher {
       // more time.
       const bool has_never_connected = members_.empty();
       if (has_never_connected && !owns_nodes()) {
-        return std::unexpected(reason + (is_any_node_up ? "" : kNoNodeHint));
+        return std::unexpected(describe_fetch_error(failure));
       }
-      if (is_lost) return std::unexpected("no node of the run can be reached any more: " + reason);
+      if (is_lost) {
+        return std::unexpected("no node of the run can be reached any more: " + failure.message);
+      }
       sleep_unless_stopped(std::chrono::milliseconds(200), control_.stop);
     }
   }

@@ -108,7 +108,7 @@ class EventHandler {
                                     event.type == Type::kReturned || has_failure_report;
     if (is_join_or_failure || event.type == Type::kLeft) {
       const std::string_view change = name.substr(std::string_view("member_").size());
-      services_.timeline.record_event(change, member, event.evidence);
+      services_.timeline.record_event(change, member, has_failure_report ? event.evidence : "");
     }
   }
 
@@ -410,7 +410,7 @@ class EventHandler {
   void handle(const sgd::notice::StopOrdered& notice) {
     context_.log.event(LogLevel::kEvaluations, "stopping",
                        {{"reason", notice.reason}, {"by", name_of(notice.peer)}});
-    services_.timeline.record_event("stopped", name_of(notice.peer), notice.reason);
+    services_.timeline.record_event("stopped", name_of(notice.peer), /*detail=*/"");
   }
 
   void handle(const sgd::notice::StateConfirmed& notice) {
@@ -454,7 +454,7 @@ class EventHandler {
     context_.log.event(
         LogLevel::kEvaluations, "coordinator",
         {{"name", name_of(notice.coordinator)}, {"term", notice.term}, {"reason", notice.reason}});
-    services_.timeline.record_event("coordinator", name_of(notice.coordinator), notice.reason);
+    services_.timeline.record_event("coordinator", name_of(notice.coordinator), /*detail=*/"");
   }
 
   void handle(const sgd::notice::CoordinatorLost& notice) {

@@ -134,12 +134,12 @@ std::expected<UploadPlan, std::string> plan_upload(const NodeOptions& options, N
   // with the links to the files uploaded before them.
   report.remove_user_data();
   for (const char* name : {"report.html", "report.json"}) {
-    const auto render = [name, report, directory](const http::UploadOutcome& so_far) mutable {
+    const auto render = [name, report](const http::UploadOutcome& so_far) mutable {
       record_upload(so_far, report);
-      return render_report(name, report, list_run_files(directory));
+      return render_report(name, report, /*files=*/{});
     };
     upload.files.push_back({.name = name, .make_content = render});
-    upload.bytes += render_report(name, report, list_run_files(directory)).size();
+    upload.bytes += render_report(name, report, /*files=*/{}).size();
   }
   return upload;
 }

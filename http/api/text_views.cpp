@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <array>
 #include <boost/json.hpp>
+#include <map>
 #include <span>
 #include <utility>
 #include <vector>
@@ -134,8 +135,7 @@ std::string format_if_nonzero(std::string_view pattern, std::uint64_t count) {
   return count > 0 ? format_display(pattern, count) : "";
 }
 
-/// Appends the row about the members. A synchronous run also gets rows about its coordinator and
-/// its rounds.
+/// Appends the row about the members. A synchronous run also gets a row about its rounds.
 void add_cluster(std::string& summary, const ClusterInfo& cluster,
                  const std::optional<RoundsInfo>& rounds) {
   const MemberCounts& members = cluster.members;
@@ -146,17 +146,10 @@ void add_cluster(std::string& summary, const ClusterInfo& cluster,
            format_if_nonzero("{} dead", members.dead), format_if_nonzero("{} left", members.left),
            coordinator ? "coordinator " + coordinator->name : ""});
 
-  if (coordinator && coordinator->term) {
-    add_row(summary, "elected",
-            {format_display("term {}", coordinator->term),
-             format_if_known("since {}", coordinator->since), coordinator->reason});
-  }
-
   if (!rounds) return;
   add_row(summary, "rounds",
           {format_display("{} contributors", rounds->contributors),
            format_fixed(rounds->round_seconds * 1e3, 1, " ms each"),
-           format_display("{} stragglers", rounds->stragglers_total),
            format_if_known("waiting: {}", rounds->waiting)});
 }
 
@@ -192,13 +185,6 @@ void add_training(std::string& summary, const RunOverview& run, const TrainingIn
            "best " + format_fixed(training.best_test_loss, 5),
            format_status_test_metric(run, training)});
 
-  if (const auto& sampling = training.sampling) {
-    add_row(summary, "sampling",
-            {format_display("{} blocks per epoch", sampling->blocks),
-             format_display("{} missed", sampling->missed_blocks),
-             format_display("{} repeated", sampling->repeated_blocks)});
-  }
-
   constexpr double kNetworkBoundRatio = 0.2;  // The OpenAPI document states the same threshold.
   if (training.waiting_ratio > kNetworkBoundRatio) {
     add_row(summary, "limit",
@@ -207,8 +193,7 @@ void add_training(std::string& summary, const RunOverview& run, const TrainingIn
   }
 }
 
-/// Appends the rows about the node's traffic, its replica of the model, missing shards and its
-/// latest checkpoint.
+/// Appends the rows about the node's traffic, missing shards and its latest checkpoint.
 void add_state(std::string& summary, const NodeStatus& status) {
   const NetworkInfo& network = status.network;
   add_row(summary, "network",
@@ -218,10 +203,6 @@ void add_state(std::string& summary, const NodeStatus& status) {
            format_display("{} repaired", network.datagrams_repaired_total),
            format_display("{} rejected", network.datagrams_rejected_total)});
 
-  add_row(summary, "state",
-          {to_display(status.replica.state_digest),
-           format_display("{} updates to publish", status.replica.pending_updates),
-           format_display("{} datagrams behind", status.replica.lag)});
   add_row(summary, "missing",
           {format_if_nonzero("{} rows of shards whose nodes are gone",
                              status.run.rows_missing.value_or(0))});
@@ -256,6 +237,27 @@ TableRow make_member_table_row(const MemberStatus& member, std::optional<WallTim
           member.id.substr(0, kShortIdDigits)};
 }
 
+/// Returns `members` without the processes that have departed and have a successor of the same
+/// name.
+std::vector<MemberStatus> omit_replaced_members(const std::vector<MemberStatus>& members) {
+  const auto is_live = [](const MemberStatus& member) {
+    return member.state != MemberState::kDead && member.state != MemberState::kLeft;
+  };
+
+  std::map<std::string_view, const MemberStatus*> newest_by_name;
+  for (const MemberStatus& member : members) {
+    const MemberStatus*& newest = newest_by_name[member.name];
+    if (newest != nullptr && is_live(*newest)) continue;
+    if (newest == nullptr || is_live(member) || member.since > newest->since) newest = &member;
+  }
+
+  std::vector<MemberStatus> current;
+  for (const MemberStatus& member : members) {
+    if (is_live(member) || newest_by_name[member.name] == &member) current.push_back(member);
+  }
+  return current;
+}
+
 /// Returns a line such as "3 members: 2 alive, 1 suspect, 0 dead, 0 left". A member whose state
 /// this version does not know counts only towards the total.
 std::string format_member_state_counts(const std::vector<MemberStatus>& members) {
@@ -284,10 +286,11 @@ std::string format_text(const History& history) { return format_rows(history.poi
 std::string format_text(const ReportStatus& report) { return format_rows(report.files); }
 
 std::string format_text(const MemberList& list) {
+  const std::vector<MemberStatus> members = omit_replaced_members(list.members);
   TableRow header{"name",   "state", "for",     "note", "rtt_ms",
                   "gossip", "http",  "version", "keys", "id"};
   std::vector<TableRow> rows;
-  for (const MemberStatus& member : list.members) {
+  for (const MemberStatus& member : members) {
     rows.push_back(make_member_table_row(member, list.now));
   }
 
@@ -298,7 +301,7 @@ std::string format_text(const MemberList& list) {
   // Roles and the reasons of failures are too long for a column, so they go below the table.
   std::string roles;
   std::string failures;
-  for (const MemberStatus& member : list.members) {
+  for (const MemberStatus& member : members) {
     for (const std::string& role : member.roles) {
       roles += to_printable(role + ": " + member.name) + '\n';
     }
@@ -308,7 +311,7 @@ std::string format_text(const MemberList& list) {
   }
 
   std::string text = format_table(header, rows) + '\n';
-  text += format_member_state_counts(list.members) + uniform_values + roles;
+  text += format_member_state_counts(members) + uniform_values + roles;
   if (!failures.empty()) text += '\n' + failures;
   if (!list.refused_by.empty()) {
     text += "\nThese nodes refuse messages from this one:\n" + format_rows(list.refused_by);

@@ -27,7 +27,7 @@ struct TimelineEvent {
   /// "stopped" (the node ordered the end of training).
   std::string change;
   std::string name;    ///< The name of the node.
-  std::string detail;  ///< A human-readable reason.
+  std::string detail;  ///< The failure that the node reported when it left, or empty.
 };
 BOOST_DESCRIBE_STRUCT(TimelineEvent, (), (t_seconds, change, name, detail))
 

@@ -37,10 +37,11 @@ std::string format_request_head(const ClientRequest& request) {
 
 std::unexpected<FetchError> make_fetch_error(const HostPort& server,
                                              const Connection::Error& error) {
-  const bool is_node_down = error == asio::error::connection_refused ||
-                            error == asio::error::connection_reset ||
+  const bool is_refused = error == asio::error::connection_refused;
+  const bool is_node_down = is_refused || error == asio::error::connection_reset ||
                             error == beast::http::error::end_of_stream;
-  return std::unexpected(FetchError{server.text() + ": " + describe_error(error), is_node_down});
+  return std::unexpected(
+      FetchError{server.text() + ": " + describe_error(error), is_node_down, is_refused});
 }
 
 /// Returns the hint to append to the error message of a failed TLS handshake with `server`.

@@ -60,6 +60,8 @@ struct FetchError {
   std::string message;  ///< A human-readable message that names the host or file at fault.
   /// True if the connection was refused, reset or closed without a response.
   bool is_node_down = false;
+  /// True if the connection was refused, which means that no process listens on the port.
+  bool is_refused = false;
 };
 
 /// A callback that receives the next chunk of a response body. It returns false to stop reading.

@@ -49,11 +49,13 @@ function createRowTable(rows) {
   ];
 }
 
-/// Creates a list of links to the files of a run. Each is {name, url, uploadedUrl}.
+/// Creates a list of links to the files of a run. Each is {name, url, uploadedUrl}, and may lack either URL.
 function createFileLinks(files) {
   const items = files.map(({ name, url, uploadedUrl }) => {
     // The upload server chose this URL, and could have sent one that runs a script.
     const isWebUrl = /^https?:\/\//i.test(uploadedUrl ?? "");
+    if (!url) return element("li", {}, isWebUrl ? element("a", { href: uploadedUrl }, name) : name);
+
     const uploadedLink = isWebUrl && [" (", element("a", { href: uploadedUrl }, "uploaded copy"), ")"];
     return element("li", {}, element("a", { href: url }, name), uploadedLink);
   });

@@ -4,6 +4,9 @@
 /// The states of a member with their colours. The table lists them in this order, problems first.
 const kMemberStates = { dead: "bad", suspect: "warning", alive: "", left: "soft" };
 
+const removePort = (address) => address.replace(/:\d+$/, "");
+const isLoopback = (address) => address.startsWith("127.") || address.startsWith("[::1]");
+
 /// Returns the IP:PORT of a member's HTTP server. Returns undefined if the member gave a host name,
 /// which could point anywhere.
 function getHttpAddress({ http, gossip }) {
@@ -11,7 +14,7 @@ function getHttpAddress({ http, gossip }) {
   if (!port) return undefined;
 
   const listensEverywhere = host === "0.0.0.0" || host === "[::]";
-  const ip = listensEverywhere ? gossip.replace(/:\d+$/, "") : host;
+  const ip = listensEverywhere ? removePort(gossip) : host;
   return `${ip}:${port}`;
 }
 
@@ -22,8 +25,24 @@ function findOtherPages(members) {
   const isDirect = members.some((each) => each.self && getHttpAddress(each) === pageAddress);
   if (!isDirect) return new Map();
 
-  const others = members.filter((each) => !each.self && each.state === "alive" && getHttpAddress(each));
+  // A loopback address leads to a member only if the member and the browser are on this node's machine.
+  const self = members.find((each) => each.self);
+  const isLocal = ({ gossip }) => isLoopback(gossip) || removePort(gossip) === removePort(self.gossip);
+  const isReachable = (member) => {
+    const address = getHttpAddress(member);
+    return address && (!isLoopback(address) || (isLoopback(pageAddress) && isLocal(member)));
+  };
+
+  const others = members.filter((each) => !each.self && each.state === "alive" && isReachable(each));
   return new Map(others.map((each) => [each.id, `${location.protocol}//${getHttpAddress(each)}/`]));
+}
+
+/// Returns `members` without the processes that have departed and have a successor of the same name.
+function omitReplacedMembers(members) {
+  const isLive = ({ state }) => state === "alive" || state === "suspect";
+  const oldestFirst = [...members].sort((a, b) => isLive(a) - isLive(b) || Date.parse(a.since) - Date.parse(b.since));
+  const newestByName = new Map(oldestFirst.map((each) => [each.name, each]));
+  return members.filter((each) => isLive(each) || newestByName.get(each.name) === each);
 }
 
 function describeMember({ state, since, self, roles, updates_per_second: rate }, isFinished) {
@@ -45,11 +64,7 @@ function renderMembers(members, timeline, isFinished) {
     pages.has(id) ? element("a", { href: pages.get(id) }, name) : name,
   ];
   const createStatus = (member) =>
-    element(
-      "span",
-      { class: kMemberStates[member.state], title: member.reason ?? "" },
-      describeMember(member, isFinished),
-    );
+    element("span", { class: kMemberStates[member.state] }, describeMember(member, isFinished));
   const ifAlive = (getText) => (member) => (member.state === "alive" ? getText(member) : "–");
   const columns = [
     { title: "Node", cell: createName },
@@ -59,5 +74,5 @@ function renderMembers(members, timeline, isFinished) {
   ];
 
   const rank = ({ state }) => Object.keys(kMemberStates).indexOf(state);
-  setContent($("members"), createTable(columns, [...members].sort((a, b) => rank(a) - rank(b))));
+  setContent($("members"), createTable(columns, omitReplacedMembers(members).sort((a, b) => rank(a) - rank(b))));
 }

@@ -225,8 +225,15 @@ function renderReportedNodes({ nodes, timeline }) {
   );
 }
 
-function renderReportedFiles(names, links) {
-  const files = names.map((name) => ({ name, url: encodeURIComponent(name), uploadedUrl: links?.[name] }));
+/// Links to the files beside the report, and to their uploaded copies. An uploaded report has only the latter.
+function renderReportedFiles(localNames, links) {
+  const names = new Set([...localNames, ...Object.keys(links)]);
+  names.delete("report.html");
+  const files = [...names].map((name) => ({
+    name,
+    url: localNames.includes(name) ? encodeURIComponent(name) : undefined,
+    uploadedUrl: links[name],
+  }));
   setContent($("files"), files.length > 0 && [element("h2", {}, "Files"), createFileLinks(files)]);
 }
 
@@ -264,7 +271,7 @@ function renderReport(report, files) {
   renderModel(report, run);
   renderReportedNodes(report);
 
-  renderReportedFiles(files.map(({ name }) => name).filter((name) => name !== "report.html"), report.links);
+  renderReportedFiles(files.map(({ name }) => name), report.links ?? {});
   setContent(
     $("privacy"),
     names

@@ -61,7 +61,7 @@ function findProblems({ node, cluster, run, training, result }, { members, refus
 
   // Members that died or failed. A member does not count as gone if it has been restarted under the same name.
   const alive = members.filter(({ state }) => state === "alive");
-  const gone = members.filter(({ name }) => !alive.some((each) => each.name === name));
+  const gone = omitReplacedMembers(members).filter(({ name }) => !alive.some((each) => each.name === name));
   const dead = gone.filter(({ state }) => state === "dead").sort((a, b) => b.since.localeCompare(a.since));
   if (dead.length > 0 && !result) {
     const when = `${dead.length > 1 ? ", the last one" : ""} at ${formatTime(dead[0].since)}`;

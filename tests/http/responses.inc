@@ -275,25 +275,21 @@ t_seconds,updates,train_loss,test_loss,test_accuracy,test_rmse,test_r2,exact_pas
 node      a, training, up 13 s, http://h:2, hogwild 0.1.0
 waiting   for rain
 cluster   hogwild, sync, 4 alive, 1 suspect, 2 dead, 3 left, coordinator b
-elected   term 7, since 1970-01-01T00:00:00.000Z, won term 7
-rounds    3 contributors, 20.0 ms each, 6 stragglers, waiting: coordinator
+rounds    3 contributors, 20.0 ms each, waiting: coordinator
 RMSE      12.5 on 4 test rows
 outcome   incomplete
 node      a, training, up 13 s, http://h:2, hogwild 0.1.0
 waiting   for rain
 cluster   hogwild, sync, 4 alive, 1 suspect, 2 dead, 3 left, coordinator b
-elected   term 7, since 1970-01-01T00:00:00.000Z, won term 7
-rounds    3 contributors, 20.0 ms each, 6 stragglers, waiting: coordinator
+rounds    3 contributors, 20.0 ms each, waiting: coordinator
 run       hinge, lambda 0.0001, 200000 rows, 47236 features,
           seed 18446744073709551615
 progress  epoch 1.50, round 3, 300000 updates (75000 here), 1.00 M rows/s,
           8.5 s left
 loss      train 0.31000, test 0.22000, best 0.21000, RMSE 12.5
-sampling  782 blocks per epoch, 3 missed, 4 repeated
 limit     25.00 % of the time workers wait for the network,
           so more nodes will not help
 network   1 B sent, 2 B received, 3 lost, 4 repaired, 5 rejected
-state     d16e57, 100 updates to publish, 2 datagrams behind
 missing   3000 rows of shards whose nodes are gone
 saved     300000 updates, 1.5 s ago, 1 failed
 stopped   epochs
@@ -443,5 +439,4 @@ progress  epoch 1000000000000000, - updates (- here), 123 k rows/s,
           11 d 13 h left
 loss      train -, test -, best -, accuracy -
 network   0 B sent, 0 B received, 0 lost, 0 repaired, 0 rejected
-state     -, - updates to publish, - datagrams behind
 )~"

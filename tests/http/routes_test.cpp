@@ -164,6 +164,22 @@ BOOST_AUTO_TEST_CASE(get_routes_work_without_the_version_and_keep_their_access_r
   check("DELETE /members/1f", 404);
 }
 
+BOOST_AUTO_TEST_CASE(member_table_shows_only_the_newest_process_of_each_name) {
+  const auto add = [&](const char* name, MemberState state, int since_s) {
+    MemberStatus& member = members_value.members.emplace_back();
+    member.name = name;
+    member.state = state;
+    member.since = WallTime(std::chrono::seconds(since_s));
+  };
+  add("a", MemberState::kDead, 2);
+  add("a", MemberState::kAlive, 1);
+  add("a", MemberState::kDead, 3);
+  add("b", MemberState::kDead, 1);
+  add("b", MemberState::kLeft, 3);
+  add("b", MemberState::kDead, 2);
+  check("GET /v1/members?format=text", 200, {"2 members: 1 alive, 0 suspect, 0 dead, 1 left"});
+}
+
 BOOST_AUTO_TEST_CASE(a_path_with_a_missing_or_needless_version_names_the_route) {
   check_all(404, "POST ", {"/stop", "/predict"}, {"use /v1/"});
   check_all(404, "GET ", {"/v1/metrics"}, {"use /metrics"});
@@ -307,6 +323,7 @@ BOOST_AUTO_TEST_CASE(a_member_in_an_unknown_state_counts_only_towards_the_total)
 
 BOOST_AUTO_TEST_CASE(members_and_history_are_filtered) {
   members_value.members.resize(3);
+  members_value.members[1].name = "lost";
   members_value.members[1].state = MemberState::kDead;
   check("GET /v1/members?format=text", 200, {"3 members: 2 alive"});
   check("GET /v1/members?format=text&state=dead", 200, {"1 member: 0 alive, 0 suspect, 1 dead"});

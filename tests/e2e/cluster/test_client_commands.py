@@ -158,3 +158,9 @@ def test_a_dumb_or_unknown_terminal_gets_no_escape_sequences(swarm, term):
     assert terminal.end() == 0
     assert "event=result" in terminal.read()
     assert "\x1b" not in terminal.read()
+
+
+def test_a_gossip_port_is_not_reported_as_a_missing_node(swarm):
+    (node,) = swarm.start_idle(1)
+    for command in ["status", "watch"]:
+        assert "may be a gossip port" in hogwild(command, node.gossip, code=1).stderr

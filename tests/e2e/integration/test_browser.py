@@ -196,6 +196,7 @@ def test_the_page_shows_a_death_and_a_join_also_after_moving_to_the_new_node(swa
     page.wait_for_text("#members tbody tr", "dead since")
     page.wait_for_text("#nodes-tile", "2 of 3")
     page.wait_for_text("#events", "node-2 died")
+    assert "node-2 died ·" not in page.text("#events")
     wait_until(lambda: page.curves("#throughput")["node-2"][-1] == 0, "the band of node-2 ends")
     late = swarm.start("node-4", "--join", nodes[0].gossip, "--rate", 1000)
     page.wait_for_text("#throughput .legend", "node-4")
@@ -225,6 +226,25 @@ def test_a_finished_page_counts_a_lost_node_apart_and_calls_no_node_alive(swarm,
     page = open_tab(browser, f"http://{nodes[0].http}/")
     page.wait_for_text("#nodes-tile", "finished with the same model; 1 lost")
     assert "alive" not in page.text("#members")
+
+
+def test_the_members_have_one_row_per_name_and_only_reachable_links(browser, finished_url):
+    with urllib.request.urlopen(f"{finished_url}v1/members") as response:
+        listing = json.load(response)
+    (own,) = listing["members"]
+    others = [
+        {"name": "local", "state": "dead"},
+        {"name": "local", "http": "127.0.0.1:7423"},
+        {"name": "private", "gossip": "192.0.2.1:7420", "http": "127.0.0.1:7421"},
+        {"name": "public", "gossip": "192.0.2.2:7420", "http": "0.0.0.0:7421"},
+    ]
+    listing["members"] += [own | {"id": str(i), "self": False} | other for i, other in enumerate(others)]
+
+    context = new_context(browser)
+    context.route("**/v1/members", lambda route: route.fulfill(json=listing))
+    page = open_tab(browser, finished_url, context)
+    assert page.page.locator("#members tbody tr").count() == 4
+    assert page.page.locator("#members a").all_inner_texts() == ["local", "public"]
 
 
 def test_a_large_cluster_is_shown_in_groups(browser, finished_url):
@@ -384,7 +404,7 @@ def test_an_uploaded_report_numbers_the_classes_and_links_only_to_web_addresses(
     assert report.page.locator(".matrix tbody th").all_inner_texts() == ["1", "2"]
     assert report.text("#effects") == report.text("#terms") == ""
     assert f"{target.url}/link/val_stats.csv" in report.page.inner_html("#files")
-    assert "javascript:" not in report.page.inner_html("#files")
+    assert all(link.get_attribute("href").startswith(target.url) for link in report.page.locator("#files a").all())
     assert report.errors == []
 
 
