@@ -1,7 +1,6 @@
 #include "daemon/serving/model_server.hpp"
 
 #include <fmt/format.h>
-#include <sys/resource.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -25,21 +24,6 @@ namespace {
 constexpr std::size_t kMaxInlineBytes = 4096;
 /// The time that open requests get to finish at shutdown.
 constexpr std::chrono::seconds kDrainTimeout{10};
-
-/// Raises the limit on open files as far as is useful, and returns how many connections fit in it.
-std::size_t claim_connections() {
-  constexpr rlim_t kMaxConnections = 4096;
-  constexpr rlim_t kOtherFiles = 128;
-  rlimit files{};
-  if (::getrlimit(RLIMIT_NOFILE, &files) != 0) return http::ServerOptions().max_connections;
-
-  const rlimit raised{std::clamp(kMaxConnections + kOtherFiles, files.rlim_cur, files.rlim_max),
-                      files.rlim_max};
-  if (::setrlimit(RLIMIT_NOFILE, &raised) == 0) files = raised;
-
-  // Reserve kOtherFiles descriptors, but allow that many connections even under a very low limit.
-  return std::min(kMaxConnections, std::max(files.rlim_cur, 2 * kOtherFiles) - kOtherFiles);
-}
 
 double to_unix_seconds(http::WallTime time) {
   return std::chrono::duration<double>(time.time_since_epoch()).count();
@@ -86,7 +70,7 @@ ModelServer::ModelServer(Options options, LoadedModel model, Logging& log)
       server_(io_,
               {.certificate = options_.http_cert,
                .key = options_.http_key,
-               .max_connections = claim_connections()},
+               .max_connections = http::claim_connections(/*wanted=*/4096, /*other_files=*/128)},
               *this),
       workers_(options_.learn.threads) {
   http::AccessPolicy access{.token = {}, .hosts = options_.http_hosts};

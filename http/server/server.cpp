@@ -2,7 +2,9 @@
 
 #include <fmt/format.h>
 #include <netinet/tcp.h>
+#include <sys/resource.h>
 
+#include <algorithm>
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/detached.hpp>
 #include <boost/asio/dispatch.hpp>
@@ -521,6 +523,19 @@ class Server::Session {
   ClientSlot slot_;
   Connection& connection_ = slot_.connection;
 };
+
+std::size_t claim_connections(std::size_t wanted, std::size_t other_files) {
+  constexpr std::size_t kMinConnections = 128;
+  rlimit files{};
+  if (::getrlimit(RLIMIT_NOFILE, &files) != 0) return kMinConnections;
+
+  const rlimit raised{std::clamp<rlim_t>(wanted + other_files, files.rlim_cur, files.rlim_max),
+                      files.rlim_max};
+  if (::setrlimit(RLIMIT_NOFILE, &raised) == 0) files = raised;
+
+  if (files.rlim_cur < other_files + kMinConnections) return kMinConnections;
+  return std::min<std::size_t>(wanted, files.rlim_cur - other_files);
+}
 
 void ServerMetrics::write_to(MetricsWriter& out) const {
   out.counter("hogwild_http_requests_total", "HTTP requests, by method, route and status code.");

@@ -65,6 +65,10 @@ struct ServerOptions {
   Time status_interval{1'000};  ///< The time between two status events of /v1/events.
 };
 
+/// Raises this process's limit on open files to fit `wanted` connections and `other_files`, as far
+/// as the system allows. Returns the number of connections that fit, but at least 128.
+[[nodiscard]] std::size_t claim_connections(std::size_t wanted, std::size_t other_files);
+
 /// The reason why Server::listen() failed.
 struct ListenError {
   std::string message;  ///< A human-readable message with the address or file, and the cause.

@@ -56,8 +56,11 @@ NodeBackend::NodeBackend(NodeServices& services)
     : context_(services.context),
       services_(services),
       server_(context_.io,
-              {context_.options.http_cert, context_.options.http_key,
-               membership::to_string(context_.id)},
+              {.certificate = context_.options.http_cert,
+               .key = context_.options.http_key,
+               .instance = membership::to_string(context_.id),
+               // The other files are mostly the connections to other nodes.
+               .max_connections = http::claim_connections(/*wanted=*/1024, /*other_files=*/768)},
               *this) {}
 
 void NodeBackend::listen() {
