@@ -176,7 +176,7 @@ void Rounds::on_commit(PeerId from, RoundCommit commit, Instant now, RunOutbox& 
     coordinator_.last_commit_at = now;
     if (coordinator_.id != named_coordinator) {
       const std::uint64_t term = incoming_->term;
-      set_coordinator(named_coordinator, term, "took term " + std::to_string(term), now, out);
+      set_coordinator(named_coordinator, term, "elected by ranking", now, out);
     }
   }
 
@@ -515,7 +515,7 @@ void Rounds::take_over(Instant now, RunOutbox& out) {
     std::rotate(next.roster.begin(), self_entry, self_entry + 1);
   }
 
-  set_coordinator(self_, next.term, "took term " + std::to_string(next.term), now, out);
+  set_coordinator(self_, next.term, "elected by ranking", now, out);
   broadcast_commit(std::move(next), now, out);
 }
 
