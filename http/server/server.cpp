@@ -31,6 +31,11 @@ using asio::ip::tcp;
 
 using RequestParser = beast::http::request_parser<beast::http::string_body>;
 
+/// The shortest stall timeout for input that the client could send while it was queued.
+constexpr std::chrono::milliseconds kMinReadTimeout{100};
+/// The shortest stall timeout for the client's reply to a message, such as 100 Continue.
+constexpr std::chrono::milliseconds kMinRoundTripTimeout{500};
+
 /// Returns the label of `method` in metrics. Unknown methods share one label, so that clients
 /// cannot create any number of time series.
 std::string_view method_label(std::string_view method) {
@@ -200,17 +205,12 @@ class Server::Session {
     return make_error_response(503, "too many large requests and responses at once; try again");
   }
 
-  /// Starts the stall deadline of a new connection. The time in the listen queue counts, or else a
-  /// long queue of silent clients would advance only once per stall timeout.
-  void start_first_stall_deadline() {
-    // This leaves the session time to read a request that has already arrived.
-    constexpr auto kMaxQueueTime = StallDeadline::kTimeout - std::chrono::milliseconds(100);
-    auto queue_time = std::min(measure_queue_time(connection_.socket()), kMaxQueueTime);
-
-    Connection::Error ignored;
-    const bool awaits_handshake = server_->tls && connection_.socket().available(ignored) > 0;
-    if (awaits_handshake) queue_time = {};
-    slot_.stall_deadline.start(Clock::now() - queue_time);
+  /// Starts to wait for input from the client. The client's time in the listen queue is deducted
+  /// from the stall timeout, down to `min_timeout`. Otherwise, a long queue of silent clients would
+  /// advance only once per stall timeout.
+  void start_input_deadline(std::chrono::milliseconds min_timeout) {
+    const auto deducted = std::min(queue_time_, StallDeadline::kTimeout - min_timeout);
+    slot_.stall_deadline.start(Clock::now() - deducted);
   }
 
   // ── Requests ──
@@ -218,12 +218,13 @@ class Server::Session {
   /// Serves requests until the connection ends. `self` keeps this session alive until then.
   asio::awaitable<void> serve([[maybe_unused]] std::unique_ptr<Session> self) {
     Connection::Error error;
-    start_first_stall_deadline();
+    const bool has_tls_hello = server_->tls && connection_.socket().available(error) > 0;
+    start_input_deadline(has_tls_hello ? kMinRoundTripTimeout : kMinReadTimeout);
     if (server_->tls) {
       connection_.set_timeout(options().read_timeout);
       error = co_await connection_.handshake(*server_->tls);
       if (error) co_return;
-      slot_.stall_deadline.start(Clock::now());
+      start_input_deadline(kMinRoundTripTimeout);
     }
 
     for (bool is_first = true;; is_first = false) {
@@ -269,7 +270,8 @@ class Server::Session {
       if (!is_sent) co_return;
 
       server_->limiter.release_bytes(slot_);  // An idle connection holds no body.
-      slot_.stall_deadline.start(Clock::now());
+      if (keep_alive) queue_time_ = {};
+      start_input_deadline(kMinRoundTripTimeout);
       if (!keep_alive) {
         const bool may_send_more = incoming->rejection || connection_.buffer.size() > 0;
         if (!may_send_more) slot_.stall_deadline.expire();
@@ -327,7 +329,7 @@ class Server::Session {
       parser.eager(true);  // Parse all buffered chunks in each call.
       if (request.count("Expect") > 0 && !rejection && !parser.is_done()) {
         if (!co_await write("HTTP/1.1 100 Continue\r\n\r\n")) co_return std::nullopt;
-        slot_.stall_deadline.start(Clock::now());
+        start_input_deadline(kMinRoundTripTimeout);
       }
     }
 
@@ -522,6 +524,8 @@ class Server::Session {
   const std::shared_ptr<Shared> server_;
   ClientSlot slot_;
   Connection& connection_ = slot_.connection;
+  /// The time that this connection spent in the listen queue. It counts only for the first request.
+  std::chrono::milliseconds queue_time_ = measure_queue_time(connection_.socket());
 };
 
 std::size_t claim_connections(std::size_t wanted, std::size_t other_files) {

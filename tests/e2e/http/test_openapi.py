@@ -2,8 +2,11 @@
 
 import contextlib
 import fnmatch
+import http.client
 import json
 import re
+import resource
+import ssl
 import time
 
 import pytest
@@ -12,11 +15,13 @@ from support import (
     DATA,
     ENDLESS,
     FILES,
+    HOGWILD,
     REPOSITORY,
     TRAIN,
     connect,
     free_port,
     hogwild,
+    needs_tool,
     run,
     wait_until,
 )
@@ -29,6 +34,10 @@ except ImportError:
 needs_jsonschema = pytest.mark.skipif(jsonschema is None, reason="jsonschema is not installed")
 
 JSON_TYPES = ["application/json", "application/problem+json"]
+
+# The limits of a node, from docs/reference/http.md.
+MAX_CONNECTIONS = 1024
+STALL_SECONDS = 2
 
 
 def forbid_extra_properties(schema):
@@ -245,7 +254,54 @@ def test_the_size_of_a_prediction_response_is_limited(swarm):
     assert "expected 8738 rows at most" in node.text("/v1/predict", "POST", "1\n" * (1 << 19), status=400)
 
 
+@pytest.fixture
+def many_open_files():
+    """Lets the test open more connections than a node accepts."""
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    if hard < 2 * MAX_CONNECTIONS:
+        pytest.skip("the limit on open files is too low")
+    resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
+    yield
+    resource.setrlimit(resource.RLIMIT_NOFILE, (soft, hard))
+
+
+def make_tls_hello(context):
+    """Returns the first message that a client sends in a TLS handshake."""
+    output = ssl.MemoryBIO()
+    with pytest.raises(ssl.SSLWantReadError):
+        context.wrap_bio(ssl.MemoryBIO(), output, server_hostname="localhost").do_handshake()
+    return output.read()
+
+
+@pytest.mark.extended
 @pytest.mark.timing
+@needs_tool("openssl")
+@pytest.mark.parametrize("kind", ["expect", "tls"])
+def test_queued_clients_that_never_reply_do_not_each_get_a_full_stall_timeout(swarm, kind):
+    # This leaves room for 128 connections. With more, the CPU time of the handshakes would dominate.
+    program = ["prlimit", "--nofile=512", HOGWILD]
+    if kind == "tls":
+        certificate, key = swarm.certificate()
+        node = swarm.start("node-1", *DATA, *ENDLESS, "--http-cert", certificate, "--http-key", key, program=program)
+        context = ssl.create_default_context(cafile=certificate)
+        client = http.client.HTTPSConnection(node.http, context=context)
+        sent = make_tls_hello(context)
+    else:
+        node = swarm.start("node-1", *DATA, *ENDLESS, program=program)
+        client = http.client.HTTPConnection(node.http)
+        sent = b"POST /v1/predict HTTP/1.1\r\nHost: 127.0.0.1\r\nExpect: 100-continue\r\nContent-Length: 9\r\n\r\n"
+
+    with contextlib.closing(client), contextlib.ExitStack() as connections:
+        for _ in range(4 * 128):
+            connections.enter_context(connect(node.http)).sendall(sent)
+        begin = time.monotonic()
+        client.request("POST", "/v1/predict", "1 1:1")
+        assert client.getresponse().status == 200
+        assert time.monotonic() - begin < 3 * STALL_SECONDS
+
+
+@pytest.mark.timing
+@pytest.mark.usefixtures("many_open_files")
 def test_slow_clients_and_floods_block_neither_other_clients_nor_training(swarm):
     node = swarm.start("node-1", *DATA, *ENDLESS)
     before = node.await_training()["training"]["updates_total"]
@@ -253,6 +309,7 @@ def test_slow_clients_and_floods_block_neither_other_clients_nor_training(swarm)
     def latency():
         begin = time.monotonic()
         node.text("/livez")
+        assert node.request("/v1/predict", method="POST", body="1 1:1")[0] == 200
         return time.monotonic() - begin
 
     def memory():
@@ -263,7 +320,7 @@ def test_slow_clients_and_floods_block_neither_other_clients_nor_training(swarm)
     resident = memory()
     with contextlib.ExitStack() as connections:
         for description, count, sent in [
-            ("nothing sent", 150, b""),
+            ("nothing sent", MAX_CONNECTIONS, b""),
             ("half a header", 150, b"GET / HTTP/1.1\r\nHost: 1"),
             (
                 "half a body",
@@ -275,7 +332,9 @@ def test_slow_clients_and_floods_block_neither_other_clients_nor_training(swarm)
         ]:
             for _ in range(count):
                 connections.enter_context(connect(node.http)).sendall(sent)
-            assert latency() < max_latency, description
+            # The node is full, but it can evict the first clients once they have stalled.
+            assert latency() < max_latency + (0 if sent else STALL_SECONDS), description
     assert latency() < max_latency, "after the clients have disconnected"
+    assert re.search(r"(?m)^hogwild_http_connections_closed_for_room_total [1-9]", node.text("/metrics"))
     assert memory() - resident < 100e6
     node.await_status(lambda now: now["training"]["updates_total"] > before + 4000, "training continues")
