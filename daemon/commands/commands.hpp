@@ -64,6 +64,8 @@ struct WatchControl {
   std::function<void(const std::string& name)> on_coordinator{};
   /// Called when the result has been printed. The upload may still be running. May be empty.
   std::function<void()> on_result{};
+  /// Called with the live members, whenever a member has joined or gone.
+  std::function<void(const std::vector<http::MemberStatus>&)> on_members{};
   /// Returns true if the node with this index has exited, so that its port may belong to another
   /// process. May be empty.
   std::function<bool(std::size_t node)> has_exited{};

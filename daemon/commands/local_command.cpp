@@ -76,6 +76,7 @@ struct NodeFacts {
   std::array<char, 64> id;  ///< The member id, as text that ends with a zero byte.
   std::atomic<std::uint16_t> http_port;
   std::atomic<std::uint16_t> gossip_port;  ///< Set last, when the node has started.
+  std::atomic<bool> has_joined_run;        ///< True once the node takes part in a run.
   std::atomic<bool> has_result;            ///< Set when the node exits.
   std::atomic<bool> has_exited;            ///< Set by the parent, for its watcher thread.
   SilenceTimer silence;
@@ -349,6 +350,7 @@ class LocalCluster {
       while (node.facts->gossip_port == 0 && !has_termination_signal()) {
         if (node.exit_code) return node.exit_code;
         wait(milliseconds(1));
+        resume_suspended_nodes();
       }
     }
     return std::nullopt;
@@ -384,7 +386,10 @@ class LocalCluster {
       facts->gossip_port = started.gossip.port;
     };
     node.on_end = [facts](const auto& status) { facts->has_result = status.result.has_value(); };
-    node.on_turn = [facts] { facts->silence.reset(); };
+    node.on_turn = [facts](bool has_joined_run) {
+      facts->silence.reset();
+      if (has_joined_run) facts->has_joined_run = true;
+    };
     node.should_leave = [this] { return is_stopping_->load(); };
     return node;
   }
@@ -491,18 +496,51 @@ class LocalCluster {
         {.stop = stop_watcher_.get_token(),
          .on_coordinator = [this](const std::string& name) { suggest_election(name); },
          .on_result = [this] { is_result_printed_ = true; },
+         .on_members = [this](const auto& members) { record_members(members); },
          .has_exited = [this](std::size_t node) { return nodes_[node].facts->has_exited.load(); },
          .history = watched_.history});
 
     while (!has_termination_signal() && is_any_running()) {
       wait(kHangCheckInterval);
 
-      // A hung node may wake up and rejoin for as long as the others train or serve the result.
-      if (has_run_ended() && options_.on_finish != OnFinish::kServe) {
+      if (!has_run_started()) {
+        resume_suspended_nodes();
+      } else if (should_kill_hung_nodes()) {
         for (NodeProcess& node : nodes_) node.kill_if_hung();
       }
     }
     if (!has_termination_signal()) join_watcher();
+  }
+
+  /// Resumes the nodes that have been suspended for too long. It is used during startup, which
+  /// waits for every node, so that killing the node would not help.
+  void resume_suspended_nodes() {
+    for (const NodeProcess& node : nodes_) {
+      if (!node.is_suspended || !node.is_hung()) continue;
+      if (terminal_width(STDOUT_FILENO)) redraw_line(stdout);
+      print_prose(stdout,
+                  fmt::format("Resuming {}, which was suspended during startup", node.name));
+      node.facts->silence.reset();
+      node.send(SIGCONT);
+    }
+  }
+
+  /// Returns true if hung nodes keep this process from exiting, or from starting the observer.
+  /// Until then, they may wake up and rejoin.
+  [[nodiscard]] bool should_kill_hung_nodes() const {
+    if (has_run_ended()) return options_.on_finish != OnFinish::kServe;
+
+    const auto is_lost = [](const NodeProcess& node) {
+      return !node.is_running() || node.is_hung();
+    };
+    return has_added_member_ && std::ranges::all_of(nodes_, is_lost);
+  }
+
+  [[nodiscard]] bool has_run_started() const {
+    const auto has_joined = [](const NodeProcess& node) {
+      return node.facts->has_joined_run.load();
+    };
+    return std::ranges::any_of(nodes_, has_joined);
   }
 
   /// Returns true once a node has delivered a result. The watcher alone can miss that result, for
@@ -522,13 +560,21 @@ class LocalCluster {
   /// process.
   [[nodiscard]] std::vector<http::MemberStatus> list_added_members() const {
     std::vector<http::MemberStatus> members = watched_.live_members;
-    for (const NodeProcess& node : nodes_) {
-      // A user may give a new node the name and the port of a dead one, so only the id tells.
-      std::erase_if(members, [&](const http::MemberStatus& member) {
-        return member.id == node.facts->id.data();
-      });
-    }
+    std::erase_if(members, [this](const auto& member) { return is_own_node(member); });
     return members;
+  }
+
+  /// Returns true if `member` is a child of this process. It compares ids, because a user may give
+  /// a new node the name and the port of a dead node.
+  [[nodiscard]] bool is_own_node(const http::MemberStatus& member) const {
+    return std::ranges::any_of(
+        nodes_, [&](const NodeProcess& node) { return member.id == node.facts->id.data(); });
+  }
+
+  /// Records whether the user has added any of the `live_members`.
+  void record_members(const std::vector<http::MemberStatus>& live_members) {
+    has_added_member_ = std::ranges::any_of(
+        live_members, [this](const auto& member) { return !is_own_node(member); });
   }
 
   /// Returns true if all nodes of this process have gone without a result, but others remain.
@@ -726,6 +772,7 @@ class LocalCluster {
   bool should_abort_ = false;  ///< Set by a second Ctrl-C.
   std::shared_ptr<std::atomic<bool>> is_stopping_ = share_with_children<std::atomic<bool>>();
   std::atomic<bool> is_result_printed_ = false;  ///< Set by the watcher thread.
+  std::atomic<bool> has_added_member_ = false;   ///< Set by the watcher thread.
   std::stop_source stop_watcher_;
   std::future<WatchOutcome> watcher_;
   WatchOutcome watched_;  ///< The outcome of the last watch that has ended.

@@ -436,6 +436,7 @@ class RunWatcher {
     const auto [known, is_new] = members_.try_emplace(member.id, member);
     const bool has_changed = is_new || is_live_member(known->second) != is_live;
     known->second = member;
+    if (has_changed && control_.on_members) control_.on_members(list_live_members());
 
     // Nodes are expected to leave after the run.
     if (has_run_ended() || member.change == "finished") return;

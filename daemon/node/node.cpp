@@ -245,7 +245,7 @@ void Node::log_start() {
 // queued messages and events, and schedules the next wake-up.
 void Node::run_turn() {
   if (context_.is_closed) return;
-  if (context_.options.on_turn) context_.options.on_turn();
+  if (context_.options.on_turn) context_.options.on_turn(context_.has_joined_run());
 
   // `hogwild local` stops all its nodes at the same moment, through should_leave().
   if (!context_.is_leaving && context_.options.should_leave && context_.options.should_leave()) {

@@ -203,7 +203,7 @@ struct NodeOptions {
   /// Called with the node's last status, when all its files are written.
   std::function<void(const http::NodeStatus&)> on_end{};
   /// Called in each turn of the event loop, to show that the node does not hang.
-  std::function<void()> on_turn{};
+  std::function<void(bool has_joined_run)> on_turn{};
   /// Polled in each turn of the event loop. If it returns true, the node leaves as after SIGTERM.
   std::function<bool()> should_leave{};
 };

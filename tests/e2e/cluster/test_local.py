@@ -303,6 +303,17 @@ def test_a_hung_node_is_killed_after_the_result(swarm, mode, name):
 
 
 @pytest.mark.extended
+def test_a_node_that_is_suspended_during_startup_is_resumed(swarm):
+    local = start_in_background(swarm, "local", "async", 1, *ENDLESS, "--expect", 2, "--first-port", 0)
+    seed = local.await_text(r"Add a node: .* --join (\S+)")[1]
+    local.signal_node("node-1", signal.SIGSTOP)
+    local.await_text("Resuming node-1")
+    swarm.start("added", "--join", seed, env={"HOGWILD_CLUSTER": ""})
+    local.stop_run()
+    assert local.end() == 0, local.screen
+
+
+@pytest.mark.extended
 def test_a_hung_uploader_fails_only_the_upload(swarm):
     local = start_stalled_upload(swarm)
     local.signal_node("node-1", signal.SIGSTOP)
@@ -421,13 +432,13 @@ def test_in_sync_mode_the_suggested_kill_causes_an_election_and_the_suggested_ur
     assert local.end() == 0, local.screen
 
 
-def replace_all_nodes(swarm, local, count):
-    """Adds a node to the `count` nodes of `local`, and kills these. Returns the new node once it is observed."""
+def replace_all_nodes(swarm, local, count, signal_number=SIGKILL):
+    """Adds a node to the `count` nodes of `local`, and signals these. Returns the new node once it is observed."""
     seed = local.await_text(r"Add a node: .* --join (\S+)")[1]
     added = swarm.start("added", "--join", seed, env={"HOGWILD_CLUSTER": ""})
     added.await_own_updates()
     for number in range(1, count + 1):
-        local.signal_node(f"node-{number}", SIGKILL)
+        local.signal_node(f"node-{number}", signal_number)
     local.await_text(r"the run is left to added\.")
     wait_until((swarm.directory / "out/observer/all_logs.txt").exists, "the observer has entered the run")
     return added
@@ -449,6 +460,15 @@ def test_the_result_is_delivered_after_added_nodes_have_replaced_all_others(swar
     assert "without a result" not in local.screen
     assert model.read_bytes() == (added.out / "model.bin").read_bytes()
     assert sorted(re.findall(rf"{target.url}/link/(\S+)", local.screen)) == SENT_FILES
+
+
+@pytest.mark.extended
+def test_the_result_is_delivered_if_all_but_the_added_nodes_hang(swarm):
+    local = start_in_background(swarm, "local", "async", 2, *ENDLESS, "--first-port", 0)
+    replace_all_nodes(swarm, local, 2, signal.SIGSTOP).stop_run()
+    assert local.end() == 0, local.screen
+    assert "observer/model.bin" in local.screen
+    assert "Killed node-1, node-2" in local.screen
 
 
 @pytest.mark.extended
