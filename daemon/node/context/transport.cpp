@@ -207,10 +207,8 @@ void Transport::advertise(const Endpoint& address, AddressSource source) {
 void Transport::watch_own_address() {
   context_.schedule(std::chrono::seconds(1), [this] { watch_own_address(); });
 
-  // An interface that goes down keeps its address, but loses its routes.
   const bool has_address = !is_on_other_machine(to_address(address_));
-  const bool has_route = !cluster_network_ || find_address_toward(*cluster_network_) == address_;
-  if (!follows_route_ && has_address && has_route) return;
+  if (!follows_route_ && has_address && !has_lost_all_routes()) return;
 
   if (cluster_network_) {
     follows_route_ = true;
@@ -221,6 +219,16 @@ void Transport::watch_own_address() {
     advertise(to_endpoint(guess_local_address(gossip_socket_->is_v6()), address_.port),
               AddressSource::kGuess);
   }
+}
+
+// Returns true if no route to a member starts at the advertised address any more. An interface that
+// goes down keeps its address, but loses its routes.
+bool Transport::has_lost_all_routes() const {
+  if (!cluster_network_ || find_address_toward(*cluster_network_) == address_) return false;
+  return std::ranges::none_of(context_.members().all(), [this](const membership::Member& member) {
+    return is_remote(member.profile.gossip) &&
+           find_address_toward(member.profile.gossip) == address_;
+  });
 }
 
 // Advertises the address on the route to the cluster, once a member has answered over that route.

@@ -119,6 +119,7 @@ class Transport {
   [[nodiscard]] std::optional<Endpoint> choose_address_for(const Endpoint& peer) const;
   void advertise(const Endpoint& address, AddressSource source);
   void watch_own_address();
+  [[nodiscard]] bool has_lost_all_routes() const;
   void follow_route_to_cluster();
   [[nodiscard]] bool is_remote(const Endpoint& other) const;
   [[nodiscard]] std::optional<Endpoint> find_address_toward(const Endpoint& peer) const;

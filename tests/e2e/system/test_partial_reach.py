@@ -158,6 +158,17 @@ def test_a_node_whose_interface_goes_down_moves_to_its_remaining_route(swarm, la
     finish(swarm, lab, nodes)
 
 
+def test_a_new_route_to_one_member_does_not_change_the_address(swarm, lab):
+    nodes = start_run(lab, *DATA, address="0.0.0.0")
+    lab.run("exec 1 ip address add 10.77.0.101/24 dev eth0")
+    for host in 2, 3:
+        lab.run(f"exec 1 ip route add 10.77.0.{host} dev eth0 src 10.77.0.101")
+        time.sleep(3)  # The node checks its routes every second, and moves after two checks.
+        lab.run(f"exec 1 ip route delete 10.77.0.{host}")
+    assert "gossip=10.77.0.101" not in nodes[0].log
+    finish(swarm, lab, nodes)
+
+
 @pytest.mark.timing
 @pytest.mark.parametrize(
     "fault",
