@@ -353,6 +353,24 @@ BOOST_AUTO_TEST_CASE(other_readers_replace_a_member_that_hangs_is_unreachable_or
   }
 }
 
+BOOST_AUTO_TEST_CASE(a_coordinator_that_cannot_connect_to_a_shard_hands_over) {
+  const SimOptions options = make_finished_job(Division::kShards, 3);
+  const sgd::EvaluationReport expected = finish_undisturbed(options);
+  for (const std::size_t offset : {1U, 2U}) {
+    for (const std::string_view direction : {"inbound", "outbound", "both"}) {
+      BOOST_TEST_CONTEXT(direction << ", member " << offset) {
+        StartedCluster cluster(options);
+        await_sum(cluster, 2);
+        const std::size_t coordinator = *cluster.coordinator();
+        const std::size_t other = (coordinator + offset) % cluster.size();
+        if (direction != "inbound") cluster.cut(coordinator, other);
+        if (direction != "outbound") cluster.cut(other, coordinator);
+        check_same_quality(require_finish(cluster), expected, 1e-3);
+      }
+    }
+  }
+}
+
 BOOST_AUTO_TEST_CASE(an_answer_that_is_not_finite_is_asked_for_again) {
   const SimOptions options = make_finished_job(Division::kShards, 2);
   StartedCluster undisturbed(options);

@@ -89,15 +89,17 @@ bool FinalReductions::has_better_rival() {
   return may_wait_ && pass > first_seen_pass;
 }
 
-/// Marks this member as slow if it has had to give its own rows away. Returns true if another
-/// member ranks first as a result.
+/// Marks this member as slow if it has had to give its own rows away, or if it cannot connect to
+/// the only holder of a shard. Returns true if another member ranks first as a result.
 ///
 /// A slow coordinator delays each pass even without rows, because it runs the solver and adds all
 /// answers. It steps down only once, so it still finishes if its successor does not.
 bool FinalReductions::try_step_down() {
-  if (run_.is_slow() || !collector_.has_relieved_itself()) return false;
-  // Stay if the run is ending in a hurry, or if this member has replaced a stuck coordinator.
-  if (!may_wait_ || run_.lifecycle().has_left() || run_.ranking().members_ahead() > 0) return false;
+  if (run_.is_slow() || !may_wait_ || run_.lifecycle().has_left()) return false;
+
+  // A member that has replaced a stuck coordinator stays, however slow it is.
+  const bool is_too_slow = collector_.has_relieved_itself() && run_.ranking().members_ahead() == 0;
+  if (!is_too_slow && !collector_.has_broken_link()) return false;
 
   run_.note_slow();
   run_.local().ticks().note_change();

@@ -201,6 +201,14 @@ std::vector<PeerId> ReduceCollector::list_failing_members() const {
   return members;
 }
 
+bool ReduceCollector::has_broken_link() const {
+  if (!reduction_ || reduction_->first_failure_at.empty()) return false;
+  return std::ranges::any_of(list_failing_members(), [this](PeerId id) {
+    const Peer* peer = local_.peers().find(id);
+    return peer != nullptr && peer->failing_since && peer->heartbeat.shard;
+  });
+}
+
 std::chrono::nanoseconds ReduceCollector::failing_time() const {
   assert(reduction_);
   return reduction_->failing_time;

@@ -63,6 +63,8 @@ class ReduceCollector {
   [[nodiscard]] const std::vector<Partition>& partitions() const { return owners_.partitions(); }
   /// Returns true if this member itself was so slow that the others have taken over its rows.
   [[nodiscard]] bool has_relieved_itself() const { return owners_.is_relieved(local_.id()); }
+  /// Returns true if the current reduction needs a member to which connections keep failing.
+  [[nodiscard]] bool has_broken_link() const;
 
   // ── The state of the reduction after on_tick(). REQUIRES: a reduction is under way. ──
   /// Returns true if a missing partition has no reader.
