@@ -128,8 +128,8 @@ void log_lost_nodes(const http::ResultInfo& result, NodeContext& context) {
   context.log.warning("nodes_lost",
                       {{"names", names},
                        {"reason",
-                        "this node finished without half or more of the cluster; if the lost nodes "
-                        "were only cut off, its model may differ from theirs"}});
+                        "this node lost contact with at least half of the cluster; if those nodes "
+                        "kept running, its model may differ from theirs"}});
 }
 
 }  // namespace

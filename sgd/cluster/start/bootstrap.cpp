@@ -283,7 +283,8 @@ bool Bootstrap::is_expect_met(const Job& job) const {
 }
 
 // A member that is refused, or whose input is unusable, was never one of the expected members. Nor
-// was a member that has never seen the job, as with a wrong --advertise.
+// was a member that has never seen the job, because it does not define the job itself and no
+// heartbeat has reached it, as with a wrong --advertise.
 void Bootstrap::on_member_departed(PeerId id, const Peer& peer) {
   if (!met_job_ || peer.heartbeat.job_key == hash_job(*met_job_)) return;
   const bool was_never_reached = peer.has_heartbeat && peer.heartbeat.echo_us == 0;

@@ -81,7 +81,6 @@ class Cluster:
             self.arguments.append(common + data)
         self.arguments[0] = [*self.arguments[0], *settings, "--expect", size, "--mode", rng.choice(["async", "sync"])]
         self.size, self.nodes = size, {}
-        self.processes = []  # including those that have ended
         print(f"{size} nodes, rows {self.division}, anchor {self.anchor}, state {self.has_state}, {settings}")
         self.start(*range(size))
 
@@ -92,7 +91,6 @@ class Cluster:
             self.nodes[i] = self.swarm.start(
                 f"node-{i}", *self.arguments[i], *network, *(state if self.has_state else [])
             )
-            self.processes.append(self.nodes[i])
 
     def end(self, *machines):
         number = self.rng.choice([SIGKILL, SIGTERM])
@@ -216,5 +214,5 @@ def test_random_faults_leave_the_model_of_train(swarm, seed):
         assert np.linalg.norm(difference) <= (0.02 if has_lambda else 0.15) * np.linalg.norm(weights)
 
     # A node that was cut off may have finished with a model of its own, but never without a warning.
-    was_cut_off = cluster.outages and any("its model may differ" in node.log for node in cluster.processes)
-    assert len({result["digest"] for result in results.values()}) <= 1 + (len(cluster.outages) if was_cut_off else 0)
+    warned = [node for node in results if cluster.outages and "its model may differ" in node.log]
+    assert len({result["digest"] for node, result in results.items() if node not in warned}) <= 1
