@@ -69,6 +69,9 @@ struct WatchControl {
   /// Returns true if the node with this index has exited, so that its port may belong to another
   /// process. May be empty.
   std::function<bool(std::size_t node)> has_exited{};
+  /// Returns true if the node with this index is on the smaller side of a network partition, and
+  /// must not be followed. May be empty.
+  std::function<bool(std::size_t node)> is_cut_off{};
   /// The evaluations that an earlier watch of the same run has seen, which are not printed again.
   std::vector<http::HistoryRow> history{};
 };

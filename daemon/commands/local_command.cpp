@@ -80,6 +80,13 @@ struct NodeFacts {
   std::atomic<bool> has_result;            ///< Set when the node exits.
   std::atomic<bool> has_exited;            ///< Set by the parent, for its watcher thread.
   SilenceTimer silence;
+  std::atomic<unsigned> reachable;    ///< The members that the node can reach, including itself.
+  std::atomic<unsigned> unreachable;  ///< The members that it cannot reach over UDP.
+
+  /// Returns true if the node has delivered a result, or is still working on it.
+  [[nodiscard]] bool can_deliver() const {
+    return has_result || (!has_exited && silence.elapsed() < kMaxSuspendedSilence);
+  }
 };
 
 /// The child process that runs one node.
@@ -385,7 +392,14 @@ class LocalCluster {
       facts->http_port = started.http.port;
       facts->gossip_port = started.gossip.port;
     };
-    node.on_end = [facts](const auto& status) { facts->has_result = status.result.has_value(); };
+    node.on_reachability = [facts](unsigned reachable, unsigned unreachable) {
+      facts->reachable = reachable;
+      facts->unreachable = unreachable;
+    };
+    node.is_cut_off = [this, index] { return is_cut_off(index); };
+    node.on_end = [this, index, facts](const auto& status) {
+      facts->has_result = status.result && !is_cut_off(index);
+    };
     node.on_turn = [facts](bool has_joined_run) {
       facts->silence.reset();
       if (has_joined_run) facts->has_joined_run = true;
@@ -498,9 +512,11 @@ class LocalCluster {
          .on_result = [this] { is_result_printed_ = true; },
          .on_members = [this](const auto& members) { record_members(members); },
          .has_exited = [this](std::size_t node) { return nodes_[node].facts->has_exited.load(); },
+         .is_cut_off = [this](std::size_t node) { return is_cut_off(node); },
          .history = watched_.history});
 
     while (!has_termination_signal() && is_any_running()) {
+      if (has_run_ended() && options_.on_finish != OnFinish::kServe) kill_cut_off_nodes();
       wait(kHangCheckInterval);
 
       if (!has_run_started()) {
@@ -548,6 +564,28 @@ class LocalCluster {
   [[nodiscard]] bool has_run_ended() const {
     const auto has_result = [](const NodeProcess& node) { return node.facts->has_result.load(); };
     return is_result_printed_ || std::ranges::any_of(nodes_, has_result);
+  }
+
+  /// Returns true if the node `index` cannot reach half or more of the cluster, and a node on a
+  /// larger side can deliver the result. If every node is alone, the first node delivers it.
+  /// Reads only shared memory, so the watcher thread and the nodes may call it too.
+  [[nodiscard]] bool is_cut_off(std::size_t index) const {
+    const NodeFacts& node = *nodes_[index].facts;
+    if (node.unreachable == 0 || node.unreachable < node.reachable) return false;
+
+    for (std::size_t i = 0; i < nodes_.size(); ++i) {
+      const NodeFacts& other = *nodes_[i].facts;
+      const bool wins_tie = node.reachable == 1 && i < index;
+      if (other.can_deliver() && (other.reachable > node.reachable || wins_tie)) return true;
+    }
+    return false;
+  }
+
+  /// Kills the nodes that would otherwise train on alone after the run has ended.
+  void kill_cut_off_nodes() const {
+    for (std::size_t i = 0; i < nodes_.size(); ++i) {
+      if (is_cut_off(i)) nodes_[i].send(SIGKILL);
+    }
   }
 
   /// Ends the watcher thread if there is one, and keeps its outcome in watched_.

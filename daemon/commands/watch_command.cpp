@@ -39,6 +39,9 @@ using http::to_display;
 constexpr std::chrono::seconds kEventTimeout{5};
 /// How long to keep retrying while no node responds, unless all nodes are known to be gone.
 constexpr std::chrono::seconds kUnreachableTimeout{60};
+/// The delay before a member is reported as unreachable. A cut-off node loses its peers one by one,
+/// so at first it is unclear which side of the partition is the larger.
+constexpr std::chrono::seconds kPartitionSettleTime{3};
 
 /// The evaluations that a terminal shows after a failed upload, so that all fits on one screen.
 constexpr std::size_t kMaxRowsOnScreen = 3;
@@ -62,6 +65,7 @@ bool is_live_member(const http::MemberStatus& member) {
 
 /// Says how a member that is dead or has left went away, such as "died".
 std::string describe_departure(const http::MemberStatus& member) {
+  if (member.change == "unreachable") return "was lost (unreachable over UDP)";
   if (!member.exit_code) return member.state == http::MemberState::kDead ? "died" : "left";
   return fmt::format("failed with exit code {} ({})", *member.exit_code,
                      to_display(member.failure));
@@ -126,14 +130,14 @@ class RunWatcher {
         if (control_.stop.stop_requested()) break;
         if (control_.has_exited && control_.has_exited(i)) continue;
         has_responded_ = false;  // follow() sets it when the first event arrives.
-        failure = follow(HostPort(nodes_[i]));
+        failure = follow(HostPort(nodes_[i]), [&] { return is_cut_off(i); });
         if (has_run_ended()) {
           follow_upload();
           return conclude(nodes_[i]);
         }
 
         if (has_responded_) last_response = Clock::now();
-        if (has_responded_ || !failure.is_node_down) is_any_node_up = true;
+        if (has_responded_ || !failure.is_node_down || is_cut_off(i)) is_any_node_up = true;
       }
 
       // No node has reported a result. Give up, or try again after a pause.
@@ -172,6 +176,11 @@ class RunWatcher {
   /// Returns true once any node has reported the result, which is then in run_end_.
   [[nodiscard]] bool has_run_ended() const { return run_end_.has_value(); }
 
+  /// Returns true if the result must come from another node than nodes_[index].
+  [[nodiscard]] bool is_cut_off(std::size_t index) const {
+    return !has_run_ended() && control_.is_cut_off && control_.is_cut_off(index);
+  }
+
   /// Returns true if `node` passes the health check at `target`, such as /livez.
   [[nodiscard]] bool passes_check(const HostPort& node, const char* target) const {
     const auto response =
@@ -203,17 +212,20 @@ class RunWatcher {
         http::fetch_json(make_request(node, target), {.request_timeout = kEventTimeout}));
   }
 
-  /// Reads a node's events until the run ends or the connection fails. Returns why it stopped.
-  http::FetchError follow(const HostPort& node) {
+  /// Reads a node's events until the run ends, the connection fails, or `should_abandon` returns
+  /// true. Returns why it stopped.
+  http::FetchError follow(const HostPort& node, const std::function<bool()>& should_abandon = {}) {
     http::EventReader events;
     const auto handle = [&](std::string_view type, std::string_view data) {
       on_stream_event(node, type, http::parse_json(data));
     };
     auto request = make_request(node, "/v1/events");
     request.accept = "text/event-stream";
-    const auto response = http::fetch(
-        request, {.request_timeout = kEventTimeout},
-        [&](std::string_view chunk) { return events.read(chunk, handle) && !is_stream_done_; });
+    const auto response =
+        http::fetch(request, {.request_timeout = kEventTimeout}, [&](std::string_view chunk) {
+          if (should_abandon && should_abandon()) return false;
+          return events.read(chunk, handle) && !is_stream_done_;
+        });
 
     if (!response) return response.error();
     if (response->status != 200) {
@@ -362,6 +374,7 @@ class RunWatcher {
     }
 
     has_run_ = status.run.id.has_value();
+    if (std::exchange(has_deferred_member_, false)) catch_up(node);
     announce_resumption(status);
     handle_coordinator(status.cluster.coordinator);
     if (!status.result) {
@@ -424,6 +437,11 @@ class RunWatcher {
 
   /// Records the state of `member`, and announces it if the member has come or gone during the run.
   void handle_member(const http::MemberStatus& member, bool should_announce) {
+    if (control_.is_cut_off && member.change == "unreachable" && member.since &&
+        wall_now() - *member.since < kPartitionSettleTime) {
+      has_deferred_member_ = true;
+      return;
+    }
     const bool is_live = is_live_member(member);
 
     // Remember the member's address, to fail over to it.
@@ -517,6 +535,7 @@ class RunWatcher {
   std::map<std::string, http::MemberStatus> members_;  ///< The known members, by id.
   std::string coordinator_id_;  ///< The id of the last coordinator that was announced.
   bool has_run_ = false;
+  bool has_deferred_member_ = false;  ///< True if a change is waiting for kPartitionSettleTime.
   bool has_announced_resumption_ = false;
   bool has_responded_ = false;                  ///< True once the current node has sent an event.
   std::optional<http::FinishedEvent> run_end_;  ///< The result; its upload may continue.

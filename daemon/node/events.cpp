@@ -45,6 +45,7 @@ class EventHandler {
   void operator()(const NodeOutbox& outbox) {
     for (const AdoptionEvent& adoption : outbox.adoptions) on_adoption(adoption);
     for (const membership::MemberEvent& event : outbox.member_events) on_member_event(event);
+    if (!outbox.member_events.empty()) report_reachability();
     for (const sgd::RunEvent& event : outbox.run_events) {
       std::visit([this](const auto& content) { handle(content); }, event);
     }
@@ -54,6 +55,36 @@ class EventHandler {
 
  private:
   std::string name_of(sgd::PeerId peer) const { return context_.members().name(peer.bits); }
+
+  /// Returns the name of `event` in the HTTP API, such as "joined".
+  std::string_view name_change(const membership::MemberEvent& event) const {
+    if (event.type == membership::MemberEventType::kFailed &&
+        context_.core->reachability().is_unreachable(event.member.short_id())) {
+      return "unreachable";
+    }
+
+    constexpr std::string_view kPrefix = "member_";
+    const std::string_view name = to_string(event.type);
+    return name.starts_with(kPrefix) ? name.substr(kPrefix.size()) : name;
+  }
+
+  /// Reports the size of this node's side of a network partition to `hogwild local`.
+  void report_reachability() const {
+    if (!context_.options.on_reachability) return;
+
+    unsigned reachable = 0;
+    unsigned unreachable = 0;
+    for (const membership::Member& member : context_.members().all()) {
+      const bool has_finished =
+          member.state == membership::MemberState::kLeft && context_.run().final_record();
+      if (context_.core->reachability().is_unreachable(member.short_id())) {
+        ++unreachable;
+      } else if (member.is_self || member.is_live() || has_finished) {
+        ++reachable;
+      }
+    }
+    context_.options.on_reachability(reachable, unreachable);
+  }
 
   /// Records a change of the membership, and ends this node if the change excludes it.
   void on_member_event(membership::MemberEvent event) {
@@ -65,7 +96,7 @@ class EventHandler {
     record_member_event(event, failure.has_value());
 
     const bool has_finished = has_left && !failure && context_.run().final_record();
-    backend_.publish_member(event, has_finished ? "finished" : to_string(event.type));
+    backend_.publish_member(event, has_finished ? "finished" : name_change(event));
     services_.seeds.save_members();
     services_.transport.on_member_changed(event.member);
 
@@ -107,8 +138,8 @@ class EventHandler {
     const bool is_join_or_failure = event.type == Type::kJoined || event.type == Type::kFailed ||
                                     event.type == Type::kReturned || has_failure_report;
     if (is_join_or_failure || event.type == Type::kLeft) {
-      const std::string_view change = name.substr(std::string_view("member_").size());
-      services_.timeline.record_event(change, member, has_failure_report ? event.evidence : "");
+      services_.timeline.record_event(name_change(event), member,
+                                      has_failure_report ? event.evidence : "");
     }
   }
 

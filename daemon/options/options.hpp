@@ -206,6 +206,12 @@ struct NodeOptions {
   std::function<void(bool has_joined_run)> on_turn{};
   /// Polled in each turn of the event loop. If it returns true, the node leaves as after SIGTERM.
   std::function<bool()> should_leave{};
+  /// Called after a change of the membership, with the number of members that the node can reach
+  /// (including itself) and cannot reach over UDP.
+  std::function<void(unsigned reachable, unsigned unreachable)> on_reachability{};
+  /// Polled when the run ends. If it returns true, the other side of a network partition delivers
+  /// the result, so this node writes only to --out and does not upload.
+  std::function<bool()> is_cut_off{};
 };
 
 /// The commands whose output is a series of events, so that --json selects the format of their log.

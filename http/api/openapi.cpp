@@ -114,6 +114,7 @@ constexpr std::pair<std::string_view, std::string_view> kFieldDescriptions[] = {
     {"blocks", "The number of blocks of rows per epoch."},
     {"change",
      "The last change that this node saw: joined, suspect, refuted, failed, returned, left, "
+     "unreachable (it runs, but UDP does not pass), "
      "finished (it left after the run had its result), "
      "name_in_use (this older member has the node's name, so the node exits) or expelled (the "
      "other members have removed the node, so it exits). In a member event it can also be changed "

@@ -23,8 +23,8 @@ BOOST_DESCRIBE_STRUCT(NodeThroughput, (), (name, updates_per_second))
 /// A change of the cluster during a run.
 struct TimelineEvent {
   double t_seconds = 0;  ///< The time since the start of the run.
-  /// "joined", "returned", "failed", "left", "coordinator" (the node became the coordinator) or
-  /// "stopped" (the node ordered the end of training).
+  /// "joined", "returned", "failed", "unreachable", "left", "coordinator" (the node became the
+  /// coordinator) or "stopped" (the node ordered the end of training).
   std::string change;
   std::string name;    ///< The name of the node.
   std::string detail;  ///< The failure that the node reported when it left, or empty.

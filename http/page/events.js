@@ -6,6 +6,7 @@ const kEventKinds = {
   joined: { verb: "joined", colour: "good", isMarked: true },
   returned: { verb: "returned", colour: "good", isMarked: true },
   failed: { verb: "died", colour: "bad", isMarked: true },
+  unreachable: { verb: "became unreachable", colour: "bad", isMarked: true },
   left: { verb: "left", colour: "soft", isMarked: true },
   coordinator: { verb: "became the coordinator" },
   stopped: { verb: "ended the training" },

@@ -45,11 +45,11 @@ function omitReplacedMembers(members) {
   return members.filter((each) => isLive(each) || newestByName.get(each.name) === each);
 }
 
-function describeMember({ state, since, self, roles, updates_per_second: rate }, isFinished) {
+function describeMember({ state, change, since, self, roles, updates_per_second: rate }, isFinished) {
   let activity = rate ? "training" : "alive";
   // The members exit together after a run, so the last response still lists them as alive.
   if (isFinished) activity = "finished";
-  if (state !== "alive") activity = `${state} since ${formatTime(since)}`;
+  if (state !== "alive") activity = `${change === "unreachable" ? change : state} since ${formatTime(since)}`;
   return [activity, self && "this node", ...roles].filter(Boolean).join(", ");
 }
 

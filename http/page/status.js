@@ -93,7 +93,7 @@ function findProblems({ node, cluster, run, training, result }, { members, refus
 
 function describeLiveNodes({ alive, suspect, dead }) {
   const total = alive + suspect + dead;
-  const note = joinFacts([suspect > 0 && `${suspect} not responding`, dead > 0 && `${dead} dead`]);
+  const note = joinFacts([suspect > 0 && `${suspect} not responding`, dead > 0 && `${dead} lost`]);
   return total > alive
     ? { value: `${alive} of ${total}`, note }
     : { value: `${alive}`, note: alive > 1 ? "all alive" : "alive" };

@@ -160,10 +160,16 @@ function describeResultProblems({ outcome, outcome_reason: reason, nodes, lost, 
     problems.push(`Incomplete result (${reason.replaceAll("_", " ")}): the job was not done as stated.`);
   }
   if (lost.length > 0) {
-    const death = lost.length === 1 && events.findLast(({ change, name }) => change === "failed" && name === lost[0]);
+    const death = lost.length === 1 &&
+      events.findLast(({ change, name }) => ["failed", "unreachable"].includes(change) && name === lost[0]);
     const when = death ? `at ${formatDuration(death.t_seconds)}` : "during the run";
     const others = nodes > 1 ? `the other ${nodes} nodes have the same model` : "the remaining node has the model";
     problems.push(`${formatNames(lost)} ${lost.length > 1 ? "were" : "was"} lost ${when}; ${others}.`);
+    if (lost.length >= nodes) {
+      problems.push(
+        "Half or more of the nodes were lost. If they were only cut off, this model may differ from theirs.",
+      );
+    }
   }
   if (advice) problems.push(`Note: ${advice}.`);
   return problems;

@@ -13,6 +13,7 @@ const kNodeGroups = [
   { change: "returned", suffix: " that returned", colour: "node-1" },
   { change: "left", suffix: " that left", colour: "node-3" },
   { change: "failed", suffix: " that died", colour: "node-7" },
+  { change: "unreachable", suffix: " that became unreachable", colour: "node-7" },
   { change: "joined", suffix: " that joined", colour: "node-4" },
 ];
 

@@ -256,9 +256,6 @@ std::string NodeBackend::model_tag() const {
 // ── Server-sent events ──
 
 void NodeBackend::publish_member(const membership::MemberEvent& event, std::string_view name) {
-  constexpr std::string_view kPrefix = "member_";
-  if (name.starts_with(kPrefix)) name.remove_prefix(kPrefix.size());
-
   // Count the event for /metrics.
   const auto type = static_cast<std::size_t>(event.type);
   if (type < member_changes_.size()) ++member_changes_[type].second;

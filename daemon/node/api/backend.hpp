@@ -73,7 +73,7 @@ class NodeBackend final : public http::Backend {
   }
 
   /// Sends a `member` event to the clients of /v1/events, and records the change for /v1/members.
-  /// `name` is the name of the log event, such as "member_joined".
+  /// `name` is the name of the change, such as "joined".
   void publish_member(const membership::MemberEvent& event, std::string_view name);
   /// Sends an `evaluation` event to the clients of /v1/events for each new point of the history.
   void publish_evaluations();

@@ -226,7 +226,8 @@ void RunResults::export_model(std::shared_ptr<const sgd::FeatureIndex> order) {
                      {{"digest", sgd::hex(run.replica()->digest())},
                       {"updates", run.replica()->sums().updates()}});
   context_.exit_code = choose_exit_code(*run.outcome(), context_.exit_code);
-  choose_uploader();
+  is_cut_off_ = context_.options.is_cut_off && context_.options.is_cut_off();
+  if (!is_cut_off_) choose_uploader();
 
   // A node with --mode idle has not opened --out. It does so now only if no member that trains is
   // left to write the model.
@@ -258,7 +259,7 @@ void RunResults::write_model(sgd::ModelState state,
                     .history = run.history(),
                     .outcome = *run.outcome(),
                     .evaluation = run.final_record()->result,
-                    .options = context_.options,
+                    .options = make_writer_options(),
                     .earlier_files = earlier_files_,
                     .pass_vectors = run.joined()->pass_vectors(),
                     .log = context_.log,
@@ -272,6 +273,17 @@ void RunResults::write_model(sgd::ModelState state,
     stage_ = Stage::kExported;
   };
   context_.run_on(context_.background, std::move(job), on_done, on_error);
+}
+
+// Returns the options for a ResultWriter. A cut-off node omits the files that all nodes share.
+NodeOptions RunResults::make_writer_options() const {
+  NodeOptions options = context_.options;
+  if (is_cut_off_) {
+    options.model.clear();
+    options.weights.clear();
+    options.report.clear();
+  }
+  return options;
 }
 
 void RunResults::on_model_written(SavedResult saved) {
@@ -381,7 +393,7 @@ void RunResults::write_report() {
 
   // If this process has only restarted a finished run, it keeps the reports of the process that
   // trained. The writer skips each output whose path is empty.
-  NodeOptions options = context_.options;
+  NodeOptions options = make_writer_options();
   if (keeps_records_) {
     options.out.clear();
     std::error_code error;

@@ -85,6 +85,7 @@ class RunResults {
   void on_model_written(SavedResult saved);
   void fail_export(const std::string& reason);
   void choose_uploader();
+  [[nodiscard]] NodeOptions make_writer_options() const;
   void on_upload_finished(http::UploadOutcome outcome);
   [[nodiscard]] NodeReport build_report() const;
   /// Returns true after open(). An idle node calls that only if it has to write the model.
@@ -108,6 +109,7 @@ class RunResults {
   bool is_result_old_ = false;
   /// True if --out has the logs and reports of that same result, which must not be replaced.
   bool keeps_records_ = false;
+  bool is_cut_off_ = false;  ///< The value of NodeOptions::is_cut_off() when the run ended.
 };
 
 }  // namespace hogwild::daemon

@@ -6,6 +6,7 @@ from signal import SIGCONT, SIGKILL, SIGSTOP
 import pytest
 
 from support import DATA, ENDLESS, SGD, hogwild, synthetic_file, wait_until
+from support.upload_server import SENT_FILES, Target
 
 HOSTS = [1, 2, 3]
 WARNING_SECONDS = 15
@@ -141,6 +142,27 @@ def test_a_run_ends_without_a_node_whose_udp_passes_only_one_way(swarm, lab, opt
     assert swarm.assert_same_result(others, accuracy=None)["result"]["lost"] == ["h1"]
     assert not any("may differ" in node.log for node in others)
     victim.assert_ends(0, "nodes_lost .*its model may differ")
+
+
+@pytest.mark.parametrize(("mode", "victim"), [("sync", 1), ("async", 3)])
+def test_local_delivers_the_result_of_the_larger_side(swarm, lab, mode, victim):
+    lab.run("up 1")
+    model, out = swarm.directory / "my.model", swarm.directory / "out"
+    job = ["--train", synthetic_file(2000), "--mode", mode, *SGD, "--epochs", 10, "--rate", 400]
+    with lab.network(1):
+        target = swarm.enter(Target())
+        local = swarm.spawn("local", 4, *job, "--model", model, "--out", out, "--upload", target.url)
+    assert any("train_loss" in line for line in local.stdout)
+    lab.run(f"exec 1 iptables --wait --append INPUT -p udp --dport {7420 + 2 * (victim - 1)} --jump DROP")
+
+    screen = local.stdout.read()
+    assert local.wait() == 0, screen
+    assert f"node-{victim} was lost (unreachable over UDP); 3 nodes continue" in screen
+    assert screen.count("was lost") == 1
+    assert "died" not in screen
+    assert model.read_bytes() == (out / "node-2/model.bin").read_bytes()
+    assert len(target.requests) == len(SENT_FILES)
+    assert not (out / f"node-{victim}/model.bin").exists(), "local has waited for the lost node"
 
 
 def test_a_node_whose_interface_goes_down_moves_to_its_remaining_route(swarm, lab):
