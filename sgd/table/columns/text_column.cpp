@@ -20,7 +20,8 @@ constexpr double kMinSquaredNormShare = 0.5;
 /// Splits the texts of one column into terms, and hashes them. Thread safety: not thread-safe.
 class TermHasher {
  public:
-  explicit TermHasher(const EncoderSetup& setup) : setup_(setup) {}
+  TermHasher(const EncoderSetup& setup, bool keeps_digits)
+      : setup_(setup), words_(setup.ngrams, keeps_digits) {}
 
   /// Calls visit(bucket, parts...) for each term of `text`. The parts make up its name.
   void for_each(std::string_view text, const auto& visit) {
@@ -38,19 +39,21 @@ class TermHasher {
   const EncoderSetup& setup_;
   /// Separates the hashes of this column from those of the others. It is 0 without a name.
   const std::uint32_t seed_ = murmur3(setup_.name);
-  Tokenizer words_{setup_.ngrams};
+  Tokenizer words_;
   CharacterTokenizer pieces_;
 };
 
 class TextEncoder final : public ColumnEncoder {
  public:
   TextEncoder(const TextColumn& column, const EncoderSetup& setup)
-      : setup_(setup), min_norm_(setup.term_weights.compute_min_norm(column.mean_terms)) {}
+      : setup_(setup),
+        min_norm_(setup.term_weights.compute_min_norm(column.mean_terms)),
+        keeps_digits_(column.keeps_digits) {}
 
   /// Adds the normalized tf-idf values of the hashed terms of each text.
   void encode(ColumnInput& input, FeatureBlock& block, NameProposals& names) const override {
     EntryLists& lists = block.add_hashed_lists();
-    TermHasher hasher(setup_);
+    TermHasher hasher(setup_, keeps_digits_);
     EntrySorter sorter(setup_.hash_bits);
 
     std::vector<FeatureEntry> terms;
@@ -72,7 +75,7 @@ class TextEncoder final : public ColumnEncoder {
   }
 
   void observe(ColumnInput& input, FeatureBlock& /*block*/, ColumnValues& values) const override {
-    TermHasher hasher(setup_);
+    TermHasher hasher(setup_, keeps_digits_);
     const auto add_term = [&](std::uint32_t bucket, auto... /*name*/) {
       values.terms.push_back(bucket);
     };
@@ -87,6 +90,7 @@ class TextEncoder final : public ColumnEncoder {
  private:
   const EncoderSetup setup_;
   const float min_norm_;
+  const bool keeps_digits_;
 };
 
 }  // namespace
@@ -142,6 +146,10 @@ void TextColumn::archive(Archive& archive) {
   archive.field("mean", mean_terms);
   archive.check(mean_terms >= 0.0 && mean_terms <= kMaxTerms);
   if (archive.is_reading() || reads_lists) archive.field("reads_lists", reads_lists);
+
+  // Older models lack this field. Omitting it again on writing preserves the hash of their recipe.
+  if (archive.is_reading()) keeps_digits = false;
+  if (archive.is_reading() || keeps_digits) archive.field("keeps_digits", keeps_digits);
 }
 
 }  // namespace hogwild::sgd

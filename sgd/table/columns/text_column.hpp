@@ -55,6 +55,8 @@ struct TextColumn {
   /// True if a value may be a list, such as tokens or the turns of a chat. Only a column that the
   /// user has declared as text allows that, because lists often give the label away.
   bool reads_lists = false;
+  /// True if a single digit is a word. It is false only in models that predate this field.
+  bool keeps_digits = true;
 
   [[nodiscard]] std::unique_ptr<ColumnEncoder> make_encoder(const EncoderSetup& setup) const;
   void fit(const ColumnSample& sample, std::uint64_t documents) {

@@ -68,6 +68,24 @@ std::string detect_unit(SampledValues values) {
   return {};
 }
 
+/// Returns NumberProfile::sole_value_with_unit for `values`, of which `reading` parses `valid`.
+std::optional<std::uint64_t> find_sole_value_with_unit(SampledValues values,
+                                                       const NumericColumn& reading, double valid) {
+  std::string_view sole_value;
+  double occurrences = 0.0;
+  for (const SampledValue& value : values) {
+    const bool has_unit = strip_unit(value.text, reading.unit) != value.text &&
+                          reading.parse(value.text, value.decimal_separator);
+    if (!has_unit) continue;
+    if (!sole_value.empty() && value.text != sole_value) return std::nullopt;
+    sole_value = value.text;
+    ++occurrences;
+  }
+
+  if (2 * occurrences <= valid) return std::nullopt;
+  return hash_chunk(sole_value);
+}
+
 /// Returns true if the valid number `text` is a boolean, or has only a sign, digits,
 /// a point and an exponent.
 bool is_plain(std::string_view text) {
@@ -115,7 +133,10 @@ NumberProfile profile_numbers(SampledValues values) {
   // Keep the range only for possible row numbers, and the unit only if most values parse with it.
   const auto count = static_cast<double>(values.size());
   if (!numbers.is_ascending || !numbers.are_integers) numbers.range = kEmptyRange;
-  if (2 * numbers.valid > count) numbers.unit = reading.unit;
+  if (2 * numbers.valid > count && !reading.unit.empty()) {
+    numbers.unit = reading.unit;
+    numbers.sole_value_with_unit = find_sole_value_with_unit(values, reading, numbers.valid);
+  }
 
   if (numbers.plain < count) {
     numbers.durations =
@@ -209,6 +230,12 @@ void add_date_profiles(SampledValues values, std::optional<DateOrder> declared_o
   }
 }
 
+/// Returns true if `text` has the separators of a list, such as 3|17|25, and is not a number.
+bool may_be_separated_list(std::string_view text) {
+  return text.find_first_of("|;,") != std::string_view::npos &&
+         !parse_formatted_number(text, '.') && !parse_formatted_number(text, ',');
+}
+
 /// Counts the words (terms) in the distinct `values`, and how many of these words differ. That
 /// tells free text, whose words repeat although its values do not, from ids and categories.
 /// `hashes` has the hash of each value.
@@ -229,12 +256,15 @@ void add_word_profile(SampledValues values, const std::vector<std::uint64_t>& ha
     return;
   }
 
-  // Hash the words of each distinct value.
-  Tokenizer tokenizer(1);
+  // Hash the words of each distinct value. Single digits count only in lists, because they would
+  // make numbers and versions, such as 2.5 and 1.4.2, look like texts.
+  Tokenizer list_tokenizer(1, /*keeps_digits=*/true);
+  Tokenizer word_tokenizer(1, /*keeps_digits=*/false);
   std::unordered_set<std::uint64_t> seen;
   std::vector<std::uint64_t> terms;
   for (std::size_t i = 0; i < values.size(); ++i) {
     if (!seen.insert(hashes[i]).second) continue;
+    Tokenizer& tokenizer = may_be_separated_list(values[i].text) ? list_tokenizer : word_tokenizer;
     tokenizer.for_each_ngram(values[i].text,
                              [&](std::string_view term) { terms.push_back(hash_chunk(term)); });
   }
@@ -246,12 +276,17 @@ void add_word_profile(SampledValues values, const std::vector<std::uint64_t>& ha
 void merge_numbers(const NumberProfile& other, NumberProfile& numbers) {
   // If the parts have different units, such as "kg" and "lb", the part with more valid numbers sets
   // the unit. Of the other part, only the plain numbers, which have no unit, remain valid.
-  if (numbers.unit.empty() || other.unit.empty() || numbers.unit == other.unit) {
+  if (other.unit.empty()) {
     numbers.valid += other.valid;
-    if (numbers.unit.empty()) numbers.unit = other.unit;
-  } else if (other.valid > numbers.valid) {
-    numbers.valid = other.valid + numbers.plain;
+  } else if (numbers.unit == other.unit) {
+    numbers.valid += other.valid;
+    if (numbers.sole_value_with_unit != other.sole_value_with_unit) {
+      numbers.sole_value_with_unit.reset();
+    }
+  } else if (numbers.unit.empty() || other.valid > numbers.valid) {
+    numbers.valid = other.valid + (numbers.unit.empty() ? numbers.valid : numbers.plain);
     numbers.unit = other.unit;
+    numbers.sole_value_with_unit = other.sole_value_with_unit;
   } else {
     numbers.valid += other.plain;
   }
@@ -305,7 +340,8 @@ void code_numbers(Codec& codec, NumberProfile& numbers) {
   code_amounts(codec, numbers.valid, numbers.plain, numbers.durations);
   codec.array(numbers.unit, Codec::kAnySize);
   codec.flags(numbers.are_integers, numbers.has_leading_zero, numbers.is_ascending,
-              numbers.code_length);
+              numbers.code_length, numbers.sole_value_with_unit);
+  if (numbers.sole_value_with_unit) codec.fixed(*numbers.sole_value_with_unit);
   if (numbers.code_length) codec.counter(*numbers.code_length);
   codec.counter(numbers.adjacent_pairs, numbers.pairs_rising_by_one);
   code_range(codec, numbers.range);

@@ -44,6 +44,9 @@ struct NumberProfile {
   std::uint64_t adjacent_pairs = 0;
   std::uint64_t pairs_rising_by_one = 0;
   NumberRange range = kEmptyRange;  ///< Only kept while `is_ascending` and `are_integers`.
+  /// The hash of the only distinct value that has `unit`, if most valid values are that value. Such
+  /// a value is probably a name, such as 4G, and not a quantity.
+  std::optional<std::uint64_t> sole_value_with_unit{};
   Example first_invalid{};
 };
 

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <map>
 #include <ranges>
 #include <vector>
 
@@ -152,7 +153,7 @@ class ColumnFitter {
     if (has_durations()) return fit_numbers();
     if (profile_.values == 0) return make_result(IgnoredColumn{.is_empty = true});
     if (has_codes()) return mark_repeats_as_relevant(infer_codes());
-    if (is_mostly_valid(numbers_.valid)) return infer_numbers();
+    if (is_mostly_valid(count_numbers())) return infer_numbers();
     if (is_mostly_valid(dates_.valid)) return mark_repeats_as_relevant(fit_dates({}));
     return infer_strings();
   }
@@ -202,7 +203,8 @@ class ColumnFitter {
       return make_lenient(make_result(NumericColumn{.is_duration = true}));
     }
     if (has_type(WriterType::kNumber)) {
-      return make_lenient(make_result(NumericColumn(), describe_numeric_id()));
+      return make_lenient(
+          make_result(NumericColumn(), describe_numeric_id(), NoteTopic::kIdAsNumber));
     }
     // Numbers in a file may be ids. If there are any, the caller decides by looking at them.
     if (has_type(WriterType::kNumberOrId) && profile_.values == 0) {
@@ -213,7 +215,10 @@ class ColumnFitter {
     // Strings that look like numbers, such as zip codes, must stay categories.
     const bool are_numeric_strings =
         has_type(WriterType::kString) && 2 * numbers_.plain >= profile_.filled_rows;
-    if (are_numeric_strings) return make_result(CategoricalColumn(), describe_numeric_strings());
+    if (are_numeric_strings) {
+      return make_result(CategoricalColumn(), describe_numeric_strings(),
+                         NoteTopic::kNumericStrings);
+    }
     return std::nullopt;
   }
 
@@ -272,6 +277,11 @@ class ColumnFitter {
     return kMinRowsPerNewValue * singles <= value_count_ - std::ranges::max(counts);
   }
 
+  /// Returns the rows that have a number. A unit counts only if different numbers have it.
+  [[nodiscard]] double count_numbers() const {
+    return numbers_.sole_value_with_unit ? numbers_.plain : numbers_.valid;
+  }
+
   /// Returns true if `valid` rows are 99 % of the rows with a value. If the values are too rare to
   /// be categories, 90 % suffice.
   [[nodiscard]] bool is_mostly_valid(double valid) const {
@@ -294,7 +304,16 @@ class ColumnFitter {
   /// Returns true if the words of the values promise better features than the whole values do.
   [[nodiscard]] bool is_text() const {
     if (has_few_repeated_values()) return false;
+    if (is_free_text()) return true;
 
+    // Rare values are texts if they average 1.5 terms, and a quarter of the terms are common.
+    const auto terms = static_cast<double>(profile_.words.terms);
+    const auto distinct = static_cast<double>(profile_.distinct.count_in_parts);
+    return are_values_rare() && 2 * terms >= 3 * distinct && 4 * estimate_rare_terms() <= 3 * terms;
+  }
+
+  /// Returns true if the values look like texts regardless of how often their words repeat.
+  [[nodiscard]] bool is_free_text() const {
     // Long values are texts. Scripts without spaces show their length by a term per character.
     constexpr double kMaxCategoryTerms = 8;
     const auto terms = static_cast<double>(profile_.words.terms);
@@ -302,10 +321,7 @@ class ColumnFitter {
     if (profile_.has_long_values() || terms > kMaxCategoryTerms * distinct) return true;
 
     // If no value repeats, only the words can say something about new rows.
-    if (are_all_distinct() && profile_.words.spaces > 0) return true;
-
-    // Rare values are texts if they average 1.5 terms, and a quarter of the terms are common.
-    return are_values_rare() && 2 * terms >= 3 * distinct && 4 * estimate_rare_terms() <= 3 * terms;
+    return are_all_distinct() && profile_.words.spaces > 0;
   }
 
   /// Estimates how many of WordProfile::terms are in fewer than three distinct values.
@@ -330,33 +346,39 @@ class ColumnFitter {
   /// Decides on a column of codes such as 02134.
   [[nodiscard]] FittedColumn infer_codes() const {
     if (are_all_distinct()) return ignore_as_ids("categorical");
-    return make_result(CategoricalColumn(), "has codes with leading zeros; use " +
-                                                format_option("numeric") +
-                                                " to read them as numbers");
+    return make_result(CategoricalColumn(),
+                       "has codes with leading zeros; use " + format_option("numeric") +
+                           " to read them as numbers",
+                       NoteTopic::kLeadingZeros);
   }
 
   /// Decides whether values that are neither numbers nor dates are texts, ids or categories.
   [[nodiscard]] FittedColumn infer_strings() const {
     const std::string note = describe_near_miss();
+    const NoteTopic topic =
+        dates_.valid > count_numbers() ? NoteTopic::kOther : NoteTopic::kMostlyNumbers;
     if (is_text()) {
-      FittedColumn text = make_result(TextColumn(), note);
-      text.needs_hashes = profile_.distinct.is_complete();
+      FittedColumn text = make_result(TextColumn(), note, topic);
+      text.needs_hashes = profile_.distinct.is_complete() || !is_free_text();
       return text;
     }
 
     if (are_all_distinct()) {
       return mark_repeats_as_relevant(note.empty()
                                           ? ignore_as_ids("categorical")
-                                          : make_result(ignore_until_values_repeat(), note));
+                                          : make_result(ignore_until_values_repeat(), note, topic));
     }
     return mark_repeats_as_relevant(
-        make_result(CategoricalColumn(), note.empty() ? describe_rare_values() : note));
+        note.empty()
+            ? make_result(CategoricalColumn(), describe_rare_values(), NoteTopic::kRareValues)
+            : make_result(CategoricalColumn(), note, topic));
   }
 
   // ── Numbers and dates ──
 
   /// Returns a numeric column with the format of the values: durations, or numbers with any unit.
-  [[nodiscard]] FittedColumn fit_numbers(const std::string& note = {}) const {
+  [[nodiscard]] FittedColumn fit_numbers(const std::string& note = {},
+                                         NoteTopic topic = NoteTopic::kOther) const {
     if (has_durations() || has_values(WriterType::kDuration)) {
       return make_result(NumericColumn{.is_duration = true});
     }
@@ -364,7 +386,8 @@ class ColumnFitter {
     // A shard that starts with a typo such as "12o" reports a unit,
     // so require it of over 1 % of rows.
     const bool has_unit = 100 * (numbers_.valid - numbers_.plain) > profile_.filled_rows;
-    FittedColumn fitted = make_result(NumericColumn{.unit = has_unit ? numbers_.unit : ""}, note);
+    FittedColumn fitted =
+        make_result(NumericColumn{.unit = has_unit ? numbers_.unit : ""}, note, topic);
 
     // The other shards may still make the column categorical: by a few words among numbers that
     // repeat, or by ids that repeat only across shards. Both decisions need the hashes.
@@ -382,7 +405,8 @@ class ColumnFitter {
         return mark_repeats_as_relevant(
             make_result(CategoricalColumn(),
                         "is named like an id, so its numbers are read as categories; use " +
-                            format_option("numeric") + " to read them as numbers"));
+                            format_option("numeric") + " to read them as numbers",
+                        NoteTopic::kIdAsCategory));
       }
       if (are_all_distinct()) return mark_repeats_as_relevant(ignore_as_ids("numeric"));
     }
@@ -398,7 +422,8 @@ class ColumnFitter {
     }
     return fit_numbers(
         "has a larger number in each row; if it numbers the rows, leave it out with " +
-        format_option("ignored"));
+            format_option("ignored"),
+        NoteTopic::kAscending);
   }
 
   /// Returns true if the integers ascend in each part of the table, and their range is wide enough
@@ -490,13 +515,14 @@ class ColumnFitter {
   [[nodiscard]] FittedColumn ignore_as_ids(std::string_view kind) const {
     return make_result(ignore_until_values_repeat(),
                        "has a different value in each row, so it is ignored; use " +
-                           format_option(kind) + " to keep it");
+                           format_option(kind) + " to keep it",
+                       kind == "numeric" ? NoteTopic::kUniqueNumbers : NoteTopic::kUniqueNames);
   }
 
   /// Returns a note if most values, but too few, are numbers or dates.
   [[nodiscard]] std::string describe_near_miss() const {
-    const bool are_dates = dates_.valid > numbers_.valid;
-    const double valid = are_dates ? dates_.valid : numbers_.valid;
+    const bool are_dates = dates_.valid > count_numbers();
+    const double valid = are_dates ? dates_.valid : count_numbers();
     if (2 * valid <= profile_.filled_rows) return {};
 
     const Example& first = are_dates ? dates_.first_invalid : numbers_.first_invalid;
@@ -525,10 +551,11 @@ class ColumnFitter {
   }
 
   /// Returns the result for `reading`. A `note` continues a sentence that starts with the column.
-  [[nodiscard]] FittedColumn make_result(ColumnReading reading,
-                                         const std::string& note = {}) const {
+  [[nodiscard]] FittedColumn make_result(ColumnReading reading, const std::string& note = {},
+                                         NoteTopic topic = NoteTopic::kOther) const {
     return {{name_, std::move(reading)},
-            note.empty() ? note : fmt::format(R"(column "{}" {})", name_, note)};
+            note.empty() ? note : fmt::format(R"(column "{}" {})", name_, note),
+            topic};
   }
 
   /// Notes that the decision depends on how often values repeat; see FittedColumn::needs_hashes.
@@ -576,6 +603,27 @@ std::expected<FittedColumn, std::string> fit_column(std::string name, const Colu
     return std::unexpected(std::move(*disagreement));
   }
   return fitter.infer();
+}
+
+std::vector<std::string> list_column_notes(std::span<const FittedColumn> columns) {
+  constexpr std::size_t kMinCombinedNotes = 3;
+  std::map<NoteTopic, std::vector<std::string>> names_by_topic;
+  for (const FittedColumn& fitted : columns) {
+    if (!fitted.note.empty()) names_by_topic[fitted.topic].push_back(fitted.column.name);
+  }
+
+  std::vector<std::string> notes;
+  for (const FittedColumn& fitted : columns) {
+    if (fitted.note.empty()) continue;
+    const std::span<const std::string> names = names_by_topic.at(fitted.topic);
+    if (fitted.topic == NoteTopic::kOther || names.size() < kMinCombinedNotes) {
+      notes.push_back(fitted.note);
+    } else if (fitted.column.name == names.front()) {
+      notes.push_back(fmt::format("{}; likewise for {} more columns: {}", fitted.note,
+                                  names.size() - 1, format_name_list(names.subspan(1))));
+    }
+  }
+  return notes;
 }
 
 }  // namespace hogwild::sgd

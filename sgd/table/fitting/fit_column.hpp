@@ -1,17 +1,34 @@
 #pragma once
 
 #include <expected>
+#include <span>
 #include <string>
+#include <vector>
 
 #include "sgd/table/fitting/column_profile.hpp"
 #include "sgd/table/recipe/recipe.hpp"
 
 namespace hogwild::sgd {
 
+/// The subject of a note. Notes on one topic give the same advice, except for kOther.
+enum class NoteTopic {
+  kOther,
+  kRareValues,
+  kUniqueNames,
+  kUniqueNumbers,
+  kLeadingZeros,
+  kIdAsCategory,
+  kIdAsNumber,
+  kNumericStrings,
+  kMostlyNumbers,
+  kAscending
+};
+
 /// The result of fit_column().
 struct FittedColumn {
   Column column{};     ///< Has its name, its kind and the format of its values, but no statistics.
   std::string note{};  ///< Explains a guess that the user may want to override, or is empty.
+  NoteTopic topic = NoteTopic::kOther;
   /// True if the decision has depended on how often values repeat, or might in more rows. Other
   /// shards then need the hashes in the profile.
   bool needs_hashes = false;
@@ -35,5 +52,9 @@ struct FittedColumn {
 /// Returns a message for the user if files have values of types that contradict each other.
 [[nodiscard]] std::expected<FittedColumn, std::string> fit_column(
     std::string name, const ColumnProfile& profile, const DeclaredColumn* declared = nullptr);
+
+/// Returns the notes of `columns`. If three or more notes share a topic, only the first is kept,
+/// and is followed by the names of the other columns.
+[[nodiscard]] std::vector<std::string> list_column_notes(std::span<const FittedColumn> columns);
 
 }  // namespace hogwild::sgd

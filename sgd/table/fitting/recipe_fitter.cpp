@@ -469,9 +469,7 @@ std::vector<std::string> RecipeFitter::summary() const {
 
 std::vector<std::string> RecipeFitter::warnings() const {
   std::vector<std::string> notes = profile_.notes;
-  for (const FittedColumn& decision : decisions_) {
-    if (!decision.note.empty()) notes.push_back(decision.note);
-  }
+  std::ranges::move(list_column_notes(decisions_), std::back_inserter(notes));
 
   // Features that were fitted only on the first rows are poor if the rows are sorted. That happens
   // if compressed files are too long to spread the sample over them. The search for crosses also

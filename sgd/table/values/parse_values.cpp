@@ -145,6 +145,22 @@ std::optional<double> parse_grouped_number(std::string_view text, char decimal_s
   return parse_finite(plain);
 }
 
+/// Returns true if the `suffix` of a number is a further dimension, as in 300x250 or 4 × 6.
+bool is_further_dimension(std::string_view suffix) {
+  const std::size_t digit = suffix.find_first_of("0123456789");
+  if (digit == std::string_view::npos) return false;
+  const std::string_view sign = trim(suffix.substr(0, digit));
+  return sign == "x" || sign == "X" || sign == "×";
+}
+
+/// Returns true if `text`, which is a number and a `suffix`, is a hexadecimal id such as 7801e8d9.
+/// Quantities such as 25C, 1500cc and 16777216B also have only hexadecimal digits, but are no ids.
+bool is_hexadecimal_id(std::string_view text, std::string_view suffix) {
+  constexpr std::size_t kHashDigits = 8;  // 32 bits
+  if (text.find_first_not_of("0123456789abcdefABCDEF") != std::string_view::npos) return false;
+  return std::ranges::any_of(suffix, is_digit) || (text.size() >= kHashDigits && suffix != "B");
+}
+
 }  // namespace
 
 bool is_missing(std::string_view field) {
@@ -224,6 +240,7 @@ std::string_view find_unit(std::string_view text) {
         first >= 0x80 || std::isalpha(first) != 0 || first == '"' || first == '/';
     if (!may_start_unit) continue;
     if (!parse_formatted_number(number, '.') && !parse_formatted_number(number, ',')) continue;
+    if (is_further_dimension(unit) || is_hexadecimal_id(text, unit)) return {};
 
     // Drop a plural "s", but keep short units such as "ms".
     if (unit.size() > 2 && unit.ends_with('s')) unit.remove_suffix(1);

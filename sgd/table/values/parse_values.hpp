@@ -25,6 +25,7 @@ namespace hogwild::sgd {
 
 /// Returns the unit that follows the number in `text`, without a plural "s": "m²" for "194 m²", and
 /// "month" for "12 months". Returns an empty view unless `text` is a number followed by a unit.
+/// Hexadecimal ids such as 7801e8d9 and sizes such as 300x250 have no unit.
 [[nodiscard]] std::string_view find_unit(std::string_view text);
 /// Returns `text` without the trailing `unit` or its plural, or unchanged if it has neither.
 [[nodiscard]] std::string_view strip_unit(std::string_view text, std::string_view unit);

@@ -5,6 +5,8 @@
 #include <array>
 #include <utility>
 
+#include "sgd/base/decimal.hpp"
+
 namespace hogwild::sgd {
 namespace {
 
@@ -95,6 +97,11 @@ std::uint64_t match_range(std::uint64_t bytes, unsigned first, unsigned last) {
   return at_least_first & ~above_last & ~bytes & (0x80 * kEachByte);
 }
 
+/// Packs the result of match_range() into eight bits, one for each byte.
+std::uint64_t gather_top_bits(std::uint64_t matches) {
+  return matches * 0x0002040810204081U >> 56U;
+}
+
 /// Converts `bytes` to lower case. Returns the top bit of each ASCII letter, digit or underscore.
 [[gnu::always_inline]] inline std::uint64_t lower_and_match_letters(std::uint64_t& bytes) {
   // match_range() gives 0x80 for each capital. Shifted to 0x20, that bit makes it lower case.
@@ -157,16 +164,19 @@ constexpr unsigned kAsciiBlockBytes = 64;
 /// Documents have irregular runs of blanks and punctuation, on which a loop over the bytes often
 /// mispredicts. This function finds all words of a block in a bit mask instead.
 [[gnu::always_inline]] inline void take_ascii_blocks(std::string_view& text, char*& out,
-                                                     std::vector<const char*>& starts) {
+                                                     std::vector<const char*>& starts,
+                                                     bool keeps_digits) {
   while (text.size() >= kAsciiBlockBytes) {
-    // Bit i of `letters` is set if byte i is part of a word. The product gathers eight top bits.
+    // Bit i of `letters` is set if byte i is part of a word, and `digits` marks the digits.
     std::array<char, 2UZ * kAsciiBlockBytes> lower;
     std::uint64_t letters = 0;
+    std::uint64_t digits = 0;
     for (unsigned at = 0; at < kAsciiBlockBytes; at += 8) {
       std::uint64_t bytes = 0;
       std::memcpy(&bytes, text.data() + at, 8);
       if ((bytes & (0x80 * kEachByte)) != 0) return;
-      letters |= (lower_and_match_letters(bytes) * 0x0002040810204081U >> 56U) << at;
+      letters |= gather_top_bits(lower_and_match_letters(bytes)) << at;
+      digits |= gather_top_bits(match_range(bytes, '0', '9')) << at;
       std::memcpy(&lower[at], &bytes, 8);
     }
 
@@ -174,7 +184,7 @@ constexpr unsigned kAsciiBlockBytes = 64;
     const auto unfinished = static_cast<unsigned>(std::countl_one(letters));
     if (unfinished == kAsciiBlockBytes) return;
     letters &= ~std::uint64_t{0} >> unfinished;
-    letters &= letters << 1U | letters >> 1U;
+    letters &= letters << 1U | letters >> 1U | (keeps_digits ? digits : 0);
     text.remove_prefix(kAsciiBlockBytes - unfinished);
 
     // Each word has one bit in `firsts`, and one in `ends` for the byte that follows it.
@@ -205,14 +215,15 @@ void Tokenizer::split(std::string_view text) {
   std::size_t next_attempt = text.size();  // Blocks are tried once only this much text is left.
   while (!text.empty()) {
     if (text.size() <= next_attempt) {
-      take_ascii_blocks(text, out, starts_);
+      take_ascii_blocks(text, out, starts_, keeps_digits_);
       next_attempt = text.size() - std::min<std::size_t>(text.size(), kAsciiBlockBytes);
     }
 
-    // Copy the next word, but discard it if it has fewer than two characters.
+    // Copy the next word, but discard it if it is too short.
     char* const word_start = out;
     const std::size_t length = take_lower_case_word(text, out);
-    if (length < 2) {
+    const bool is_kept_digit = length == 1 && keeps_digits_ && is_digit(*word_start);
+    if (length < 2 && !is_kept_digit) {
       out = word_start;
     } else {
       *out++ = ' ';

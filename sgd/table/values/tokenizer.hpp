@@ -67,8 +67,10 @@ namespace hogwild::sgd {
 /// Thread safety: not thread-safe.
 class Tokenizer {
  public:
-  /// Creates a tokenizer whose terms have 1 to `ngrams` words, joined by spaces.
-  explicit Tokenizer(unsigned ngrams) : ngrams_(ngrams) {}
+  /// Creates a tokenizer whose terms have 1 to `ngrams` words, joined by spaces. If `keeps_digits`,
+  /// a single digit from 0 to 9 is a word too, as in the list of ids "3|17|25".
+  explicit Tokenizer(unsigned ngrams, bool keeps_digits = true)
+      : ngrams_(ngrams), keeps_digits_(keeps_digits) {}
 
   /// Calls visit(term) for each n-gram of `text`. In scripts without spaces, it also visits each
   /// single character, because many Chinese words have only one.
@@ -97,6 +99,7 @@ class Tokenizer {
   void split_into_pairs(std::string_view& text, char*& out);
 
   unsigned ngrams_;
+  bool keeps_digits_;
   std::string words_;                ///< Each word ends in a space, so an n-gram is a substring.
   std::vector<const char*> starts_;  ///< The start of each word in words_, and then the end.
   std::vector<std::string_view> paired_characters_;  ///< Views of the text.

@@ -340,7 +340,7 @@ ColumnProfile make_column_profile() {
                        .filled_rows = 6,
                        .values = 7,
                        .missing = {{"NA"}},
-                       .numbers = {8, 9, 10, "kg", true, false, 11, true, 12, 13, {14, 15}},
+                       .numbers = {8, 9, 10, "kg", true, false, 11, true, 12, 13, {14, 15}, 31},
                        .do_orders_differ = true,
                        .rows_hinting_day_first = 16,
                        .words = {.spaces = 17, .terms = 18}};

@@ -108,6 +108,7 @@ JOBS = {
     "prices": ("csv", ["size", "city"], "amount", "--cross size:city"),
     "bins": ("csv", ["size", "price", "rooms"], "sold", "--splines --cross size@3:rooms@values"),
     "ngrams": ("txt", [], "sold", "--from text --ngrams 2 --char-ngrams --hash 6"),
+    "digits": ("csv", ["size", "rooms"], "sold", "--columns rooms=text"),
 }
 EXPORTED = ["curves", "text"]  # Their training state would take 90 KB each. `bins` and `ngrams` cover such updates.
 UPDATED = ["prices", "words"]  # The result of their update is kept too, as NAME-updated.model.

@@ -538,7 +538,8 @@ BOOST_AUTO_TEST_CASE(any_bytes_give_lower_case_words_that_do_not_depend_on_their
     }
     const Strings words = split(text);
     for (const std::string& word : words) {
-      if (word.size() < 2 || word.contains(' ') || word != to_lower(word)) return "a bad word";
+      const bool is_long_enough = word.size() >= 2 || (word >= "0" && word <= "9");
+      if (!is_long_enough || word.contains(' ') || word != to_lower(word)) return "a bad word";
     }
     Strings twice = words;
     twice.insert(twice.end(), words.begin(), words.end());

@@ -11,9 +11,11 @@ BOOST_AUTO_TEST_SUITE(tokenizer)
 namespace {
 
 /// Returns the terms of `text`, each followed by '|'.
-std::string list_terms(std::string_view text, unsigned ngrams = 1) {
+std::string list_terms(std::string_view text, unsigned ngrams = 1, bool keeps_digits = true) {
   std::string terms;
-  Tokenizer(ngrams).for_each(text, [&terms](std::string_view term) { (terms += term) += '|'; });
+  Tokenizer(ngrams, keeps_digits).for_each(text, [&terms](std::string_view term) {
+    (terms += term) += '|';
+  });
   return terms;
 }
 
@@ -46,6 +48,15 @@ BOOST_AUTO_TEST_CASE(words_are_runs_of_two_or_more_letters_digits_or_underscores
   BOOST_TEST(list_terms("A cat_2 isn't 42, I say!") == "cat_2|isn|42|say|");
   BOOST_TEST(list_terms("@AZ[`az{/09:") == "az|az|09|");
   BOOST_TEST(list_terms("EIGHTLET SixteenLettersXY") == "eightlet|sixteenlettersxy|");
+}
+
+BOOST_AUTO_TEST_CASE(a_single_digit_is_a_word_except_in_older_models) {
+  for (std::size_t blanks = 0; blanks < 140; ++blanks) {
+    const std::string padding(blanks, ' ');
+    const std::string text = padding + "3|17|x|0|_|9" + padding;
+    BOOST_TEST(list_terms(text) == "3|17|0|9|");
+    BOOST_TEST(list_terms(text, 1, /*keeps_digits=*/false) == "17|");
+  }
 }
 
 BOOST_AUTO_TEST_CASE(words_of_any_script_are_lower_cased) {
