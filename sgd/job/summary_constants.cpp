@@ -131,12 +131,17 @@ std::expected<LabelEncoding, std::string> choose_encoding(const DataSummary& all
                     all.rows(), format_label(*trained.begin(), list_class_names(recipe))));
   }
 
+  LabelEncoding encoding{{classes.begin(), classes.end()}, labels.is_multilabel};
   if (!labels.is_multilabel && settings.labels.empty()) {
+    // A model that already has such classes can still be updated.
+    if (auto valid = reject_rates(encoding.labels); !valid && settings.init.empty()) {
+      return std::unexpected(valid.error());
+    }
     if (auto valid = validate_class_count(classes.size(), all.rows()); !valid) {
       return std::unexpected(valid.error());
     }
   }
-  return LabelEncoding{{classes.begin(), classes.end()}, labels.is_multilabel};
+  return encoding;
 }
 
 /// Returns the index of the likely class of interest: the first if it is clearly rarer,

@@ -98,6 +98,21 @@ bool is_measurement(double label) {
   return std::abs(label) > kMaxFractionalClass && label != std::nearbyint(label);
 }
 
+bool may_be_rate(float label) { return label > 0.0F && label < 1.0F; }
+
+/// Returns the error message for labels that are rates, such as `example`, instead of classes.
+std::string describe_rate_labels(float example) {
+  return fmt::format(
+      "the labels look like rates, such as {}, and each would become a class; write each row "
+      "twice, "
+      "with the label 1 and the successes (or the rate) as its weight, and with the label 0 and "
+      "the "
+      "failures (or 1 - rate); pass the weights with --columns NAME=weight or in a file of "
+      "weights; "
+      "or use --loss squared to predict numbers",
+      format_label(example));
+}
+
 // The thresholds in the following functions are heuristics. In each function, `counts` maps a label
 // to its number of rows.
 
@@ -307,6 +322,12 @@ std::expected<void, std::string> validate_class_count(std::uint64_t labels, std:
                   labels, rows));
 }
 
+std::expected<void, std::string> reject_rates(std::span<const float> classes) {
+  const auto rates = static_cast<std::uint64_t>(std::ranges::count_if(classes, may_be_rate));
+  if (rates <= kManyClasses) return {};
+  return std::unexpected(describe_rate_labels(*std::ranges::find_if(classes, may_be_rate)));
+}
+
 double choose_label_offset(double min, double max) {
   // A float has 24 significant bits. Up to 2^8 ranges away from 0, it resolves 2^-16 of the range.
   constexpr double kMaxOffsetInRanges = 256;
@@ -414,6 +435,7 @@ Result<RowLabels> encode_labels(const RowBatch& batch, const LabelEncoding& enco
 }
 
 std::string describe_unfit_class(float label) {
+  if (may_be_rate(label)) return describe_rate_labels(label);
   if (std::abs(label) > kMaxClassLabel) {
     return fmt::format("label {}; expected classes from -16777215 to 16777215{}",
                        format_label(label), kRegressionHint);

@@ -235,6 +235,10 @@ inline constexpr std::uint64_t kManyClasses = 20;
 [[nodiscard]] std::expected<void, std::string> validate_class_count(std::uint64_t labels,
                                                                     std::uint64_t rows);
 
+/// Fails if more than kManyClasses of the distinct `classes` lie strictly between 0 and 1. Such
+/// labels are rates or probabilities, and the message explains how to learn them with weights.
+[[nodiscard]] std::expected<void, std::string> reject_rates(std::span<const float> classes);
+
 /// Returns true if numeric labels are more likely numbers to predict than classes. `counts` has the
 /// number of rows with each label. See docs/reference/learning.md, "Defaults".
 [[nodiscard]] bool look_like_targets(const std::map<double, std::uint64_t>& counts);

@@ -37,6 +37,18 @@ bool is_plain_number(std::string_view text, char decimal_separator) {
   return number && std::abs(*number) < kMaxLabel;
 }
 
+/// Returns the values of the labels in `names` that are numbers in any format, such as 0.05 or 5%.
+std::vector<float> list_label_values(std::span<const std::string> names, char decimal_separator) {
+  std::vector<float> values;
+  for (const std::string& name : names) {
+    const auto number = parse_formatted_number(name, decimal_separator);
+    if (number && std::abs(*number) <= double{kMaxClassLabel}) {
+      values.push_back(static_cast<float>(*number));
+    }
+  }
+  return values;
+}
+
 }  // namespace
 
 /// Returns true if the labels look like regression targets. This only decides whether labels such
@@ -165,6 +177,12 @@ Result<bool> RecipeFitter::update_labels(bool is_complete) {
 /// column or a wrong loss. `is_complete` says that they come from all rows.
 Result<void> RecipeFitter::validate_class_count(std::span<const std::string> names,
                                                 bool are_numbers, bool is_complete) const {
+  if (options_.needs_labels && options_.label_kind == LabelKind::kClasses &&
+      options_.classes.empty()) {
+    const auto valid = reject_rates(list_label_values(names, recipe_.decimal_separator));
+    if (!valid) return file_error(name_, valid.error());
+  }
+
   const bool is_table = recipe_.format == InputFormat::kTable;
   if (names.size() > kMaxOutputs) {
     // No model has so many classes. Only a conversion without training can pass numbers through.
