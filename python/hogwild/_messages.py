@@ -35,6 +35,7 @@ _PARAMETERS = {
     "splines": "splines",
     "test": "a test set",
     "threads": "n_jobs",
+    "top": "predict_proba",
 }
 _LOSSES = {
     "hinge": 'loss="hinge"',

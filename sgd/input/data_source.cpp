@@ -93,15 +93,15 @@ bool has_table_ending(const std::string& file) {
   return has_csv_ending(file) || has_json_ending(file);
 }
 
-/// Returns true if `file` is a regular file whose text, decompressed if necessary, starts like a
-/// JSON object. A pipe is not examined, because that would consume its bytes.
-bool has_json_content(const std::string& file) {
+/// Returns the start of the text in `file`, decompressed if necessary. Returns "" for a pipe,
+/// because reading would consume its bytes.
+std::string read_leading_text(const std::string& file) {
   constexpr std::size_t kPrefixBytes = 4096;
   const std::string prefix = read_file_prefix(file, kPrefixBytes);
   const std::optional<TextBuffer> text =
       looks_compressed(prefix) ? LineReader({.file = file, .is_whole = true}, kPrefixBytes).next()
                                : TextBuffer::copy_of(prefix);
-  return text && starts_like_json_object(text->view());
+  return text ? std::string(text->view()) : std::string();
 }
 
 /// Returns true if `files` hold a table. A stray file beside the shards must not decide that,
@@ -115,7 +115,7 @@ bool are_table_files(const std::vector<std::string>& files) {
   if (has_table_names || is_named_as_table(files.front())) return true;
 
   const std::string& largest = *std::ranges::max_element(files, {}, regular_file_size);
-  return is_named_as_table(largest) || has_json_content(largest);
+  return is_named_as_table(largest) || starts_like_json_object(read_leading_text(largest));
 }
 
 /// Detects the kind of the files at `path` from their names and first bytes. `format` is the format
@@ -225,14 +225,22 @@ std::string explain_error(const DataError& error, const DataSource& source) {
     return fmt::format("{0}: no labels; name their file after a comma: {0},y.npy", source.path);
   }
 
+  // Any line is a valid text, so a file in another format fails only for its lack of labels.
+  if (source.format == InputFormat::kText && error.cause == DataError::Cause::kMissingLabel) {
+    const auto foreign =
+        describe_foreign_format(read_leading_text(list_files(source.path).front()));
+    if (foreign) return error.message() + "; " + *foreign;
+  }
+
   if (source.kind != Kind::kSvmlight) return error.message();
   if (error.cause == DataError::Cause::kMissingLabel) return error.message() + kWeightHint;
 
-  // A syntax error at the very first byte suggests that the file is in another format.
-  const bool fails_at_start =
-      error.line == 1 && error.column == 1 && error.cause == DataError::Cause::kSvmlightSyntax;
+  // A syntax error in the first line suggests that the file is in another format.
+  const bool fails_at_start = error.line == 1 && error.cause == DataError::Cause::kSvmlightSyntax;
   if (!fails_at_start) return error.message();
-  return error.message() + "; for a table add --from csv, for lines of text --from text";
+  return error.message() +
+         "; for a table add --from csv (without a header, also --header=false --label NUMBER), for "
+         "lines of text --from text";
 }
 
 }  // namespace hogwild::sgd

@@ -126,7 +126,9 @@ class TableSource final : public Source {
 
     const std::string reason = "no row has a label; expected ";
     if (recipe_->format == InputFormat::kText) {
-      return {.file = name, .reason = reason + "lines of LABEL<TAB>TEXT"};
+      return {.file = name,
+              .reason = reason + "lines of LABEL<TAB>TEXT",
+              .cause = DataError::Cause::kMissingLabel};
     }
     return empty_input_error(
         name, fmt::format(R"({}values in the column "{}")", reason, recipe_->label_column));

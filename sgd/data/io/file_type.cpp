@@ -42,6 +42,23 @@ bool is_vowpal_wabbit_line(std::string_view line) {
   return parse_number<double>(label).has_value();
 }
 
+/// Returns true for a line such as `1 0:17:0.5 1:40:1`: a label, and several FIELD:ID:VALUE.
+bool is_libffm_line(std::string_view line) {
+  std::size_t entries = 0;
+  for (std::size_t end = line.find_first_of(" \t"); end != std::string_view::npos;) {
+    line = trim(line.substr(end));
+    if (line.empty()) break;
+    end = line.find_first_of(" \t");
+
+    std::string_view entry = line.substr(0, end);
+    const auto field = parse_number<std::uint64_t>(take_until(entry, ':'));
+    const auto id = parse_number<std::uint64_t>(take_until(entry, ':'));
+    if (!field || !id || !parse_number<double>(entry)) return false;
+    ++entries;
+  }
+  return entries > 1;
+}
+
 }  // namespace
 
 bool has_csv_ending(std::string_view path) {
@@ -74,7 +91,23 @@ std::optional<std::string> describe_foreign_format(std::string_view text) {
     return "the file looks like JSON Lines; add --from jsonl";
   }
 
-  if (!is_vowpal_wabbit_line(take_line(text))) return std::nullopt;
+  // The tab before each command keeps it on one line when the message is wrapped.
+  const std::string_view line = take_line(text);
+  if (line.starts_with("__label__")) {
+    // A line with several labels becomes one row for each label.
+    return "the file looks like the format of fastText; convert it, and read the result with "
+           "--from text:\t"
+           R"(awk '{t=$0;gsub(/__label__[^[:space:]]*/,"",t);for(i=1;i<=NF;i++))"
+           R"(if(sub(/^__label__/,"",$i))print($i"\t"t)}' OLD >NEW)";
+  }
+  if (is_libffm_line(line)) {
+    // The ids of libffm start at 0, and hashing may repeat an id within a row.
+    return "the file looks like the format of libffm; convert it to svmlight text:\t"
+           R"(awk '{split("",v);for(i=2;i<=NF;i++){split($i,p,":");v[p[2]+1]+=p[3]})"
+           R"(s=$1;for(k in v)s=s" "k":"v[k];print(s)}' OLD >NEW)";
+  }
+
+  if (!is_vowpal_wabbit_line(line)) return std::nullopt;
   return "the file looks like the format of Vowpal Wabbit, which is not read; write its namespaces "
          "as columns of a CSV file, or its numbered features as svmlight text";
 }

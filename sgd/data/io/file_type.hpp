@@ -35,7 +35,8 @@ inline constexpr std::string_view kFrameFileMagic = "\x89HWT\r\n\x1a\n";
 [[nodiscard]] bool starts_like_json_array(std::string_view text);
 
 /// Returns a message for the user if `text`, which its reader has rejected, starts like JSON, JSON
-/// Lines, or the format of Vowpal Wabbit. The message names the format, and says what to do.
+/// Lines, or the format of fastText, libffm or Vowpal Wabbit. The message names the format, and
+/// says what to do.
 [[nodiscard]] std::optional<std::string> describe_foreign_format(std::string_view text);
 
 }  // namespace hogwild::sgd

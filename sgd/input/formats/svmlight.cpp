@@ -247,9 +247,15 @@ class SvmlightParser {
 
     id = parse_number<std::uint32_t>({at, colon}).value_or(kMaxFeatures + 1);
     if (id >= 1 && id <= kMaxFeatures) return colon;
-    return fail(at, "feature id " + describe_token(at) + "; expected an id from 1 to 2147483647" +
-                        (id == 0 ? " (ids start at 1)" : "") +
-                        (id == 0 && std::isnan(rows_.label.back()) ? kWeightHint : ""));
+    if (fail_if_foreign()) return nullptr;
+
+    std::string reason =
+        "feature id " + describe_token(at) + "; expected an id from 1 to 2147483647";
+    if (id == 0) {
+      reason += "; add 1 to each id, or pass zero_based=False to scikit-learn's dump_svmlight_file";
+      if (std::isnan(rows_.label.back())) reason += kWeightHint;
+    }
+    return fail(at, std::move(reason));
   }
 
   /// Reports why the value at `at`, which belongs to the feature `id`, is invalid.
@@ -313,13 +319,17 @@ class SvmlightParser {
     return nullptr;
   }
 
+  /// Records an error and returns true if the text is in another well-known format.
+  bool fail_if_foreign() {
+    const auto foreign = describe_foreign_format(text_);
+    if (foreign) error_ = file_error(rows_.name, *foreign).error();
+    return foreign.has_value();
+  }
+
   /// Records the syntax error that `wanted` was expected at `at`, and returns null. If the text is
   /// in another well-known format, the error names that format instead.
   const char* fail_expecting(const char* at, const std::string& wanted) {
-    if (auto foreign = describe_foreign_format(text_)) {
-      error_ = file_error(rows_.name, std::move(*foreign)).error();
-      return nullptr;
-    }
+    if (fail_if_foreign()) return nullptr;
     fail(at, "found " + describe_token(at) + "; expected " + wanted);
     error_.cause = DataError::Cause::kSvmlightSyntax;
     return nullptr;

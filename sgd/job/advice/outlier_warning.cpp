@@ -33,6 +33,12 @@ bool may_be_placeholder(std::string_view value, float gap) {
   return gap > (is_customary ? 0.0F : kWideGap);
 }
 
+/// Returns true if the `value` of `column` is a whole number in a table, and thus may be a code.
+bool may_be_integer_code(const Column& column, std::string_view value) {
+  const auto number = parse_formatted_number(value);
+  return !column.name.empty() && number && *number > 0 && *number == std::floor(*number);
+}
+
 /// Returns the range of each of the first `feature_count` features in the batch `index` of `rows`.
 /// A range includes 0, which a row may omit.
 std::vector<NumberRange> measure_batch_ranges(const RowSelection& rows, std::size_t index,
@@ -138,6 +144,7 @@ std::string describe_outliers(std::span<const OutlierFeature> outliers,
   // Sort the features into those with extreme values, and those with too little precision.
   std::vector<std::string> findings;
   std::vector<std::string> blurred;
+  std::string code_advice;
   for (const OutlierFeature& outlier : outliers) {
     const std::uint32_t id = feature_ids[outlier.index];
     const Column& column = id < columns.size() ? *columns[id] : unnamed;
@@ -150,6 +157,10 @@ std::string describe_outliers(std::span<const OutlierFeature> outliers,
     } else if (outlier.ratio >= kMinReportedRatio) {
       findings.push_back(
           fmt::format("a few values of feature {} dwarf all its others, such as {}", name, value));
+      if (code_advice.empty() && may_be_integer_code(column, value)) {
+        code_advice = fmt::format(
+            "; if the numbers are ids or codes, use --columns '{}=categorical'", column.name);
+      }
     } else if (may_be_placeholder(value, outlier.gap)) {
       findings.push_back(
           fmt::format("the value {} of feature {} lies far from all its others", value, name));
@@ -162,7 +173,8 @@ std::string describe_outliers(std::span<const OutlierFeature> outliers,
     warnings.push_back(
         format_name_list(findings) +
         "; such values count as they are, which can distort the model; if they are mistakes or "
-        "stand for missing values, remove them (in a table, leave the fields empty)");
+        "stand for missing values, remove them (in a table, leave the fields empty)" +
+        code_advice);
   }
   if (!blurred.empty()) {
     warnings.push_back(

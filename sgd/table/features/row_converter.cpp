@@ -269,12 +269,11 @@ class RowConverter::Conversion {
     input_.select(0, batch_.columns[0], /*sample_weights=*/{});
     for (const auto* nested : {&batch_.columns[0].list_rows, &batch_.columns[0].object_rows}) {
       if (nested->empty()) continue;
-      input_.fail(
-          nested->front(),
-          fmt::format(
-              R"(the label "{}" is a list of several values, or an object; )"
-              "expected one class or number, since several labels per row need svmlight text",
-              recipe_.label_column));
+      input_.fail(nested->front(),
+                  fmt::format(R"(the label "{}" is a list of several values, or an object; )"
+                              "expected one class or number; for several tags, repeat the row for "
+                              "each tag, and predict with --top",
+                              recipe_.label_column));
     }
     labels.read(batch_, input_, rows_, out_.rows.label);
 

@@ -125,7 +125,7 @@ std::optional<std::string> describe_separated_tags(std::span<const std::string> 
 
   return fmt::format(
       "the {} classes look like lists of {} tags, such as {}, but each list counts as one class; "
-      "to predict several labels per row, train one model per tag, or use svmlight text",
+      "to predict several labels per row, repeat the row for each tag, and predict with --top",
       classes.size(), roles.size(), quote_value(lists.front()));
 }
 

@@ -1,0 +1,118 @@
+"""Input that cannot be used as it is gets advice. Each test follows that advice, and checks the model."""
+
+import json
+import random
+import re
+import subprocess
+
+import pytest
+
+from support import hogwild, trained
+
+
+def refuse(*arguments):
+    return hogwild("train", *arguments, code=3).stderr
+
+
+def measure_accuracy(*arguments):
+    return trained(*arguments, "--test", "20%")["result"]["test_accuracy"]
+
+
+def run_conversion(swarm, message):
+    """Runs the command in `message`, which converts the file OLD, and returns the path of its output."""
+    subprocess.run(re.search(r"awk .* OLD >NEW", message)[0], shell=True, check=True, cwd=swarm.directory)
+    return swarm.directory / "NEW"
+
+
+def test_a_table_without_a_header_trains_with_the_advised_options(swarm):
+    path = swarm.write("train.txt", "0\t1\t5\t68fd1e64\n1\t2\t\t80e26c9b\n" * 30)
+    advice = re.search(r"add (.*) \(without a header, also (.*) NUMBER\)", refuse(path))
+    assert measure_accuracy(path, *advice[1].split(), *advice[2].split(), 1) == 1
+
+
+@pytest.mark.parametrize("options", [(), ("--from", "text")], ids=["default", "text"])
+def test_fasttext_lines_are_converted_to_one_row_for_each_label(swarm, options):
+    path = swarm.write("OLD", "__label__tea __label__milk milky chai\n__label__coffee dark roast\n" * 20)
+    message = refuse(path, *options)
+    assert "fastText" in message
+    assert "--from text" in message
+
+    converted, model = run_conversion(swarm, message), swarm.directory / "model"
+    assert "__label__" not in converted.read_text()
+    hogwild("train", converted, "--from", "text", "--model", model)
+    top = hogwild("predict", model, swarm.write("new.txt", "chai\n"), "--from", "text", "--top", 2).stdout
+    assert set(re.findall("tea|milk|coffee", top)) == {"tea", "milk"}
+
+
+@pytest.mark.parametrize("field", [0, 1])
+def test_libffm_lines_are_converted_even_with_the_id_0_and_repeated_ids(swarm, field):
+    message = refuse(swarm.write("OLD", f"1 {field}:0:0.5 2:40:0.5\n0 {field}:12:0.5 2:12:0.5\n" * 30))
+    assert "libffm" in message
+    assert measure_accuracy(run_conversion(swarm, message)) == 1
+
+
+def test_scikit_learn_writes_valid_ids_with_the_advised_parameter(tmp_path):
+    datasets, path = pytest.importorskip("sklearn.datasets"), str(tmp_path / "t.svm")
+    X, y = [[1, 0], [0, 1]] * 30, [0, 1] * 30
+    datasets.dump_svmlight_file(X, y, path)
+    assert "zero_based=False" in refuse(path)
+    datasets.dump_svmlight_file(X, y, path, zero_based=False)
+    assert measure_accuracy(path) == 1
+
+
+def test_rows_that_are_repeated_for_each_tag_predict_their_tags(swarm):
+    def write(rows):
+        return swarm.write("t.jsonl", [json.dumps({"label": label, "text": text}) + "\n" for label, text in rows])
+
+    rows, model = [(["tea", "milk"], "milky chai"), (["coffee"], "dark roast")] * 20, swarm.directory / "model"
+    assert "repeat the row for each tag, and predict with --top" in refuse(write(rows))
+    hogwild("train", write((tag, text) for tags, text in rows for tag in tags), "--model", model)
+    top = hogwild("predict", model, swarm.write("new.csv", "text\nmilky chai\n"), "--top", 2).stdout
+    assert set(re.findall("tea|milk|coffee", top)) == {"tea", "milk"}
+
+
+def test_integer_codes_with_outliers_are_learned_as_categories(swarm):
+    codes = [*random.Random(1).choices(range(20), k=1000), *[70000] * 3]
+    path = swarm.write("t.csv", ["app,label\n", *(f"{code},{code % 2}\n" for code in codes)])
+    declaration = re.search(r"ids or codes, use --columns '(.*?)'", hogwild("train", path).stderr)[1]
+    assert measure_accuracy(path, "--columns", declaration) > 0.99
+
+
+def test_two_weighted_rows_give_a_model_of_the_rate(swarm):
+    clicks, model = [(f"ad{i % 2}", 100 + 200 * (i % 2) + i % 41 - 20) for i in range(410)], swarm.directory / "model"
+    rates = swarm.write("rates.csv", ["ad,n,label\n", *(f"{ad},1000,{n / 1000}\n" for ad, n in clicks)])
+    options = ("--columns", "n=weight", "--loss", "logistic")
+    assert "write each row twice" in refuse(rates, *options)
+    hogwild("train", rates, "--columns", "n=weight", "--loss", "squared")
+
+    counts = swarm.write("counts.csv", ["ad,n,label\n", *(f"{ad},{n},1\n{ad},{1000 - n},0\n" for ad, n in clicks)])
+    hogwild("train", counts, *options, "--model", model)
+    predictions = swarm.serve(model).predict([{"ad": "ad0"}, {"ad": "ad1"}])["predictions"]
+    assert [row["probabilities"]["1"] for row in predictions] == pytest.approx([0.1, 0.3], abs=0.01)
+
+
+@pytest.mark.parametrize(("distinct", "repeats"), [(30, 10), (300, 1), (70_000, 1)])
+@pytest.mark.parametrize(
+    ("name", "header", "row"),
+    [("t.svm", "", "{} 1:1"), ("t.csv", "x,label\n", "a,{:%}"), ("t.jsonl", "", '{{"x": "a", "label": {}}}')],
+    ids=["svmlight", "percentages", "json"],
+)
+def test_rates_are_refused_however_many_there_are(swarm, name, header, row, distinct, repeats):
+    rows = [row.format(i / distinct) + "\n" for i in range(distinct)] * repeats
+    assert "look like rates" in refuse(swarm.write(name, [header, *rows]), "--loss", "logistic")
+
+
+def test_fractions_are_classes_if_they_are_listed_and_stay_so_in_an_update(swarm):
+    labels, model = [str(i / 32) for i in range(32)], swarm.directory / "model"
+    rows = [f"{label} {i}:1\n" for i, label in enumerate(labels, 1)]
+    hogwild(
+        "train", swarm.write("old.svm", rows * 5), "--loss", "logistic", "--labels", ",".join(labels), "--model", model
+    )
+    hogwild("train", swarm.write("new.svm", rows * 4), "--init", model)
+
+
+def test_shards_of_a_table_refuse_rates_that_are_many_only_together(swarm):
+    rows = [f"{i / 32},a\n" for i in range(32)] * 5
+    parts = [swarm.write(f"{i}.csv", ["label,x\n", *rows[i::2]]) for i in range(2)]
+    for node in swarm.start_together(*(["--shard", "--train", part, "--loss", "logistic"] for part in parts)):
+        node.assert_ends(3, "look like rates")
