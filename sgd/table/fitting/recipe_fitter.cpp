@@ -342,8 +342,9 @@ Result<void> RecipeFitter::choose_auto_features(const TableSample& sample, Table
     omit_curves();
   }
 
-  std::vector<Cross> chosen = search_crosses(*rows, recipe_, column_summaries_, loss, threads);
-  std::ranges::move(chosen, std::back_inserter(recipe_.crosses));
+  ChosenCrosses chosen = search_crosses(*rows, recipe_, column_summaries_, loss, threads);
+  std::ranges::move(chosen.crosses, std::back_inserter(recipe_.crosses));
+  may_memorize_neighbours_ = chosen.may_memorize_neighbours;
   column_summaries_.clear();  // These histograms and quantiles were kept only for this function.
   return {};
 }
@@ -485,6 +486,14 @@ std::vector<std::string> RecipeFitter::warnings() const {
         "the features were fitted on a sample of the first rows, because the compressed files are "
         "too long to read twice; if the rows are sorted, decompress the files, or divide the rows "
         "among 64 files or more");
+  }
+
+  if (may_memorize_neighbours_) {
+    notes.emplace_back(
+        "neighbouring rows are alike, as in a time series, so --auto-features may memorize them, "
+        "and random test rows would not show it; add a column that numbers about 50 blocks of "
+        "consecutive rows, and declare it with --columns 'block=group' "
+        "(see docs/how-to/better-model.md#rows-in-time-order)");
   }
 
   add_label_notes(recipe_, stats_, profile_.is_regression, notes);

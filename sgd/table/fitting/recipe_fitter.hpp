@@ -121,6 +121,7 @@ class RecipeFitter {
   bool is_sample_spread_ = true;
   /// The number of leading rows from which the search has drawn, unless they cover the input.
   std::optional<std::uint64_t> searched_prefix_rows_;
+  bool may_memorize_neighbours_ = false;  ///< See ChosenCrosses.
 };
 
 /// Checks that no column of `recipe` has so many invalid values in `stats` that its kind must be

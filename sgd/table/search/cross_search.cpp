@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <bit>
+#include <cmath>
 #include <limits>
 #include <map>
 #include <set>
@@ -65,6 +66,83 @@ struct CrossCandidate {
 
 using CrossCandidates = std::vector<CrossCandidate>;
 
+/// Tests whether a cross owes its gain to consecutive rows that are alike, as in a time series.
+///
+/// The search assumes independent rows. If neighbours have similar residuals and also share the
+/// cells of a cross, they confirm each other, and the cross looks useful although it fits noise.
+/// Tests: test_rows_in_time_order_get_a_warning, test_sorting_independent_rows_causes_no_warning.
+class NeighbourTest {
+ public:
+  /// `model` is fitted to `sample`, and lacks the cross. Both must outlive this object.
+  NeighbourTest(const SearchSample& sample, const AdditiveModel& model)
+      : sample_(sample), model_(model) {}
+
+  /// Returns true if the similarity of neighbours explains the `gain` of a cross with these
+  /// `cells`.
+  [[nodiscard]] bool explains_gain(const Cells& cells, double gain) const {
+    constexpr double kMinCellSimilarity = 0.3;
+    constexpr double kMinResidualSimilarity = 0.1;
+    constexpr double kMaxShareAcrossBlocks = 0.2;
+
+    const auto compare_cells = [&](std::size_t a, std::size_t b) {
+      return cells.of_row[a] == cells.of_row[b] ? 0.0 : 1.0;
+    };
+    const auto compare_residuals = [&](std::size_t a, std::size_t b) {
+      double squares = 0.0;
+      for (std::size_t output = 0; output < model_.output_count(); ++output) {
+        const auto derivatives = model_.derivatives(output);
+        const double difference = derivatives[a].gradient - derivatives[b].gradient;
+        squares += difference * difference;
+      }
+      return squares;
+    };
+    return measure_similarity(compare_cells) > kMinCellSimilarity &&
+           measure_similarity(compare_residuals) > kMinResidualSimilarity &&
+           estimate_gain_across_blocks(cells) < kMaxShareAcrossBlocks * gain;
+  }
+
+ private:
+  /// The number of blocks of consecutive rows, which the warning also recommends.
+  static constexpr std::size_t kBlocks = 50;
+
+  /// Returns the gain that remains if each block counts as one observation.
+  [[nodiscard]] double estimate_gain_across_blocks(const Cells& cells) const {
+    SearchSample blocks{.labels = sample_.labels,
+                        .sample_weights = sample_.sample_weights,
+                        .has_frequencies = sample_.has_frequencies};
+    for (std::size_t block = 0; block <= kBlocks; ++block) {
+      blocks.unit_starts.push_back(block * sample_.row_count() / kBlocks);
+    }
+    return GainEstimator(model_, blocks).estimate_gain(cells);
+  }
+
+  /// Returns 1 − (mean `distance` of neighbours)/(mean `distance` of rows one block apart), or 0 if
+  /// chance can explain that value. For squared differences, it estimates the autocorrelation at
+  /// lag 1. Unlike a comparison with random rows, it stays small if rows are sorted by their label.
+  [[nodiscard]] double measure_similarity(const auto& distance) const {
+    constexpr double kMinStandardErrors = 4;
+    constexpr std::size_t kMinFarLag = 10;
+
+    // Only rows outside of groups are still in input order. The search allows for groups already.
+    const std::size_t rows = sample_.unit_starts.front();
+    const std::size_t far_lag = std::max(kMinFarLag, rows / kBlocks);
+    double near = 0.0;
+    double far = 0.0;
+    for (std::size_t row = 0; row + far_lag < rows; ++row) {
+      near += distance(row, row + 1);
+      far += distance(row, row + far_lag);
+    }
+    if (!(far > 0.0)) return 0.0;
+
+    const double similarity = 1.0 - near / far;
+    const double standard_error = std::sqrt(2.0 / static_cast<double>(rows));
+    return similarity > kMinStandardErrors * standard_error ? similarity : 0.0;
+  }
+
+  const SearchSample& sample_;
+  const AdditiveModel& model_;
+};
+
 /// One call of search_crosses(). An *axis* is a column, or one of kCalendarParts of a date.
 class CrossSearch {
  public:
@@ -77,14 +155,14 @@ class CrossSearch {
         model_(sample, loss) {}
 
   /// Returns the chosen crosses. Each round refits the model, and chooses among new candidates.
-  std::vector<Cross> run() && {
+  ChosenCrosses run() && {
     add_given_terms(/*has_curves=*/true);
     while (chosen_.size() < kMaxChosenCrosses) {
       fit_model();
       const bool needs_new_round = choose_among(list_candidates());
       if (!needs_new_round) break;
     }
-    return std::move(chosen_);
+    return {std::move(chosen_), may_memorize_neighbours_};
   }
 
   /// Estimates how nonlinear the columns with a curve are. Fits straight lines, and returns the
@@ -398,7 +476,12 @@ class CrossSearch {
       axes_.push_back(candidate);
     }
 
-    model_.add_cells(candidate.make_cells());
+    Cells cells = candidate.make_cells();
+    if (!may_memorize_neighbours_) {
+      may_memorize_neighbours_ =
+          NeighbourTest(sample_, model_).explains_gain(cells, candidate.gain);
+    }
+    model_.add_cells(std::move(cells));
     model_.fit_last_term();
     estimator_ = {model_, sample_};
   }
@@ -416,6 +499,7 @@ class CrossSearch {
   GainEstimator estimator_{model_, sample_};
   std::set<std::set<std::pair<std::size_t, std::size_t>>> taken_;  ///< The axes of each cross.
   std::vector<Cross> chosen_;
+  bool may_memorize_neighbours_ = false;  ///< See ChosenCrosses.
 };
 
 /// Returns the cross-validated sum of squared residuals of an AdditiveModel of the recipe's
@@ -450,9 +534,8 @@ double cross_validate_terms(const SearchSample& sample, const Recipe& recipe,
 
 }  // namespace
 
-std::vector<Cross> search_crosses(const SearchSample& sample, const Recipe& recipe,
-                                  std::span<const ColumnSample> columns, Loss loss,
-                                  unsigned threads) {
+ChosenCrosses search_crosses(const SearchSample& sample, const Recipe& recipe,
+                             std::span<const ColumnSample> columns, Loss loss, unsigned threads) {
   if (sample.row_count() == 0) return {};
   return CrossSearch(sample, recipe, columns, loss, threads).run();
 }

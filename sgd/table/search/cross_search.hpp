@@ -22,12 +22,19 @@
 
 namespace hogwild::sgd {
 
+/// The result of search_crosses().
+struct ChosenCrosses {
+  std::vector<Cross> crosses{};
+  /// True if the crosses may only memorize runs of consecutive rows, such as the hours of one day.
+  bool may_memorize_neighbours = false;
+};
+
 /// Returns up to 16 crosses that improve a model of `recipe` with this `loss` on the rows of
 /// `sample`, in the order of their choice. `columns` is parallel to Recipe::columns, and has all
 /// NumberUses. The result does not depend on the number of threads.
-[[nodiscard]] std::vector<Cross> search_crosses(const SearchSample& sample, const Recipe& recipe,
-                                                std::span<const ColumnSample> columns, Loss loss,
-                                                unsigned threads);
+[[nodiscard]] ChosenCrosses search_crosses(const SearchSample& sample, const Recipe& recipe,
+                                           std::span<const ColumnSample> columns, Loss loss,
+                                           unsigned threads);
 
 /// Returns true if the numbers that have knots in `recipe` are bent enough to pay for their curves.
 /// The arguments are those of search_crosses().

@@ -303,3 +303,55 @@ def test_only_a_default_run_names_the_option(swarm):
     rows = write(swarm, make_rides(100))
     outputs = [hogwild("train", rows, *options) for options in ([], [AUTO], ["--splines"])]
     assert [AUTO in run.stdout + run.stderr for run in outputs] == [True, False, False]
+
+
+# ── Rows in time order ──
+
+NEIGHBOURS_WARNING = "neighbouring rows are alike"
+
+
+def make_readings(years):
+    """Returns a reading for every third hour, with a daily cycle, a season, and slow noise that no column predicts."""
+    times = pd.date_range("2021-01-01", periods=years * 365 * 8, freq="3h")
+    noise = np.convolve(np.random.default_rng(1).normal(0, 3.4, len(times)), 0.94 ** np.arange(100), "same")
+    label = 50 + 8 * np.sin(times.hour / 3.82) + 8 * np.cos(times.month / 1.91) + noise
+    return pd.DataFrame(
+        {"year": times.year, "month": times.month, "day": times.day, "hour": times.hour, "label": label}
+    )
+
+
+def warns_of_neighbours(swarm, table, *options):
+    run = hogwild("train", write(swarm, table), AUTO, *options)
+    return NEIGHBOURS_WARNING in run.stdout + run.stderr
+
+
+@pytest.mark.parametrize("classes", [None, 2, 3])
+def test_rows_in_time_order_get_a_warning(swarm, classes):
+    table = make_readings(years=2)
+    if classes:
+        table["label"] = pd.qcut(table.label, classes, labels=list("abc"[:classes]))
+    assert warns_of_neighbours(swarm, table, "--test", "20%")
+
+
+def test_blocks_of_rows_end_the_warning_and_predict_later_rows_better(swarm):
+    table = make_readings(years=3)
+    earlier, later = table[table.year < 2023], write(swarm, table[table.year == 2023], "later.csv")
+    blocks = earlier.assign(block=earlier.index * 50 // len(earlier))
+    assert not warns_of_neighbours(swarm, blocks, "--columns", "block=group")
+
+    grouped = fit(swarm, blocks, AUTO, "--columns", "block=group", "--test", later)
+    assert grouped.metrics["rmse"] < 0.95 * fit(swarm, earlier, AUTO, "--test", later).metrics["rmse"]
+
+
+@pytest.mark.parametrize("order", [[], ["label"], ["hour"], ["workday", "hour", "celsius"]], ids=str)
+def test_sorting_independent_rows_causes_no_warning(swarm, order):
+    assert not warns_of_neighbours(swarm, make_rides().sort_values(order))
+
+
+@pytest.mark.parametrize("route", [[], ["--split"]], ids=str)
+def test_nodes_warn_of_rows_in_time_order(swarm, route):
+    job = ["--train", write(swarm, make_readings(years=2)), AUTO, *route]
+    nodes = swarm.start_together(job, job)
+    for node in nodes:
+        node.assert_ends()
+    assert any(NEIGHBOURS_WARNING in node.log for node in nodes)
