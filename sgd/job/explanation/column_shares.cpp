@@ -6,11 +6,13 @@
 #include <Eigen/Cholesky>
 #include <algorithm>
 #include <cmath>
+#include <limits>
 #include <numeric>
 #include <set>
 #include <utility>
 
 #include "sgd/base/parallel.hpp"
+#include "sgd/learn/metrics/probability.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -96,15 +98,104 @@ std::uint64_t count_needed_rows(const RunConstants& constants, const Recipe& rec
                                                     : constants.rows;
 }
 
+/// Returns ln(e^a + e^b) without an overflow.
+double log_add_exp(double a, double b) {
+  return std::max(a, b) + std::log1p(std::exp(-std::abs(a - b)));
+}
+
+/// Converts the `scores` of a softmax, in place, to the log-odds of each class against all others.
+void to_one_vs_rest_log_odds(std::span<double> scores) {
+  // The probability of the top class may round to 1, so sum the other classes separately.
+  const double& top = *std::ranges::max_element(scores);
+  double log_others = -std::numeric_limits<double>::infinity();
+  for (const double& score : scores) {
+    if (&score != &top) log_others = log_add_exp(log_others, score);
+  }
+
+  const double log_total = log_add_exp(log_others, top);
+  for (double& score : scores) {
+    score -= &score == &top ? log_others : log_total + std::log1p(-std::exp(score - log_total));
+  }
+}
+
+/// Computes the mean curvature of the loss between a row's score s and the best constant score s₀.
+///
+/// That mean is the h for which h·(s − s₀)²/2 is the expected rise of the row's loss if s₀ replaces
+/// s. The curvature at s alone would hide a column that decides its rows with certainty, because
+/// such rows have none. `bench importance` compares the shares with permutation importance.
+class MeanCurvature {
+ public:
+  /// `spec` must outlive this object.
+  explicit MeanCurvature(const RunSpec& spec)
+      : loss_(traits(spec.settings.loss)),
+        constants_(spec.constants),
+        class_weights_(spec.class_weights()) {}
+
+  /// Sets one of `curvatures` for each of the `scores` of a row. Overwrites the scores.
+  void evaluate(std::span<double> scores, std::span<double> curvatures) const {
+    if (loss_.is_regression()) {
+      curvatures[0] = loss_.has_log_link() ? evaluate_poisson(scores[0]) : 1.0;
+      return;
+    }
+
+    to_log_odds(scores);
+    std::ranges::transform(scores, constants_.positive_shares, curvatures.begin(),
+                           evaluate_logistic);
+  }
+
+ private:
+  /// Closer to s₀ than this, the formulas lose their precision, and the curvature at s₀ is used.
+  static constexpr double kMinDistance = 1e-3;
+
+  /// Converts a classifier's `scores` to the log-odds that they imply for unweighted classes.
+  void to_log_odds(std::span<double> scores) const {
+    // A hinge has no useful curvature. Its margin is about half the log-odds; see SquaredHingeLoss.
+    if (!loss_.has_probabilities()) {
+      for (double& score : scores) score *= 2;
+    }
+    for (std::size_t c = 0; c < class_weights_.size(); ++c) {
+      const auto [positive, negative] = class_weights_[c];
+      if (positive > 0 && negative > 0) scores[c] -= std::log(double{positive} / negative);
+    }
+    if (scores.size() > 1 && !constants_.labels.is_multilabel) to_one_vs_rest_log_odds(scores);
+  }
+
+  /// The loss rises by the Kullback-Leibler divergence p·(s − s₀) + ln((1 − p)/(1 − p₀)).
+  [[nodiscard]] static double evaluate_logistic(double log_odds, double class_share) {
+    if (class_share <= 0.0 || class_share >= 1.0) return 0.0;
+    const double distance = log_odds - std::log(class_share / (1 - class_share));
+    if (std::abs(distance) < kMinDistance) return class_share * (1 - class_share);
+
+    const double rise =
+        sigmoid(log_odds) * distance - log_add_exp(0.0, log_odds) - std::log1p(-class_share);
+    return 2 * rise / (distance * distance);
+  }
+
+  /// The loss rises by μ·(s − s₀) − μ + μ₀. The result is relative to the mean rate μ₀.
+  [[nodiscard]] double evaluate_poisson(double log_rate) const {
+    const double mean_rate = constants_.target_stats.mean;
+    if (mean_rate <= 0.0) return 0.0;
+    const double distance = log_rate - std::log(mean_rate);
+    if (std::abs(distance) < kMinDistance) return 1.0;
+
+    const double rise = to_rate(distance) * (distance - 1) + 1;
+    return 2 * rise / (distance * distance);
+  }
+
+  const LossTraits& loss_;
+  const RunConstants& constants_;
+  std::vector<ClassWeight> class_weights_;
+};
+
 /// A view of the weighted sums over the rows from which the covariances follow.
 template <typename Number>
 struct ContributionMoments {
-  ContributionMoments(std::span<Number> all, std::size_t columns)
-      : total_weight(all[0]),
-        products(all.subspan(1, columns * columns)),
-        sums(all.subspan(1 + columns * columns)) {}
+  ContributionMoments(std::span<Number> all, std::size_t outputs, std::size_t columns)
+      : total_weights(all.first(outputs)),
+        products(all.subspan(outputs, columns * columns)),
+        sums(all.subspan(outputs + columns * columns)) {}
 
-  Number& total_weight;        ///< The sum of the sample weights.
+  std::span<Number> total_weights;  ///< For each output, Σ sample weight·curvature.
   std::span<Number> products;  ///< (columns, columns), of all outputs; only the lower triangle.
   std::span<Number> sums;      ///< (outputs, columns)
 };
@@ -272,11 +363,15 @@ std::vector<std::size_t> select_measured_columns(const std::vector<double>& squa
 
 /// Adds one row to `total`. Its `contributions` have the shape [outputs, columns].
 void add_row_contributions(const std::vector<double>& contributions, std::size_t columns,
-                           double sample_weight, ContributionMoments<double> total) {
-  total.total_weight += sample_weight;
-  for (std::size_t first = 0; first < contributions.size(); first += columns) {
+                           double sample_weight, std::span<const double> curvatures,
+                           ContributionMoments<double> total) {
+  for (std::size_t c = 0; c < curvatures.size(); ++c) {
+    const double row_weight = sample_weight * curvatures[c];
+    total.total_weights[c] += row_weight;
+
+    const std::size_t first = c * columns;
     for (std::size_t i = 0; i < columns; ++i) {
-      const double weighted = sample_weight * contributions[first + i];
+      const double weighted = row_weight * contributions[first + i];
       total.sums[first + i] += weighted;
       for (std::size_t j = 0; j <= i; ++j) {
         total.products[i * columns + j] += weighted * contributions[first + j];
@@ -289,7 +384,7 @@ void add_row_contributions(const std::vector<double>& contributions, std::size_t
 
 ColumnContributions::ColumnContributions(const RunSpec& spec, const Weights& weights,
                                          const TermStatistics* statistics)
-    : weights_(weights) {
+    : spec_(spec), weights_(weights) {
   // Choose the columns whose contributions to the scores add_moments() will measure, and how many
   // rows it samples. A term is a column or a cross; fewer than two leave nothing to compare.
   const SharedRecipe& recipe = spec.recipe;
@@ -328,7 +423,8 @@ ColumnContributions::ColumnContributions(const RunSpec& spec, const Weights& wei
 }
 
 std::size_t ColumnContributions::moment_count() const {
-  return names_.empty() ? 0 : 1 + names_.size() * (names_.size() + weights_.output_count());
+  const std::size_t outputs = weights_.output_count();
+  return names_.empty() ? 0 : outputs + names_.size() * (names_.size() + outputs);
 }
 
 // Splits the scores of a sample of the rows into one contribution per column, and adds their sums
@@ -368,15 +464,20 @@ std::vector<double> ColumnContributions::sum_sampled_rows(const TrainingRows& ro
   const std::size_t outputs = weights_.output_count();
   const auto count = static_cast<double>(span.count());
   std::vector<double> moments(moment_count());
-  const ContributionMoments<double> total(moments, columns);
+  const ContributionMoments<double> total(moments, outputs, columns);
+
+  const MeanCurvature mean_curvature(spec_);
+  std::vector<double> scores(outputs);
+  std::vector<double> curvatures(outputs);
 
   // The contributions of the current row, of the shape [outputs, columns]. They consist of the
   // scores of its features, and of the effects that move from the crosses to their columns.
   std::vector<double> contributions(outputs * columns);
   const auto add_feature = [&](std::uint32_t index, float value) {
     for (std::size_t c = 0; c < outputs; ++c) {
-      contributions[c * columns + feature_positions_[index]] +=
-          weights_.w[index * outputs + c] * double{value};
+      const double effect = weights_.w[index * outputs + c] * double{value};
+      contributions[c * columns + feature_positions_[index]] += effect;
+      scores[c] += effect;
     }
   };
   const Decomposition::Sink add_effect = [&](std::size_t term, std::size_t c, double effect) {
@@ -390,12 +491,14 @@ std::vector<double> ColumnContributions::sum_sampled_rows(const TrainingRows& ro
     if (static_cast<double>(row - span.first) >= cutoff) continue;
 
     std::ranges::fill(contributions, 0.0);
+    scores = weights_.bias;
     rows.for_each_nonzero(row, add_feature);
     run_terms_->move_effects(rows, row, buffer, add_effect);
+    mean_curvature.evaluate(scores, curvatures);
 
     // Dividing by the row's probability makes the sums unbiased.
     const double sample_weight = rows.weight(row) * count / cutoff;
-    add_row_contributions(contributions, columns, sample_weight, total);
+    add_row_contributions(contributions, columns, sample_weight, curvatures, total);
   }
   return moments;
 }
@@ -403,16 +506,22 @@ std::vector<double> ColumnContributions::sum_sampled_rows(const TrainingRows& ro
 std::vector<ColumnShare> ColumnContributions::compute_shares(
     std::span<const double> moments) const {
   if (moments.empty() || moments.size() != moment_count()) return {};
-  const ContributionMoments total(moments, names_.size());
+  const ContributionMoments total(moments, weights_.output_count(), names_.size());
   const Eigen::Index columns = std::ssize(names_);
   using MatrixView = Eigen::Map<const Eigen::MatrixXd>;  // Column-major, so it transposes.
   const MatrixView products(total.products.data(), columns, columns);
   const MatrixView sums(total.sums.data(), columns, std::ssize(total.sums) / columns);
 
-  // covariance = (Σ c·cᵀ − (Σ c)·(Σ c)ᵀ/n)/n, for contributions c of the total sample weight n.
+  // Each output adds Σ w·c·cᵀ − (Σ w·c)·(Σ w·c)ᵀ/Σ w, for contributions c with the row weights w.
   Eigen::MatrixXd scatter = products.selfadjointView<Eigen::Upper>();
-  scatter -= sums.lazyProduct(sums.transpose()) / total.total_weight;
-  return rank_columns(names_, terms_, scatter / total.total_weight);
+  double total_weight = 0.0;
+  for (Eigen::Index c = 0; c < sums.cols(); ++c) {
+    const double output_weight = total.total_weights[static_cast<std::size_t>(c)];
+    if (output_weight <= 0.0) continue;
+    scatter -= sums.col(c).lazyProduct(sums.col(c).transpose()) / output_weight;
+    total_weight += output_weight;
+  }
+  return rank_columns(names_, terms_, scatter / total_weight);
 }
 
 }  // namespace hogwild::sgd

@@ -8,6 +8,10 @@
 // numeric columns and least squares, that is the rise of the squared error without the column.
 // Copies of a column would each get nothing, so they are left out together, and get one share.
 //
+// Under other losses, a change of the score matters more in some rows than in others: a
+// classifier's score can move from −10 to −40 without changing a prediction. So each row and class
+// is weighted by the curvature of the loss, in the means as well as in the covariances.
+//
 // The plain variance of a contribution would put two nearly equal columns with opposite weights
 // above all others, and its covariance with the score can be negative for a useful column.
 //
@@ -49,6 +53,7 @@ class ColumnContributions {
   [[nodiscard]] std::vector<double> sum_sampled_rows(const TrainingRows& rows, RowSpan span,
                                                      double span_weight, RowSpan range) const;
 
+  const RunSpec& spec_;
   const Weights& weights_;
   std::optional<RunTerms> run_terms_;
   std::vector<std::string> names_;  ///< The measured columns. The last stands for all others.

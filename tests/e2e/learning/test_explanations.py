@@ -1,6 +1,7 @@
 """The explanations of a model agree with the formula that generated its data."""
 
 import json
+import math
 import random
 import re
 
@@ -65,6 +66,59 @@ def test_columns_that_replace_each_other_get_one_share(swarm, noise, slope, expe
     shares = get_effects(explain(swarm, generate_table("a,b,c,d,label", make_row)))
     groups = {"".join(sorted(name.split(" and "))): share for name, share in shares.items()}
     assert groups == pytest.approx(expected | {"c": 1 / 6}, abs=0.03)
+
+
+def make_row_with_long_tail(gauss):
+    """The size decides most rows. 3 % of the rows have a cost, which always means damage."""
+    size = round(gauss(0, 100)) % 3
+    cost = round(math.exp(gauss(9, 1.5))) if gauss(0, 1) > 1.9 else 0
+    return f"size{size}", cost, int(cost > 0 or gauss(0, 1) < 1.3 * size - 1.6)
+
+
+def make_row_with_rare_classes(gauss):
+    """The plan decides between two common classes. Six rare classes occur only in the first or the last years."""
+    plan, year = round(gauss(0, 100)) % 8, 1950 + gauss(0, 1000) % 70
+    if abs(year - 1985) > 29 and gauss(0, 1) > 1.2:
+        return f"plan{plan}", year, f"{'early' if year < 1985 else 'late'}{round(gauss(0, 100)) % 3}"
+    return f"plan{plan}", year, "stays" if gauss(plan % 2, 0.4) > 0.5 else "leaves"
+
+
+def make_row_with_certain_label(gauss):
+    """Two of three kinds decide the label with certainty, so the loss of their rows has no curvature."""
+    kind, x = round(gauss(0, 100)) % 3, gauss(0, 1)
+    return f"kind{kind}", x, int(30 * (kind - 1) + x + gauss(0, 1.7) > 0)
+
+
+@pytest.mark.parametrize("options", [[], ["--loss", "hinge"]], ids=str)
+@pytest.mark.parametrize("make_row", [make_row_with_long_tail, make_row_with_rare_classes, make_row_with_certain_label])
+def test_a_classifier_relies_on_the_column_that_decides_most_rows(swarm, make_row, options):
+    assert get_effects(explain(swarm, generate_table("main,other,label", make_row), *options))["main"] > 0.7
+
+
+def test_class_weights_that_only_shift_the_scores_keep_the_shares(swarm):
+    lines = generate_table("size,cost,label", make_row_with_long_tail)
+    weighted = get_effects(explain(swarm, lines, "--class-weight", "0=10"))
+    assert weighted == pytest.approx(get_effects(explain(swarm, lines)), abs=0.05)
+
+
+def test_a_poisson_model_relies_little_on_differences_between_tiny_rates(swarm):
+    def make_row(gauss):
+        x, outage = gauss(0, 1), gauss(15, 5) if gauss(0, 1) > 1.9 else 0
+        return x, outage, math.exp(3 + 0.7 * x - outage + gauss(0, 0.1))
+
+    assert get_effects(explain(swarm, generate_table("x,outage,label", make_row), "--loss", "poisson"))["x"] > 0.8
+
+
+@pytest.mark.parametrize("route", ["--split", "--shard"])
+def test_divided_rows_give_a_classifier_the_shares_of_one_machine(swarm, route):
+    header, *rows = generate_table("plan,year,label", make_row_with_rare_classes)
+    expected = get_effects(explain(swarm, [header, *rows]))
+    rows.sort()
+    parts = [swarm.write("part-0.csv", [header, *rows[:1000]]), swarm.write("part-1.csv", [header, *rows[1000:]])]
+    sources = parts if route == "--shard" else [swarm.directory / "part-*.csv"] * 2
+    for node in swarm.start_together(*(["--train", source, route] for source in sources)):
+        node.assert_ends()
+        assert get_effects(read_names(node.out / "report.html")) == pytest.approx(expected, abs=0.03)
 
 
 def test_a_heavy_row_counts_in_the_shares_like_many_rows(swarm):
