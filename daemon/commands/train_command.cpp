@@ -527,10 +527,10 @@ bool upload_if_requested(const TrainJob& job, NodeReport& report) {
   return rewrite_reports("train", options, report) == kDone;
 }
 
-/// Returns the error message for an update whose new `data` contradict the model.
-std::string describe_refusal(const TrainingData& data) {
-  std::string message(sgd::kRefusedUpdateWarning);
-  for (const SensitiveText& value : data.suspicious_values) message += "; " + value.text;
+/// Returns the error message for a `job` whose update was refused.
+std::string describe_refusal(const TrainJob& job) {
+  std::string message = sgd::describe_refused_update(job.spec);
+  for (const SensitiveText& value : job.data.suspicious_values) message += "; " + value.text;
   return message;
 }
 
@@ -549,7 +549,7 @@ void report_unsaved_files(const SavedResult& result) {
 void report_train_shortfall(const TrainJob& job, const sgd::Outcome& outcome,
                             const std::string& model_path, int exit_code) {
   if (outcome.shortfall == sgd::Shortfall::kUpdateRefused) {
-    report_error("train", describe_refusal(job.data), exit_code);
+    report_error("train", describe_refusal(job), exit_code);
   } else if (outcome.is_incomplete()) {
     const std::string saved = model_path.empty() ? "the model was not saved, see --model"
                                                  : model_path + " has the model so far";

@@ -436,8 +436,8 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
         groups : array-like of shape (n_samples,), default=None
             Group of each sample, such as its patient. Pass it in every call, or in none.
         force : bool, default=False
-            Whether to learn the samples even if they contradict the model so far. That otherwise raises ValueError,
-            and leaves the model as it was.
+            Whether to learn the samples even if they contradict the model so far, or multiply the samples of a small
+            class. That otherwise raises ValueError, and leaves the model as it was.
 
         Returns
         -------

@@ -38,18 +38,8 @@ double estimate_standard_error(const Problem& problem, const LossPoint& a, const
                    static_cast<double>(problem.size.rows));
 }
 
-/// The limit of the halvings or doublings of λ in one update, beside count_idle_halvings().
+/// The limit of the halvings of λ in one update, beside count_idle_halvings().
 constexpr double kMaxL2Octaves = 30;
-
-/// Returns how often λ may be doubled, which need not be a whole number.
-///
-/// Drift in the data also favours a larger λ, which would then keep the model from learning the
-/// change. So the λ of the earlier model may grow at most by r = (all rows)/(earlier rows).
-/// Problem::l2 is that λ divided by r, and so may grow by r².
-/// Test: test_daily_tables_are_as_good_as_all_at_once.
-double find_max_l2_doublings(const Problem& problem) {
-  return std::min(kMaxL2Octaves, -2 * std::log2(1.0 - problem.new_share));
-}
 
 /// Returns the model that the earlier rows alone would give, if all rows had the strength `l2`.
 Eigen::VectorXd find_earlier_model(const Problem& problem, const MeanLoss& loss, double l2) {
@@ -96,8 +86,8 @@ double find_max_l2_halvings(const Problem& problem, const MeanLoss& loss) {
 }  // namespace
 
 // Chooses λ in a run with --init. For each candidate, it derives the model that the initial model's
-// rows would have given, and measures its loss on the new rows. The search walks from Problem::l2
-// by factors of 2, first downwards, and upwards if that gains nothing.
+// rows would have given, and measures its loss on the new rows. The search walks downwards from
+// Problem::l2, by factors of 2.
 // Test: test_updates_revise_a_lambda_that_the_first_files_made_far_too_large.
 RevisedL2 revise_l2(const Problem& problem, MeanLoss& loss, bool has_floats) {
   const auto evaluate_on_new_rows = [&](double l2) {
@@ -110,32 +100,29 @@ RevisedL2 revise_l2(const Problem& problem, MeanLoss& loss, bool has_floats) {
   const double min_gain =
       kMinGainNats * estimate_dispersion(problem, start) / static_cast<double>(problem.size.rows);
 
-  for (const double direction : {-1.0, 1.0}) {
-    const double max_steps =
-        direction < 0 ? find_max_l2_halvings(problem, loss) : find_max_l2_doublings(problem);
-    double l2 = problem.l2;
-    LossPoint best = start;
-    double last_gain = 0.0;
+  const double max_steps = find_max_l2_halvings(problem, loss);
+  double l2 = problem.l2;
+  LossPoint best = start;
+  double last_gain = 0.0;
 
-    for (int step = 0; step < max_steps; ++step) {
-      const double octaves = std::min(1.0, max_steps - step);  // The last step may be partial.
-      const double factor = std::exp2(direction * octaves);
-      LossPoint next = evaluate_on_new_rows(factor * l2);
+  for (int step = 0; step < max_steps; ++step) {
+    const double octaves = std::min(1.0, max_steps - step);  // The last step may be partial.
+    const double factor = std::exp2(-octaves);
+    LossPoint next = evaluate_on_new_rows(factor * l2);
 
-      // Far above the best λ, the gains are tiny but double with each step. So a tiny gain ends the
-      // walk only if the gains are also shrinking.
-      const double gain = best.loss - next.loss;
-      const bool is_significant = gain > estimate_standard_error(problem, best, next);
-      const bool is_fading = gain < min_gain && gain < last_gain;
-      if (!is_significant || is_fading) break;
+    // Far above the best λ, the gains are tiny but double with each step. So a tiny gain ends the
+    // walk only if the gains are also shrinking.
+    const double gain = best.loss - next.loss;
+    const bool is_significant = gain > estimate_standard_error(problem, best, next);
+    const bool is_fading = gain < min_gain && gain < last_gain;
+    if (!is_significant || is_fading) break;
 
-      last_gain = gain;
-      l2 *= factor;
-      best = std::move(next);
-    }
-
-    if (start.loss - best.loss > min_gain) return {l2, best.parameters};
+    last_gain = gain;
+    l2 *= factor;
+    best = std::move(next);
   }
+
+  if (start.loss - best.loss > min_gain) return {l2, best.parameters};
   return {problem.l2, start.parameters};
 }
 

@@ -178,7 +178,7 @@ std::optional<std::string> advise(const RunSpec& spec, const EvaluationReport& r
 
   // These failures make all other advice pointless.
   if (result.has_diverged) return std::string(kDivergedWarning);
-  if (result.update_test.is_refused) return std::string(kRefusedUpdateWarning);
+  if (result.update_test.is_refused) return describe_refused_update(spec);
   if (result.lacks_memory) return describe_memory_shortage(spec);
 
   std::optional<std::string> advice;

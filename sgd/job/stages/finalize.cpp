@@ -105,7 +105,7 @@ class Finalizer {
     return solution.passes > 0 ? std::make_shared<const Solution>(std::move(solution)) : nullptr;
   }
 
-  /// Checks that the new rows do not contradict the --init model, and stores the figures in
+  /// Checks that the new rows would not destroy the --init model, and stores the figures in
   /// `report_`. Returns true if the finish may go on. A coordinator that resumes a finish repeats
   /// the test for its figures, but goes on if they cannot be summed.
   [[nodiscard]] bool test_update() {
@@ -120,7 +120,11 @@ class Finalizer {
     } else {
       test = spec_.update_test;
     }
-    if (!test.is_suspicious || spec_.settings.is_forced) return true;
+    if (spec_.settings.is_forced) return true;
+
+    test.is_refused = is_skewed_update(spec_);
+    if (test.is_refused) return false;
+    if (!test.is_suspicious) return true;
 
     // Prediction clamps dates and curves at or near their earlier range, and training does not.
     // Refuse the rows only if they also contradict the model without clamping. With --init,

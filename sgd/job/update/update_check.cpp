@@ -9,7 +9,7 @@ namespace {
 // The thresholds in this file are judgements: tighter ones catch more faulty files, but also refuse
 // ordinary drift. The tests that are named below hold cases that they must decide correctly.
 
-/// A model of fewer rows never refuses an update: it may well be wrong, and is cheap to lose.
+/// No rows can contradict a model of fewer rows: it may well be wrong, and is cheap to lose.
 constexpr double kMinEarlierRows = 50;
 
 /// Returns the share of the new rows whose class no earlier row has, or 0 if that is unknown.
@@ -125,7 +125,91 @@ UpdateTest compare_regression(const Metrics& metrics, Loss loss) {
   return test;
 }
 
+/// Compares the class sizes before and after an update. A size is a total sample weight.
+///
+/// The limits were found by trial, on 525 updates of classifiers of real texts and tables.
+/// Tests: test_skewed_updates.py.
+class ClassGrowth {
+ public:
+  /// `after` covers both the earlier and the new rows. REQUIRES: both have the same labels.
+  ClassGrowth(const DataProfile& before, const DataProfile& after)
+      : before_(before), after_(after) {}
+
+  /// Returns true if class `k` had some rows, but too few to settle its boundaries.
+  [[nodiscard]] bool was_small(std::size_t k) const {
+    constexpr double kMaxRows = 100;
+    return size_before(k) > 0 && std::round(before_.rows * before_.label_shares[k]) <= kMaxRows;
+  }
+
+  /// Returns true if the share of class `k` rises by more than chance explains. The null hypothesis
+  /// is that the earlier rows are a random sample of all rows, drawn without replacement.
+  [[nodiscard]] bool is_significant(std::size_t k) const {
+    constexpr double kMinStandardErrors = 4;
+    const double share = after_.label_shares[k];
+    const double variance = share * (1 - share) * (1 / before_.rows - 1 / after_.rows);
+    return share - before_.label_shares[k] > kMinStandardErrors * std::sqrt(variance);
+  }
+
+  /// Returns true if the classes that `k` overwhelms had at least a third of the other rows.
+  [[nodiscard]] bool overwhelms_others(std::size_t k) const {
+    double overwhelmed = 0.0;
+    for (std::size_t other = 0; other < before_.labels.size(); ++other) {
+      if (overwhelms(k, other)) overwhelmed += size_before(other);
+    }
+    return overwhelmed > 0 && 3 * overwhelmed >= before_.weight - size_before(k);
+  }
+
+ private:
+  /// Returns true if class `k` grows much faster than `other` and ends up larger. A class that gets
+  /// enough new rows is safe, because it no longer depends on the summary of the earlier rows.
+  [[nodiscard]] bool overwhelms(std::size_t k, std::size_t other) const {
+    constexpr double kMaxRelativeGrowth = 4.5;
+    constexpr double kMinSafeGrowth = 3;
+    if (size_before(other) == 0 || growth(other) >= kMinSafeGrowth) return false;
+    return growth(k) > kMaxRelativeGrowth * growth(other) && size_after(k) > size_after(other);
+  }
+
+  [[nodiscard]] double size_before(std::size_t k) const {
+    return before_.weight * before_.label_shares[k];
+  }
+  [[nodiscard]] double size_after(std::size_t k) const {
+    return after_.weight * after_.label_shares[k];
+  }
+  [[nodiscard]] double growth(std::size_t k) const { return size_after(k) / size_before(k); }
+
+  const DataProfile& before_;
+  const DataProfile& after_;
+};
+
 }  // namespace
+
+bool is_skewed_update(const RunSpec& spec) {
+  const LinearModel& model = spec.initial->model;
+  if (!model.state || model.is_regression() || model.is_multilabel) return false;
+  const DataProfile& before = model.state->profile;
+  const DataProfile& after = spec.constants.profile;
+
+  // With --forget, the user has asked for a model that follows the new rows.
+  const bool forgets_rows = spec.initial->weigh(spec.constants.total_weight()) < before.weight;
+  if (forgets_rows || before.labels.size() != after.labels.size()) return false;
+
+  const ClassGrowth growth(before, after);
+  for (std::size_t k = 0; k < before.labels.size(); ++k) {
+    if (growth.was_small(k) && growth.is_significant(k) && growth.overwhelms_others(k)) return true;
+  }
+  return false;
+}
+
+std::string describe_refused_update(const RunSpec& spec) {
+  if (is_skewed_update(spec)) {
+    return "the update was refused, because it multiplies the rows of a class that had few, which "
+           "can make the model forget the other classes: train a new model on the earlier and the "
+           "new rows together; use --force to update anyway";
+  }
+  return "the update was refused, because the new rows contradict the model so far: check their "
+         "units and labels, and mix rows of a new class with rows of the others; use --force to "
+         "learn them as they are";
+}
 
 bool contradicts_model(const RunSpec& spec, const TrainingSums& sums) {
   const LinearModel& model = spec.initial->model;

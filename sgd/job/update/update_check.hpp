@@ -11,6 +11,11 @@
 //
 //   1. judge_update() finds the predictions absurd, or finds an outlier that clamping has hidden.
 //   2. contradicts_model() confirms that on the rows as they would be trained.
+//
+// For the same reason, valid rows can destroy a small classifier if most of them belong to a class
+// that had few rows. is_skewed_update() detects this from the class sizes alone.
+
+#include <string>
 
 #include "sgd/job/run_spec.hpp"
 #include "sgd/job/training_sums.hpp"
@@ -25,9 +30,11 @@ namespace hogwild::sgd {
 /// Returns true if the `sums` of the initial model of `spec` on the new rows are absurdly bad.
 [[nodiscard]] bool contradicts_model(const RunSpec& spec, const TrainingSums& sums);
 
-inline constexpr std::string_view kRefusedUpdateWarning =
-    "the update was refused, because the new rows contradict the model so far: check their units "
-    "and labels, and mix rows of a new class with rows of the others; use --force to learn them as "
-    "they are";
+/// Returns true if the update `spec` multiplies the rows of a small class, so that it overtakes
+/// classes that get few new rows. The updated model would predict that class far too often.
+[[nodiscard]] bool is_skewed_update(const RunSpec& spec);
+
+/// Returns the reason for the refusal of the update `spec`, and the remedy. It quotes no data.
+[[nodiscard]] std::string describe_refused_update(const RunSpec& spec);
 
 }  // namespace hogwild::sgd

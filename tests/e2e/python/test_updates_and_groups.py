@@ -28,6 +28,15 @@ def test_a_batch_in_another_unit_is_refused_and_leaves_the_estimator_as_it_was()
     assert abs(model.partial_fit(60 * X, y, force=True).coef_[0]) < 0.1
 
 
+def test_many_samples_of_a_small_class_are_refused_unless_forced():
+    y = np.repeat([1, 2, 0], [30, 30, 85])
+    X = np.random.default_rng(1).normal(2 * np.eye(3)[y])
+    model = HogwildClassifier().partial_fit(X[:65], y[:65])
+    with pytest.raises(ValueError, match="new rows together; use force=True"):
+        model.partial_fit(X[65:], y[65:])
+    model.partial_fit(X[65:], y[65:], force=True)
+
+
 def test_partial_fit_takes_up_a_column_with_one_row_per_shop():
     rng = np.random.default_rng(1)
     levels, model = rng.normal(100, 30, 80), HogwildRegressor()
