@@ -131,6 +131,8 @@ def compare_weights(hogwild: Path, name: str) -> Iterator[str]:
         penalties += [("--l1", float(f"{share * rows[table.label].std():.2g}")) for share in (0.05, 0.005)]
     for option, strength in penalties:
         arguments = train, "--label", table.label, option, str(strength), "--weights-csv", weights_file
+        if option == "--l1":
+            arguments += ("--lambda=0",)
         training = train_alone(hogwild, train.with_suffix(".bin"), *arguments)
         exact = solve_exactly(table, rows, option, strength)
         ours = read_weights(table, weights_file, exact)

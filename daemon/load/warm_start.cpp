@@ -45,7 +45,9 @@ std::expected<sgd::JobOptions, std::string> continue_options(const sgd::JobOptio
   }
 
   if (const auto& settings = model.settings) {
-    if (!settings->is_lambda_automatic) kept.lambda = {settings->lambda};
+    // In older models, --l1 has set an automatic λ to 0. Such a model remains a lasso.
+    const bool is_lasso = settings->l1 > 0 && settings->lambda == 0;
+    if (!settings->is_lambda_automatic || is_lasso) kept.lambda = {settings->lambda};
     kept.l1 = settings->l1;
     auto class_weights = sgd::ClassWeightSetting::parse(settings->class_weight);
     if (!class_weights) return std::unexpected(class_weights.error());

@@ -137,8 +137,8 @@ constexpr OptionSpec kOptions[] = {
      "Fit an intercept, unless --bias=false. It is not regularized.",
      job_target<&JobOptions::bias>()},
     {"l1", "X", kLearning, {}, "0",
-     "L1 regularization strength, for a sparser model. It adds `X*|w|_1` to the objective. For the "
-     "elastic net, also set --lambda.",
+     "L1 regularization strength, for a sparser model. It adds `X*|w|_1` to the objective. The L2 "
+     "penalty stays; for the lasso, add --lambda 0.",
      job_target<&JobOptions::l1>(), ValueRange{0, 1e6}},
     {"min-count", "N", kLearning, {}, "1",
      "Drop features that occur in fewer than N training rows. With millions of features, 2 often "

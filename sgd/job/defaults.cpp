@@ -82,8 +82,6 @@ double choose_prior_strength(const RunSpec& spec) {
 }  // namespace
 
 double default_lambda(const RunSpec& spec) {
-  if (spec.settings.l1 > 0) return 0.0;
-
   // An update keeps the prior of its initial model, which means that λ·n stays the same.
   const auto initial_lambda = spec.initial ? spec.initial->model.find_lambda() : std::nullopt;
   if (initial_lambda) {
@@ -115,8 +113,7 @@ Finish choose_finish(const RunSpec& spec) {
     return Finish::kNone;
   }
   if (spec.initial && !can_revise_lambda(spec)) return Finish::kExact;
-  return settings.is_lambda_automatic && settings.l1 == 0 ? Finish::kExactWithLambda
-                                                          : Finish::kExact;
+  return settings.is_lambda_automatic ? Finish::kExactWithLambda : Finish::kExact;
 }
 
 void apply_defaults(RunSpec& spec) {

@@ -18,7 +18,6 @@ namespace hogwild::sgd {
 ///
 ///   k/(10·n)        for the logistic loss, and as the start of a search
 ///   min(1, 4·k)/n   otherwise, which is usually LIBLINEAR's C = 1
-///   0               with L1 regularization
 ///
 /// For a search, n is divided by compute_class_dispersion(). With --init, the model keeps its λ·n.
 [[nodiscard]] double default_lambda(const RunSpec& spec);

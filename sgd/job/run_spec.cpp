@@ -133,7 +133,7 @@ bool are_valid_labels(const std::vector<float>& labels) {
 bool is_finish_possible(const RunSpec& spec) {
   const RunSettings& settings = spec.settings;
   if (spec.initial && settings.finish == Finish::kNone) return false;
-  return settings.finish != Finish::kExactWithLambda || (settings.lambda > 0 && settings.l1 == 0);
+  return settings.finish != Finish::kExactWithLambda || settings.lambda > 0;
 }
 
 /// Returns true if the shards, if there are any, are distinct and hold all rows.

@@ -41,19 +41,21 @@ struct WeightSumsLayout {
 
 /// Adds `count` weights `w` and their gradient `g` to `sums`, which has the WeightSumsLayout.
 /// Computes in doubles, because a line search compares nearly equal objectives.
+/// The L1 term applies to the weights of the model, which are w[i]·scale(i).
 template <class T>
-void add_weight_sums(const T* w, const T* g, std::size_t count, double l1, double* sums) {
+void add_weight_sums(const T* w, const T* g, std::size_t count, double l1, const auto& scale,
+                     double* sums) {
   using At = WeightSumsLayout;
   sums[At::kSquaredNorm] +=
       vector_math::sum(count, [&](std::size_t i) { return double{w[i]} * w[i]; });
   sums[At::kSlope] += vector_math::sum(count, [&](std::size_t i) { return double{w[i]} * g[i]; });
   sums[At::kExcess] += vector_math::sum(count, [&](std::size_t i) {
-    const double excess = std::max(0.0, std::abs(double{g[i]}) - l1);
+    const double excess = std::max(0.0, std::abs(double{g[i]}) - l1 * scale(i));
     return excess * excess;
   });
   if (l1 > 0.0) {
     sums[At::kL1Norm] +=
-        vector_math::sum(count, [&](std::size_t i) { return std::abs(double{w[i]}); });
+        vector_math::sum(count, [&](std::size_t i) { return std::abs(double{w[i]}) * scale(i); });
   }
 }
 
@@ -159,8 +161,9 @@ LossPoint MeanLoss::rescale(LossPoint point, const Eigen::VectorXd& factors) con
   const auto sums = point.parameters.visit([&]<class T>(std::span<const T> parameters) {
     return tiles_.sum(WeightSumsLayout::kCount, [&](ParameterTile tile, double* tile_sums) {
       if (!tile.has_weights()) return;
+      const auto tile_scale = [&](std::size_t i) { return scale(tile.first + i); };
       add_weight_sums(&parameters[tile.first], &point.gradient.view<T>()[tile.first], tile.size,
-                      problem_.l1, tile_sums);
+                      problem_.l1, tile_scale, tile_sums);
     });
   });
   point.weights = WeightSumsLayout::read(sums);
@@ -214,8 +217,9 @@ void MeanLoss::set_gradient(std::span<const T> totals, double factor, LossPoint&
           tile.of(gradient.data()) = new_part;
         }
         if (tile.has_weights()) {
-          add_weight_sums(&parameters[tile.first], &gradient[tile.first], tile.size, problem_.l1,
-                          tile_sums);
+          add_weight_sums(
+              &parameters[tile.first], &gradient[tile.first], tile.size, problem_.l1,
+              [](std::size_t) { return 1.0; }, tile_sums);
         }
       });
 

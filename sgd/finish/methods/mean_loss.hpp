@@ -15,9 +15,9 @@ namespace hogwild::sgd {
 /// None of them depends on the L2 strength.
 struct WeightSums {
   double squared_norm = 0.0;  ///< ‖w‖²
-  double l1_norm = 0.0;       ///< ‖w‖₁, or 0 if there is no L1 term.
+  double l1_norm = 0.0;       ///< ‖w·scale‖₁, or 0 if there is no L1 term.
   double slope = 0.0;         ///< g·w
-  double excess = 0.0;        ///< Σ max(0, |g_j| − l1)²
+  double excess = 0.0;        ///< Σ max(0, |g_j| − l1·scale_j)²
 };
 
 /// The mean loss and its gradient at one point. Regularization is not included.
@@ -69,7 +69,8 @@ struct ColumnMoments {
 ///
 /// If there are scales, the parameters of this function are the model's weights divided by their
 /// scales. A single L2 strength on these parameters then gives each weight the strength l2/scale²,
-/// so the methods need not know about groups of penalties.
+/// so the methods need not know about groups of penalties. The L1 strength is the same for all
+/// weights of the model, so a parameter has the L1 strength l1·scale.
 ///
 /// Thread safety: not thread-safe.
 class MeanLoss {
@@ -110,6 +111,10 @@ class MeanLoss {
 
   /// Returns the scale of each parameter, or none if all are 1.
   [[nodiscard]] const Eigen::VectorXd& scales() const { return scales_; }
+  /// Returns the scale of the parameter `index`.
+  [[nodiscard]] double scale(std::size_t index) const {
+    return scales_.size() == 0 ? 1.0 : scales_.data()[index];
+  }
   /// Replaces the scales. REQUIRES: all weights of a feature have the same one.
   void set_scales(Eigen::VectorXd scales) { scales_ = std::move(scales); }
   /// Returns `point` for scales that are `factors` times as large as those it was evaluated with.

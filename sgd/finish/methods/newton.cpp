@@ -112,6 +112,7 @@ ProposedStep Newton::propose(const LossPoint& point) {
   // With an L1 term, the step d minimizes g·d + ½·dᵀ·H·d + l1·‖w + d‖₁ (proximal Newton).
   Eigen::VectorXd l1 = Eigen::VectorXd::Zero(parameters.size());
   l1.tail(weight_count_).setConstant(problem_.l1);
+  if (loss_.scales().size() > 0) l1.array() *= loss_.scales().array();
   const Eigen::VectorXd minimum = solve_lasso(curvature.matrix(), parameters, gradient, l1);
   proposal_ = minimum - parameters;
 

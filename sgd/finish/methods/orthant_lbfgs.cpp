@@ -5,6 +5,17 @@
 
 namespace hogwild::sgd {
 
+OrthantLbfgs::OrthantLbfgs(const Problem& problem, MeanLoss& loss, std::size_t max_pairs, double l2,
+                           CorrectionPairs pairs)
+    : Lbfgs(loss, std::make_unique<DiagonalPreconditioner>(problem, loss), max_pairs, l2,
+            std::move(pairs)),
+      l1_(static_cast<float>(problem.l1)),
+      scaled_l1_(tiles().take_vector<float>()) {
+  for (std::size_t j = 0; j < scaled_l1_.size(); ++j) {
+    scaled_l1_[j] = static_cast<float>(problem.l1 * loss.scale(j));
+  }
+}
+
 ProposedStep OrthantLbfgs::propose(const LossPoint& point) {
   // Rare features have next to no curvature, and would take huge steps. So add the curvature of an
   // L2 term that pulls as hard as the L1 term on a weight of the typical size ‖w‖²/‖w‖₁.
@@ -33,6 +44,7 @@ OrthantLbfgs::FreeSet OrthantLbfgs::find_free_set(const LossPoint& point, double
   const float* const w = point.parameters.view<float>().data();
   const float* const loss_gradient = point.gradient.view<float>().data();
   const float* const curvatures = diagonal_.diagonal();
+  const float* const l1 = scaled_l1_.data();
   const auto l2 = static_cast<float>(this->l2());
   const float ridge = l2 + static_cast<float>(damping);
 
@@ -48,10 +60,10 @@ OrthantLbfgs::FreeSet OrthantLbfgs::find_free_set(const LossPoint& point, double
     for (std::size_t j = tile.first; j < tile.first + tile.size; ++j) {
       const float slope = loss_gradient[j] + l2 * w[j];
       const float pull = (curvatures[j] + ridge) * (1 / kProbeLength) * w[j] - slope;
-      const bool ends_nonzero = std::abs(pull) > l1_;
+      const bool ends_nonzero = std::abs(pull) > l1[j];
       const bool keeps_sign = pull * w[j] >= 0.0F;
       is_free[j] = (ends_nonzero & keeps_sign) ? 1.0F : 0.0F;  // `&` avoids a branch.
-      gradient[j] = is_free[j] * (slope + std::copysign(l1_, pull));
+      gradient[j] = is_free[j] * (slope + std::copysign(l1[j], pull));
     }
   });
   return {std::move(is_free), std::move(gradient)};
@@ -75,11 +87,12 @@ double OrthantLbfgs::project_step(const LossPoint& point, const FreeSet& free_se
   }
 
   // The slope is Σ (∇loss + l2·w + l1·sign(w))·step. A weight at 0 takes the sign of its step.
+  const float* const l1 = scaled_l1_.data();
   const auto l2 = static_cast<float>(this->l2());
   return vector_math::sum(tile.size, [&](std::size_t i) {
     const std::size_t j = tile.first + i;
     const float sign_source = w[j] == 0.0F ? step[j] : w[j];
-    return (loss_gradient[j] + l2 * w[j] + std::copysign(l1_, sign_source)) * step[j];
+    return (loss_gradient[j] + l2 * w[j] + std::copysign(l1[j], sign_source)) * step[j];
   });
 }
 

@@ -12,11 +12,9 @@ namespace hogwild::sgd {
 class OrthantLbfgs final : public Lbfgs {
  public:
   /// Both references must outlive this object. See Lbfgs for the other arguments.
+  /// REQUIRES: the scales of `loss` do not change any more.
   OrthantLbfgs(const Problem& problem, MeanLoss& loss, std::size_t max_pairs, double l2,
-               CorrectionPairs pairs = {})
-      : Lbfgs(loss, std::make_unique<DiagonalPreconditioner>(problem, loss), max_pairs, l2,
-              std::move(pairs)),
-        l1_(static_cast<float>(problem.l1)) {}
+               CorrectionPairs pairs = {});
 
   [[nodiscard]] ProposedStep propose(const LossPoint& point) override;
   [[nodiscard]] PassVector advance(const LossPoint& point, double length) override;
@@ -33,6 +31,7 @@ class OrthantLbfgs final : public Lbfgs {
                       float* step) const;
 
   float l1_;
+  Array<float> scaled_l1_;  ///< The L1 strength of each parameter; see MeanLoss.
   DiagonalPreconditioner& diagonal_ = static_cast<DiagonalPreconditioner&>(preconditioner());
 };
 

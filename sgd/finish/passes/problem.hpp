@@ -52,7 +52,7 @@ struct Problem {
   TargetScale target{};
   double l2 = 0.0;
   double l1 = 0.0;
-  /// If true, `l2` is only the start of a search. REQUIRES: a positive `l2`, and no `l1`.
+  /// If true, `l2` is only the start of a search, which ignores `l1`. REQUIRES: a positive `l2`.
   bool chooses_l2 = false;
   double min_revised_l2 = 0.0;  ///< revise_l2() does not lower `l2` below this.
   bool is_update = false;       ///< True if solve() gets a LaplacePrior.

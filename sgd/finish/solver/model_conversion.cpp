@@ -67,7 +67,7 @@ std::vector<float> balance_penalty(const LossPoint& point, const Problem& proble
   for (std::size_t i = problem.size.outputs; i < slopes.size(); ++i) {
     const double w = point.parameters[i];
     const double scale = scales.size() == 0 ? 1.0 : scales.data()[i];
-    slopes[i] = static_cast<float>(w == 0.0 ? std::clamp(point.gradient[i], -l1, l1)
+    slopes[i] = static_cast<float>(w == 0.0 ? std::clamp(point.gradient[i] / scale, -l1, l1)
                                             : -state.l2 * w / scale - std::copysign(l1, w));
   }
   return slopes;

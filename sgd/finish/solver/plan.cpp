@@ -171,8 +171,10 @@ SolverPlan plan_lbfgs(const Problem& problem, L2Selection selection) {
   const double trial_gain =
       needs_exact_trials ? choose_exact_trial_gain(size) : choose_rough_trial_gain(size, selection);
 
-  // A λ from validation rows is too rough for its exact minimum to be of interest.
-  const double last_gain = searches_l2 ? kInvisibleGain : choose_min_gain(problem);
+  // A λ from validation rows is too rough for its exact minimum to be of interest. But an L1
+  // term leaves its zeros only near the minimum.
+  const double last_gain =
+      searches_l2 && problem.l1 == 0.0 ? kInvisibleGain : choose_min_gain(problem);
   const bool computes_in_floats = can_floats_resolve(std::min(last_gain, trial_gain), loss);
 
   // Each correction pair takes two vectors of the size of the model.
@@ -225,7 +227,7 @@ std::uint64_t estimate_solver_bytes(const Problem& problem) {
   // each step that it remembers.
   constexpr std::uint64_t kCommonVectors = 12;
   constexpr std::uint64_t kVectorsForDoublePrecision = 10;
-  constexpr std::uint64_t kVectorsForL1 = 3;
+  constexpr std::uint64_t kVectorsForL1 = 4;
   std::uint64_t vectors = kCommonVectors + 2 * plan.max_pairs;
   if (!plan.computes_in_floats) vectors += kVectorsForDoublePrecision;
   if (plan.method == Method::kOrthantLbfgs) vectors += kVectorsForL1;
@@ -236,7 +238,9 @@ std::uint64_t estimate_solver_bytes(const Problem& problem) {
   constexpr std::uint64_t kCovariancePerFeature = 6 * kMaxDirections;
   const std::uint64_t head_size = plan.hessian.head_columns * size.outputs;
   std::uint64_t matrix_entries = kHeadCopies * head_size * head_size;
-  if (plan.method == Method::kKroneckerLbfgs) {
+  const bool may_search_by_kronecker =
+      plan.method == Method::kOrthantLbfgs && problem.chooses_l2 && size.is_dense();
+  if (plan.method == Method::kKroneckerLbfgs || may_search_by_kronecker) {
     matrix_entries += kCovariancePerFeature * size.features + 2 * size.parameters();
   }
 

@@ -1,8 +1,8 @@
 #include "sgd/finish/solver/solver.hpp"
 
 #include <algorithm>
-#include <cassert>
 #include <cmath>
+#include <expected>
 #include <memory>
 #include <numeric>
 #include <optional>
@@ -120,21 +120,9 @@ class Solver {
         sum_(sum),
         pool_(options.pool),
         state_(std::move(first.state)),
-        loss_(
-            problem, [this](const PassRequest& request) { return run_pass(request); },
-            {.function = state_.function,
-             .parameters = first.request.parameters,
-             .computes_in_floats = plan.computes_in_floats,
-             .hessian = plan.hessian},
-            ParameterTiles(problem.size, options.threads, options.pool), state_.passes),
+        loss_(make_loss(first.request.parameters, options)),
         direction_(make_direction(problem, plan, loss_, state_.l2, std::move(first.pairs))),
         minimizer_(problem, plan, loss_, *direction_, state_.l2, state_.minimizer) {
-    // Restore the L2 strength, l2/scale², of each group of features. This must come first, because
-    // from_model() divides the weights by these scales.
-    if (!state_.scales.empty() && !problem.penalty_groups.empty()) {
-      loss_.set_scales(expand_scales(problem, state_.scales));
-    }
-    loss_.set_row_factor(state_.row_factor);
     minimizer_.move_to({.parameters = loss_.from_model(std::move(first.request.parameters))});
   }
 
@@ -143,9 +131,7 @@ class Solver {
   Solution run() && {
     Solution solution;
     try {
-      if (state_.stage == SolverStage::kRevision) revise_penalty();
-      choose_starting_point();
-      while (state_.stage != SolverStage::kLastSteps) run_stage();
+      run_until(SolverStage::kLastSteps);
 
       // The objective is now final.
       const bool has_reached_minimum = minimizer_.minimize(plan_.last);
@@ -153,18 +139,23 @@ class Solver {
       solution.gap = find_reportable_gap();
       solution.expansion = expand_loss();
     } catch (const PassCancelled&) {
-      solution = {.is_cancelled = true};
-      if (best_trial_) return_to_best_trial();
+      return cancel();
+    }
+    return add_model(std::move(solution));
+  }
+
+  /// Runs only the stages that choose λ, and returns the pass from which another Solver continues.
+  /// If a pass is cancelled, returns the best model so far as the error.
+  std::expected<SolverPass, Solution> select_l2() && {
+    try {
+      run_until(SolverStage::kWidth);
+    } catch (const PassCancelled&) {
+      return std::unexpected(cancel());
     }
 
-    // Report λ relative to its initial value, and averaged over the groups of features.
-    const double l2_ratio = problem_.chooses_l2 ? state_.l2 / problem_.l2 : 1.0;
-    solution.weights =
-        to_weights(loss_.to_model(point().parameters), problem_, state_.function.width);
-    solution.lambda_ratio = l2_ratio * compute_mean_penalty_factor();
-    solution.is_lambda_at_bound = state_.is_l2_at_bound;
-    solution.passes = loss_.passes();
-    return solution;
+    state_.minimizer = {};
+    return SolverPass{.request = {.parameters = loss_.to_model(point().parameters)},
+                      .state = state_};
   }
 
  private:
@@ -173,6 +164,29 @@ class Solver {
     std::int32_t step;
     LossPoint point;
   };
+
+  /// Returns the loss function that `state_` describes, whose first requests carry `parameters`.
+  MeanLoss make_loss(const PassVector& parameters, const SolveOptions& options) {
+    MeanLoss loss(
+        problem_, [this](const PassRequest& request) { return run_pass(request); },
+        {.function = state_.function,
+         .parameters = parameters,
+         .computes_in_floats = plan_.computes_in_floats,
+         .hessian = plan_.hessian},
+        ParameterTiles(problem_.size, options.threads, options.pool), state_.passes);
+    if (!state_.scales.empty() && !problem_.penalty_groups.empty()) {
+      loss.set_scales(expand_scales(problem_, state_.scales));
+    }
+    loss.set_row_factor(state_.row_factor);
+    return loss;
+  }
+
+  /// Starts or resumes, and runs all stages before `end`.
+  void run_until(SolverStage end) {
+    if (state_.stage == SolverStage::kRevision) revise_penalty();
+    choose_starting_point();
+    while (state_.stage < end) run_stage();
+  }
 
   /// Returns the total of `request` over all rows, or throws PassCancelled. The PassFunction also
   /// gets the present state, so that another solver can resume from this pass.
@@ -278,7 +292,7 @@ class Solver {
         state_.stage = SolverStage::kLastSteps;
         return;
 
-      // run() handles the first and the last stage itself.
+      // run_until() handles the first stage, and run() the last.
       case SolverStage::kRevision:
       case SolverStage::kLastSteps:
         break;
@@ -874,6 +888,24 @@ class Solver {
 
   // ── The result ──
 
+  /// Returns `solution` with the present model and its λ.
+  [[nodiscard]] Solution add_model(Solution solution) const {
+    // Report λ relative to its initial value, and averaged over the groups of features.
+    const double l2_ratio = problem_.chooses_l2 ? state_.l2 / problem_.l2 : 1.0;
+    solution.weights =
+        to_weights(loss_.to_model(point().parameters), problem_, state_.function.width);
+    solution.lambda_ratio = l2_ratio * compute_mean_penalty_factor();
+    solution.is_lambda_at_bound = state_.is_l2_at_bound;
+    solution.passes = loss_.passes();
+    return solution;
+  }
+
+  /// Returns the best model so far, after a pass was cancelled.
+  [[nodiscard]] Solution cancel() {
+    if (best_trial_) return_to_best_trial();
+    return add_model({.is_cancelled = true});
+  }
+
   /// Returns the bound on (F − min F)/F, or nullopt unless it is small. A large bound would
   /// mislead, because it can be a hundred times the true distance.
   [[nodiscard]] std::optional<double> find_reportable_gap() const {
@@ -924,7 +956,6 @@ class Solver {
 
 Solution solve(const Problem& problem, Weights start, const PassFunction& sum,
                const SolveOptions& options) {
-  assert(problem.l1 == 0.0 || !problem.chooses_l2);
   const SolverPlan plan = plan_solver(problem);
 
   SolverPass first;
@@ -939,6 +970,17 @@ Solution solve(const Problem& problem, Weights start, const PassFunction& sum,
 
   start = {};  // Frees 8 bytes per weight.
   first.state.function.width = problem.fixed_width.value_or(first.state.function.width);
+
+  // The evidence assumes a Gaussian prior, so λ is chosen without the L1 term. A small L1 term then
+  // changes the model only a little. Test: test_a_small_l1_penalty_keeps_the_chosen_lambda.
+  if (problem.l1 > 0.0 && first.state.stage < SolverStage::kWidth) {
+    Problem ridge = problem;
+    ridge.l1 = 0.0;
+    const SolverPlan ridge_plan = plan_solver(ridge);
+    auto selected = Solver(ridge, ridge_plan, sum, std::move(first), options).select_l2();
+    if (!selected) return std::move(selected.error());
+    first = std::move(*selected);
+  }
   return Solver(problem, plan, sum, std::move(first), options).run();
 }
 

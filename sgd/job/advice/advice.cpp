@@ -94,7 +94,7 @@ bool has_poor_log_loss(const Metrics& metrics) {
 std::string suggest_for_log_loss(const RunSettings& settings) {
   if (!settings.class_weight.empty()) return "--class-weight distorts the probabilities";
   if (!settings.is_lambda_automatic) return "a larger --lambda may give better probabilities";
-  return settings.l1 > 0 ? "a larger --l1 may give better probabilities" : "";
+  return settings.l1 > 0 ? "a smaller --l1 may give better probabilities" : "";
 }
 
 /// Returns the warning for a `solution` whose passes have not converged.

@@ -163,8 +163,7 @@ void guess_expansion(const RunSpec& spec, const Problem& problem, LaplacePrior& 
 /// moves back towards its first value f, and becomes f·(scale/f)^(share of the earlier rows).
 /// Test: test_daily_tables_are_as_good_as_all_at_once.
 std::vector<double> inherit_penalty_scales(std::vector<double> scales, const RunSpec& spec) {
-  if (!spec.settings.is_lambda_automatic || spec.settings.l1 > 0.0 ||
-      plan_selection(spec) == L2Selection::kEvidence) {
+  if (!spec.settings.is_lambda_automatic || plan_selection(spec) == L2Selection::kEvidence) {
     return {};
   }
   if (is_small_model(spec.layout().features(), spec.layout().outputs())) return scales;

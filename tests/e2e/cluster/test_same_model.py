@@ -77,9 +77,10 @@ def compare_shards_with_train(swarm, parts, test_rows, *options):
     return result
 
 
-def test_sorted_shards_give_the_wide_lasso_of_train(swarm):
+@pytest.mark.parametrize("l2", [0, "auto"])
+def test_sorted_shards_give_the_wide_sparse_model_of_train(swarm, l2):
     rows = synthetic_rows(4000)
-    compare_shards_with_train(swarm, write_sorted_parts(swarm, rows[:3000]), rows[3000:], "--l1", 1e-4)
+    compare_shards_with_train(swarm, write_sorted_parts(swarm, rows[:3000]), rows[3000:], "--l1", 1e-4, "--lambda", l2)
 
 
 def test_shards_with_one_target_each_keep_its_digits(swarm):

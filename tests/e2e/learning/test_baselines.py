@@ -34,7 +34,8 @@ def test_overconfident_probabilities_get_a_warning(swarm):
         lines.append(f"{score:.3f},s{site},a{advert},{click:d}\n")
     clicks = swarm.write("clicks.csv", lines)
     assert trained(clicks, "--test", "20%")["result"]["advice"] is None
-    assert "the log loss is no better" in trained(clicks, "--test", "20%", "--l1", 1e-5)["result"]["advice"]
+    lasso = trained(clicks, "--test", "20%", "--l1", 1e-5, "--lambda", 0)
+    assert "the log loss is no better" in lasso["result"]["advice"]
 
 
 def test_the_constant_of_predict_omits_unknown_classes_as_the_log_loss_does(swarm, fraud):

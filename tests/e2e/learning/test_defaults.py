@@ -286,7 +286,7 @@ def test_l1_equals_lasso(swarm, model):
     from sklearn.linear_model import Lasso
 
     peer = Lasso(alpha=0.7, tol=1e-10, max_iter=100_000)
-    report = compare_weights(swarm, model, "number", peer, "--l1", 0.7)
+    report = compare_weights(swarm, model, "number", peer, "--l1", 0.7, "--lambda", 0)
     assert report["settings"]["lambda"] == 0
     assert (report["result"]["nonzero_weights"], sum(peer.coef_ != 0)) == (3, 3)
 

@@ -131,6 +131,25 @@ def test_a_common_factor_of_the_class_weights_only_scales_lambda(swarm, items):
     assert scaled == pytest.approx(30 * plain, rel=0.03)
 
 
+@pytest.mark.parametrize(("items", "deviation"), [(400, 0.1), (2000, 0.5), (600, 5)], ids=["small", "wide", "clean"])
+def test_a_small_l1_penalty_keeps_the_chosen_lambda(swarm, items, deviation):
+    rows = write_rows(swarm, "rows.svm", baskets(4000, items, 10, deviation))
+    plain, sparse = (trained(rows, "--test", "25%", "--l1", l1) for l1 in (0, 1e-6))
+    assert sparse["settings"]["lambda"] == pytest.approx(plain["settings"]["lambda"], rel=0.1)
+    assert sparse["result"]["test_loss"] <= 1.03 * plain["result"]["test_loss"]
+
+
+@pytest.mark.parametrize("shops", [40, 700], ids=["small", "wide"])
+def test_the_l1_penalty_does_not_depend_on_the_l2_penalty_of_a_term(swarm, shops):
+    # The gradient of each kind is about 0.1 at the weight 0, so a larger L1 penalty leaves no weight.
+    rng = random.Random(1)
+    rows = [f"k{i % 2},s{rng.randrange(shops)},{rng.gauss(0.4 * (i % 2), 0.1):.3f}\n" for i in range(4000)]
+    table = swarm.write("rows.csv", ["kind,shop,label\n", *rows])
+    below, above = (trained(table, "--l1", l1)["result"]["nonzero_weights"] for l1 in (0.09, 0.11))
+    assert below > 0
+    assert above == 0
+
+
 def test_the_squared_hinge_gets_a_lambda_for_its_own_scale(swarm):
     rows = baskets(600 + TEST_ROWS, 300, 16, 0.5)
     files = write_rows(swarm, "train.svm", rows[TEST_ROWS:]), write_rows(swarm, "test.svm", rows[:TEST_ROWS])

@@ -504,20 +504,22 @@ BOOST_AUTO_TEST_CASE(a_solver_that_resumes_while_rows_are_phased_in_ends_at_thei
 }
 
 BOOST_AUTO_TEST_CASE(the_penalties_of_groups_survive_a_resume_from_any_request) {
-  LocalProblem local(make_dense_rows(random_matrix(600, 12), Task::kRegression),
-                     make_rule(Loss::kSquared, 1e-3));
-  local.problem.chooses_l2 = true;
-  local.problem.penalty_groups = {0, 0, 0, 1, 1, 1, 1, 1, 1, 1, 1, 1};
-  const Solution whole = local.solve_from_zero();
-  for (std::uint64_t passes = 0; passes < whole.passes; ++passes) {
-    local.max_passes = passes;
-    local.solve_from_zero();
-    const SolverPass last = decode<SolverPass>(local.last_pass, local.problem.size).value();
-    local.max_passes = whole.passes + 10;
-    const Solution resumed = local.solve_from_zero(&last);
-    BOOST_TEST(resumed.has_converged);
-    for (std::size_t j = 0; j < whole.weights.w.size(); ++j) {
-      BOOST_TEST(std::abs(resumed.weights.w[j] - whole.weights.w[j]) < 0.005);
+  for (const double l1 : {0.0, 0.01}) {
+    LocalProblem local(make_dense_rows(random_matrix(600, 12), Task::kRegression),
+                       make_rule(Loss::kSquared, 1e-3, l1));
+    local.problem.chooses_l2 = true;
+    local.problem.penalty_groups = {0, 0, 0, 1, 1, 1, 1, 1, 1, 1, 1, 1};
+    const Solution whole = local.solve_from_zero();
+    for (std::uint64_t passes = 0; passes < whole.passes; ++passes) {
+      local.max_passes = passes;
+      local.solve_from_zero();
+      const SolverPass last = decode<SolverPass>(local.last_pass, local.problem.size).value();
+      local.max_passes = whole.passes + 10;
+      const Solution resumed = local.solve_from_zero(&last);
+      BOOST_TEST(resumed.has_converged);
+      for (std::size_t j = 0; j < whole.weights.w.size(); ++j) {
+        BOOST_TEST(std::abs(resumed.weights.w[j] - whole.weights.w[j]) < 0.005);
+      }
     }
   }
 }

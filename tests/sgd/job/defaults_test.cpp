@@ -53,7 +53,7 @@ BOOST_AUTO_TEST_CASE(lambda_is_one_over_the_number_of_rows_whatever_their_weight
   spec.constants.mean_weight = 3.0;
   BOOST_TEST(default_lambda(spec) == 1e-3);
   spec.settings.l1 = 1e-5;
-  BOOST_TEST(default_lambda(spec) == 0.0);
+  BOOST_TEST(default_lambda(spec) == 1e-3);
 }
 
 BOOST_AUTO_TEST_CASE(lambda_is_smaller_for_the_logistic_loss_on_text_and_for_short_rows) {
@@ -87,13 +87,13 @@ BOOST_AUTO_TEST_CASE(a_small_model_gets_five_epochs_and_an_exact_finish) {
   BOOST_TEST(settings.epochs == 5.0);
 }
 
-BOOST_AUTO_TEST_CASE(the_finish_chooses_lambda_unless_it_is_given_or_there_is_l1) {
+BOOST_AUTO_TEST_CASE(the_finish_chooses_lambda_unless_it_is_given) {
   BOOST_TEST(find_finish(make_table(511)) == "exact-with-lambda");
   BOOST_TEST(find_finish(make_table(512)) == "exact-with-lambda");
   BOOST_CHECK(complete(with_rows(make_table(512), 100'000), 10'000'000).finish ==
               Finish::kExactWithLambda);
   BOOST_TEST(find_finish(make_table(), [](auto& s) { s.is_lambda_automatic = false; }) == "exact");
-  BOOST_TEST(find_finish(make_table(), [](auto& s) { s.l1 = 0.1; }) == "exact");
+  BOOST_TEST(find_finish(make_table(), [](auto& s) { s.l1 = 0.1; }) == "exact-with-lambda");
   BOOST_TEST(find_finish(make_table(), [](auto& s) { s.loss = Loss::kHinge; }) ==
              "exact-with-lambda");
   BOOST_TEST(find_finish(make_table(), [](auto& s) { s.loss = Loss::kSquaredHinge; }) ==
@@ -105,7 +105,7 @@ BOOST_AUTO_TEST_CASE(a_wide_model_gets_a_finish_with_any_loss_or_says_why_not) {
   BOOST_TEST(find_finish(spec) == "exact-with-lambda");
   BOOST_TEST(find_finish(spec, [](auto& s) { s.loss = Loss::kHinge; }) == "exact-with-lambda");
   spec.settings.l1 = 0.1;
-  BOOST_TEST(find_finish(spec) == "exact");
+  BOOST_TEST(find_finish(spec) == "exact-with-lambda");
 }
 
 BOOST_AUTO_TEST_CASE(large_dense_rows_get_one_epoch_and_a_finish_or_else_more_epochs) {
