@@ -216,6 +216,7 @@ sgd_control_sources = files(
   'input/formats/svmlight_source.cpp',
   'job/advice/advice.cpp',
   'job/advice/outlier_warning.cpp',
+  'job/class_dispersion.cpp',
   'job/defaults.cpp',
   'job/exact_finish.cpp',
   'job/hyperparameters.cpp',

@@ -215,7 +215,10 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
 
     def _warn_of_shifted_probabilities(self) -> None:
         if self._model.settings and self._model.settings.shifts_probabilities:
-            warn("class_weight inflates the probabilities of the classes that it favours")
+            warn(
+                "class_weight inflates the probabilities of the classes that it favours, "
+                "unless it makes up for downsampling"
+            )
 
     def _are_outputs_exclusive(self) -> bool:
         """Return True if the probabilities are a softmax, and False if each is a sigmoid."""

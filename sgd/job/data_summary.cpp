@@ -35,7 +35,8 @@ bool is_valid_sketch(const ValueSketch& sketch) {
 bool are_valid_classes(const std::vector<ClassCount>& classes) {
   return std::ranges::all_of(classes, [](const ClassCount& count) {
     return std::abs(count.label) <= kMaxClassLabel && count.rows <= kMaxRunRows &&
-           is_valid_weight(count.weight);
+           count.weighted_rows <= count.rows && is_valid_weight(count.weight) &&
+           is_valid_weight(count.max_weight);
   });
 }
 
@@ -124,9 +125,10 @@ LabelSummary combine_labels(Summaries parts) {
     all.may_be_targets &= labels.may_be_targets;
     all.is_multilabel |= labels.is_multilabel;
 
-    for (const auto& [label, rows, sample_weight] : labels.classes) {
-      ClassCount& count = classes[label];
-      count = {label, count.rows + rows, count.weight + sample_weight};
+    for (const ClassCount& count : labels.classes) {
+      ClassCount& total = classes[count.label];
+      total.label = count.label;
+      total.add(count);
     }
     std::ranges::copy(labels.targets, std::back_inserter(all.targets));
   }

@@ -9,6 +9,7 @@
 // Counts, means and variances can be added up. Medians and outliers cannot, so the frequent columns
 // and the regression targets also have a ValueSketch.
 
+#include <algorithm>
 #include <cstdint>
 #include <expected>
 #include <span>
@@ -42,7 +43,17 @@ inline constexpr const char* kNoWeightMessage =
 struct ClassCount {
   double label = 0.0;
   std::uint64_t rows = 0;
-  double weight = 0.0;  ///< Their total sample weight.
+  double weight = 0.0;              ///< Their total sample weight.
+  std::uint64_t weighted_rows = 0;  ///< The rows whose sample weight is positive.
+  double max_weight = 0.0;          ///< The largest sample weight.
+
+  /// Adds `more` rows of the same label.
+  void add(const ClassCount& more) {
+    rows += more.rows;
+    weight += more.weight;
+    weighted_rows += more.weighted_rows;
+    max_weight = std::max(max_weight, more.max_weight);
+  }
 
   friend bool operator==(const ClassCount&, const ClassCount&) = default;
 };

@@ -7,6 +7,7 @@
 
 #include "sgd/base/decimal.hpp"
 #include "sgd/finish/solver/lambda_search.hpp"
+#include "sgd/job/class_dispersion.hpp"
 #include "sgd/job/earlier_rows.hpp"
 #include "sgd/job/exact_finish.hpp"
 
@@ -72,7 +73,14 @@ double choose_prior_strength(const RunSpec& spec) {
   // The hinge needs smaller scores than the logistic loss, so its search starts a step higher.
   if (spec.validation_share() > 0 && !loss.is_smooth) strength *= LambdaSearch::kFactor;
   if (squared_norm == 0.0) strength = 1.0;
-  if (starts_search) strength *= compute_class_dispersion(spec);
+
+  // Only the logistic loss has a small slope on the heavy rows that downsampling leaves. SGD alone
+  // then gets the λ with which a search would make its first trial.
+  if (loss.has_probabilities() && infer_class_sampling(spec).is_downsampled) {
+    strength *= compute_class_dispersion(spec) * (starts_search ? 1.0 : LambdaSearch::kFactor);
+  } else if (starts_search) {
+    strength *= compute_kish_dispersion(spec);
+  }
 
   // Under the log link, the loss may grow with the unit of the targets, but the weights do not.
   if (loss.has_log_link()) strength *= spec.loss_scale();

@@ -19,7 +19,8 @@ namespace hogwild::sgd {
 ///   k/(10·n)        for the logistic loss, and as the start of a search
 ///   min(1, 4·k)/n   otherwise, which is usually LIBLINEAR's C = 1
 ///
-/// For a search, n is divided by compute_class_dispersion(). With --init, the model keeps its λ·n.
+/// For a search and for downsampled rows, n is divided by a dispersion; see class_dispersion.hpp.
+/// With --init, the model keeps its λ·n.
 [[nodiscard]] double default_lambda(const RunSpec& spec);
 
 /// Returns the smallest λ to which an update may lower the λ of a classifier: k/(100·n), with k and

@@ -8,6 +8,7 @@
 #include <map>
 #include <vector>
 
+#include "sgd/job/class_dispersion.hpp"
 #include "sgd/job/defaults.hpp"
 
 namespace hogwild::sgd {
@@ -17,23 +18,6 @@ namespace {
 constexpr std::uint32_t kLinearPenaltyGroup = 0;
 constexpr std::uint32_t kHashedPenaltyGroup = 1;
 constexpr std::uint32_t kFirstCrossGroup = 2;
-
-/// Returns the mean of c^`power` over all rows and outputs, where c is the class weight.
-double average_class_weights(const RunSpec& spec, int power) {
-  const std::vector<ClassWeight> class_weights = spec.class_weights();
-  if (class_weights.empty()) return 1.0;
-
-  // In a multiclass problem, a row has only the weight of its own class. Otherwise each output
-  // weights the row as a positive or as a negative example.
-  const bool is_multiclass = class_weights.size() > 1 && !spec.constants.labels.is_multilabel;
-  double sum = 0.0;
-  for (std::size_t c = 0; c < class_weights.size(); ++c) {
-    const double share = spec.constants.positive_shares[c];
-    sum += share * std::pow(class_weights[c].positive, power);
-    if (!is_multiclass) sum += (1.0 - share) * std::pow(class_weights[c].negative, power);
-  }
-  return is_multiclass ? sum : sum / static_cast<double>(class_weights.size());
-}
 
 /// Returns true if `column` is a text or an embedding, whose many features share a norm of 1.
 bool is_document_column(const Column& column) {
@@ -62,10 +46,6 @@ ProblemSize measure_problem(const RunSpec& spec) {
   return {spec.constants.rows, spec.nonzeros, spec.layout().features(), spec.layout().outputs()};
 }
 
-double compute_class_dispersion(const RunSpec& spec) {
-  return average_class_weights(spec, 2) / average_class_weights(spec, 1);
-}
-
 bool is_few_shot(const RunSpec& spec) {
   const ProblemSize size = measure_problem(spec);
   if (!traits(spec.settings.loss).has_probabilities() ||
@@ -88,7 +68,7 @@ Problem make_problem(const RunSpec& spec, const UpdateRule& rule) {
           .is_multiclass = spec.layout().outputs() > 1 && !spec.constants.labels.is_multilabel,
           .has_bias = rule.has_bias,
           .class_weight = rule.class_weight,
-          .mean_class_weight = average_class_weights(spec, 1),
+          .mean_class_weight = compute_mean_class_weight(spec),
           .class_dispersion = compute_class_dispersion(spec),
           .mean_weight = spec.constants.mean_weight,
           .target = rule.target,
@@ -99,6 +79,7 @@ Problem make_problem(const RunSpec& spec, const UpdateRule& rule) {
           .is_update = spec.initial != nullptr,
           .has_groups = spec.constants.has_groups,
           .is_few_shot = is_few_shot(spec),
+          .sampling = infer_class_sampling(spec),
           .validation = rule.validation};
 }
 
@@ -108,7 +89,8 @@ L2Selection plan_selection(const RunSpec& spec) {
                                 .loss = spec.settings.loss,
                                 .is_update = spec.initial != nullptr,
                                 .has_groups = spec.constants.has_groups,
-                                .is_few_shot = is_few_shot(spec)});
+                                .is_few_shot = is_few_shot(spec),
+                                .sampling = infer_class_sampling(spec)});
 }
 
 std::vector<std::uint32_t> find_penalty_groups(const Recipe& recipe,

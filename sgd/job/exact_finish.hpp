@@ -13,15 +13,6 @@ namespace hogwild::sgd {
 /// Returns the size of the problem that all training rows of `spec` pose.
 [[nodiscard]] ProblemSize measure_problem(const RunSpec& spec);
 
-/// Returns mean(c²)/mean(c) for the class weights c of the rows, or 1 without class weights. That
-/// much weighted loss is one unit of log likelihood. All rules for λ use this correction.
-///
-/// Class weights add no evidence: 100 rows of weight 25 remain 100 observations. The weighted mean
-/// loss of n rows is only as precise as a plain mean of n·mean(c)²/mean(c²) rows, which is their
-/// effective number (Kish 1965), and it is mean(c) times as large. The log likelihood is therefore
-/// −n·loss/dispersion. Sample weights get no such correction, because they may be precisions.
-[[nodiscard]] double compute_class_dispersion(const RunSpec& spec);
-
 /// Returns Problem::is_few_shot. An update keeps the answer of its first run, because the summary
 /// of separated rows has too little curvature to withstand the λ of the evidence.
 [[nodiscard]] bool is_few_shot(const RunSpec& spec);

@@ -160,6 +160,11 @@ bool is_valid(const RunConstants& constants) {
                           std::ranges::all_of(constants.positive_shares, is_share);
   if (!has_rows || !has_labels) return false;
 
+  const std::vector<double>& by_class = constants.sample_weight_by_class;
+  const auto is_weight = [](double weight) { return weight > 0 && weight <= double{kMaxRunRows}; };
+  if (!by_class.empty() && by_class.size() != constants.labels.labels.size()) return false;
+  if (!std::ranges::all_of(by_class, is_weight)) return false;
+
   const bool has_features = constants.has_valid_scales() && !constants.preconditioner.empty() &&
                             are_valid_feature_ids(constants.feature_ids);
   const std::uint64_t rows_in_segments = constants.files_id == 0 ? 0 : constants.rows;
@@ -294,7 +299,8 @@ static void code(Codec& codec, RunConstants& constants) {
   codec.bounded(constants.rows, kMaxRunRows);
   codec.zigzag(constants.scale_exponent, kMaxScaleExponent);
   codec.fixed(constants.train_fingerprint, constants.test_fingerprint);
-  codec.flags(constants.labels.is_multilabel, constants.has_groups, constants.is_positive_guessed);
+  codec.flags(constants.labels.is_multilabel, constants.has_groups, constants.is_positive_guessed,
+              constants.may_have_counts);
 
   // The labels and the sample weights.
   codec.bounded(constants.positive, 1);
@@ -302,6 +308,7 @@ static void code(Codec& codec, RunConstants& constants) {
   codec.raw(constants.positive_shares, constants.labels.output_count());
   code(codec, constants.target_stats);
   codec.fixed(constants.labels.offset, constants.mean_weight, constants.mean_squared_weight);
+  codec.array(constants.sample_weight_by_class, kMaxOutputs);
 
   // The features and their scales.
   codec.array(constants.feature_ids, kMaxFeatures);

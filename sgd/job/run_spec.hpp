@@ -83,6 +83,11 @@ struct RunConstants {
   TargetStats target_stats{};  ///< location and spread of regression targets
   double mean_weight = 1.0;    ///< the mean sample weight of the rows
   double mean_squared_weight = 1.0;
+  /// The mean sample weight in each class, relative to the mean in all classes. Rows of weight 0
+  /// do not count. Empty unless the means clearly differ, as they do after downsampling.
+  std::vector<double> sample_weight_by_class{};
+  /// True if the sample weights vary even in the class with the smallest mean, as counts do.
+  bool may_have_counts = false;
   /// The root mean square of each feature's scaled values, by feature index. A feature's step size
   /// shrinks as this value grows. It is called sv in docs/internals/algorithm.md.
   std::vector<float> preconditioner;

@@ -29,8 +29,7 @@ class ClassTally {
     const double label = more.count.label;
     const auto [position, is_new] = positions_.try_emplace(label, entries_.size());
     if (!is_new) {
-      entries_[position->second].count.rows += more.count.rows;
-      entries_[position->second].count.weight += more.count.weight;
+      entries_[position->second].count.add(more.count);
       return;
     }
 
@@ -47,9 +46,13 @@ class ClassTally {
       ClassTally part(may_be_targets_);
       rows.for_each_row_in(first, last, [&](const RowBatch& batch, std::size_t row, std::uint64_t) {
         batch.for_each_label(row, [&](double label) {
-          // Adding 0 turns −0 into 0.
-          part.add(
-              {{.label = label + 0.0, .rows = 1, .weight = batch.row_weight(row)}, &batch, row});
+          const double sample_weight = batch.row_weight(row);
+          const ClassCount count{.label = label + 0.0,  // Adding 0 turns −0 into 0.
+                                 .rows = 1,
+                                 .weight = sample_weight,
+                                 .weighted_rows = sample_weight > 0.0 ? 1U : 0U,
+                                 .max_weight = sample_weight};
+          part.add({count, &batch, row});
         });
       });
 

@@ -75,6 +75,33 @@ std::vector<double> derive_positive_shares(const DataSummary& all, const LabelEn
   return shares;
 }
 
+/// Records in `constants` how the sample weights depend on the `classes`; see class_dispersion.hpp.
+void set_sample_weight_by_class(std::vector<ClassCount> classes, RunConstants& constants) {
+  constexpr double kMinRatio = 1.9;  // Just below the ratio that dropping every other row gives.
+  constexpr double kMinRelativeWeight = 1e-9;
+  constexpr double kRoundingError = 1e-6;
+  const LabelEncoding& encoding = constants.labels;
+  std::erase_if(classes, [](const ClassCount& count) {
+    return count.weighted_rows == 0 || count.weight == 0;
+  });
+  if (encoding.is_regression() || encoding.is_multilabel || classes.empty()) return;
+
+  const auto mean = [](const ClassCount& count) {
+    return count.weight / static_cast<double>(count.weighted_rows);
+  };
+  const auto [lightest, heaviest] = std::ranges::minmax(classes, {}, mean);
+  constants.may_have_counts = lightest.max_weight > (1 + kRoundingError) * mean(lightest);
+  if (mean(heaviest) < kMinRatio * mean(lightest)) return;
+
+  ClassCount total;
+  for (const ClassCount& count : classes) total.add(count);
+  constants.sample_weight_by_class.assign(encoding.labels.size(), 1.0);
+  for (const ClassCount& count : classes) {
+    constants.sample_weight_by_class[encoding.find_output(static_cast<float>(count.label))] =
+        std::max(kMinRelativeWeight, mean(count) / mean(total));
+  }
+}
+
 /// Returns true if `labels` are to be read as regression targets.
 bool are_targets(const LabelSummary& labels, LabelKind kind) {
   if (kind != LabelKind::kGuess) return is_regression(kind);
@@ -380,6 +407,7 @@ std::expected<RunConstants, std::string> merge_summaries(
   if (!valid) return std::unexpected(valid.error());
 
   // The features, the labels and the scales also cover the rows of an --init model.
+  std::vector<ClassCount> new_classes = all.labels.classes;
   if (initial != nullptr) valid = add_earlier_summary(*initial, recipe, all);
   if (!valid) return std::unexpected(valid.error());
 
@@ -396,6 +424,7 @@ std::expected<RunConstants, std::string> merge_summaries(
   if (!valid) return std::unexpected(valid.error());
 
   set_distributions(all, *encoding, settings, recipe, constants);
+  set_sample_weight_by_class(std::move(new_classes), constants);
   if (!constants.has_valid_scales()) return impossible;
   valid = choose_positive(settings, list_class_names(recipe), initial, constants);
   if (!valid) return std::unexpected(valid.error());

@@ -369,6 +369,14 @@ Census MeanLoss::take_census() {
     census.effective_sample_size = std::min(census.effective_sample_size, rows);
   }
 
+  // The dispersion assumes that sample weights which depend on the class add no evidence. True
+  // counts do, so their factor is cancelled. Otherwise the weights are no frequencies after all.
+  const ClassSampling& sampling = problem_.sampling;
+  if (census.has_frequencies && sampling.dispersion_factor != 1.0) {
+    census.effective_sample_size =
+        sampling.may_have_counts ? census.effective_sample_size * sampling.dispersion_factor : rows;
+  }
+
   if (prior_) census.effective_sample_size *= 1.0 + prior_->rows / rows;
   return census;
 }

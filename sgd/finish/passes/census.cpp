@@ -164,12 +164,19 @@ Census read_census(std::span<const double> totals, const ProblemSize& size) {
 
   // Sample weights can be counts of observations only if they are whole numbers, and not all 1.
   const bool lacks_frequencies = rows_with_fractional_weight > 0.0 || total_sample_weight == rows;
-  if (lacks_frequencies) return {.effective_sample_size = rows, .has_repeats = true};
+  if (lacks_frequencies) {
+    return {.effective_sample_size = rows,
+            .has_repeats = true,
+            .is_aggregated = !sample.has_equal_rows};
+  }
 
   // The sample weights count observations. If a single row holds all observations of its features
   // and label, validating on that row would leave only the other labels for training. So a fully
   // aggregated table does not count as having repeats.
-  return {.effective_sample_size = total_sample_weight, .has_repeats = sample.has_equal_rows};
+  return {.effective_sample_size = total_sample_weight,
+          .has_repeats = sample.has_equal_rows,
+          .has_frequencies = true,
+          .is_aggregated = true};
 }
 
 }  // namespace hogwild::sgd

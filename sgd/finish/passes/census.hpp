@@ -24,7 +24,10 @@ struct Census {
   /// count only in a table of frequencies: they are whole numbers,
   /// and equal rows differ in their labels.
   double effective_sample_size = 1.0;
-  bool has_repeats = false;  ///< True if many equal rows are independent observations.
+  bool has_repeats = false;      ///< True if many equal rows are independent observations.
+  bool has_frequencies = false;  ///< True if the sample weights count in the sample size.
+  /// True if the rows look like a table of frequencies, or of rates with one row for each label.
+  bool is_aggregated = false;
 };
 
 /// Returns the number of sums in the census of a problem of this `size`.

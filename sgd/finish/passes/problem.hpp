@@ -37,6 +37,16 @@ struct ProblemSize {
   [[nodiscard]] double hessian_cost_per_row(std::uint64_t columns) const;
 };
 
+/// Describes weights that depend on the class of a row. See sgd/job/class_dispersion.hpp.
+struct ClassSampling {
+  /// True if the weights suggest that only a sample of the dominant class was kept.
+  bool is_downsampled = false;
+  /// True if the sample weights may count observations instead, which the census then decides.
+  bool may_have_counts = false;
+  /// The factor that the sample weights contribute to Problem::class_dispersion.
+  double dispersion_factor = 1.0;
+};
+
 /// Defines the objective: the weighted mean loss + l2/2·‖w‖² + l1·‖w‖₁, for normalized targets.
 /// It is the same on all nodes.
 struct Problem {
@@ -60,6 +70,7 @@ struct Problem {
   /// True for a small classifier with so few rows that its weights can separate them, whatever the
   /// labels are. See separation.hpp.
   bool is_few_shot = false;
+  ClassSampling sampling{};
   /// The rows on which L2Selection::kValidation chooses `l2`, or null.
   std::shared_ptr<const ValidationRows> validation{};
   /// The summary of the --init model's rows, or null. These rows count in the mean loss,

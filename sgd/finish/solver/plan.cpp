@@ -57,7 +57,8 @@ std::size_t count_folds(const Problem& problem) {
   if (!problem.validation || are_passes_costly) return 1;
 
   // The rows of a group are correlated, so a fold has far fewer independent observations than rows.
-  if (problem.has_groups) return kMaxFolds;
+  // After downsampling, a few heavy rows decide the loss of a fold.
+  if (problem.has_groups || problem.sampling.is_downsampled) return kMaxFolds;
 
   constexpr double kEnoughRows = 800;
   const double rows_per_fold = problem.validation->share() * static_cast<double>(problem.size.rows);
@@ -200,16 +201,27 @@ SolverPlan plan_lbfgs(const Problem& problem, L2Selection selection) {
           .min_width_factor = 1.1};
 }
 
+/// Returns true if the evidence can choose λ, provided that the rows are not downsampled.
+///
+/// The evidence needs the full Hessian, and independent rows that are too many to separate. With
+/// --init, it also needs a loss that has curvature wherever it has a slope. Otherwise the quadratic
+/// approximation of the earlier rows would promise unlimited gains from a smaller λ.
+bool has_evidence(const Problem& problem) {
+  const LossTraits& loss = traits(problem.loss);
+  return is_small(problem.size) && !problem.has_groups && !problem.is_few_shot &&
+         (!problem.is_update || loss.has_probabilities() || loss.is_quadratic);
+}
+
 }  // namespace
 
-// The evidence needs the full Hessian, and independent rows that are too many to separate. With
-// --init, it also needs a loss that has curvature wherever it has a slope. Otherwise the quadratic
-// approximation of the earlier rows would promise unlimited gains from a smaller λ.
+bool may_return_to_evidence(const Problem& problem) {
+  const ClassSampling& sampling = problem.sampling;
+  return problem.chooses_l2 && sampling.is_downsampled && sampling.may_have_counts &&
+         has_evidence(problem);
+}
+
 L2Selection plan_selection(const Problem& problem) {
-  const LossTraits& loss = traits(problem.loss);
-  const bool has_evidence = is_small(problem.size) && !problem.has_groups && !problem.is_few_shot &&
-                            (!problem.is_update || loss.has_probabilities() || loss.is_quadratic);
-  if (has_evidence) return L2Selection::kEvidence;
+  if (has_evidence(problem) && !problem.sampling.is_downsampled) return L2Selection::kEvidence;
   return problem.is_update ? L2Selection::kNewRows : L2Selection::kValidation;
 }
 

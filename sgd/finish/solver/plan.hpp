@@ -73,6 +73,10 @@ struct SolverPlan {
 /// Problem::prior can tell the kinds of L-BFGS apart.
 [[nodiscard]] SolverPlan plan_solver(const Problem& problem);
 
+/// Returns true if the evidence replaces the planned L2Selection, should the census find that the
+/// rows are aggregated instead of downsampled.
+[[nodiscard]] bool may_return_to_evidence(const Problem& problem);
+
 /// Returns how the solver chooses the L2 strength for `problem`, if it has to.
 [[nodiscard]] L2Selection plan_selection(const Problem& problem);
 

@@ -183,6 +183,7 @@ class Solver {
 
   /// Starts or resumes, and runs all stages before `end`.
   void run_until(SolverStage end) {
+    use_evidence_for_aggregated_rows();
     if (state_.stage == SolverStage::kRevision) revise_penalty();
     choose_starting_point();
     while (state_.stage < end) run_stage();
@@ -225,6 +226,24 @@ class Solver {
 
   [[nodiscard]] LossPoint evaluate_zero_model() {
     return loss_.evaluate(make_zero_parameters(problem_, plan_));
+  }
+
+  /// Lets the evidence choose λ if rows that seemed downsampled are a table of counts. Validation
+  /// would hold out all observations of a cell at once.
+  /// Test: test_counted_rows_get_the_model_of_single_rows.
+  void use_evidence_for_aggregated_rows() {
+    const bool is_first_stage =
+        state_.stage == SolverStage::kRevision || state_.stage == SolverStage::kSearchSetup;
+    if (!is_first_stage || !may_return_to_evidence(problem_)) return;
+    if (!loss_.take_census().is_aggregated) return;
+
+    state_.stage = SolverStage::kCommonPenalty;
+    set_function({.loss = Loss::kLogistic, .width = state_.function.width});
+
+    // The evidence starts from equal penalties.
+    minimizer_.move_to({.parameters = loss_.to_model(point().parameters)});
+    loss_.set_scales({});
+    state_.scales.clear();
   }
 
   /// With --init, lets the new rows revise λ. It must measure the new rows alone, so it runs before
@@ -688,7 +707,7 @@ class Solver {
     return best_step;
   }
 
-  /// Chooses λ by cross-validation, as the geometric mean of the best λ of each fold.
+  /// Chooses λ by cross-validation, as an average of the best λ of each fold.
   ///
   /// Small data sets need several folds. Only rows that the model gets wrong speak against a
   /// smaller λ, and one small fold often has no such row.
@@ -714,9 +733,26 @@ class Solver {
     }
 
     if (best_steps.empty()) return;
-    const double mean_step =
-        std::reduce(best_steps.begin(), best_steps.end()) / static_cast<double>(best_steps.size());
-    set_l2(to_l2(mean_step));
+    set_l2(to_l2(average_steps(best_steps)));
+  }
+
+  /// Returns the grid position that represents the best `steps` of all folds.
+  [[nodiscard]] double average_steps(std::vector<double> steps) const {
+    const auto count = static_cast<double>(steps.size());
+    if (!problem_.sampling.is_downsampled) return std::reduce(steps.begin(), steps.end()) / count;
+
+    // Too small a λ shows only in rare mistakes on heavy rows, which most folds lack. So average √λ
+    // instead of ln λ, which gives more say to the folds that have such a row. But a fold with an
+    // extreme row asks for a constant model, and must not decide alone. The exponent and the limit
+    // were found by trial; `bench combinations` draws such jobs.
+    constexpr double kMaxStepsAboveMedian = 2;
+    std::ranges::sort(steps);
+    const double max_step = steps[steps.size() / 2] + kMaxStepsAboveMedian;
+
+    const double base = std::sqrt(LambdaSearch::kFactor);
+    double sum = 0.0;
+    for (const double step : steps) sum += std::pow(base, std::min(step, max_step));
+    return std::log(sum / count) / std::log(base);
   }
 
   // ── The penalties of a wide model's groups ──
@@ -768,7 +804,8 @@ class Solver {
   /// model is refitted with each proposal, which stays only if the validation loss falls.
   /// Test: test_useless_ids_do_not_harm_a_wide_table.
   void search_penalty_ratios() {
-    const bool is_wide = newton() == nullptr || problem_.is_few_shot;
+    const bool is_wide =
+        newton() == nullptr || problem_.is_few_shot || problem_.sampling.is_downsampled;
     if (!is_wide || problem_.penalty_groups.empty() || point().validation_rows == 0.0) return;
 
     std::optional<AcceptedScales>& fallback = state_.fallback;

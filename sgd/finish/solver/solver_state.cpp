@@ -75,7 +75,7 @@ static bool has_valid_stage(const SolverState& state, const Problem& problem,
     case SolverStage::kCommonPenalty:
     case SolverStage::kGroupPenalties:
       // In these stages, a classifier uses the logistic loss, whichever loss was requested.
-      return selection == L2Selection::kEvidence && !validates;
+      return (selection == L2Selection::kEvidence || may_return_to_evidence(problem)) && !validates;
     case SolverStage::kSearchSetup:
     case SolverStage::kSearch:
       // Only the folds before the present fold can have a result.

@@ -7,6 +7,7 @@
 #include "sgd/data/training/feature_index.hpp"
 #include "sgd/finish/methods/laplace_prior.hpp"
 #include "sgd/finish/passes/pass_layout.hpp"
+#include "sgd/job/class_dispersion.hpp"
 #include "sgd/job/earlier_rows.hpp"
 #include "sgd/job/exact_finish.hpp"
 
@@ -177,6 +178,13 @@ std::vector<double> inherit_penalty_scales(std::vector<double> scales, const Run
   return scales;
 }
 
+/// Returns TrainingState::is_few_shot. It also covers downsampled rows, because the weights of a
+/// later file do not reveal the downsampling if that file lacks the rare class.
+bool must_updates_avoid_evidence(const RunSpec& spec) {
+  const ClassSampling sampling = infer_class_sampling(spec);
+  return is_few_shot(spec) || (sampling.is_downsampled && !sampling.may_have_counts);
+}
+
 /// Returns TrainingState::scales: the scales of the features, without repetitions of the last one.
 std::vector<float> list_stored_scales(const RunConstants& constants) {
   if (!constants.is_standardized()) return {1.0F};
@@ -224,7 +232,7 @@ TrainingState export_state(LossExpansion expansion, const RunSpec& spec) {
           .expansion = scale_loss(std::move(expansion), spec.target().rate),
           .scales = has_slopes ? std::vector<float>() : list_stored_scales(constants),
           .guessed_share = compute_guessed_share(spec),
-          .is_few_shot = is_few_shot(spec)};
+          .is_few_shot = must_updates_avoid_evidence(spec)};
 }
 
 Weights import_weights(const RunSpec& spec) {

@@ -41,7 +41,8 @@ inline void to_probabilities(std::span<double> scores, bool is_multilabel) {
          std::ranges::any_of(weights.by_label, [](const auto& each) { return each.second != 1; });
 }
 inline constexpr const char* kShiftedProbabilitiesWarning =
-    "--class-weight inflates the probabilities of the classes that it favours";
+    "--class-weight inflates the probabilities of the classes that it favours, unless it makes up "
+    "for downsampling";
 
 /// Returns true if `probability` is in the range of --threshold.
 [[nodiscard]] constexpr bool is_valid_threshold(double probability) {

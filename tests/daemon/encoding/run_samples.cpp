@@ -204,6 +204,8 @@ RunSpec make_classifier_spec() {
                                .target_stats = {3, 4, 5, 6},
                                .mean_weight = 2,
                                .mean_squared_weight = 8,
+                               .sample_weight_by_class = {2, 0.5},
+                               .may_have_counts = true,
                                .preconditioner = {0.5F, 2, 2},
                                .feature_ids = {2, 0, 7},
                                .array_columns = 9,
@@ -244,6 +246,7 @@ RunSpec make_update_spec() {
                    .recipe = hash_recipe(spec.recipe)};
 
   spec.constants.labels = {.labels = {}, .offset = 0.5};
+  spec.constants.sample_weight_by_class.clear();
   spec.constants.shards.clear();
   spec.constants.files_id = 12;
   spec.constants.segments = {make_segment()};
@@ -392,10 +395,11 @@ DataSummary make_data_summary() {
                               .features = {{0, 1, 2, 3}, {4, 1, 2, 3}, {5, 6, 7, 8}},
                               .entries = {{.density = 0.5F, .mean = 1, .deviation = 2}},
                               .sketches = {{0, {{.value = 3, .weight = 4}}}}};
-  const LabelSummary labels{.may_be_classes = false,
-                            .may_be_targets = true,
-                            .classes = {{.label = 1, .rows = 2, .weight = 3}},
-                            .targets = {{4, 5}}};
+  const LabelSummary labels{
+      .may_be_classes = false,
+      .may_be_targets = true,
+      .classes = {{.label = 1, .rows = 2, .weight = 3, .weighted_rows = 1, .max_weight = 4}},
+      .targets = {{4, 5}}};
   return {.columns = columns,
           .labels = labels,
           .array_columns = 1,

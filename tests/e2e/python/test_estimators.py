@@ -179,6 +179,15 @@ def test_balanced_class_weights_count_sample_weights():
         np.testing.assert_allclose(model.predict_proba([[0]]), [[0.5, 0.5]], atol=1e-3)
 
 
+@pytest.mark.parametrize("as_class_weight", [False, True])
+def test_downsampled_negatives_give_the_true_coefficients(as_class_weight):
+    y = (np.arange(1500) % 5 == 0).astype(int)
+    x = np.random.RandomState(1).normal(size=(1500, 8)) + 0.4 * y[:, None]
+    model = HogwildClassifier("log_loss", class_weight={0: 100} if as_class_weight else None)
+    model.fit(x, y, None if as_class_weight else np.where(y, 1, 100))
+    assert model.coef_.mean() == pytest.approx(0.4, abs=0.1)
+
+
 def test_classes_are_found_and_weighted_in_all_parts_of_a_long_y():
     y = np.repeat([3, 5, 7], [200_000, 90_000, 10_000])
     weights = np.where(y == 5, 4.0, 0.5)

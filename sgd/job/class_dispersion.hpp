@@ -1,0 +1,36 @@
+#pragma once
+
+// Weights add no evidence: 100 rows of weight 25 remain 100 observations. All rules for λ therefore
+// take the log likelihood of n rows to be −n·loss/φ, where φ is the *dispersion*.
+//
+// Let c be the weight of a row in a class: its class weight times the relative sample weight of the
+// class. Let q be the class's share of the total weight. Differences between the sample weights
+// within a class are ignored, because they may be precisions.
+//
+// * Usually φ = Σ q·c, which follows from the effective number of rows (Kish 1965).
+// * That is far too large for *downsampled* rows, where the dominant class has the large weights.
+//   The precision of such a model depends on the rare class, whose rows have all been kept. Then φ
+//   is Σ(c·ℓ′)²/Σc·ℓ″ at the best constant, or c₊·q₋ + c₋·q₊ for two classes. It grows as the model
+//   improves on the constant, so it only starts a search on validation rows.
+//
+// A table of counted clicks has the same mean weights as downsampled rows, but there the sample
+// weights are evidence. The census recognizes such a table; see MeanLoss::take_census().
+
+#include "sgd/finish/passes/problem.hpp"
+#include "sgd/job/run_spec.hpp"
+
+namespace hogwild::sgd {
+
+/// Returns the mean class weight of the rows.
+[[nodiscard]] double compute_mean_class_weight(const RunSpec& spec);
+
+/// Returns the dispersion φ, which is 1 without weights.
+[[nodiscard]] double compute_class_dispersion(const RunSpec& spec);
+
+/// Returns Σ q·c, even for downsampled rows.
+[[nodiscard]] double compute_kish_dispersion(const RunSpec& spec);
+
+/// Returns what the weights of `spec` reveal about the sampling of its classes.
+[[nodiscard]] ClassSampling infer_class_sampling(const RunSpec& spec);
+
+}  // namespace hogwild::sgd
