@@ -1,7 +1,7 @@
 """Draws training jobs: a sample of a real table, and a combination of options."""
 
 import functools
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 import numpy as np
@@ -21,6 +21,7 @@ MIN_CLASS_ROWS = 12  # Each file of a job then has each class.
 RARE_SHARE = 0.02
 MIN_GROUPS = 30
 UPDATED_FILES = 3
+MIN_SAMPLED_ROWS = 100  # Downsampling keeps at least this many rows of the most frequent class.
 LABEL, WEIGHT = "the label", "the weight"  # No table has columns of these names.
 
 
@@ -53,6 +54,13 @@ class Job:
 
         count = UPDATED_FILES if "updates" in self.traits else 1
         parts = self.train[LABEL].rank(method="first") % count  # This deals each class evenly.
+        if "skewed update" in self.traits:
+            # The last file gets nine in ten rows of the rarest class, and one in ten of the other rows.
+            labels = self.train[LABEL]
+            position = labels.groupby(labels).cumcount()
+            is_late = (position % 10 == 0) != (labels == labels.value_counts().index[-1])
+            parts = np.where(is_late, count - 1, position // 10 % (count - 1))
+
         files = [directory / f"train-{part}.csv" for part in range(count)]
         for part, file in enumerate(files):
             self.train[parts == part].to_csv(file, index=False)
@@ -179,10 +187,36 @@ def try_table(name: str, random: np.random.Generator) -> Job | None:
     return Job(name, loss, traits, options + list_options(traits, train[LABEL], random), train, test)
 
 
+def downsample(job: Job, random: np.random.Generator) -> Job:
+    """Return `job` with one in k rows of its most frequent class, and with weights that make up for that."""
+    counts = job.train[LABEL].value_counts()
+    k = min(random.choice([5, 20, 50]), counts.iloc[0] // MIN_SAMPLED_ROWS)
+    if k < 2:
+        return job
+
+    is_frequent = job.train[LABEL] == counts.index[0]
+    train = job.train.assign(**{WEIGHT: job.train[WEIGHT] * np.where(is_frequent, k, 1)})
+    is_kept = ~is_frequent | (is_frequent.cumsum() % k == 0)
+    return replace(job, traits=[*job.traits, "downsampling"], train=train[is_kept])
+
+
+def add_practices(job: Job, random: np.random.Generator) -> Job:
+    """Return `job`, by chance with a small L1 penalty, with downsampling, or with a skewed update."""
+    has_classes = TABLES[job.table].loss == "logistic"
+    if "L1" not in job.traits and random.random() < 0.1:
+        option = f"--l1={random.choice([1e-6, 1e-5])}"
+        job = replace(job, traits=[*job.traits, "small L1"], options=[*job.options, option])
+    if has_classes and random.random() < 0.25:
+        job = downsample(job, random)
+    if has_classes and "updates" in job.traits and random.random() < 0.4:
+        job = replace(job, traits=[*job.traits, "skewed update"])
+    return job
+
+
 def draw_job(seed: int, names: list[str]) -> Job:
     """Return the job of `seed`, on one of the tables `names`. Raise RunError if all of them are too small."""
     random = np.random.default_rng(seed)
     for name in random.permutation(names):
         if job := try_table(str(name), random):
-            return job
+            return add_practices(job, random)
     raise RunError(f"none of these tables has {MIN_ROWS} training rows and {MIN_TEST_ROWS} test rows: {names}")

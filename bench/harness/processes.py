@@ -17,6 +17,14 @@ class RunError(Exception):
     """Raised if a benchmark produces no result, or misses a limit. The message gives the reason."""
 
 
+class ExitCodeError(RunError):
+    """Raised if a command fails. `code` is its exit code."""
+
+    def __init__(self, message: str, code: int = 1):
+        super().__init__(message)
+        self.code = code
+
+
 class Timing(NamedTuple):
     seconds: float
     cpu_seconds: float
@@ -31,7 +39,8 @@ def start(command: Command, variables: dict[str, str] | None = None, **options) 
 
 def check_exit_code(process: subprocess.Popen, output: str = "") -> None:
     if process.returncode != 0:
-        raise RunError(f"{shlex.join(process.args)} ended with exit code {process.returncode}\n{output}".strip())
+        message = f"{shlex.join(process.args)} ended with exit code {process.returncode}\n{output}"
+        raise ExitCodeError(message.strip(), process.returncode)
 
 
 def run(command: Command, variables: dict[str, str] | None = None) -> subprocess.CompletedProcess[str]:

@@ -1,10 +1,13 @@
 """The automatic λ under drawn combinations of options, beside a grid of given ones and a constant.
 
 Each seed draws 500 to about 4,000 rows of a real table, a loss, and some of these: class weights, a rare class, row
-weights, L1, groups, automatic features, --min-count, and updates. The grid repeats the job with values of --lambda that
-are a factor of √10 apart. The test rows choose its best value, so no method that sees only training rows can always
-match it. An error is the RMSE for the squared loss, the mean absolute error for the Huber loss, the deviance for the
-Poisson loss, and for classes the loss of the job with its class weights.
+weights, downsampling, L1, groups, automatic features, --min-count, and updates. The grid repeats the job with values of
+--lambda that are a factor of √10 apart. The test rows choose its best value, so no method that sees only training rows
+can always match it. An error is the RMSE for the squared loss, the mean absolute error for the Huber loss, the deviance
+for the Poisson loss, and for classes the loss of the job with its class weights.
+
+In a skewed update, one class dominates the last file. The grid then trains on all rows at once. The program may refuse
+such an update, in which case the job is listed, and its error is that of training on all rows.
 
 The goal is that 95 % of the jobs end within 5 % of the grid's best, and none over 5 % behind the constant. The jobs that
 miss a limit are listed, and the exit code is 1 if the goal is missed.
@@ -30,6 +33,7 @@ from bench.harness import (
     run,
     scratch_directory,
 )
+from bench.harness.processes import ExitCodeError
 
 MAX_RATIO = 1.05
 MIN_CLOSE_SHARE = 0.95
@@ -37,6 +41,7 @@ MAX_PENALTY = 1e6  # This is the largest value of --lambda and --l1.
 GRID_STEPS = range(-14, 5)  # A step stands for λ = 10^(step/2).
 FIRST_STEP = -4
 MIN_FALL = 0.9995  # The walk ends unless a step shrinks the error by this factor.
+REFUSAL_CODE = 3
 METRICS = {"squared": "rmse", "huber": "mae"}
 
 
@@ -57,6 +62,8 @@ def measure_error(hogwild: Path, job: Job, files: list[Path], *penalties: str) -
         run([*command, file, *init, "--model", model])
         init = ["--init", model, "--force"]  # The poor models at the ends of the grid might be refused.
 
+    if init and "skewed update" in job.traits:
+        init.remove("--force")
     report = run([*command, files[-1], *init, "--test", files[-1].with_name("test.csv"), "--report=-"]).stdout
     result = json.loads(report)["result"]
     return result["metrics"][METRICS[job.loss]] if job.loss in METRICS else result["test_loss"]
@@ -86,12 +93,24 @@ def search_grid(hogwild: Path, job: Job, files: list[Path]) -> float:
 
 def run_job(seed: int, job: Job, programs: dict[str, Path]) -> dict[str, Outcome]:
     """Return the outcome of each of the `programs`, and print its row if it misses a limit. They share one grid."""
-    with scratch_directory():
-        files = job.write(Path.cwd())
-        best, constant = (measure(programs["hogwild"], job, files) for measure in (search_grid, measure_constant))
-        errors = {name: measure_error(program, job, files) for name, program in programs.items()}
-
     traits = [job.loss, *job.traits]
+    is_skewed = "skewed update" in traits
+    with scratch_directory():
+        files = grid_files = job.write(Path.cwd())
+        if is_skewed:
+            grid_files = [Path.cwd() / "train-*.csv"]
+        best, constant = (measure(programs["hogwild"], job, grid_files) for measure in (search_grid, measure_constant))
+
+        errors = {}
+        for name, program in programs.items():
+            try:
+                errors[name] = measure_error(program, job, files)
+            except ExitCodeError as error:
+                if not is_skewed or error.code != REFUSAL_CODE:
+                    raise
+                print_row(seed, name, job.table, len(job.train), ", ".join(traits), "refused", "")
+                errors[name] = measure_error(program, job, grid_files)
+
     for name, error in errors.items():
         if error > MAX_RATIO * min(best, constant):
             ratios = f"{error / best:.3f}", f"{error / constant:.3f}"
