@@ -2,6 +2,9 @@
 
 #include <algorithm>
 #include <cmath>
+#include <vector>
+
+#include "sgd/job/class_dispersion.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -125,29 +128,59 @@ UpdateTest compare_regression(const Metrics& metrics, Loss loss) {
   return test;
 }
 
+/// Estimates the number of rows in each class of `profile`, which records only shares of the total
+/// weight. If the new rows of `spec` are downsampled, the earlier rows are assumed to be so too.
+std::vector<double> estimate_class_rows(const DataProfile& profile, const RunSpec& spec) {
+  const std::vector<double>& sample_weights = spec.constants.sample_weight_by_class;
+  const bool is_downsampled = infer_class_sampling(spec).is_downsampled;
+
+  std::vector<double> rows;
+  double total = 0.0;
+  for (std::size_t i = 0; i < profile.labels.size(); ++i) {
+    const auto k = spec.constants.labels.find_output(static_cast<float>(profile.labels[i]));
+    const double sample_weight =
+        is_downsampled && k < sample_weights.size() ? sample_weights[k] : 1.0;
+    rows.push_back(profile.label_shares[i] / sample_weight);
+    total += rows.back();
+  }
+
+  for (double& count : rows) count *= profile.rows / total;
+  return rows;
+}
+
 /// Compares the class sizes before and after an update. A size is a total sample weight.
 ///
-/// The limits were found by trial, on 525 updates of classifiers of real texts and tables.
+/// The limits were found by trial, on about 900 updates of classifiers of real texts and tables.
 /// Tests: test_skewed_updates.py.
 class ClassGrowth {
  public:
-  /// `after` covers both the earlier and the new rows. REQUIRES: both have the same labels.
-  ClassGrowth(const DataProfile& before, const DataProfile& after)
-      : before_(before), after_(after) {}
+  /// `spec` must outlive this object.
+  /// REQUIRES: its initial model has a profile, with the same labels as the profile of `spec`.
+  explicit ClassGrowth(const RunSpec& spec)
+      : before_(spec.initial->model.state->profile),
+        after_(spec.constants.profile),
+        rows_before_(estimate_class_rows(before_, spec)),
+        rows_after_(estimate_class_rows(after_, spec)),
+        is_balanced_(spec.settings.class_weight.is_balanced),
+        is_downsampled_(infer_class_sampling(spec).is_downsampled) {}
 
-  /// Returns true if class `k` had some rows, but too few to settle its boundaries.
-  [[nodiscard]] bool was_small(std::size_t k) const {
+  /// Returns true if class `k` had too few rows to settle its boundaries. With balanced class
+  /// weights, no number of rows is enough, because the earlier rows keep their outdated weights.
+  [[nodiscard]] bool is_vulnerable(std::size_t k) const {
     constexpr double kMaxRows = 100;
-    return size_before(k) > 0 && std::round(before_.rows * before_.label_shares[k]) <= kMaxRows;
+    return is_balanced_ || std::round(rows_before_[k]) <= kMaxRows;
   }
 
   /// Returns true if the share of class `k` rises by more than chance explains. The null hypothesis
   /// is that the earlier rows are a random sample of all rows, drawn without replacement.
   [[nodiscard]] bool is_significant(std::size_t k) const {
     constexpr double kMinStandardErrors = 4;
-    const double share = after_.label_shares[k];
+    constexpr double kMinRows = 3;  // A stream of single rows must be able to introduce a class.
+    if (std::round(std::min(rows_after_[k], after_.rows - before_.rows)) < kMinRows) return false;
+
+    const double share = rows_after_[k] / after_.rows;
     const double variance = share * (1 - share) * (1 / before_.rows - 1 / after_.rows);
-    return share - before_.label_shares[k] > kMinStandardErrors * std::sqrt(variance);
+    return share - rows_before_[k] / before_.rows > kMinStandardErrors * std::sqrt(variance);
   }
 
   /// Returns true if the classes that `k` overwhelms had at least a third of the other rows.
@@ -160,13 +193,24 @@ class ClassGrowth {
   }
 
  private:
-  /// Returns true if class `k` grows much faster than `other` and ends up larger. A class that gets
-  /// enough new rows is safe, because it no longer depends on the summary of the earlier rows.
+  /// Returns true if class `k` grows much faster than `other`, and enough to displace it. A class
+  /// with many new rows is safe, because it no longer depends on the summary of the earlier rows.
   [[nodiscard]] bool overwhelms(std::size_t k, std::size_t other) const {
     constexpr double kMaxRelativeGrowth = 4.5;
     constexpr double kMinSafeGrowth = 3;
     if (size_before(other) == 0 || growth(other) >= kMinSafeGrowth) return false;
-    return growth(k) > kMaxRelativeGrowth * growth(other) && size_after(k) > size_after(other);
+
+    // The earlier rows have no curvature for a class that they lack, so only new rows restrain it.
+    const bool is_large = 2 * size_after(k) > size_after(other);
+    if (size_before(k) == 0) {
+      const bool dominates_new_rows = 2 * size_added(k) > after_.weight - before_.weight;
+      return size_added(k) > kMaxRelativeGrowth * size_added(other) &&
+             (is_large || dominates_new_rows);
+    }
+
+    // After balancing or downsampling, the size of a rare class understates its influence.
+    return growth(k) > kMaxRelativeGrowth * growth(other) &&
+           (is_large || is_balanced_ || is_downsampled_);
   }
 
   [[nodiscard]] double size_before(std::size_t k) const {
@@ -175,10 +219,15 @@ class ClassGrowth {
   [[nodiscard]] double size_after(std::size_t k) const {
     return after_.weight * after_.label_shares[k];
   }
+  [[nodiscard]] double size_added(std::size_t k) const { return size_after(k) - size_before(k); }
   [[nodiscard]] double growth(std::size_t k) const { return size_after(k) / size_before(k); }
 
   const DataProfile& before_;
-  const DataProfile& after_;
+  const DataProfile& after_;  ///< Covers both the earlier and the new rows.
+  std::vector<double> rows_before_;
+  std::vector<double> rows_after_;
+  bool is_balanced_;
+  bool is_downsampled_;
 };
 
 }  // namespace
@@ -189,22 +238,27 @@ bool is_skewed_update(const RunSpec& spec) {
   const DataProfile& before = model.state->profile;
   const DataProfile& after = spec.constants.profile;
 
+  // The class sizes are unknown if most earlier rows came from a model without a summary.
+  if (2 * model.state->guessed_share > 1) return false;
+
   // With --forget, the user has asked for a model that follows the new rows.
   const bool forgets_rows = spec.initial->weigh(spec.constants.total_weight()) < before.weight;
   if (forgets_rows || before.labels.size() != after.labels.size()) return false;
 
-  const ClassGrowth growth(before, after);
+  const ClassGrowth growth(spec);
   for (std::size_t k = 0; k < before.labels.size(); ++k) {
-    if (growth.was_small(k) && growth.is_significant(k) && growth.overwhelms_others(k)) return true;
+    if (growth.is_vulnerable(k) && growth.is_significant(k) && growth.overwhelms_others(k)) {
+      return true;
+    }
   }
   return false;
 }
 
 std::string describe_refused_update(const RunSpec& spec) {
   if (is_skewed_update(spec)) {
-    return "the update was refused, because it multiplies the rows of a class that had few, which "
-           "can make the model forget the other classes: train a new model on the earlier and the "
-           "new rows together; use --force to update anyway";
+    return "the update was refused, because the new rows are concentrated in a class that was rare "
+           "or absent, which can make the model forget the other classes: train a new model on the "
+           "earlier and the new rows together; use --force to update anyway";
   }
   return "the update was refused, because the new rows contradict the model so far: check their "
          "units and labels, and mix rows of a new class with rows of the others; use --force to "

@@ -30,7 +30,7 @@ namespace hogwild::sgd {
 /// Returns true if the `sums` of the initial model of `spec` on the new rows are absurdly bad.
 [[nodiscard]] bool contradicts_model(const RunSpec& spec, const TrainingSums& sums);
 
-/// Returns true if the update `spec` multiplies the rows of a small class, so that it overtakes
+/// Returns true if the update `spec` adds so many rows of a rare or new class that it displaces
 /// classes that get few new rows. The updated model would predict that class far too often.
 [[nodiscard]] bool is_skewed_update(const RunSpec& spec);
 

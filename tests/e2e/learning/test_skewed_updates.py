@@ -41,6 +41,34 @@ def test_many_rows_of_a_small_class_are_refused_with_advice_that_works(swarm, ol
     assert trained(swarm.directory / "part-*.csv", "--test", test)["result"]["test_accuracy"] > 0.35
 
 
+@pytest.mark.parametrize(
+    ("earlier", "later", "options"),
+    [
+        (OTHERS * 5, [0] * 10, []),
+        ([1] * 30, [0] * 40 + [1] * 2, []),
+        ([0] * 2 + OTHERS * 100, [0] * 80, []),
+        ([0] * 120 + [1] * 3000, [0] * 900 + [1] * 300, ["--class-weight=balanced"]),
+    ],
+    ids=["new class", "second class", "nearly as large", "balanced"],
+)
+def test_other_floods_are_refused(swarm, earlier, later, options):
+    model, labels = swarm.directory / "model", ",".join(f"topic{k}" for k in {0, *earlier})
+    hogwild("train", write_texts(swarm, "earlier", earlier), *options, "--labels", labels, "--model", model)
+    assert ADVICE in hogwild("train", write_texts(swarm, "later", later), "--init", model, code=3).stderr
+
+
+def test_downsampling_does_not_hide_a_flood(swarm):
+    rng, model = random.Random(1), swarm.directory / "model"
+
+    def write_clicks(name, clicks, others):
+        rows = [f"{rng.gauss(y, 1)},{1 if y else 20},{y}\n" for y in [1] * clicks + [0] * others]
+        return swarm.write(name, ["x,w,label\n", *rows])
+
+    hogwild("train", write_clicks("first.csv", 4, 90), "--columns", "w=weight", "--model", model)
+    hogwild("train", write_clicks("ordinary.csv", 9, 90), "--init", model)
+    assert ADVICE in hogwild("train", write_clicks("flood.csv", 35, 11), "--init", model, code=3).stderr
+
+
 def test_a_forced_update_does_not_raise_lambda(swarm, old):
     before = trained(swarm.directory / "part-0.csv")["settings"]["lambda"]
     after = trained(write_texts(swarm, "part-1", [0] * 80), "--init", old, "--force")["settings"]["lambda"]
