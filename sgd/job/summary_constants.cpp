@@ -91,7 +91,14 @@ void set_sample_weight_by_class(std::vector<ClassCount> classes, RunConstants& c
   };
   const auto [lightest, heaviest] = std::ranges::minmax(classes, {}, mean);
   constants.may_have_counts = lightest.max_weight > (1 + kRoundingError) * mean(lightest);
-  if (mean(heaviest) < kMinRatio * mean(lightest)) return;
+
+  // Skewed weights, such as counts, can raise the mean of a class through one extreme row.
+  ClassCount trimmed = heaviest;
+  if (trimmed.weighted_rows > 1) {
+    trimmed.weight -= trimmed.max_weight;
+    --trimmed.weighted_rows;
+  }
+  if (mean(trimmed) < kMinRatio * mean(lightest)) return;
 
   ClassCount total;
   for (const ClassCount& count : classes) total.add(count);

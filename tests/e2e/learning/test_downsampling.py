@@ -89,3 +89,15 @@ def test_counted_rows_get_the_model_of_single_rows(swarm, options):
     actual, expected = (trained(rows, f"{COLUMNS},site=categorical", *options) for rows in (counted, single))
     # The iterations start at different values, and each ends at a step of under 10 %.
     assert actual["settings"]["lambda"] == pytest.approx(expected["settings"]["lambda"], rel=0.25)
+
+
+def test_one_heavy_row_is_not_mistaken_for_downsampling(swarm):
+    rows = [f"{i / 200 + (i % 5 == 4)},{1 if i else 1000},{int(i % 5 == 4)}\n" for i in range(200)]
+    table = swarm.write("rows.csv", ["x,w,label\n", *rows])
+
+    # SGD alone takes λ from a formula, which depends on the weights only after downsampling.
+    weighted, plain = (
+        trained(table, "--solver=sgd", "--epochs=1", f"--columns=w={kind}")["settings"]["lambda"]
+        for kind in ("weight", "ignored")
+    )
+    assert weighted == pytest.approx(plain, rel=0.1)
