@@ -543,6 +543,20 @@ DataResult<void> RowLoader::set_summary(sgd::DataSummary summary) {
   if (const auto valid = sgd::validate_declared_labels(summary.labels, settings_.labels); !valid) {
     return data_failure(kBadData, options_.train + " has " + valid.error());
   }
+
+  // A cluster whose merged labels are invalid waits for more shards, which cannot cure rates.
+  const bool infers_classes = label_kind() == sgd::LabelKind::kClasses &&
+                              settings_.labels.empty() && settings_.init.empty();
+  if (infers_classes && !summary.labels.is_multilabel) {
+    std::vector<float> classes;
+    for (const sgd::ClassCount& count : summary.labels.classes) {
+      classes.push_back(static_cast<float>(count.label));
+    }
+    if (const auto valid = sgd::reject_rates(classes); !valid) {
+      return bad_data({.file = options_.train, .reason = valid.error()});
+    }
+  }
+
   if (description_.recipe) summary.ranges = sgd::list_ranges(*description_.recipe);
   summary.test_fingerprint = description_.test_fingerprint;
   description_.summary = std::make_shared<const sgd::DataSummary>(std::move(summary));

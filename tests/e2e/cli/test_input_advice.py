@@ -116,3 +116,9 @@ def test_shards_of_a_table_refuse_rates_that_are_many_only_together(swarm):
     parts = [swarm.write(f"{i}.csv", ["label,x\n", *rows[i::2]]) for i in range(2)]
     for node in swarm.start_together(*(["--shard", "--train", part, "--loss", "logistic"] for part in parts)):
         node.assert_ends(3, "look like rates")
+
+
+@pytest.mark.parametrize("route", ["--shard", "--split"])
+def test_a_node_refuses_rates_in_svmlight_text(swarm, route):
+    rates = swarm.write("rates.svm", [f"{i / 32} 1:1\n" for i in range(32)] * 5)
+    swarm.launch("node", rates, route, "--loss", "logistic").assert_ends(3, "look like rates")
