@@ -45,7 +45,7 @@ std::expected<sgd::JobOptions, std::string> continue_options(const sgd::JobOptio
   }
 
   if (const auto& settings = model.settings) {
-    // In older models, --l1 has set an automatic λ to 0. Such a model remains a lasso.
+    // In older models, --l1 set the automatic λ to 0. Such a model remains a lasso.
     const bool is_lasso = settings->l1 > 0 && settings->lambda == 0;
     if (!settings->is_lambda_automatic || is_lasso) kept.lambda = {settings->lambda};
     kept.l1 = settings->l1;

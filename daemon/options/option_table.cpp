@@ -162,7 +162,7 @@ constexpr OptionSpec kOptions[] = {
     {"force", {}, kLearning, {}, "off",
      "Update the --init model even if the rows contradict it. Without this option, an update is "
      "refused if the model is far worse on the new rows than no model, or if they multiply the "
-"rows of a small class.",
+     "rows of a small class.",
      job_target<&JobOptions::is_forced>()},
     {"labels", "A,B[,...]", kLearning | kDataConvertCommand, {}, "from the training data",
      "Allowed labels. Set them if later data may have labels that the training data does not. Any "

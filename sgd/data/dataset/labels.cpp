@@ -104,12 +104,9 @@ bool may_be_rate(float label) { return label > 0.0F && label < 1.0F; }
 std::string describe_rate_labels(float example) {
   return fmt::format(
       "the labels look like rates, such as {}, and each would become a class; write each row "
-      "twice, "
-      "with the label 1 and the successes (or the rate) as its weight, and with the label 0 and "
-      "the "
-      "failures (or 1 - rate); pass the weights with --columns NAME=weight or in a file of "
-      "weights; "
-      "or use --loss squared to predict numbers",
+      "twice, with the label 1 and the successes (or the rate) as its weight, and with the label 0 "
+      "and the failures (or 1 - rate); pass the weights with --columns NAME=weight or in a file of "
+      "weights; or use --loss squared to predict numbers",
       format_label(example));
 }
 

@@ -20,7 +20,7 @@ enum class Shortfall : std::uint8_t {
   kOverflowed,     ///< A gradient sum grew too large, so the run stopped before its limit.
   kRowsMissing,    ///< The model lacks some of the job's training rows.
   kStepSkipped,    ///< A planned step after SGD, such as the exact finish, was not done.
-  kUpdateRefused,  ///< The new rows contradict the --init model; see judge_update().
+  kUpdateRefused,  ///< The new rows would damage the --init model; see update_check.hpp.
 };
 
 /// Says whether a job was done as stated: complete or incomplete.

@@ -17,7 +17,7 @@ struct UpdateTest {
   PredictionQuality model{};
   PredictionQuality best_constant{};  ///< Its loss is unknown for the hinges and for Huber's loss.
   bool is_suspicious = false;  ///< True if the predictions are absurd, or may hide absurd values.
-  bool is_refused = false;  ///< True if the rows contradict the model, which then stays as it is.
+  bool is_refused = false;  ///< True if the rows would damage the model, which is then left as is.
 };
 
 /// Encodes or decodes `test`, depending on the direction of `codec`.

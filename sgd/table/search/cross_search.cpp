@@ -77,8 +77,7 @@ class NeighbourTest {
   NeighbourTest(const SearchSample& sample, const AdditiveModel& model)
       : sample_(sample), model_(model) {}
 
-  /// Returns true if the similarity of neighbours explains the `gain` of a cross with these
-  /// `cells`.
+  /// Returns true if the similarity of neighbours explains the `gain` of the cross with `cells`.
   [[nodiscard]] bool explains_gain(const Cells& cells, double gain) const {
     constexpr double kMinCellSimilarity = 0.3;
     constexpr double kMinResidualSimilarity = 0.1;
