@@ -32,10 +32,11 @@ def pytest_configure(config):
     """Selects the default tier unless markers or paths are given, and resets what the nodes would inherit."""
     if not config.option.markexpr and config.args_source == config.ArgsSource.TESTPATHS:
         config.option.markexpr = "default"
-    # A background job ignores SIGINT, and the nodes that tests interrupt would inherit that.
+    # A background job ignores SIGINT, and nohup ignores SIGHUP. The nodes that tests interrupt would inherit that.
     # The workers of xdist inherit this. They may run outside of their main thread, where the call would fail.
     if not hasattr(config, "workerinput"):
         signal.signal(signal.SIGINT, signal.default_int_handler)
+        signal.signal(signal.SIGHUP, signal.SIG_DFL)
     os.umask(0o022)  # Debian 13 and Ubuntu give their users 002.
 
 

@@ -6,7 +6,6 @@ import pathlib
 import re
 import shlex
 import shutil
-import signal
 import struct
 import subprocess
 import sys
@@ -35,7 +34,6 @@ from support import (
 from support.process import has_exited
 from support.terminal import Terminal
 
-signal.signal(SIGHUP, signal.SIG_DFL)  # undo `nohup`, because child processes would inherit the ignored signal
 ROWS = "".join(f"{1 if i % 2 else -1} {i % 2 + 1}:1 {i % 7 + 3}:0.5\n" for i in range(3000))
 
 

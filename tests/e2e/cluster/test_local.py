@@ -1,7 +1,6 @@
 """`hogwild local`, which starts a cluster on one machine, and `hogwild watch`, which follows a run."""
 
 import contextlib
-import functools
 import json
 import os
 import pathlib
@@ -50,11 +49,11 @@ def find_processes(directory):
 class BackgroundCommand:
     """A `hogwild local` process whose output is captured in a file."""
 
-    def __init__(self, swarm, arguments, environment):
+    def __init__(self, swarm, arguments, environment, launcher=()):
         path = swarm.directory / f"screen-{len(list(swarm.directory.glob('screen-*')))}"
         with path.open("wb") as screen:
             self.process = subprocess.Popen(
-                [HOGWILD, *map(str, arguments)],
+                [*launcher, HOGWILD, *map(str, arguments)],
                 stdout=screen,
                 stderr=subprocess.STDOUT,
                 env=environment,
@@ -281,8 +280,8 @@ def test_a_second_ctrl_c_kills_the_nodes(swarm):
 
 @pytest.mark.extended
 def test_sighup_is_ignored_under_nohup(swarm):
-    swarm.defer(functools.partial(signal.signal, SIGHUP, signal.signal(SIGHUP, signal.SIG_IGN)))
-    local = start_in_background(swarm, "local", 1, *ENDLESS, "--first-port", 0)
+    arguments = build_arguments(swarm, "local", 1, *ENDLESS, "--first-port", 0)
+    local = BackgroundCommand(swarm, arguments, environment(swarm), launcher=["nohup"])
     local.await_text(ROW)
     local.process.send_signal(SIGHUP)
     local.stop_run()

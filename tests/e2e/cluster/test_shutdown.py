@@ -7,7 +7,6 @@ import pathlib
 import pty
 import re
 import resource
-import signal
 import socket
 import time
 
@@ -36,8 +35,6 @@ from support import (
     synthetic_rows,
     wait_until,
 )
-
-signal.signal(SIGHUP, signal.SIG_DFL)  # undo `nohup`, because child processes would inherit the ignored signal
 
 
 def terminate(node):
