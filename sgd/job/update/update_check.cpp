@@ -197,8 +197,9 @@ class ClassGrowth {
   /// with many new rows is safe, because it no longer depends on the summary of the earlier rows.
   [[nodiscard]] bool overwhelms(std::size_t k, std::size_t other) const {
     constexpr double kMaxRelativeGrowth = 4.5;
-    constexpr double kMinSafeGrowth = 3;
-    if (size_before(other) == 0 || growth(other) >= kMinSafeGrowth) return false;
+    // A class that already had half of the rows was not weak, so it moves the boundaries less.
+    const double min_safe_growth = before_.label_shares[k] >= 0.5 ? 2 : 3;
+    if (size_before(other) == 0 || growth(other) >= min_safe_growth) return false;
 
     // The earlier rows have no curvature for a class that they lack, so only new rows restrain it.
     const bool is_large = 2 * size_after(k) > size_after(other);
