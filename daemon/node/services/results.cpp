@@ -109,8 +109,8 @@ struct FinalModelJob {
   }
 };
 
-/// Logs the nodes that have not confirmed `result`. Unless they are a minority, this node may be
-/// the one that was cut off, so the warning appears at every verbosity.
+/// Logs the nodes that have not confirmed `result`. If this node may be the one that was cut off,
+/// the warning says so, and appears at every verbosity.
 void log_lost_nodes(const http::ResultInfo& result, NodeContext& context) {
   std::set<std::string> lost(result.lost.begin(), result.lost.end());
   if (result.nodes == 1) {  // The result omits nodes that were cut off before the run began.
@@ -121,6 +121,14 @@ void log_lost_nodes(const http::ResultInfo& result, NodeContext& context) {
   if (lost.empty()) return;
 
   const std::string names = fmt::to_string(fmt::join(lost, ", "));
+
+  // A node whose port was found closed has crashed, and has no model. A lone node cannot rely on
+  // that, because its own firewall may have rejected the connections.
+  for (const membership::Member& member : context.members().all()) {
+    const bool has_crashed = member.state == membership::MemberState::kDead && !member.is_lost &&
+                             !context.core->reachability().is_unreachable(member.short_id());
+    if (has_crashed && result.nodes > 1) lost.erase(member.profile.name);
+  }
   if (lost.size() < result.nodes) {
     context.log.event({LogLevel::kEvaluations, Severity::kWarn}, "nodes_lost", {{"names", names}});
     return;
