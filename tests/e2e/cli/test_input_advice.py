@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 
-from support import hogwild, trained
+from support import hogwild, trained, wait_until
 
 
 def refuse(*arguments):
@@ -114,8 +114,14 @@ def test_fractions_are_classes_if_they_are_listed_and_stay_so_in_an_update(swarm
 def test_shards_of_a_table_refuse_rates_that_are_many_only_together(swarm):
     rows = [f"{i / 32},a\n" for i in range(32)] * 5
     parts = [swarm.write(f"{i}.csv", ["label,x\n", *rows[i::2]]) for i in range(2)]
-    for node in swarm.start_together(*(["--shard", "--train", part, "--loss", "logistic"] for part in parts)):
-        node.assert_ends(3, "look like rates")
+    nodes = swarm.start_together(*(["--shard", "--train", part, "--loss", "logistic"] for part in parts))
+
+    # The first node to see the merged labels exits. The other may then wait for a replacement, as for any failed shard.
+    wait_until(lambda: any(node.process.poll() is not None for node in nodes), "a node refuses the labels")
+    for node in nodes:
+        if node.process.poll() is not None:
+            node.assert_ends(3, "look like rates")
+        assert not (node.out / "model.bin").exists()
 
 
 @pytest.mark.parametrize("route", ["--shard", "--split"])
