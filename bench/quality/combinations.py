@@ -7,7 +7,7 @@ can always match it. An error is the RMSE for the squared loss, the mean absolut
 for the Poisson loss, and for classes the loss of the job with its class weights.
 
 In a skewed update, one class dominates the last file. The grid then trains on all rows at once. The program may refuse
-such an update, in which case the job is listed, and its error is that of training on all rows.
+such an update, in which case the job is listed, and its error comes from training on all rows.
 
 The goal is that 95 % of the jobs end within 5 % of the grid's best, and none over 5 % behind the constant. The jobs that
 miss a limit are listed, and the exit code is 1 if the goal is missed.

@@ -7,7 +7,7 @@
 // class. Let q be the class's share of the total weight. Differences between the sample weights
 // within a class are ignored, because they may be precisions.
 //
-// * Usually φ = Σ q·c, which follows from the effective number of rows (Kish 1965).
+// * Usually φ = Σ q·c, derived from the effective number of rows (Kish 1965).
 // * That is far too large for *downsampled* rows, where the dominant class has the large weights.
 //   The precision of such a model depends on the rare class, whose rows have all been kept. Then φ
 //   is Σ(c·ℓ′)²/Σc·ℓ″ at the best constant, or c₊·q₋ + c₋·q₊ for two classes. It grows as the model

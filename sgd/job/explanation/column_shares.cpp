@@ -120,8 +120,10 @@ void to_one_vs_rest_log_odds(std::span<double> scores) {
 
 /// Computes the mean curvature of the loss between a row's score s and the best constant score s₀.
 ///
-/// That mean is the h for which h·(s − s₀)²/2 is the expected rise of the row's loss if s₀ replaces
-/// s. The curvature at s alone would hide a column that decides its rows with certainty, because
+/// The mean curvature h is defined so that replacing s by s₀ raises the row's expected loss by
+/// h·(s − s₀)²/2.
+///
+/// The curvature at s alone would hide a column that decides its rows with certainty, because
 /// such rows have none. `bench importance` compares the shares with permutation importance.
 class MeanCurvature {
  public:

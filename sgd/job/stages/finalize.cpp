@@ -105,9 +105,9 @@ class Finalizer {
     return solution.passes > 0 ? std::make_shared<const Solution>(std::move(solution)) : nullptr;
   }
 
-  /// Checks that the new rows would not destroy the --init model, and stores the figures in
+  /// Checks that the new rows would not destroy the --init model, and stores the metrics in
   /// `report_`. Returns true if the finish may go on. A coordinator that resumes a finish repeats
-  /// the test for its figures, but goes on if they cannot be summed.
+  /// the test for its metrics, but goes on if they cannot be summed.
   [[nodiscard]] bool test_update() {
     const bool was_accepted_earlier = options_.resume != nullptr;
     UpdateTest& test = report_.update_test;
