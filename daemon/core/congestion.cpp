@@ -174,14 +174,18 @@ std::size_t CongestionControl::repair_budget(Instant now) {
 }
 
 // Adjusts the limit `rate_` to `sample`, the counts of datagrams that were sent and that arrived
-// since the last adjustment. Loss lowers the limit (a backoff). Loss that backoffs do not cure is
+// since the last adjustment. Loss causes a backoff. Loss that backoffs do not cure is
 // not congestion, and is tolerated from then on as `background_loss_`.
 CongestionControl::Change CongestionControl::adapt(Instant now, DeliveryReceipt sample) {
   if (!is_sample_ready(sample, now)) return Change::kTooEarly;
 
   // End the measurement period, and begin the next.
   const double loss = compute_lost_fraction(sample);
-  const double used_rate = used_bytes_ / sgd::seconds_between(adapted_at_, now);
+  const double seconds = sgd::seconds_between(adapted_at_, now);
+  const double used_rate = used_bytes_ / seconds;
+  // Bytes that are still queued were used, but the sample does not cover them.
+  const double delivered_rate =
+      std::min(used_rate * (1 - loss), sample.arrived * kFullDatagramBytes / seconds);
   const bool has_demand = was_throttled_ || used_rate > rate_ / 2;
   used_bytes_ = 0;
   was_throttled_ = false;
@@ -200,7 +204,7 @@ CongestionControl::Change CongestionControl::adapt(Instant now, DeliveryReceipt 
       undo_backoffs(loss);
       return Change::kNoBackoff;
     }
-    back_off(loss, used_rate);
+    back_off(loss, used_rate, delivered_rate);
     return Change::kBackoff;
   }
 
@@ -211,7 +215,7 @@ CongestionControl::Change CongestionControl::adapt(Instant now, DeliveryReceipt 
   if (excess_loss > 0) {
     // Save the current state for undo_backoffs().
     backoff_ = {.rate = rate_, .capacity = capacity_, .loss = loss, .count = 0};
-    back_off(loss, used_rate);
+    back_off(loss, used_rate, delivered_rate);
     return Change::kBackoff;
   }
 
@@ -253,15 +257,21 @@ double CongestionControl::tested_limit(double used_rate) const {
   return std::min(rate_, std::max({plausible_rate, used_rate, kInitialBytesPerSecond}));
 }
 
-/// Lowers the rate to below the delivered rate, as the next step of the series in backoff_.
-void CongestionControl::back_off(double loss, double used_rate) {
+/// Sets the rate below the delivered rate, as the next step of the series in backoff_.
+void CongestionControl::back_off(double loss, double used_rate, double delivered_rate) {
   backoff_->loss = std::max(backoff_->loss, loss);
   ++backoff_->count;
 
+  // The first step may raise the limit, so later steps start from the limit before the series.
   constexpr double kMinDeliveredFraction = 0.02;
-  double capacity = tested_limit(used_rate) * std::max(1 - loss, kMinDeliveredFraction);
+  const double limit = std::min(tested_limit(used_rate), backoff_->rate);
+  double capacity = limit * std::max(1 - loss, kMinDeliveredFraction);
+
   // One bad sample may be a brief loss. Only a second one shows that the path has become slower.
-  if (backoff_->count == 1) capacity = std::max(capacity, proven_rate_.bytes_per_second());
+  // Until then, trust what it has delivered. A burst may have delivered more than the limit.
+  if (backoff_->count == 1) {
+    capacity = std::max({capacity, proven_rate_.bytes_per_second(), delivered_rate});
+  }
 
   capacity_ = capacity;
   rate_ = std::clamp(kBackoffRateFraction * capacity, std::min(kMinBytesPerSecond, max_rate_),

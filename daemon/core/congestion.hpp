@@ -128,7 +128,7 @@ class CongestionControl {
   enum class Change : std::uint8_t {
     kTooEarly,   ///< The sample is still too small or too recent.
     kNoBackoff,  ///< The sample was used, and has caused no backoff.
-    kBackoff,    ///< The rate was lowered because of loss.
+    kBackoff,    ///< Because of loss, the limit was set below the delivered rate.
   };
   /// Raises or lowers the rate limit according to `sample`, the numbers of datagrams sent to and
   /// received by all peers since the last adaptation. Unless the result is kTooEarly, the caller
@@ -143,10 +143,10 @@ class CongestionControl {
   /// Returns true in the first second of sending, unless there has been a backoff.
   [[nodiscard]] bool is_slow_start(Instant now) const;
 
-  // The steps of adapt(). `loss` is a fraction, and `used_rate` is in bytes per second.
+  // The steps of adapt(). `loss` is a fraction, and the rates are in bytes per second.
   [[nodiscard]] bool is_sample_ready(DeliveryReceipt sample, Instant now) const;
   [[nodiscard]] bool has_backoff_failed(DeliveryReceipt sample) const;
-  void back_off(double loss, double used_rate);
+  void back_off(double loss, double used_rate, double delivered_rate);
   void undo_backoffs(double loss);
   void speed_up(double loss, double used_rate, Instant now);
   [[nodiscard]] double choose_growth(double loss, Instant now) const;

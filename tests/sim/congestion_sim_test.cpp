@@ -69,7 +69,7 @@ BOOST_AUTO_TEST_CASE(a_brief_outage_in_the_middle_costs_little, *expensive()) {
   });
 }
 
-// Each burst overflows the link's queue. These runs take about 15 s, and 21 to 39 s if a backoff
+// Each burst overflows the link's queue. These runs take 10 to 16 s, and 21 to 39 s if a backoff
 // starts from the traffic in the pause after a burst.
 BOOST_AUTO_TEST_CASE(slow_links_cause_neither_long_pauses_nor_suspicions, *expensive()) {
   for (const double bits_per_second : {10e6, 20e6}) {

@@ -189,6 +189,27 @@ BOOST_AUTO_TEST_CASE(a_loss_at_the_start_does_not_prevent_the_ramp_up) {
   BOOST_TEST(sender.arrived_bytes() > 60e6);
 }
 
+BOOST_AUTO_TEST_CASE(a_backoff_after_a_burst_starts_from_the_delivered_rate) {
+  CongestionControl rate(125e6, Instant());
+  BOOST_TEST(rate.can_send(Instant(), 0, 0.25));
+
+  // The burst is sent at 12 MB/s, far above the initial limit, and a quarter of it arrives.
+  rate.on_deltas_sent(120'000);
+  const auto change = rate.adapt(Instant(10ms), {.sent = 100, .arrived = 25});
+  BOOST_TEST((change == CongestionControl::Change::kBackoff));
+  BOOST_TEST(rate.bytes_per_second() == 0.7 * 3e6, boost::test_tools::tolerance(1e-6));
+}
+
+BOOST_AUTO_TEST_CASE(queued_bytes_do_not_count_as_delivered) {
+  CongestionControl rate(125e6, Instant());
+  BOOST_TEST(rate.can_send(Instant(), 0, 0.25));
+
+  rate.on_deltas_sent(2'000'000);
+  const auto change = rate.adapt(Instant(40ms), {.sent = 60, .arrived = 42});
+  BOOST_TEST((change == CongestionControl::Change::kBackoff));
+  BOOST_TEST(rate.bytes_per_second() < 1e6);
+}
+
 BOOST_AUTO_TEST_CASE(an_unused_limit_survives_a_brief_pause_but_not_a_long_one) {
   Sender sender({.buffer_bytes = 1e6, .flush_bytes = 400e3}, 20e6);
   sender.run(3s);
