@@ -259,6 +259,7 @@ sgd_control_sources = files(
   'table/fitting/recipe_fitter.cpp',
   'table/fitting/recipe_fitter_labels.cpp',
   'table/fitting/recipe_fitter_shards.cpp',
+  'table/fitting/shard_rounds.cpp',
   'table/fitting/shard_statistics.cpp',
   'table/fitting/table_profile.cpp',
   'table/fitting/undecided_columns.cpp',

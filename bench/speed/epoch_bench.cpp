@@ -16,7 +16,7 @@
 #include <string>
 #include <vector>
 
-#include "daemon/load/training_data.hpp"
+#include "daemon/load/rows/row_loader.hpp"
 #include "sgd/train/local_trainer.hpp"
 
 namespace hogwild::daemon {

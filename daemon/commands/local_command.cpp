@@ -17,7 +17,7 @@
 #include <vector>
 
 #include "daemon/commands/commands.hpp"
-#include "daemon/load/training_data.hpp"
+#include "daemon/load/rows/row_loader.hpp"
 #include "daemon/load/warm_start.hpp"
 #include "daemon/log/console.hpp"
 #include "daemon/log/errors.hpp"
@@ -299,10 +299,11 @@ class LocalCluster {
 
     // Print the notes on the data, or at log level 0 only the warnings among them. Then clear both
     // lists, so that the nodes do not repeat them.
-    for (const SensitiveText& note : options_.log.level > 0 ? data->notes : data->warnings) {
+    for (const SensitiveText& note :
+         options_.log.level > 0 ? data->notes.lines : data->notes.warnings) {
       print_prose(stdout, note.text);
     }
-    data->notes = data->warnings = {};
+    data->notes.lines = data->notes.warnings = {};
 
     // start_nodes() hands the --init model and the rows to every node.
     inputs_ = {.initial = inputs->initial, .loaded = data};

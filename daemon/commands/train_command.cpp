@@ -16,7 +16,7 @@
 
 #include "daemon/commands/commands.hpp"
 #include "daemon/commands/upload.hpp"
-#include "daemon/load/training_data.hpp"
+#include "daemon/load/rows/row_loader.hpp"
 #include "daemon/load/warm_start.hpp"
 #include "daemon/log/console.hpp"
 #include "daemon/log/errors.hpp"
@@ -190,8 +190,10 @@ std::string describe_objective(const TrainJob& job) {
 /// Returns the warnings about the training and test data.
 boost::json::array list_data_warnings(const TrainingData& data, const DataNames& names) {
   boost::json::array warnings;
-  for (const SensitiveText& warning : data.warnings) warnings.emplace_back(warning.text);
-  if (!data.feature_warning.text.empty()) warnings.emplace_back(data.feature_warning.text);
+  for (const SensitiveText& warning : data.notes.warnings) warnings.emplace_back(warning.text);
+  if (!data.notes.feature_warning.text.empty()) {
+    warnings.emplace_back(data.notes.feature_warning.text);
+  }
   if (names.leak_warning) warnings.emplace_back(*names.leak_warning);
   return warnings;
 }
@@ -345,11 +347,11 @@ StageResult prepare_run(TrainJob& job) {
 
   const auto paused = job.display->pause();
   TrainingData& data = job.data;
-  if (!data.feature_warning.text.empty() && !use_json_errors && !job.fold) {
-    print_prose(stderr,
-                fmt::format("hogwild train: {}: {}", job.learn.train, data.feature_warning.text));
+  if (!data.notes.feature_warning.text.empty() && !use_json_errors && !job.fold) {
+    print_prose(stderr, fmt::format("hogwild train: {}: {}", job.learn.train,
+                                    data.notes.feature_warning.text));
   }
-  for (const SensitiveText& note : job.prints_text(1) ? data.notes : data.warnings) {
+  for (const SensitiveText& note : job.prints_text(1) ? data.notes.lines : data.notes.warnings) {
     if (job.prints_text(0)) print_prose(stdout, note.text);
   }
   std::fflush(stdout);
@@ -530,7 +532,7 @@ bool upload_if_requested(const TrainJob& job, NodeReport& report) {
 /// Returns the error message for a `job` whose update was refused.
 std::string describe_refusal(const TrainJob& job) {
   std::string message = sgd::describe_refused_update(job.spec);
-  for (const SensitiveText& value : job.data.suspicious_values) message += "; " + value.text;
+  for (const SensitiveText& value : job.data.notes.suspicious_values) message += "; " + value.text;
   return message;
 }
 

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cmath>
 #include <optional>
+#include <utility>
 
 #include "daemon/options/feature_options.hpp"
 #include "sgd/job/advice/advice.hpp"
@@ -43,6 +44,40 @@ std::optional<std::string> describe_task(const sgd::RunSpec& spec, bool is_loss_
 }
 
 }  // namespace
+
+void LoadNotes::add(const std::vector<DataNote>& notes) {
+  for (const DataNote& note : notes) {
+    lines.emplace_back(note.text);
+    if (note.is_warning) warnings.emplace_back(note.text);
+  }
+}
+
+void LoadNotes::add_warning(const std::string& text) { add({{.text = text, .is_warning = true}}); }
+
+void LoadNotes::add_suspicious_value(const std::string& text) {
+  add_warning(text);
+  suspicious_values.emplace_back(text);
+}
+
+void LoadNotes::take_columns(sgd::SourceFindings& findings, sgd::ProgressMeter* progress) {
+  for (const std::string& line : std::exchange(findings.summary, {})) {
+    if (progress == nullptr || progress->claim_note(line)) lines.emplace_back(line);
+  }
+}
+
+void LoadNotes::take_warnings(sgd::SourceFindings& findings) {
+  for (const std::string& line : std::exchange(findings.warnings, {})) add_warning(line);
+  for (const std::string& line : std::exchange(findings.suspicious_values, {})) {
+    add_suspicious_value(line);
+  }
+}
+
+void LoadNotes::take_all(sgd::SourceFindings& findings, sgd::ProgressMeter* progress) {
+  const bool has_new_recipe = !findings.summary.empty();
+  take_columns(findings, progress);
+  if (has_new_recipe) add(list_notes_on_features(*findings.recipe));
+  take_warnings(findings);
+}
 
 std::vector<DataNote> list_notes_on_features(const sgd::Recipe& recipe) {
   if (recipe.has_auto_features) return {{.text = describe_chosen_features(recipe)}};

@@ -23,6 +23,8 @@
 #include "sgd/base/mix64.hpp"
 #include "sgd/data/io/line_reader.hpp"
 #include "sgd/data/io/storage_call.hpp"
+#include "sgd/job/run_spec.hpp"
+#include "sgd/table/readers/table_reader.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -70,6 +72,19 @@ sgd::Result<void> stamp_files(LocatedInput& input) {
     input.files.push_back(std::move(*stamp));
   }
   input.was_present = true;
+  return {};
+}
+
+/// Fails if a local file of `input` is missing, or has changed since it was located.
+sgd::Result<void> compare_stamps(const LocatedInput& input, bool ignores_time = false) {
+  for (const sgd::FileStamp& file : input.files) {
+    if (!file.is_regular) continue;
+    const auto now = sgd::stamp_file(file.path);
+    if (!now) return blame_storage(std::unexpected(now.error()), input.was_present);
+    if (now->bytes != file.bytes || (!ignores_time && now->modified_ns != file.modified_ns)) {
+      return sgd::changed_file_error(file.path);
+    }
+  }
   return {};
 }
 
@@ -202,14 +217,7 @@ class GuardedSource final : public sgd::Source {
   /// Fails if a file is missing, or has changed.
   [[nodiscard]] sgd::Result<void> compare_files(bool ignores_time = false) const {
     const std::lock_guard lock(mutex_);
-    for (const sgd::FileStamp& file : input_.files) {
-      if (!file.is_regular) continue;
-      const auto now = sgd::stamp_file(file.path);
-      if (!now) return blame_storage(std::unexpected(now.error()), input_.was_present);
-      if (now->bytes != file.bytes || (!ignores_time && now->modified_ns != file.modified_ns)) {
-        return sgd::changed_file_error(file.path);
-      }
-    }
+    if (auto same = compare_stamps(input_, ignores_time); !same) return same;
 
     // An input in a bucket has one version for all of its objects.
     if (!bucket_version_) return {};
@@ -290,6 +298,12 @@ bool LocatedInput::is_repeatable() const {
       files, [](const sgd::FileStamp& file) { return file.is_regular && file.path != "-"; });
 }
 
+bool LocatedInput::can_divide() const {
+  if (files.empty()) return sgd::is_bucket_url(source.path);
+  // Cutting large files adds at most as many segments again.
+  return files.size() <= sgd::kMaxSegments / 2 && is_repeatable();
+}
+
 bool is_input_present(const std::string& text) {
   const auto is_present = [](const std::string& file) {
     return sgd::stamp_file(file) &&
@@ -335,6 +349,24 @@ sgd::Result<std::unique_ptr<sgd::Source>> open_input(LocatedInput input,
   auto source = std::make_unique<GuardedSource>(std::move(input), std::move(handlers));
   if (const auto opened = source->open(options); !opened) return std::unexpected(opened.error());
   return source;
+}
+
+sgd::Result<sgd::TableSample> sample_input(const LocatedInput& input,
+                                           const sgd::SourceOptions& options,
+                                           const ReadHandlers& handlers) {
+  if (!input.source.format) return sgd::changed_file_error(input.source.path);
+
+  sgd::Result<sgd::TableSample> sample;
+  const auto attempt = [&]() -> sgd::Result<void> {
+    sample = sgd::read_table_sample(input.source.path, *input.source.format, options);
+    if (auto same = compare_stamps(input); !same) return same;
+    if (!sample) return std::unexpected(sample.error());
+    return {};
+  };
+  const auto done = ReadRetry(handlers).run(
+      [&] { return blame_storage(run_noticing_faults(attempt), input.was_present); });
+  if (!done) return std::unexpected(done.error());
+  return sample;
 }
 
 }  // namespace hogwild::daemon

@@ -21,6 +21,8 @@ struct LocatedInput {
 
   /// Returns true if the input has no pipe, and so can be read more than once.
   [[nodiscard]] bool is_repeatable() const;
+  /// Returns true if the input can be divided into segments, and read more than once.
+  [[nodiscard]] bool can_divide() const;
 };
 
 /// Returns true if the DATA argument `text` names local files, and all of them may be read.
@@ -40,5 +42,11 @@ struct LocatedInput {
 /// two versions. A divided input gets SourceFindings::version.
 [[nodiscard]] sgd::Result<std::unique_ptr<sgd::Source>> open_input(
     LocatedInput input, const sgd::SourceOptions& options, ReadHandlers handlers = {});
+
+/// Reads a sample like sgd::read_table_sample(), and handles storage faults and changed files like
+/// open_input(). REQUIRES: `input` is repeatable.
+[[nodiscard]] sgd::Result<sgd::TableSample> sample_input(const LocatedInput& input,
+                                                         const sgd::SourceOptions& options,
+                                                         const ReadHandlers& handlers);
 
 }  // namespace hogwild::daemon

@@ -25,6 +25,8 @@
 
 namespace hogwild::sgd {
 
+struct ShardStatistics;
+
 /// The fewest groups that rows may have, if they have any.
 inline constexpr std::size_t kMinGroups = 5;
 inline constexpr const char* kMixedGroupsMessage =

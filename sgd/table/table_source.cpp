@@ -35,14 +35,39 @@ Result<void> reject_third_class(const Recipe& recipe, const TableStats& stats) {
                   quote_value(first.value), recipe.classes[0], recipe.classes[1]));
 }
 
+/// Returns the reader for the format of `input`. Both arguments must outlive the reader.
+Result<std::unique_ptr<TableReader>> make_table_reader(TableInput& input,
+                                                       const SourceOptions& options,
+                                                       bool will_sample) {
+  // If a stray file lies beside Parquet files, the reader of Parquet names it.
+  const auto is_named_parquet = [](const TableInput::File& file) {
+    return file.path.ends_with(".parquet");
+  };
+  if (is_parquet(input.files.front().path) || std::ranges::any_of(input.files, is_named_parquet)) {
+    return make_parquet_reader(input);
+  }
+
+  const TableHints hints{options.fitting.format, options.fitting.csv};
+  if (read_file_prefix(input.name, kFrameFileMagic.size()) == kFrameFileMagic) {
+    return make_frame_reader(input.name, hints);
+  }
+
+  // Taking a sample means reading twice, so a pipe must be copied first.
+  if (will_sample) {
+    const auto copied = input.make_seekable(options.storage.create_file, options.progress);
+    if (!copied) return std::unexpected(copied.error());
+  }
+  return make_text_reader(input, {hints.format, hints.csv, options.recipe.get()},
+                          options.is_divided, options.threads);
+}
+
 /// The Source of a table or of text. It obtains a recipe, and applies it to the chunks of a reader.
 class TableSource final : public Source {
  public:
   TableSource(const std::string& path, SourceOptions options)
       : input_(path), options_(std::move(options)) {}
 
-  /// Opens the files and obtains the recipe: a given one, the common one of all shards,
-  /// or a new one.
+  /// Opens the files and fits a recipe unless one is given.
   Result<void> open() {
     if (auto opened = open_reader(); !opened) return opened;
     if (options_.initial_recipe) {
@@ -53,12 +78,9 @@ class TableSource final : public Source {
     }
 
     if (may_extend_recipe()) return extend_recipe();
-    if (options_.recipe) {
-      use_recipe(options_.recipe);
-      return {};
-    }
-    if (options_.shard && options_.shard->request) return answer_round();
-    return fit_recipe();
+    if (!options_.recipe && !options_.fitted_recipe) return fit_recipe();
+    use_recipe(options_.recipe ? options_.recipe : options_.fitted_recipe);
+    return {};
   }
 
   Result<void> read(std::size_t index, const ReadOptions& options, const BatchSink& sink) override {
@@ -101,9 +123,9 @@ class TableSource final : public Source {
     const bool may_correct_recipe = fitter_.has_value();
     if (may_correct_recipe) {
       const Result<bool> is_confirmed = confirm_recipe(stats);
-      // Stop after an error or a correction. A node with --shard stops too: it reports its warnings
-      // later, when it reads its rows with the recipe that all nodes have agreed on.
-      if (!is_confirmed || !*is_confirmed || options_.shard) return is_confirmed;
+      // Stop after an error or a correction. With a preliminary recipe, the warnings would be
+      // premature.
+      if (!is_confirmed || !*is_confirmed || is_preliminary()) return is_confirmed;
     } else if (const auto valid = check_and_widen_recipe(stats); !valid) {
       return std::unexpected(valid.error());
     }
@@ -137,28 +159,10 @@ class TableSource final : public Source {
  private:
   /// Creates the reader for the format of the input, and registers its segments.
   Result<void> open_reader() {
-    const std::string& first = input_.files.front().path;
-    const TableHints hints{options_.fitting.format, options_.fitting.csv};
-    // If a stray file lies beside Parquet files, the reader of Parquet names it.
-    const auto is_named_parquet = [](const TableInput::File& file) {
-      return file.path.ends_with(".parquet");
-    };
-    if (is_parquet(first) || std::ranges::any_of(input_.files, is_named_parquet)) {
-      reader_ = make_parquet_reader(input_);
-    } else if (read_file_prefix(input_.name, kFrameFileMagic.size()) == kFrameFileMagic) {
-      reader_ = make_frame_reader(input_.name, hints);
-    } else {
-      // Taking a sample means reading twice, so a pipe must be copied first.
-      const bool will_sample = !options_.recipe || may_extend_recipe();
-      if (will_sample) {
-        if (auto copied = input_.make_seekable(options_.storage.create_file, options_.progress);
-            !copied) {
-          return copied;
-        }
-      }
-      reader_ = make_text_reader(input_, {hints.format, hints.csv, options_.recipe.get()},
-                                 options_.is_divided, options_.threads);
-    }
+    const bool will_sample = !options_.recipe || may_extend_recipe();
+    auto reader = make_table_reader(input_, options_, will_sample);
+    if (!reader) return std::unexpected(reader.error());
+    reader_ = std::move(*reader);
 
     const auto sizes = reader_->open(findings());
     if (!sizes) return std::unexpected(sizes.error());
@@ -230,12 +234,15 @@ class TableSource final : public Source {
 
   // ── The recipe ──
 
+  /// Returns true if the recipe only serves to collect statistics, and is not reported to the user.
+  [[nodiscard]] bool is_preliminary() const { return options_.fitting.is_shard; }
+
   /// Fits a recipe on a sample of the input, and starts to use it.
   Result<void> fit_recipe() {
     const auto sample = reader_->sample(options_.fitting);
     if (!sample) return std::unexpected(sample.error());
 
-    fitter_.emplace(options_.fitting, input_.name, options_.shard.has_value());
+    fitter_.emplace(options_.fitting, input_.name, is_preliminary());
     if (auto fitted = fitter_->fit(*sample, options_.threads); !fitted) return fitted;
     if (auto chosen = choose_auto_features(*sample); !chosen) return chosen;
 
@@ -275,41 +282,6 @@ class TableSource final : public Source {
     return {};
   }
 
-  /// Answers round 2 or 3 of the protocol by which nodes with private rows (shards) agree on a
-  /// recipe; see shard_statistics.hpp. The request has the merged answers of the round before. The
-  /// answer is left in findings(), for the caller to send.
-  Result<void> answer_round() {
-    // `own` is the fitter of this shard alone,
-    // and `common` has the merged statistics of all shards.
-    const auto& [request, own] = *options_.shard;
-    const auto common = own->adopt(*request);
-    if (!common) return std::unexpected(common.error());
-
-    ShardStatistics answer = own->share_profile();
-    answer.id = request->id;
-    const bool is_last_round = request->sample.has_value();
-    if (is_last_round) {
-      // Round 3: the recipe is complete. Its hash shows whether all shards have derived the same.
-      use_recipe(std::make_shared<const Recipe>(common->make_provisional_recipe()));
-      answer.recipe_hash = hash_recipe(recipe_);
-      report_decisions(*common);
-    } else {
-      // Round 2: the kinds of the columns are known. Summarize this shard's values accordingly.
-      const auto sample = reader_->sample(options_.fitting);
-      if (!sample) return std::unexpected(sample.error());
-      auto summary = own->share_sample(*common, *sample, options_.threads);
-      if (!summary) return std::unexpected(summary.error());
-      answer.sample = std::move(*summary);
-    }
-    return set_shard_statistics(std::move(answer));
-  }
-
-  Result<void> set_shard_statistics(ShardStatistics answer) {
-    findings().shard_statistics = share_shard_statistics(std::move(answer));
-    if (findings().shard_statistics) return {};
-    return file_error(input_.name, "its statistics are too large to share");
-  }
-
   void report_decisions(const RecipeFitter& fitter) {
     findings().summary = fitter.summary();
     add_warnings("", fitter.warnings());
@@ -328,7 +300,7 @@ class TableSource final : public Source {
                                   .kept_columns = options_.kept_columns};
     converter_.emplace(*recipe_, fitter_ ? fitter_->conversion_options() : given);
     keys_ = JsonKeys(converter_->list_needed_columns());
-    if (fitter_ && !options_.shard) findings().summary = fitter_->summary();
+    if (fitter_ && !is_preliminary()) findings().summary = fitter_->summary();
     if (options_.finds_names) names_.emplace(*recipe_);
   }
 
@@ -338,7 +310,7 @@ class TableSource final : public Source {
     const Result<bool> is_confirmed = fitter_->confirm(stats);
     if (!is_confirmed) return is_confirmed;
     if (*is_confirmed) {
-      if (auto finished = finish_fitting(); !finished) return std::unexpected(finished.error());
+      finish_fitting();
       return true;
     }
 
@@ -357,18 +329,14 @@ class TableSource final : public Source {
   }
 
   /// Publishes the confirmed recipe, and gives up the fitter.
-  Result<void> finish_fitting() {
+  void finish_fitting() {
     findings().recipe = std::make_shared<const Recipe>(fitter_->recipe());
-    const auto fitter = std::make_shared<const RecipeFitter>(std::move(*fitter_));
-    fitter_.reset();
-    if (!options_.shard) {
-      report_decisions(*fitter);
-      return {};
+    if (is_preliminary()) {
+      findings().fitter = std::make_shared<const RecipeFitter>(std::move(*fitter_));
+    } else {
+      report_decisions(*fitter_);
     }
-
-    // A shard now answers round 1, and needs the fitter again in the later rounds.
-    findings().fitter = fitter;
-    return set_shard_statistics(fitter->share_profile());
+    fitter_.reset();
   }
 
   /// Refits the parameters and the crosses after a correction of the recipe. Returns false, which
@@ -402,7 +370,7 @@ class TableSource final : public Source {
       findings().recipe = widened;
     }
 
-    if (options_.recipe || options_.shard) return {};
+    if (options_.recipe || options_.fitted_recipe) return {};
     // With --split, the kinds come from a sample, and no pass has checked them yet.
     return validate_column_kinds(*recipe_, stats, options_.fitting);
   }
@@ -553,10 +521,21 @@ Result<std::unique_ptr<Source>> open_table(const std::string& path, InputFormat 
     }
   }
   options.fitting.format = format;
-  options.fitting.is_shard = options.shard.has_value();
   auto source = std::make_unique<TableSource>(path, std::move(options));
   if (const auto opened = source->open(); !opened) return std::unexpected(opened.error());
   return source;
+}
+
+Result<TableSample> read_table_sample(const std::string& path, InputFormat format,
+                                      SourceOptions options) {
+  options.fitting.format = format;
+  TableInput input(path);
+  const auto reader = make_table_reader(input, options, /*will_sample=*/true);
+  if (!reader) return std::unexpected(reader.error());
+
+  SourceFindings ignored;
+  if (const auto opened = (*reader)->open(ignored); !opened) return std::unexpected(opened.error());
+  return (*reader)->sample(options.fitting);
 }
 
 }  // namespace hogwild::sgd

@@ -37,13 +37,7 @@
 
 namespace hogwild::sgd {
 
-/// One of the rounds in which private shards agree on a recipe; see shard_statistics.hpp. The
-/// answer is in SourceFindings::shard_statistics: after confirm() in round 1, and right after
-/// open_table() in rounds 2 and 3. The source of round 2 cannot be read.
-struct ShardRound {
-  std::shared_ptr<const ShardStatistics> request{};  ///< Null in round 1.
-  std::shared_ptr<const RecipeFitter> fitter{};      ///< SourceFindings::fitter of round 1.
-};
+struct TableSample;
 
 /// Says which undecided columns of a given recipe are taken up; see take_up_columns().
 enum class Extension : std::uint8_t { kNone, kDeclared, kByValues };
@@ -66,7 +60,9 @@ struct SourceOptions {
   StorageLimits storage{};
   ProgressMeter* progress = nullptr;  ///< Follows the copying of a pipe.
   std::optional<std::span<const std::uint32_t>> model_features{};  ///< See ConversionOptions.
-  std::optional<ShardRound> shard{};  ///< Set if the recipe is fitted together with other shards.
+  /// A recipe that the caller has fitted on this input. It is used if `recipe` is null, and unlike
+  /// `recipe` it does not require the input to have any particular keys.
+  SharedRecipe fitted_recipe{};
   Extension extension = Extension::kNone;  ///< For the training rows of an update.
   /// For the training rows of an update, the recipe that gives RowBatch::rows_as_predicted.
   SharedRecipe initial_recipe{};
@@ -78,5 +74,10 @@ struct SourceOptions {
 /// rows. Errors: unreadable or malformed input; a recipe for another format; those of RecipeFitter.
 [[nodiscard]] Result<std::unique_ptr<Source>> open_table(const std::string& path,
                                                          InputFormat format, SourceOptions options);
+
+/// Returns the sample on which open_table() would fit a recipe. Fails for unreadable or malformed
+/// input.
+[[nodiscard]] Result<TableSample> read_table_sample(const std::string& path, InputFormat format,
+                                                    SourceOptions options);
 
 }  // namespace hogwild::sgd

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "daemon/load/training_data.hpp"
+#include "daemon/load/data_failure.hpp"
 #include "membership/types/member.hpp"
 #include "sgd/base/error.hpp"
 

@@ -8,6 +8,7 @@
 #include <filesystem>
 
 #include "daemon/load/joiner_options.hpp"
+#include "daemon/load/rows/download.hpp"
 #include "daemon/log/console.hpp"
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/memory_limits.hpp"
@@ -125,21 +126,21 @@ void DataLoader::log_posted_notes(bool with_previews) {
 // Tells the user how the data were interpreted, and what looks wrong about them.
 void DataLoader::log_notes(const TrainingData& data) {
   // The notes below include these warnings. This separate event lets a program recognize them.
-  for (const SensitiveText& warning : data.warnings) {
+  for (const SensitiveText& warning : data.notes.warnings) {
     context_.log.log_sensitive({LogLevel::kMembership, Severity::kWarn}, "data_warning", "reason",
                                warning);
   }
 
-  for (const SensitiveText& note : data.notes) log_note(note);
+  for (const SensitiveText& note : data.notes.lines) log_note(note);
   log_posted_notes(/*with_previews=*/false);
 
-  if (!data.feature_warning.text.empty()) {
+  if (!data.notes.feature_warning.text.empty()) {
     context_.log.log_sensitive(kLogWarning, "features_badly_scaled", "reason",
-                               data.feature_warning);
+                               data.notes.feature_warning);
   }
-  if (data.unknown_test_entries > 0) {
+  if (data.notes.unknown_test_entries > 0) {
     context_.log.event(LogLevel::kMembership, "test_entries_unknown",
-                       {{"count", data.unknown_test_entries}});
+                       {{"count", data.notes.unknown_test_entries}});
   }
 }
 
@@ -191,7 +192,8 @@ void DataLoader::on_loaded(DataResult<TrainingData> loaded) {
 void DataLoader::run_statistics_pass(const sgd::command::ComputeStatistics& command) {
   // A request is one round of the agreement on the recipe of a table.
   if (command.request) {
-    start_loading([command](RowLoader& rows) { return rows.answer_round(command.request); });
+    start_loading(
+        [command](RowLoader& rows) { return rows.shard_input().answer_round(*command.request); });
     return;
   }
 
@@ -200,7 +202,7 @@ void DataLoader::run_statistics_pass(const sgd::command::ComputeStatistics& comm
       LogLevel::kMembership, "statistics_pass_started",
       {{"segments", segments.size()}, {"total", data_->description.segment_bytes.size()}});
   start_loading([command](RowLoader& rows) {
-    return rows.summarize(command.segments, command.segment_starts);
+    return rows.split_input().summarize(command.segments, command.segment_starts);
   });
 }
 
@@ -210,8 +212,9 @@ void DataLoader::read(const std::vector<std::uint32_t>& segments) {
     return peer.heartbeat.rows != sgd::RowState::kNone;
   };
   const std::size_t readers = 1 + context_.run().peers().filter(has_rows).size();
-  start_loading(
-      [segments, readers](RowLoader& rows) { return rows.read_ahead(segments, readers); });
+  start_loading([segments, readers](RowLoader& rows) {
+    return rows.split_input().read_ahead(segments, readers);
+  });
 }
 
 void DataLoader::encode_rows() {

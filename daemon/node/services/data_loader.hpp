@@ -9,7 +9,7 @@
 #include <string>
 #include <thread>
 
-#include "daemon/load/training_data.hpp"
+#include "daemon/load/rows/row_loader.hpp"
 #include "daemon/load/warm_start.hpp"
 #include "daemon/node/context/node_context.hpp"
 #include "daemon/node/services/download.hpp"

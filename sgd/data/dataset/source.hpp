@@ -18,7 +18,6 @@ namespace hogwild::sgd {
 
 struct Recipe;
 class RecipeFitter;
-struct ShardStatistics;
 
 /// The readable names of some hashed features. They reveal the data, so models never keep them.
 struct HashedNames {
@@ -53,11 +52,7 @@ struct SourceFindings {
   std::uint64_t skipped_records = 0;           ///< Records of a table that have no label.
   /// Lines for the user about values far outside the range of the --init model.
   std::vector<std::string> suspicious_values{};
-
-  // The next fields are set if several shards fit a recipe together; see shard_statistics.hpp.
-  /// The statistics that this shard contributes to the current round.
-  std::shared_ptr<const ShardStatistics> shard_statistics{};
-  /// The state of this shard's fitter after round 1.
+  /// Set if `recipe` is preliminary (RecipeOptions::is_shard), so that ShardRounds can continue.
   std::shared_ptr<const RecipeFitter> fitter{};
 };
 

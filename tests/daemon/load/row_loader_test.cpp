@@ -1,9 +1,11 @@
 // Takes a RowLoader through the steps of each mode, in the order in which a node calls them.
+#include "daemon/load/rows/row_loader.hpp"
+
 #include <fmt/format.h>
 
 #include <boost/test/unit_test.hpp>
 
-#include "daemon/load/training_data.hpp"
+#include "daemon/load/rows/download.hpp"
 #include "sgd/input/formats/row_file.hpp"
 #include "sgd/job/stages/plan.hpp"
 #include "sgd/job/training_sums.hpp"
@@ -70,9 +72,9 @@ struct LoaderFixture {
   sgd::RunSpec plan_split_run(RowLoader& first, RowLoader& second) const {
     BOOST_TEST(!require_loaded(first.open()).has_value());
     BOOST_TEST(!require_loaded(second.open()).has_value());
-    require_loaded(first.summarize(std::array{0U}, {}));
-    require_loaded(second.read_ahead(std::array{1U}, /*readers=*/2));
-    require_loaded(second.summarize(std::array{1U}, {}));
+    require_loaded(first.split_input().summarize(std::array{0U}, {}));
+    require_loaded(second.split_input().read_ahead(std::array{1U}, /*readers=*/2));
+    require_loaded(second.split_input().summarize(std::array{1U}, {}));
     return plan_run(first, second);
   }
 
@@ -87,8 +89,8 @@ struct LoaderFixture {
     for (sgd::SharedShardStatistics request; answer(first);) {
       request = sgd::plan_next_round(request, std::array{answer(first), answer(second)}).value();
       if (!request) break;
-      require_loaded(first.answer_round(request));
-      require_loaded(second.answer_round(request));
+      require_loaded(first.shard_input().answer_round(*request));
+      require_loaded(second.shard_input().answer_round(*request));
     }
     return plan_run(first, second);
   }
@@ -134,8 +136,8 @@ BOOST_AUTO_TEST_CASE(all_rows_and_the_test_file_are_encoded_when_they_are_opened
 BOOST_AUTO_TEST_CASE(notes_are_handed_out_once) {
   RowLoader loader = make_loader(write_table("train.csv", 100));
   require_loaded(loader.open());
-  BOOST_TEST(!loader.take_data().notes.empty());
-  BOOST_TEST(loader.take_data().notes.empty());
+  BOOST_TEST(!loader.take_data().notes.lines.empty());
+  BOOST_TEST(loader.take_data().notes.lines.empty());
 }
 
 BOOST_AUTO_TEST_CASE(held_out_rows_are_removed_from_the_training_rows) {

@@ -9,6 +9,7 @@
 
 #include "sgd/base/block_hash.hpp"
 #include "sgd/base/mix64.hpp"
+#include "sgd/table/fitting/shard_rounds.hpp"
 #include "tests/sgd/table/tables.hpp"
 
 namespace hogwild::sgd {
@@ -61,27 +62,48 @@ struct Agreement {
   std::string messages{};  ///< All answers, as they are sent.
 };
 
+/// Answers round 2 or 3 for the shard at `path`. Round 3 also sets `recipe`.
+Result<SharedShardStatistics> answer_request(const ShardRounds& rounds,
+                                             const ShardStatistics& request,
+                                             const std::string& path, const RecipeOptions& options,
+                                             SharedRecipe& recipe) {
+  if (!request.sample) {
+    const TableSample sample = valid(read_table_sample(path, options.format, {.fitting = options}));
+    return rounds.share_sample(request, sample, /*threads=*/1);
+  }
+
+  const auto common = rounds.fit_common_recipe(request);
+  if (!common) return std::unexpected(common.error());
+  const auto source =
+      open_table(path, options.format, {.fitting = options, .fitted_recipe = common->recipe});
+  // The other shards may show that none of its rows has a label.
+  const auto rows = read_all_rows(*source.value(), path, RowStore(), {});
+  BOOST_TEST((rows || rows.error().cause == DataError::Cause::kNoRows));
+  recipe = (*source)->findings().recipe;
+  return common->answer;
+}
+
 /// Takes the shards at `paths` through the three rounds, as nodes do.
 std::expected<Agreement, std::string> agree(const Strings& paths, const RecipeOptions& options) {
+  RecipeOptions preliminary = options;
+  preliminary.is_shard = true;
+  std::vector<ShardRounds> shards;
+  for (const std::string& path : paths) {
+    const auto source = open_table(path, options.format, {.fitting = preliminary});
+    if (!source) return std::unexpected(source.error().reason);
+    valid(read_all_rows(**source, path, RowStore(), {}));
+    shards.emplace_back(path, (*source)->findings().fitter);
+  }
+
   Agreement agreement;
-  std::vector<ShardRound> rounds(paths.size());
   for (SharedShardStatistics request;;) {
     std::vector<SharedShardStatistics> answers;
     for (std::size_t i = 0; i < paths.size(); ++i) {
-      rounds[i].request = request;
-      const auto source =
-          open_table(paths[i], options.format, {.fitting = options, .shard = rounds[i]});
-      if (!source) return std::unexpected(source.error().reason);
-      if (!request) valid(read_all_rows(**source, paths[i], RowStore(), {}));
-      // The other shards may show that none of its rows has a label.
-      if (request && request->sample) {
-        const auto rows = read_all_rows(**source, paths[i], RowStore(), {});
-        BOOST_TEST((rows || rows.error().cause == DataError::Cause::kNoRows));
-      }
-      const SourceFindings& findings = (*source)->findings();
-      if (!request) rounds[i].fitter = findings.fitter;
-      agreement.recipe = findings.recipe;
-      const Bytes bytes = encode(answers.emplace_back(findings.shard_statistics));
+      const auto answer =
+          request ? answer_request(shards[i], *request, paths[i], options, agreement.recipe)
+                  : shards[i].share_profile();
+      if (!answer) return std::unexpected(answer.error().reason);
+      const Bytes bytes = encode(answers.emplace_back(*answer));
       agreement.messages.append(reinterpret_cast<const char*>(bytes.data()), bytes.size());
     }
     const auto next = plan_next_round(request, answers);

@@ -1,0 +1,128 @@
+#include "daemon/load/rows/test_input.hpp"
+
+#include <fmt/core.h>
+
+#include <utility>
+#include <vector>
+
+#include "sgd/data/training/row_sampler.hpp"
+#include "sgd/job/data_summary.hpp"
+
+namespace hogwild::daemon {
+namespace {
+
+/// Fails if the model has several outputs, and none of the labels in the test rows `batches` is
+/// among its classes. Such labels are probably regression targets, or come from the wrong file.
+sgd::Result<void> validate_known_labels(const sgd::Batches& batches,
+                                        const sgd::LabelEncoding& encoding) {
+  if (encoding.output_count() == 1) return {};
+
+  std::optional<sgd::SampledRow> first_labelled;
+  bool has_known_label = false;
+  for (const sgd::RowBatch& batch : batches) {
+    for (std::size_t row = 0; row < batch.row_count() && !has_known_label; ++row) {
+      batch.for_each_label(row, [&](double label) {
+        has_known_label |=
+            encoding.find_output(static_cast<float>(label)) != sgd::LabelEncoding::kNoOutput;
+        if (!first_labelled) first_labelled = {&batch, row};
+      });
+    }
+  }
+  if (has_known_label || !first_labelled) return {};
+
+  const std::vector<float>& known = encoding.labels;
+  const auto [batch, row] = *first_labelled;
+  return batch->row_error(
+      row,
+      fmt::format("label {} is not in the training data, nor is any other label here; expected "
+                  "some of its {} labels from {} to {}{}",
+                  sgd::format_label(static_cast<float>(batch->label[row])), known.size(),
+                  sgd::format_label(known.front()), sgd::format_label(known.back()),
+                  sgd::kRegressionHint));
+}
+
+/// Checks that the labels of the test rows `batches` suit the classes and the loss of `spec`.
+sgd::Result<void> validate_test_labels(const sgd::Batches& batches, const sgd::RunSpec& spec) {
+  if (auto valid = validate_known_labels(batches, spec.constants.labels); !valid) return valid;
+
+  const sgd::LabelKind kind = sgd::traits(spec.settings.loss).targets;
+  for (const sgd::RowBatch& batch : batches) {
+    if (auto valid = sgd::validate_targets(batch, kind); !valid) return valid;
+  }
+  return {};
+}
+
+}  // namespace
+
+bool TestInput::exists() const {
+  return !options_.learn.test.empty() && !options_.learn.job.holdout && !options_.context.fold;
+}
+
+DataResult<InputRows> TestInput::read(const sgd::SharedRecipe& recipe,
+                                      const std::optional<sgd::InputSchema>& trained) {
+  auto source = reader_.open(reader_.make_options(recipe), trained);
+  if (!source) return std::unexpected(source.error());
+  return reader_.read(std::move(*source));
+}
+
+/// Stores `rows` for encoding, and reports their warnings.
+void TestInput::keep(InputRows rows) {
+  batches_ = std::move(rows.batches);
+  notes_.take_warnings(rows.findings);
+}
+
+DataResult<void> TestInput::scan(const sgd::SharedRecipe& recipe,
+                                 const std::optional<sgd::InputSchema>& trained, bool is_partial) {
+  if (!exists()) return {};
+
+  // Test rows are clamped to the dates and categories of all training rows. A node with only a part
+  // of a table hashes the test rows without clamping, and encode() reads them again.
+  const bool is_provisional = is_partial && recipe && recipe->format == sgd::InputFormat::kTable;
+  auto rows = read(is_provisional ? sgd::copy_without_ranges(recipe) : recipe, trained);
+  if (!rows) return std::unexpected(rows.error());
+
+  fingerprint_ = sgd::compute_fingerprint(rows->batches, options_.learn.threads);
+  if (!is_provisional) keep(std::move(*rows));
+  return {};
+}
+
+DataResult<sgd::TrainingRows> TestInput::encode(const sgd::RunSpec& spec,
+                                                const sgd::Encoding& encoding) {
+  const sgd::InputSchema trained{.array_columns = spec.constants.array_columns,
+                                 .feature_count = encoding.index.id_count()};
+
+  // A node without training rows has had no recipe so far, and so has not read the files.
+  if (fingerprint_ == 0) {
+    const auto done = scan(spec.recipe, trained, spec.is_read_in_parts());
+    if (!done) return std::unexpected(done.error());
+  }
+  if (batches_.empty()) {
+    auto rows = read(spec.recipe, trained);
+    if (!rows) return std::unexpected(rows.error());
+    keep(std::move(*rows));
+  }
+  sgd::Batches batches = std::exchange(batches_, {});
+
+  const auto fits =
+      reader_.validate_schema(sgd::InputSchema::from_rows(batches), spec.recipe, trained, notes_);
+  if (!fits) return std::unexpected(fits.error());
+  if (const auto valid = validate_test_labels(batches, spec); !valid) {
+    return bad_data(valid.error());
+  }
+
+  sgd::RowStore store =
+      budget_.make_store(sgd::DataSplit::kTest, sgd::count_resident_bytes(batches));
+  auto encoded = sgd::encode_rows(std::move(batches), encoding, store,
+                                  {.split = sgd::DataSplit::kTest,
+                                   .threads = options_.learn.threads,
+                                   .progress = options_.context.progress});
+  if (!encoded) return bad_data(encoded.error());
+  if (encoded->rows.labels().mean_weight() == 0) {
+    return bad_data({.file = options_.learn.test, .reason = sgd::kNoWeightMessage});
+  }
+
+  notes_.unknown_test_entries = encoded->unknown_entries;
+  return std::move(encoded->rows);
+}
+
+}  // namespace hogwild::daemon

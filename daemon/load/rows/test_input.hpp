@@ -1,0 +1,54 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+
+#include "daemon/load/rows/input_reader.hpp"
+#include "sgd/data/training/encoding.hpp"
+
+namespace hogwild::daemon {
+
+/// The test rows in the files of --test. Held-out rows belong to the TrainingInput instead.
+///
+/// The files are read before a run exists, because nodes compare their test data by fingerprint.
+class TestInput {
+ public:
+  /// All arguments must outlive this object.
+  TestInput(const LoadOptions& options, const MemoryBudget& budget, LoadNotes& notes)
+      : options_(options),
+        budget_(budget),
+        notes_(notes),
+        reader_(sgd::DataSplit::kTest, options, budget) {}
+
+  /// Returns true if the job has test files.
+  [[nodiscard]] bool exists() const;
+  /// Returns the hash of the test rows, or 0 if they have not been read.
+  [[nodiscard]] std::uint64_t fingerprint() const { return fingerprint_; }
+  /// Returns the memory of the rows that await encoding.
+  [[nodiscard]] std::uint64_t count_resident_bytes() const {
+    return sgd::count_resident_bytes(batches_);
+  }
+
+  /// Reads the files, if there are any, and sets fingerprint(). `recipe` and `trained` describe the
+  /// training rows, and `is_partial` is true if this process has read only some of those.
+  [[nodiscard]] DataResult<void> scan(const sgd::SharedRecipe& recipe,
+                                      const std::optional<sgd::InputSchema>& trained,
+                                      bool is_partial);
+  /// Validates the rows, and encodes them for the run `spec`. REQUIRES: exists().
+  [[nodiscard]] DataResult<sgd::TrainingRows> encode(const sgd::RunSpec& spec,
+                                                     const sgd::Encoding& encoding);
+
+ private:
+  [[nodiscard]] DataResult<InputRows> read(const sgd::SharedRecipe& recipe,
+                                           const std::optional<sgd::InputSchema>& trained);
+  void keep(InputRows rows);
+
+  const LoadOptions& options_;
+  const MemoryBudget& budget_;
+  LoadNotes& notes_;
+  InputReader reader_;
+  sgd::Batches batches_;  ///< Empty unless rows await encoding.
+  std::uint64_t fingerprint_ = 0;
+};
+
+}  // namespace hogwild::daemon

@@ -1,0 +1,56 @@
+#include "daemon/load/rows/training_input.hpp"
+
+#include <utility>
+#include <vector>
+
+namespace hogwild::daemon {
+
+void record_recipe(const sgd::SourceFindings& findings, const LoadOptions& options,
+                   sgd::LocalData& description) {
+  description.has_train = true;
+
+  // Rows that are converted already do not show which dates and categories they had, so their
+  // recipe must not clamp or drop any.
+  description.recipe =
+      findings.recipe ? findings.recipe : sgd::copy_without_ranges(options.given_recipe());
+
+  // Named classes decide the task, unless the recipe is still being fitted.
+  const bool has_classes = !sgd::list_class_names(description.recipe).empty() && !findings.fitter;
+  description.guesses_task =
+      options.learn.job.label_kind() == sgd::LabelKind::kGuess && !has_classes;
+  if (!description.guesses_task) description.loss = options.settings.loss;
+}
+
+DataResult<void> record_summary(sgd::DataSummary summary, const LoadOptions& options,
+                                sgd::LocalData& description) {
+  const sgd::RunSettings& settings = options.settings;
+  if (const auto valid = sgd::validate_declared_labels(summary.labels, settings.labels); !valid) {
+    return data_failure(kBadData, options.learn.train + " has " + valid.error());
+  }
+
+  // A cluster whose merged labels are invalid waits for more shards, which cannot cure rates.
+  const bool infers_classes = sgd::to_label_kind(description.loss) == sgd::LabelKind::kClasses &&
+                              settings.labels.empty() && settings.init.empty();
+  if (infers_classes && !summary.labels.is_multilabel) {
+    std::vector<float> classes;
+    for (const sgd::ClassCount& count : summary.labels.classes) {
+      classes.push_back(static_cast<float>(count.label));
+    }
+    if (const auto valid = sgd::reject_rates(classes); !valid) {
+      return bad_data({.file = options.learn.train, .reason = valid.error()});
+    }
+  }
+
+  if (description.recipe) summary.ranges = sgd::list_ranges(*description.recipe);
+  summary.test_fingerprint = description.test_fingerprint;
+  description.summary = std::make_shared<const sgd::DataSummary>(std::move(summary));
+  return {};
+}
+
+DataResult<void> validate_row_count(const sgd::TrainingRows& rows, const sgd::RunSpec& spec,
+                                    const std::string& name) {
+  if (rows.row_count() == spec.constants.rows) return {};
+  return bad_data({.file = name, .reason = "has other rows than the run"});
+}
+
+}  // namespace hogwild::daemon

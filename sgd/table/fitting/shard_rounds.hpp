@@ -1,0 +1,48 @@
+#pragma once
+
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "sgd/table/fitting/shard_statistics.hpp"
+
+namespace hogwild::sgd {
+
+class RecipeFitter;
+
+/// The result of round 3 for one shard.
+struct CommonRecipe {
+  SharedRecipe recipe;
+  std::vector<std::string> summary;   ///< See RecipeFitter::summary().
+  std::vector<std::string> warnings;  ///< See RecipeFitter::warnings().
+  SharedShardStatistics answer;       ///< Has the hash that shows whether all shards agree.
+};
+
+/// Computes one shard's answers in the three rounds of shard_statistics.hpp. It does no I/O.
+///
+/// A `request` holds the merged answers of the previous round. The functions fail if the request
+/// does not match this shard, or if the answer is too large to send.
+class ShardRounds {
+ public:
+  /// `fitter` is the SourceFindings::fitter of the input `name`, after all its rows were read.
+  ShardRounds(std::string name, std::shared_ptr<const RecipeFitter> fitter)
+      : name_(std::move(name)), fitter_(std::move(fitter)) {}
+
+  /// Answers round 1 with the counts from which the kinds of the columns are decided.
+  [[nodiscard]] Result<SharedShardStatistics> share_profile() const;
+  /// Answers round 2 with the categories, quantiles and means of this shard's `sample`.
+  [[nodiscard]] Result<SharedShardStatistics> share_sample(const ShardStatistics& request,
+                                                           const TableSample& sample,
+                                                           unsigned threads) const;
+  /// Answers round 3, in which every shard derives the same recipe.
+  [[nodiscard]] Result<CommonRecipe> fit_common_recipe(const ShardStatistics& request) const;
+
+ private:
+  [[nodiscard]] Result<SharedShardStatistics> complete(ShardStatistics answer) const;
+
+  std::string name_;
+  std::shared_ptr<const RecipeFitter> fitter_;
+};
+
+}  // namespace hogwild::sgd
