@@ -145,6 +145,11 @@ class GuardedSource final : public sgd::Source {
 
   sgd::SourceFindings& findings() override { return source_->findings(); }
 
+  sgd::Result<void> validate_header() override {
+    const auto attempt = [this] { return source_->validate_header(); };
+    return make_retry().run([&] { return diagnose(run_noticing_faults(attempt)); });
+  }
+
   /// Reads `segment`, and starts over after a storage fault.
   /// `sink` still gets each batch only once.
   sgd::Result<void> read(std::size_t segment, const sgd::ReadOptions& options,

@@ -7,6 +7,7 @@
 #include <limits>
 #include <utility>
 
+#include "sgd/model/positive_class.hpp"
 #include "sgd/sampling/block_sampler.hpp"
 #include "sgd/sampling/partition_sampler.hpp"
 #include "sgd/table/recipe/recipe.hpp"
@@ -174,6 +175,25 @@ bool is_valid(const RunConstants& constants) {
 
 }  // namespace
 
+std::expected<void, std::string> validate_settings(const RunSettings& settings,
+                                                   const SharedRecipe& recipe) {
+  const LossTraits& loss = traits(settings.loss);
+  if (recipe && recipe->has_column(&ColumnTraits::needs_counts) && !loss.has_exposures) {
+    return std::unexpected("only counts have an exposure column; use " +
+                           list_losses([](const LossTraits& each) { return each.has_exposures; }));
+  }
+
+  const bool may_be_binary = settings.labels.size() <= 2;
+  if (!settings.positive.empty() && !may_be_binary) {
+    return std::unexpected(std::string(kPositiveRequirement));
+  }
+  if (settings.threshold &&
+      !(may_be_binary && loss.has_probabilities() && is_valid_threshold(*settings.threshold))) {
+    return std::unexpected(kThresholdRequirement);
+  }
+  return {};
+}
+
 std::expected<void, std::string> validate_run_spec(const RunSpec& spec) {
   if (!is_finish_possible(spec)) return std::unexpected("the finish does not match the run");
 
@@ -205,17 +225,10 @@ std::expected<void, std::string> validate_run_spec(const RunSpec& spec) {
   }
 
   // Some options need a certain loss or certain labels.
-  if (spec.recipe && spec.recipe->has_column(&ColumnTraits::needs_counts) &&
-      !traits(spec.settings.loss).has_exposures) {
-    return std::unexpected("only counts have an exposure column; use " +
-                           list_losses([](const LossTraits& loss) { return loss.has_exposures; }));
+  if (auto consistent = validate_settings(spec.settings, spec.recipe); !consistent) {
+    return consistent;
   }
-  if (const auto threshold = spec.settings.threshold) {
-    if (!labels.is_binary() || !traits(spec.settings.loss).has_probabilities() ||
-        !is_valid_threshold(*threshold)) {
-      return std::unexpected(kThresholdRequirement);
-    }
-  }
+  if (spec.settings.threshold && !labels.is_binary()) return std::unexpected(kThresholdRequirement);
   return validate_class_weights(spec.settings.class_weight, labels, list_class_names(spec.recipe));
 }
 

@@ -255,6 +255,11 @@ struct RunSpec {
 /// match the labels.
 [[nodiscard]] std::expected<void, std::string> validate_run_spec(const RunSpec& spec);
 
+/// Checks that `settings` do not conflict with each other or with `recipe`, which may be null. This
+/// is the part of validate_run_spec() that needs no rows.
+[[nodiscard]] std::expected<void, std::string> validate_settings(const RunSettings& settings,
+                                                                 const SharedRecipe& recipe);
+
 /// Returns the total number of rows in `segments`.
 [[nodiscard]] std::uint64_t count_segment_rows(const std::vector<SegmentSummary>& segments);
 

@@ -83,6 +83,30 @@ class TableSource final : public Source {
     return {};
   }
 
+  Result<void> validate_header() override {
+    if (segment_bytes().empty()) return {};
+
+    const auto inspect = [&](const TableReader::ChunkStream& next,
+                             const TextSegment& origin) -> Result<void> {
+      const std::optional<TableChunk> chunk = next();
+      if (!chunk || chunk->file->names.empty()) return {};
+      const Result<void> valid = converter_->validate_columns(*chunk);
+      if (!valid) return std::unexpected(locate_error(origin, valid.error()));
+
+      // Labels may still come from another file, or from later rows of JSON.
+      const TableFile& file = *chunk->file;
+      const bool needs_label_column = options_.fitting.needs_labels &&
+                                      file.format == InputFormat::kTable && !file.is_json &&
+                                      input_.files.size() == 1;
+      if (needs_label_column && file.find_field(recipe_->label_column) == kNoField) {
+        return std::unexpected(no_labels_error(input_.name));
+      }
+      return {};
+    };
+    const std::set<std::string> columns = converter_->list_needed_columns();
+    return reader_->read(/*segment=*/0, {*recipe_, &columns, ReadOptions()}, inspect);
+  }
+
   Result<void> read(std::size_t index, const ReadOptions& options, const BatchSink& sink) override {
     const std::set<std::string> columns = converter_->list_needed_columns();
     TableStats stats;
@@ -145,7 +169,11 @@ class TableSource final : public Source {
     if (std::ranges::none_of(segment_stats_, has_records)) {
       return empty_table_error(name, recipe_->format, reader_->has_columns());
     }
+    return no_labels_error(name);
+  }
 
+ private:
+  [[nodiscard]] DataError no_labels_error(const std::string& name) const {
     const std::string reason = "no row has a label; expected ";
     if (recipe_->format == InputFormat::kText) {
       return {.file = name,
@@ -156,7 +184,6 @@ class TableSource final : public Source {
         name, fmt::format(R"({}values in the column "{}")", reason, recipe_->label_column));
   }
 
- private:
   /// Creates the reader for the format of the input, and registers its segments.
   Result<void> open_reader() {
     const bool will_sample = !options_.recipe || may_extend_recipe();

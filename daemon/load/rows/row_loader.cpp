@@ -29,6 +29,7 @@ DataResult<std::optional<sgd::RunSpec>> RowLoader::open() {
     return std::nullopt;
   }
 
+  if (const auto valid = validate_arguments(); !valid) return std::unexpected(valid.error());
   const DataResult<bool> is_split = should_split();
   if (!is_split) return std::unexpected(is_split.error());
   if (!*is_split && !options_.settings.is_sharded) return load_whole_input();
@@ -39,6 +40,19 @@ DataResult<std::optional<sgd::RunSpec>> RowLoader::open() {
                 : input_.emplace<ShardInput>(options_, budget_, test_, data_.notes).open();
   if (!opened) return std::unexpected(opened.error());
   return std::nullopt;
+}
+
+/// Reports the mistakes that can be found without opening the training files.
+DataResult<void> RowLoader::validate_arguments() {
+  const auto valid = sgd::validate_settings(options_.settings, options_.given_recipe());
+  if (!valid) return data_failure(kBadData, valid.error());
+
+  // If the training files are missing too, as in a wrong directory, report those first.
+  const DataResult<void> has_test = test_.locate();
+  if (has_test) return {};
+  const DataResult<void> has_train =
+      InputReader(sgd::DataSplit::kTrain, options_, budget_).locate();
+  return has_train ? has_test : has_train;
 }
 
 /// Returns true if this process is a node with --split, and its input can be divided.

@@ -58,6 +58,7 @@ class RowLoader {
 
  private:
   [[nodiscard]] TrainingInput& input();
+  [[nodiscard]] DataResult<void> validate_arguments();
   [[nodiscard]] DataResult<bool> should_split() const;
   [[nodiscard]] DataResult<sgd::RunSpec> load_whole_input();
   [[nodiscard]] DataResult<void> encode_training_rows(const sgd::RunSpec& spec);

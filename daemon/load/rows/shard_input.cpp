@@ -23,6 +23,9 @@ DataResult<void> ShardInput::open() {
   source_options.fitting.is_shard = options_.given_recipe() == nullptr;
   auto source = reader.open(source_options, options_.initial_schema());
   if (!source) return accept_if_empty(source.error());
+  if (options_.given_recipe()) {
+    if (auto valid = validate_before_reading(**source, options_, test_); !valid) return valid;
+  }
 
   const auto findings = read(std::move(*source));
   if (!findings) return accept_if_empty(findings.error());
@@ -165,6 +168,7 @@ DataResult<void> ShardInput::adopt_recipe(const sgd::RunSpec& spec) {
 /// Reads the shard again from `source`, and publishes its new summary together with `answer`.
 DataResult<void> ShardInput::read_with_common_recipe(std::unique_ptr<sgd::Source> source,
                                                      sgd::SharedShardStatistics answer) {
+  if (auto valid = validate_before_reading(*source, options_, test_); !valid) return valid;
   agreement_->has_common_recipe = true;
   const auto findings = read(std::move(source));
   if (!findings) return std::unexpected(findings.error());

@@ -35,6 +35,7 @@ DataResult<void> SplitInput::open() {
   if (std::ranges::all_of((*source)->segment_bytes(), is_empty)) {
     return bad_data((*source)->no_rows_error(learn.train));
   }
+  if (auto valid = validate_before_reading(**source, options_, test_); !valid) return valid;
 
   segments_ = std::make_shared<SplitSegments>(
       std::move(*source), learn.train, learn.threads, options_.holdout(), options_.handlers,

@@ -2,9 +2,11 @@
 
 #include <fmt/core.h>
 
+#include <numeric>
 #include <utility>
 #include <vector>
 
+#include "sgd/data/io/file_type.hpp"
 #include "sgd/data/training/row_sampler.hpp"
 #include "sgd/job/data_summary.hpp"
 
@@ -56,6 +58,27 @@ sgd::Result<void> validate_test_labels(const sgd::Batches& batches, const sgd::R
 
 bool TestInput::exists() const {
   return !options_.learn.test.empty() && !options_.learn.job.holdout && !options_.context.fold;
+}
+
+DataResult<void> TestInput::locate() { return exists() ? reader_.locate() : DataResult<void>(); }
+
+DataResult<void> TestInput::validate_header(const sgd::SharedRecipe& recipe,
+                                            const sgd::Source& training) {
+  const LocatedInput& input = reader_.located();
+  if (!exists() || !recipe || !input.source.format || !input.is_repeatable()) return {};
+
+  // Opening Parquet starts a Python process. That would noticeably delay a small job, in which
+  // scan() finds the same errors after a few seconds.
+  constexpr std::uint64_t kSmallJobBytes = 32 << 20;
+  const std::vector<std::uint64_t>& sizes = training.segment_bytes();
+  const bool is_parquet = input.files.empty() || sgd::is_parquet(input.files.front().path);
+  if (is_parquet && std::reduce(sizes.begin(), sizes.end()) < kSmallJobBytes) return {};
+
+  const auto source = reader_.open(reader_.make_options(recipe), /*trained=*/std::nullopt);
+  if (!source) return std::unexpected(source.error());
+  const sgd::Result<void> valid = (*source)->validate_header();
+  if (!valid) return reader_.explain(valid.error());
+  return {};
 }
 
 DataResult<InputRows> TestInput::read(const sgd::SharedRecipe& recipe,

@@ -29,6 +29,13 @@ class TestInput {
     return sgd::count_resident_bytes(batches_);
   }
 
+  /// Checks that the files, if there are any, exist and may be read.
+  [[nodiscard]] DataResult<void> locate();
+  /// Checks the header of the files against the `recipe` of the opened `training` source, so that
+  /// a missing column is reported before the training rows are read. REQUIRES: locate() has
+  /// succeeded.
+  [[nodiscard]] DataResult<void> validate_header(const sgd::SharedRecipe& recipe,
+                                                 const sgd::Source& training);
   /// Reads the files, if there are any, and sets fingerprint(). `recipe` and `trained` describe the
   /// training rows, and `is_partial` is true if this process has read only some of those.
   [[nodiscard]] DataResult<void> scan(const sgd::SharedRecipe& recipe,

@@ -5,6 +5,14 @@
 
 namespace hogwild::daemon {
 
+DataResult<void> validate_before_reading(sgd::Source& source, const LoadOptions& options,
+                                         TestInput& test) {
+  const sgd::SharedRecipe& recipe = source.findings().recipe;
+  const auto valid = sgd::validate_settings(options.settings, recipe);
+  if (!valid) return data_failure(kBadData, valid.error());
+  return test.validate_header(recipe, source);
+}
+
 void record_recipe(const sgd::SourceFindings& findings, const LoadOptions& options,
                    sgd::LocalData& description) {
   description.has_train = true;

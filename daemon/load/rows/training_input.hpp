@@ -4,6 +4,7 @@
 #include <memory>
 
 #include "daemon/load/rows/load_options.hpp"
+#include "daemon/load/rows/test_input.hpp"
 #include "sgd/job/local_data.hpp"
 
 namespace hogwild::daemon {
@@ -45,6 +46,11 @@ class NoInput final : public TrainingInput {
  private:
   sgd::LocalData description_;
 };
+
+/// Checks the options and the `test` files against the recipe of `source`, which has been opened
+/// but not read yet. The recipe must not be preliminary.
+[[nodiscard]] DataResult<void> validate_before_reading(sgd::Source& source,
+                                                       const LoadOptions& options, TestInput& test);
 
 /// Records in `description` the recipe in `findings`, and whether the labels must decide between
 /// classification and regression.

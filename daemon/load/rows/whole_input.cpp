@@ -38,6 +38,7 @@ DataResult<void> WholeInput::read() {
   source_options.finds_names = true;
   auto source = reader.open(source_options, options_.initial_schema());
   if (!source) return std::unexpected(source.error());
+  if (auto valid = validate_before_reading(**source, options_, test_); !valid) return valid;
 
   auto findings = rows_.read(std::move(*source));
   if (!findings) return std::unexpected(findings.error());

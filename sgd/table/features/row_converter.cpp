@@ -80,6 +80,8 @@ class RowConverter::Conversion {
     return std::move(out_);
   }
 
+  Result<void> validate_columns() && { return bind_columns(); }
+
  private:
   [[nodiscard]] bool is_text() const { return file_.format == InputFormat::kText; }
   [[nodiscard]] bool is_fitting() const { return options_.use == TableUse::kFit; }
@@ -436,6 +438,11 @@ Result<ConvertedChunk> RowConverter::convert(const TableChunk& chunk, const Feat
 Result<ConvertedChunk> RowConverter::convert(BatchReader& reader, bool keeps_terms) const {
   return Conversion(*this, reader, /*names=*/nullptr, keeps_terms)
       .run(/*first_line=*/1, /*usual_entries=*/0);
+}
+
+Result<void> RowConverter::validate_columns(const TableChunk& chunk) const {
+  const auto reader = make_batch_reader(chunk);
+  return Conversion(*this, *reader, /*names=*/nullptr, /*keeps_terms=*/false).validate_columns();
 }
 
 std::set<std::string> RowConverter::list_needed_columns() const {

@@ -57,6 +57,8 @@ class RowConverter {
                                                bool keeps_terms = false) const;
   /// Converts all records of `reader` in the same way. The first is on line 1.
   [[nodiscard]] Result<ConvertedChunk> convert(BatchReader& reader, bool keeps_terms = false) const;
+  /// Fails like convert() if a required column is missing from the file of `chunk`.
+  [[nodiscard]] Result<void> validate_columns(const TableChunk& chunk) const;
 
   [[nodiscard]] const Recipe& recipe() const { return recipe_; }
   /// Returns the names of the columns that the conversion reads, including the label.

@@ -295,6 +295,38 @@ BOOST_AUTO_TEST_CASE(a_node_with_only_a_test_file_reads_it_with_the_recipe_of_th
   BOOST_TEST(data.description.test_fingerprint == spec.constants.test_fingerprint);
 }
 
+// ── Early errors ──
+
+BOOST_AUTO_TEST_CASE(mistakes_are_reported_before_any_training_row_is_read) {
+  const std::string train = write_table("train.csv", 100);
+  const auto check_fails_early = [&](std::string_view expected) {
+    const auto opened = make_loader(train).open();
+    BOOST_TEST_REQUIRE(!opened.has_value(), expected);
+    BOOST_TEST(opened.error().message.text.contains(expected), opened.error().message.text);
+    BOOST_TEST((progress.read().stage <= sgd::JobStage::kExamining), expected);
+  };
+
+  for (const sgd::JobOptions& mode :
+       {sgd::JobOptions(), {.is_split = true}, {.is_sharded = true}}) {
+    learn.job = mode;
+    learn.test = directory.path() / "mistyped.csv";
+    check_fails_early("mistyped.csv");
+
+    // Shards must read their rows to find out which columns are required.
+    if (!mode.is_sharded) {
+      learn.test = directory.write("narrow.csv", "label,size\nyes,1\n");
+      check_fails_early(R"(no column "town")");
+      learn.test = directory.write("unlabeled.csv", "size,town\n1,north0\n");
+      check_fails_early("no row has a label");
+    }
+
+    learn.test = "";
+    learn.job.loss = sgd::Loss::kHinge;
+    learn.job.threshold = 0.2;
+    check_fails_early("--threshold");
+  }
+}
+
 BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace hogwild::daemon
