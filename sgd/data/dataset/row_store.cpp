@@ -18,6 +18,10 @@
 namespace hogwild::sgd {
 namespace {
 
+// Neither the end of a slab nor the last page of a larger block wastes more than about 6 %.
+constexpr std::size_t kSlabBytes = 1 << 20;
+constexpr std::size_t kMaxSlabPartBytes = kSlabBytes / 16;
+
 std::size_t round_down_to_pages(std::size_t bytes) {
   return bytes - bytes % static_cast<std::size_t>(getpagesize());
 }
@@ -138,6 +142,22 @@ class RowArena : public std::enable_shared_from_this<RowArena> {
     return take_block(mapping, bytes);
   }
 
+  /// Allocates a small block of entries within a *slab*, a larger block that is freed with its last
+  /// part. Whole pages would multiply the memory for the rows of small files.
+  std::shared_ptr<StoredBlock> allocate_in_slab(std::size_t bytes) {
+    const std::lock_guard lock(slab_mutex_);
+    std::shared_ptr<StoredBlock> slab = slab_.lock();
+    if (!slab || slab->taken_bytes_ + StoredBlock::measure<std::byte>(bytes) > kSlabBytes) {
+      slab = allocate_in_memory(kSlabBytes, BlockKind::kEntries);
+      slab_ = slab;
+    }
+
+    auto block = std::make_shared<StoredBlock>();
+    block->bytes_ = {static_cast<std::byte*>(slab->take_bytes(bytes)), bytes};
+    block->owner_ = std::move(slab);
+    return block;
+  }
+
   /// Allocates `bytes` bytes at the end of the file for `kind`, which it creates on first use.
   /// Throws std::system_error if the file cannot grow.
   std::shared_ptr<StoredBlock> allocate_in_file(std::size_t bytes, BlockKind kind) {
@@ -210,6 +230,9 @@ class RowArena : public std::enable_shared_from_this<RowArena> {
 
   const StorageLimits limits_;
   std::atomic<std::uint64_t> disk_bytes_{0};
+
+  std::mutex slab_mutex_;  ///< Guards `slab_`, and is locked before `mutex_`.
+  std::weak_ptr<StoredBlock> slab_;
 
   std::mutex mutex_;  ///< Guards all members below.
   PageMapping transient_memory_;
@@ -305,6 +328,9 @@ bool RowStore::claim_memory(std::size_t bytes) {
 std::shared_ptr<StoredBlock> RowStore::allocate_in_memory(std::size_t bytes, BlockKind kind) {
   constexpr std::uint64_t kMaxHeapBytes = 2 << 20;  // Fewer rows would not fill a huge page.
   if (allocated_bytes_ <= kMaxHeapBytes || bytes == 0) return RowArena::allocate_on_heap(bytes);
+  if (kind == BlockKind::kEntries && bytes <= kMaxSlabPartBytes) {
+    return arena_->allocate_in_slab(bytes);
+  }
   return arena_->allocate_in_memory(bytes, kind);
 }
 

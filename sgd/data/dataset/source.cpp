@@ -2,6 +2,9 @@
 
 #include <algorithm>
 #include <atomic>
+#include <functional>
+#include <map>
+#include <mutex>
 #include <numeric>
 #include <utility>
 
@@ -45,10 +48,42 @@ Result<void> read_segment_into_store(Source& source, std::uint32_t segment, RowS
   return source.read(segment, options, keep_batch);
 }
 
-}  // namespace
+/// Passes the batches of segments on in input order, without making a fast thread wait.
+/// Thread safety: add() may be called concurrently, and calls of the consumer never overlap.
+class SegmentSequencer {
+ public:
+  using Consumer = std::function<void(Batches)>;
 
-Result<std::vector<Batches>> read_segments(Source& source, std::span<const std::uint32_t> segments,
-                                           RowStore& store, const ReadOptions& options) {
+  explicit SegmentSequencer(Consumer consume) : consume_(std::move(consume)) {}
+
+  /// Adds the outcome of the segment at `position`, which counts from 0.
+  void add(std::size_t position, Result<Batches> segment) {
+    const std::lock_guard lock(mutex_);
+    waiting_.emplace(position, std::move(segment));
+    while (waiting_.contains(next_) && waiting_.at(next_).has_value()) {
+      consume_(*std::move(waiting_.extract(next_).mapped()));
+      ++next_;
+    }
+  }
+
+  /// Returns the earliest error. REQUIRES: all calls of add() have returned, and left no gap.
+  [[nodiscard]] Result<void> status() const {
+    if (waiting_.empty()) return {};
+    return std::unexpected(waiting_.at(next_).error());
+  }
+
+ private:
+  Consumer consume_;
+  std::mutex mutex_;
+  std::map<std::size_t, Result<Batches>> waiting_;
+  std::size_t next_ = 0;
+};
+
+/// Reads `segments` into `store`, several at a time, and passes their batches to `consume` in
+/// order.
+Result<void> read_each_segment(Source& source, std::span<const std::uint32_t> segments,
+                               RowStore& store, const ReadOptions& options,
+                               SegmentSequencer::Consumer consume) {
   std::uint64_t total_bytes = 0;
   for (const std::uint32_t segment : segments) total_bytes += source.segment_bytes()[segment];
   if (options.progress != nullptr) options.progress->add_work(total_bytes);
@@ -56,8 +91,7 @@ Result<std::vector<Batches>> read_segments(Source& source, std::span<const std::
   // Read until a segment fails or the store is overfull. A task takes its segment from `started`
   // only after that check, so the segments that were read form a prefix without gaps.
   const bool is_whole_input = segments.size() == source.segment_bytes().size();
-  std::vector<Batches> batches(segments.size());
-  std::vector<Result<void>> results(segments.size());
+  SegmentSequencer sequencer(std::move(consume));
   std::atomic<std::size_t> started{0};
   std::atomic<bool> has_failed{false};
   parallel_for(segments.size(), options.threads, [&](std::size_t /*task*/) {
@@ -66,15 +100,25 @@ Result<std::vector<Batches>> read_segments(Source& source, std::span<const std::
     ReadOptions segment_options = options;
     segment_options.threads = count_threads_for_segment(source.segment_bytes()[segments[i]],
                                                         total_bytes, options.threads);
-    results[i] = read_segment_into_store(source, segments[i], store, segment_options,
-                                         is_whole_input, batches[i]);
-    if (!results[i]) has_failed = true;
-  });
 
-  for (const Result<void>& result : results) {
-    if (!result) return std::unexpected(result.error());
-  }
-  batches.resize(started);
+    Batches batches;
+    const Result<void> done = read_segment_into_store(source, segments[i], store, segment_options,
+                                                      is_whole_input, batches);
+    if (!done) has_failed = true;
+    sequencer.add(i, done ? Result<Batches>(std::move(batches)) : std::unexpected(done.error()));
+  });
+  return sequencer.status();
+}
+
+}  // namespace
+
+Result<std::vector<Batches>> read_segments(Source& source, std::span<const std::uint32_t> segments,
+                                           RowStore& store, const ReadOptions& options) {
+  std::vector<Batches> batches;
+  const auto append = [&](Batches segment) { batches.push_back(std::move(segment)); };
+  const Result<void> done = read_each_segment(source, segments, store, options, append);
+  if (!done) return std::unexpected(done.error());
+
   for (Batches& segment : batches) store.complete_spill(segment);
   return batches;
 }
@@ -90,14 +134,16 @@ Result<Batches> read_all_rows(Source& source, const std::string& name, const Row
     begin_stage(options.progress, JobStage::kLoading);
     if (options.progress != nullptr) options.progress->set_previews(source.findings().summary);
     RowStore attempt_store = store.share(/*fraction=*/1);
-    auto segments = read_segments(source, all_segments, attempt_store, options);
-    if (!segments) return std::unexpected(segments.error());
 
+    // Join the segments as they arrive. With many small files, a second list of batches is large.
     Batches batches;
-    for (Batches& segment : *segments) {
+    batches.reserve(all_segments.size());
+    const auto append = [&](Batches segment) {
       std::ranges::move(segment, std::back_inserter(batches));
-      segment = Batches();
-    }
+    };
+    const auto done = read_each_segment(source, all_segments, attempt_store, options, append);
+    if (!done) return std::unexpected(done.error());
+    attempt_store.complete_spill(batches);
     if (batches.empty()) return std::unexpected(source.no_rows_error(name));
 
     const Result<bool> is_confirmed = source.confirm();
