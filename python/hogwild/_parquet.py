@@ -386,6 +386,7 @@ def _choose_sampled_groups(groups: list[RowGroup]) -> list[RowGroup]:
     """Return the row groups to sample: evenly spaced ones, including the first and the last.
 
     If a file has a column or a type of a column that these groups lack, its first group is added.
+    Small files are followed by their neighbours, so that the sample has its full size.
     """
     if len(groups) <= _SAMPLE_PLACES:
         return groups
@@ -401,7 +402,19 @@ def _choose_sampled_groups(groups: list[RowGroup]) -> list[RowGroup]:
         if starts_file and has_room and not list_types(index) <= seen:
             chosen.add(index)
             seen |= list_types(index)
+
+    if groups[0].file is not groups[-1].file:
+        chosen = {index for start in chosen for index in _fill_place(groups, start)}
     return [groups[index] for index in sorted(chosen)]
+
+
+def _fill_place(groups: list[RowGroup], start: int) -> range:
+    """Return the indices of enough row groups from `start` on to fill one place of the sample."""
+    end, missing_bytes = start, _SAMPLE_BYTES // _SAMPLE_PLACES
+    while end < len(groups) and missing_bytes > 0:
+        missing_bytes -= groups[end].text_bytes
+        end += 1
+    return range(start, end)
 
 
 def _open_files(paths: tuple[str, ...]) -> list[File]:

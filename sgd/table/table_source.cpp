@@ -21,6 +21,7 @@
 #include "sgd/table/readers/frame_file.hpp"
 #include "sgd/table/readers/text_table.hpp"
 #include "sgd/table/recipe/input_schema.hpp"
+#include "sgd/table/stats/segment_stats.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -125,7 +126,7 @@ class TableSource final : public Source {
     const Result<void> done = reader_->read(index, request, consume);
 
     const std::lock_guard lock(mutex_);
-    segment_stats_[index] = std::move(stats);
+    if (done) segment_stats_.add(index, std::move(stats));
     keys_.add(keys.list());
     return done;
   }
@@ -140,8 +141,7 @@ class TableSource final : public Source {
     }
     if (auto valid = validate_all_keys(); !valid) return std::unexpected(valid.error());
 
-    TableStats stats;
-    for (TableStats& segment : segment_stats_) stats.merge(std::exchange(segment, {}));
+    const TableStats stats = segment_stats_.take();
     findings().skipped_records = options_.fitting.needs_labels ? stats.unlabeled.count : 0;
 
     const bool may_correct_recipe = fitter_.has_value();
@@ -165,8 +165,7 @@ class TableSource final : public Source {
   Result<InputVersion> fetch_version() const override { return reader_->fetch_version(); }
 
   DataError no_rows_error(const std::string& name) const override {
-    const auto has_records = [](const TableStats& stats) { return stats.unlabeled.count > 0; };
-    if (std::ranges::none_of(segment_stats_, has_records)) {
+    if (!segment_stats_.has_unlabeled_records()) {
       return empty_table_error(name, recipe_->format, reader_->has_columns());
     }
     return no_labels_error(name);
@@ -194,7 +193,6 @@ class TableSource final : public Source {
     const auto sizes = reader_->open(findings());
     if (!sizes) return std::unexpected(sizes.error());
     for (const std::uint64_t bytes : *sizes) add_segment(bytes);
-    segment_stats_.resize(sizes->size());
     return {};
   }
 
@@ -326,6 +324,7 @@ class TableSource final : public Source {
                                   .keeps_records = options_.keeps_records,
                                   .kept_columns = options_.kept_columns};
     converter_.emplace(*recipe_, fitter_ ? fitter_->conversion_options() : given);
+    segment_stats_.clear();
     keys_ = JsonKeys(converter_->list_needed_columns());
     if (fitter_ && !is_preliminary()) findings().summary = fitter_->summary();
     if (options_.finds_names) names_.emplace(*recipe_);
@@ -531,7 +530,7 @@ class TableSource final : public Source {
   std::optional<RowConverter> init_model_converter_;  ///< Applies SourceOptions::initial_recipe.
 
   std::mutex mutex_;  ///< Guards the changes that read() makes to the members below.
-  std::vector<TableStats> segment_stats_;  ///< From the last read() of each.
+  SegmentStats segment_stats_{/*expects_gaps=*/options_.is_divided};
   std::optional<FeatureNames> names_;
   JsonKeys keys_;  ///< Of all rows that were read with `recipe_`.
   std::map<std::string, std::set<std::string>> files_without_key_;

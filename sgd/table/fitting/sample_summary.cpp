@@ -91,6 +91,13 @@ void code_document_frequencies(Codec& codec, DocumentFrequencies& frequencies) {
   for (std::size_t i = 0; i < buckets.size(); ++i) frequencies.emplace_back(buckets[i], counts[i]);
 }
 
+/// Adds the numbers, categories and embeddings of a `later` chunk to `all`.
+void append_column_values(const ColumnValues& later, ColumnValues& all) {
+  all.numbers.insert(all.numbers.end(), later.numbers.begin(), later.numbers.end());
+  for (const auto& [key, rows] : later.categories.counts()) all.categories.add(key, rows);
+  merge_each(later.dimensions, all.dimensions);
+}
+
 /// Accumulates the converted chunks of a sample into a SampleSummary.
 /// Thread safety: calls must not overlap.
 class SampleSummarizer {
@@ -120,6 +127,11 @@ class SampleSummarizer {
 
     for (const std::size_t i : text_columns) values[i] = {};  // Frees the counted terms.
     summary_.stats.merge(std::move(chunk.stats));
+
+    // finish() merges the chunks in parallel, but keeping them apart takes memory for each column
+    // of each chunk. Wide tables and small files therefore need earlier merges.
+    constexpr std::size_t kMaxSeparateColumns = 16'384;
+    if (chunks_.size() * values.size() > kMaxSeparateColumns) merge_chunks();
   }
 
   /// Returns the summary of all chunks. `number_uses` has one element per column.
@@ -140,6 +152,14 @@ class SampleSummarizer {
   }
 
  private:
+  /// Merges all chunks into the first.
+  void merge_chunks() {
+    for (const std::vector<ColumnValues>& later : std::span(chunks_).subspan(1)) {
+      for (std::size_t i = 0; i < later.size(); ++i) append_column_values(later[i], chunks_[0][i]);
+    }
+    chunks_.resize(1);
+  }
+
   SampleSummary summary_;
   DocumentCounter counter_;
   std::vector<double> terms_;  ///< ColumnSample::terms of each column.

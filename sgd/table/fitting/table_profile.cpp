@@ -5,9 +5,10 @@
 
 #include <algorithm>
 #include <cmath>
-#include <deque>
 #include <map>
+#include <memory_resource>
 #include <set>
+#include <utility>
 
 #include "sgd/base/block_hash.hpp"
 #include "sgd/base/mix64.hpp"
@@ -37,20 +38,31 @@ class ChunkSample {
     std::vector<SampledValue> values{};
     std::array<TypeCounts, kWriterTypes> types{};
     NestingProfile nesting{};
+
+    /// Adds the values of a later chunk.
+    void merge(const Column& later) {
+      values.insert(values.end(), later.values.begin(), later.values.end());
+      nesting.merge(later.nesting);
+      for (std::size_t i = 0; i < types.size(); ++i) {
+        types[i].is_present |= later.types[i].is_present;
+        types[i].values += later.types[i].values;
+        if (types[i].file.empty()) types[i].file = later.types[i].file;
+      }
+    }
   };
 
-  /// Samples the columns `names` from `chunk`, which must outlive this object. The earlier chunks
+  /// Samples the columns `names` from `chunk`, and copies their text. The earlier chunks
   /// of the sample have `lines_before` lines. About `rate` records are picked per line.
   void read(const TableChunk& chunk, std::span<const std::string> names, std::uint64_t lines_before,
             double rate) {
-    reader_ = make_batch_reader(chunk);
+    const auto reader = make_batch_reader(chunk);
     std::vector<std::size_t> fields;
-    for (const std::string& name : names) fields.push_back(reader_->file().find_field(name));
+    for (const std::string& name : names) fields.push_back(reader->file().find_field(name));
     columns.resize(names.size());
 
     std::uint64_t first_record = lines_before;
     RecordBatch batch;
-    while (reader_->read(fields, batch)) {
+    while (reader->read(fields, batch)) {
       const std::vector<std::size_t> picked = pick_rows(batch, first_record, rate);
       first_record += batch.row_count();
       rows += picked.size();
@@ -64,7 +76,7 @@ class ChunkSample {
 
     // A chunk from the middle of a file does not know its line numbers. Its errors are left to the
     // pass over all rows, which does.
-    if (chunk.has_true_lines) status = reader_->status();
+    if (chunk.has_true_lines) status = reader->status();
   }
 
   std::vector<Column> columns;
@@ -118,8 +130,9 @@ class ChunkSample {
       const bool is_string = array.type == ValueArray::Type::kStrings;
       if (is_string ? array.strings[row].empty() : std::isnan(array.numbers[row])) return;
       if (std::ranges::binary_search(array.list_rows, row)) return;
-      if (!is_string) array.append_text(row, separator, formatted_.emplace_back());
-      values.push_back({is_string ? array.strings[row] : formatted_.back(), separator,
+      std::string formatted;
+      if (!is_string) array.append_text(row, separator, formatted);
+      values.push_back({store(is_string ? array.strings[row] : formatted), separator,
                         chunk.has_true_lines ? batch.lines[row] : 0});
     };
 
@@ -152,16 +165,21 @@ class ChunkSample {
     return static_cast<std::size_t>(found - array.numbers.begin());
   }
 
-  std::unique_ptr<BatchReader> reader_;  ///< Owns some of the strings.
-  std::deque<std::string> formatted_;
+  /// Returns a copy of `text` that lives as long as this object.
+  std::string_view store(std::string_view text) {
+    auto* const copy = static_cast<char*>(texts_.allocate(text.size(), alignof(char)));
+    return {copy, text.copy(copy, text.size())};
+  }
+
+  std::pmr::monotonic_buffer_resource texts_;
 };
 
 /// Records from all over a sample, arranged by column.
 class SampledTable {
  public:
-  /// Picks the records from `sample`, with the columns of `file`. Both must outlive this object.
+  /// Picks the records from `sample`, with the columns of `file`, which must outlive this object.
   SampledTable(const TableSample& sample, const TableFile& file, unsigned threads)
-      : file_(file), chunks_(sample.chunks.size()) {
+      : file_(file), chunks_(sample.chunks.size()), columns_(file.names.size()) {
     const std::size_t rows =
         std::clamp(kMaxProfiledValues / std::max<std::size_t>(1, file_.names.size()),
                    kMinProfiledRows, kMaxProfiledRows);
@@ -170,9 +188,17 @@ class SampledTable {
     const double rate =
         static_cast<double>(rows) / std::max(1.0, static_cast<double>(lines.back()));
 
-    parallel_for(chunks_.size(), threads, [&](std::size_t i) {
+    // Merge each chunk at once, because in a wide table its columns are far larger than its text.
+    const auto read = [&](std::size_t i, std::size_t /*last*/, OrderedTicket& ticket) {
       chunks_[i].read(sample.chunks[i], file_.names, lines[i], rate);
-    });
+      const std::vector<ChunkSample::Column> parts = std::exchange(chunks_[i].columns, {});
+      if (ticket.wait()) {
+        for (std::size_t j = 0; j < parts.size(); ++j) columns_[j].merge(parts[j]);
+        rows_ += static_cast<double>(chunks_[i].rows);
+      }
+      return Result<void>();
+    };
+    parallel_for_ranges_ordered(chunks_.size(), /*step=*/1, threads, read).value();
   }
 
   [[nodiscard]] Result<void> status() const {
@@ -180,23 +206,14 @@ class SampledTable {
     return failed == chunks_.end() ? Result<void>() : failed->status;
   }
 
-  [[nodiscard]] std::vector<SampledValue> list_values(std::size_t column) const {
-    std::vector<SampledValue> values;
-    for (const ChunkSample& chunk : chunks_) {
-      std::ranges::copy(chunk.columns[column].values, std::back_inserter(values));
-    }
-    return values;
+  [[nodiscard]] const std::vector<SampledValue>& list_values(std::size_t column) const {
+    return columns_[column].values;
   }
 
   [[nodiscard]] ColumnProfile profile(std::size_t column, const DeclaredColumn* declared) const {
-    double rows = 0.0;
-    for (const ChunkSample& chunk : chunks_) rows += static_cast<double>(chunk.rows);
     ColumnProfile profile = ColumnProfile::from_values(
-        list_values(column), rows, declared != nullptr ? declared->date_order : std::nullopt);
-    for (const ChunkSample& chunk : chunks_) {
-      const ChunkSample::Column& part = chunk.columns[column];
-      profile.merge({.types = part.types, .nesting = part.nesting});
-    }
+        list_values(column), rows_, declared != nullptr ? declared->date_order : std::nullopt);
+    profile.merge({.types = columns_[column].types, .nesting = columns_[column].nesting});
     return profile;
   }
 
@@ -242,7 +259,9 @@ class SampledTable {
   }
 
   const TableFile& file_;
-  std::vector<ChunkSample> chunks_;
+  std::vector<ChunkSample> chunks_;  ///< They own the text of the values in `columns_`.
+  std::vector<ChunkSample::Column> columns_;
+  double rows_ = 0.0;
 };
 
 /// Returns the error for an option that names a column which `file` lacks.

@@ -73,8 +73,10 @@ class ParquetTable final : public TableReader {
     for (const std::string& name : columns_.names) flags += is_needed(name) ? '1' : '0';
     return flags;
   }
-  /// Returns the next chunk of `rows`, or nullopt at their end or after an error.
-  [[nodiscard]] std::optional<TableChunk> next_chunk(PythonProcess::Response& rows) const;
+  /// Returns the next chunk of `rows`, or nullopt at their end or after an error. `file` holds
+  /// the file of the previous chunk, or null, so that the chunks of a file share its description.
+  [[nodiscard]] std::optional<TableChunk> next_chunk(PythonProcess::Response& rows,
+                                                     std::shared_ptr<TableFile>& file) const;
 
   const TableInput& input_;
   mutable std::mutex mutex_;  ///< Guards `reader_`.
@@ -139,7 +141,7 @@ Result<std::vector<std::uint64_t>> ParquetTable::open(SourceFindings& findings) 
   reader_ = std::move(*reader);
 
   // The header is a batch without rows. It gives columns_, the description that next_chunk() copies
-  // for each chunk and completes with the name of the chunk's file.
+  // for each file and completes with the name of that file.
   const auto header = ArrowBatch::parse(reader_.header);
   if (!header) return file_error(input_.name, header.error());
   columns_ = describe_binary_table(/*name=*/{}, *header, /*hints=*/{});
@@ -174,7 +176,8 @@ Result<TableSample> ParquetTable::sample(const RecipeOptions& options) {
   // The first frame says whether the sample has all rows of the table. The chunks follow.
   const auto is_complete = response.next();
   TableSample sample;
-  while (auto chunk = next_chunk(response)) sample.chunks.push_back(std::move(*chunk));
+  std::shared_ptr<TableFile> file;
+  while (auto chunk = next_chunk(response, file)) sample.chunks.push_back(std::move(*chunk));
   if (!response.status()) return std::unexpected(response.status().error());
   sample.is_complete = is_complete.value().view() == "1";
   return sample;
@@ -191,20 +194,26 @@ Result<void> ParquetTable::read(std::size_t segment, const Request& request,
   // The position within a segment is unknown. Its bytes count before its rows arrive, so that
   // read_all_rows() does not overestimate the size of all rows.
   advance_stage(request.options.progress, segment_bytes_[segment]);
-  const Result<void> done = consume([&] { return next_chunk(rows); }, /*origin=*/{});
+  std::shared_ptr<TableFile> file;
+  const Result<void> done = consume([&] { return next_chunk(rows, file); }, /*origin=*/{});
   return done ? rows.status() : done;
 }
 
-std::optional<TableChunk> ParquetTable::next_chunk(PythonProcess::Response& rows) const {
+std::optional<TableChunk> ParquetTable::next_chunk(PythonProcess::Response& rows,
+                                                   std::shared_ptr<TableFile>& file) const {
   // A chunk has two frames: its place (file name, first row and row count), and an ArrowBatch.
   const auto place = rows.next();
   auto batch = rows.next();
   if (!batch) return std::nullopt;
 
   std::string_view fields = place.value().view();
-  const auto file = std::make_shared<TableFile>(columns_);
-  file->name = take_until(fields, '\0');
-  add_partition_columns(*file);
+  const std::string_view name = take_until(fields, '\0');
+  if (!file || file->name != name) {
+    file = std::make_shared<TableFile>(columns_);
+    file->name = name;
+    add_partition_columns(*file);
+  }
+
   const std::uint64_t first_row = take_number_field(fields);
   const std::uint64_t row_count = take_number_field(fields);
   return TableChunk{

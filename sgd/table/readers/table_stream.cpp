@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <system_error>
+#include <tuple>
 #include <utility>
 
 #include "sgd/base/parallel.hpp"
@@ -155,13 +156,55 @@ class SpacedChunks {
   std::vector<TableChunk> chunks_;
 };
 
+/// Lets the small files of a sample share one TableFile, which can be far larger than their rows.
+///
+/// The shared description has the name of the whole input, so its chunks have no true lines, and
+/// their errors are left to the pass over all rows. The first files keep their own descriptions,
+/// because they provide most of the examples in messages.
+class SyntaxSharer {
+ public:
+  explicit SyntaxSharer(std::string input_name) : input_name_(std::move(input_name)) {}
+
+  /// Replaces the description of `chunk`, which is a whole file, by a shared one if possible.
+  void share(TableChunk& chunk) {
+    constexpr std::size_t kMaxNamedFiles = 256;
+    ++files_;
+    // A directory such as year=2026 gives a column its value, so such a file needs its name.
+    if (files_ <= kMaxNamedFiles || chunk.file->name.contains('=')) return;
+
+    if (!shared_ || !has_same_syntax(*shared_, *chunk.file)) {
+      shared_ = std::make_shared<TableFile>(*chunk.file);
+      shared_->name = input_name_;
+    }
+    chunk.file = shared_;
+    chunk.has_true_lines = false;
+  }
+
+ private:
+  static bool has_same_syntax(const TableFile& a, const TableFile& b) {
+    if (a.is_json || b.is_json) return a.is_json == b.is_json;  // Each row names its own columns.
+
+    const auto syntax = [](const TableFile& file) {
+      return std::tie(file.dialect.delimiter, file.dialect.quoting,
+                      file.dialect.is_quoting_uncertain, file.dialect.is_also_valid_unquoted,
+                      file.decimal_separator, file.has_header, file.header, file.names,
+                      file.has_bare_quotes, file.has_labeled_lines);
+    };
+    return syntax(a) == syntax(b);
+  }
+
+  std::string input_name_;
+  std::size_t files_ = 0;
+  std::shared_ptr<TableFile> shared_;
+};
+
 /// One file with some of the places of a sample, and the chunks that were read there.
 struct SampledFile {
   std::string path;
   std::uint64_t bytes;
   bool is_compressed;
   std::shared_ptr<const TableFile> syntax;
-  std::vector<std::uint64_t> offsets;  ///< Ascending, and not empty.
+  std::vector<std::uint64_t> offsets;  ///< The places that remain to be read, ascending.
 
   std::vector<TableChunk> chunks{};
   bool is_cut_short = false;  ///< True if the chunks come only from a first part of the text.
@@ -191,6 +234,14 @@ Result<void> sample_compressed_file(std::uint64_t max_bytes, SampledFile& file) 
     const std::size_t index =
         std::max(first_unused, candidates.size() * offset / std::max<std::uint64_t>(1, file.bytes));
     if (index >= candidates.size()) break;
+
+    // The last chunk can be very short. That would shrink a sample in which many files end.
+    const bool is_short_end = file.syntax->is_one_of_several &&
+                              candidates.size() < kMinCandidates &&
+                              candidates[index].text.size() < kBytesPerPlace / 2;
+    if (is_short_end && index > first_unused) {
+      file.chunks.push_back(std::move(candidates[index - 1]));
+    }
     file.chunks.push_back(std::move(candidates[index]));
     first_unused = index + 1;
   }
@@ -222,6 +273,7 @@ Result<void> sample_plain_file(SampledFile& file) {
 Result<void> sample_everything(const TableInput& input, const TableHints& hints,
                                TableSample& sample) {
   std::shared_ptr<const TableFile> first;
+  SyntaxSharer sharer(input.name);
   std::uint64_t bytes = 0;
   for (const TableInput::File& file : input.files) {
     TableFileReader reader(file, hints, first.get(), /*is_one_of_several=*/input.files.size() > 1);
@@ -229,12 +281,14 @@ Result<void> sample_everything(const TableInput& input, const TableHints& hints,
     if (reader.file()->names.empty()) continue;  // The file has only blank lines.
     if (!first) first = reader.file();
 
+    const std::size_t earlier_chunks = sample.chunks.size();
     while (auto chunk = reader.next()) {
       bytes += chunk->text.size();
       sample.chunks.push_back(std::move(*chunk));
       if (bytes > kMaxCompleteBytes) return {};
     }
     if (!reader.status()) return reader.status();
+    if (sample.chunks.size() == earlier_chunks + 1) sharer.share(sample.chunks.back());
   }
 
   if (sample.chunks.empty()) {
@@ -253,7 +307,22 @@ std::uint64_t locate_place(std::size_t place, std::uint64_t total, bool is_compr
   return (span - 1) / (kSamplePlaces - 1) * place;
 }
 
+/// Returns all text of `reader` if its file is one of several, and too small to fill a place.
+std::optional<TableChunk> read_small_file(TableFileReader& reader) {
+  if (!reader.file()->is_one_of_several) return std::nullopt;
+  std::optional<TableChunk> chunk = reader.next();
+  const bool is_small = chunk && chunk->text.size() < kBytesPerPlace && !reader.next();
+  return is_small && reader.status() ? std::move(chunk) : std::nullopt;
+}
+
+/// Returns how much `chunk` contributes to a place. A header counts only as far as it exceeds half
+/// of the text, which bounds the memory for files with hardly any rows.
+std::size_t count_sampled_bytes(const TableChunk& chunk) {
+  return chunk.text.size() - std::min(chunk.header_bytes, chunk.text.size() / 2);
+}
+
 /// Returns the files with evenly spaced places of the concatenated files, which have `total` bytes.
+/// A small file is read at once, and its place continues in the next files.
 Result<std::vector<SampledFile>> choose_places(const TableInput& input, const TableHints& hints,
                                                std::uint64_t total) {
   // Small files get here only if decompression has made them large.
@@ -264,6 +333,8 @@ Result<std::vector<SampledFile>> choose_places(const TableInput& input, const Ta
   std::vector<SampledFile> chosen;
   std::uint64_t file_start = 0;
   std::size_t place = 0;
+  std::uint64_t missing_bytes = 0;  // The text that the latest place still needs.
+  SyntaxSharer sharer(input.name);
   for (const TableInput::File& file : input.files) {
     // Collect the places that fall into this file.
     const std::uint64_t size = regular_file_size(file.path);
@@ -275,17 +346,29 @@ Result<std::vector<SampledFile>> choose_places(const TableInput& input, const Ta
     }
     file_start += size;
 
+    if (!offsets.empty()) missing_bytes = kBytesPerPlace;
+    if (offsets.empty() && missing_bytes > 0 && size > 0) offsets.push_back(0);
+
     // The first file with columns is sampled from its start, which names the columns.
     if (offsets.empty() && !first) offsets.push_back(0);
     if (!first) offsets.front() = 0;
     if (offsets.empty()) continue;
 
-    const TableFileReader head(file, hints, first.get(),
-                               /*is_one_of_several=*/input.files.size() > 1);
+    TableFileReader head(file, hints, first.get(),
+                         /*is_one_of_several=*/input.files.size() > 1);
     if (!head.status()) return std::unexpected(head.status().error());
     if (head.file()->names.empty()) continue;  // The file has only blank lines.
     if (!first) first = head.file();
-    chosen.push_back({file.path, size, is_compressed_file(file.path), head.file(), offsets});
+
+    if (std::optional<TableChunk> whole = read_small_file(head)) {
+      missing_bytes -= std::min<std::uint64_t>(missing_bytes, count_sampled_bytes(*whole));
+      sharer.share(*whole);
+      chosen.push_back({file.path, size, /*is_compressed=*/false, whole->file, /*offsets=*/{}});
+      chosen.back().chunks.push_back(std::move(*whole));
+    } else {
+      missing_bytes = 0;
+      chosen.push_back({file.path, size, is_compressed_file(file.path), head.file(), offsets});
+    }
   }
   return chosen;
 }
@@ -316,20 +399,30 @@ Result<void> sample_places(const TableInput& input, const TableHints& hints, std
 }
 
 /// Detects each file's decimal separator again, now from all of its sampled chunks.
-void revise_decimal_separators(const TableHints& hints, TableSample& sample) {
+void revise_decimal_separators(const TableInput& input, const TableHints& hints,
+                               TableSample& sample) {
   for (auto first = sample.chunks.begin(); first != sample.chunks.end();) {
     const auto last = std::find_if(first, sample.chunks.end(), [&](const TableChunk& chunk) {
       return chunk.file->name != first->file->name;
     });
     const std::span chunks(first, last);
     first = last;
-    if (chunks.size() == 1) continue;
+    // The chunks of a SyntaxSharer are whole files, whose separators are final and may differ.
+    const TableFile& syntax = *chunks.front().file;
+    const bool is_shared = syntax.is_one_of_several && syntax.name == input.name;
+    if (chunks.size() == 1 || is_shared) continue;
 
-    TableFile file = *chunks.front().file;
+    TableFile file = syntax;
     detect_decimal_separator(chunks, hints, file);
+    std::shared_ptr<const TableFile> original;
+    std::shared_ptr<const TableFile> revised;
     for (TableChunk& chunk : chunks) {
-      file.dialect = chunk.file->dialect;  // It changes at the first quote of the file.
-      chunk.file = std::make_shared<const TableFile>(file);
+      if (chunk.file != original) {
+        original = chunk.file;
+        file.dialect = original->dialect;  // It changes at the first quote of the file.
+        revised = std::make_shared<const TableFile>(file);
+      }
+      chunk.file = revised;
     }
   }
 }
@@ -512,7 +605,7 @@ Result<TableSample> sample_table(const TableInput& input, const TableHints& hint
   }
   if (!done) return std::unexpected(done.error());
 
-  revise_decimal_separators(hints, sample);
+  revise_decimal_separators(input, hints, sample);
   return sample;
 }
 

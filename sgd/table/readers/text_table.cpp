@@ -59,10 +59,12 @@ class TextTable final : public TableReader {
                        : TableFileReader(*known_syntax, *text, LineReader::kChunkBytes, progress);
     if (!reader.status()) return reader.status();
 
-    // Let `consume` pull the chunks. Then keep the detected syntax, for list_guesses() to report.
+    // Let `consume` pull the chunks. Then keep the notes on the syntax, for list_guesses() to
+    // report.
     const Result<void> done = reader.finish(consume([&] { return reader.next(); }, *text));
     const std::lock_guard lock(mutex_);
-    segment.syntax = reader.file();
+    segment.notes = reader.file()->notes;
+    segment.has_columns = !reader.file()->names.empty();
     return done;
   }
 
@@ -71,18 +73,16 @@ class TextTable final : public TableReader {
     std::set<std::string> seen;
     std::vector<std::string> lines;
     for (const Segment& segment : segments_) {
-      if (!segment.syntax) continue;
-      for (const std::string& note : segment.syntax->notes) {
-        if (seen.insert(note).second) lines.push_back(segment.syntax->name + ": " + note);
+      const std::string& name = input_.files[segment.file].name;
+      for (const std::string& note : segment.notes) {
+        if (seen.insert(note).second) lines.push_back(name + ": " + note);
       }
     }
     return lines;
   }
 
   bool has_columns() const override {
-    return std::ranges::any_of(segments_, [](const Segment& segment) {
-      return segment.syntax && !segment.syntax->names.empty();
-    });
+    return std::ranges::any_of(segments_, &Segment::has_columns);
   }
 
  private:
@@ -90,8 +90,10 @@ class TextTable final : public TableReader {
 
   struct Segment {
     TextSegment text;
-    std::size_t file;     ///< An index of input_.files.
-    SharedFile syntax{};  ///< From the last read().
+    std::size_t file;  ///< An index of input_.files.
+    // From the last read().
+    std::vector<std::string> notes{};
+    bool has_columns = false;
   };
 
   [[nodiscard]] TableFileReader open_file(std::size_t file, const Recipe& recipe,

@@ -7,6 +7,7 @@
 #include <array>
 #include <boost/test/unit_test.hpp>
 
+#include "sgd/table/stats/segment_stats.hpp"
 #include "tests/sgd/table/tables.hpp"
 
 namespace hogwild::sgd {
@@ -171,6 +172,21 @@ BOOST_AUTO_TEST_CASE(further_training_widens_the_ranges_but_keeps_the_features) 
   BOOST_TEST((widened.columns[0].scale()->range == NumberRange{1, 50}));
   BOOST_TEST(hash_recipe(std::make_shared<Recipe>(widened)) ==
              hash_recipe(std::make_shared<Recipe>(recipe)));
+}
+
+BOOST_AUTO_TEST_CASE(segments_count_once_and_in_input_order_however_they_arrive) {
+  for (const bool expects_gaps : {false, true}) {
+    SegmentStats segments(expects_gaps);
+    std::vector<std::size_t> order{0, 1, 1, 2, 4, 5};
+    do {
+      for (const std::size_t i : order) {
+        segments.add(i, {.rows = 1U << i, .unlabeled = {.count = i, .value = std::to_string(i)}});
+      }
+      const TableStats all = segments.take();
+      BOOST_TEST(all.rows == 0b110111U);
+      BOOST_TEST(all.unlabeled.value == "1");
+    } while (std::ranges::next_permutation(order).found);
+  }
 }
 
 BOOST_AUTO_TEST_SUITE_END()

@@ -1,0 +1,71 @@
+#pragma once
+
+#include <algorithm>
+#include <cstddef>
+#include <iterator>
+#include <map>
+#include <utility>
+
+#include "sgd/table/stats/table_stats.hpp"
+
+namespace hogwild::sgd {
+
+/// Adds up the TableStats of the segments of an input, which may arrive in any order.
+///
+/// The statistics of a small file are larger than its rows, so consecutive segments are merged as
+/// early as possible. Thread safety: not thread-safe.
+class SegmentStats {
+ public:
+  /// Creates an empty sum. Normally a segment waits for all earlier segments, so that the rounding
+  /// does not depend on the order of arrival. With `expects_gaps`, any neighbours are merged; the
+  /// counts, ranges and first occurrences are still exact.
+  explicit SegmentStats(bool expects_gaps) : expects_gaps_(expects_gaps) {}
+
+  /// Adds the `stats` of all rows of `segment`, unless that segment has been added before.
+  void add(std::size_t segment, TableStats stats) {
+    const auto next = runs_.upper_bound(segment);
+    if (next != runs_.begin() && segment < std::prev(next)->second.end) return;
+
+    const auto added = runs_.emplace_hint(next, segment, Run{segment + 1, std::move(stats)});
+    extend(added);
+    if (added != runs_.begin()) extend(std::prev(added));
+  }
+
+  [[nodiscard]] bool has_unlabeled_records() const {
+    return std::ranges::any_of(
+        runs_, [](const auto& run) { return run.second.stats.unlabeled.count > 0; });
+  }
+
+  /// Returns the statistics of all added segments, and clears this object.
+  [[nodiscard]] TableStats take() {
+    TableStats all;
+    for (auto& [first, run] : runs_) all.merge(std::move(run.stats));
+    clear();
+    return all;
+  }
+
+  void clear() { runs_.clear(); }
+
+ private:
+  /// The merged statistics of consecutive segments.
+  struct Run {
+    std::size_t end;  ///< The segment after the last.
+    TableStats stats;
+  };
+  using Runs = std::map<std::size_t, Run>;  ///< By their first segment.
+
+  /// Merges the directly following runs into the run at `position`, unless that run must wait.
+  void extend(Runs::iterator position) {
+    auto& [first, run] = *position;
+    if (first != 0 && !expects_gaps_) return;
+    while (auto next = runs_.extract(run.end)) {
+      run.end = next.mapped().end;
+      run.stats.merge(std::move(next.mapped().stats));
+    }
+  }
+
+  bool expects_gaps_;
+  Runs runs_;
+};
+
+}  // namespace hogwild::sgd
