@@ -52,7 +52,8 @@ def make_row_file(hogwild: Path, source: str | Path, path: Path) -> Path:
 
 
 def drop_from_page_cache(path: Path) -> None:
-    """Evict a file from memory. Cached pages would not count towards the limit of the process that reads them."""
-    with path.open("rb") as file:
-        os.fdatasync(file.fileno())
-        os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+    """Evict a file or directory from memory. Cached pages would not count towards the limit of their reader."""
+    os.sync()  # Dirty pages cannot be evicted, and flushing thousands of files one by one takes minutes.
+    for each in path.iterdir() if path.is_dir() else [path]:
+        with each.open("rb") as file:
+            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)

@@ -5,6 +5,9 @@ cluster  four nodes with --split and one thread each. The coordinator is killed 
          a new node joins when the exact passes begin
 vw       one online pass of Vowpal Wabbit, over the same rows in its own format
 
+Besides long tables, --data offers other extremes, for the job train: "wide" has 400 rows and 20,000 columns, "wider"
+has 200 rows and 100,000 columns, and "files" has 60,000 files of 10 rows.
+
 Each process has a control group of --memory megabytes, which include its page cache, and reads its data from the disk.
 "memory" is the part that the kernel cannot reclaim: the peak of anonymous memory and page tables, in any one process.
 The CPU time and the disk traffic are sums over the processes.
@@ -23,6 +26,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from bench.data.clicks import click_files
+from bench.data.shapes import SHAPES, shape_directories
 from bench.harness import (
     Command,
     RunError,
@@ -108,7 +112,9 @@ def read_reports(paths: Sequence[Path]) -> tuple[int, float]:
 
 def prepare_files(options: Namespace, extension: str) -> Sequence[Path]:
     """Return the training file and the test file, as "csv" or "vw". Neither is in the page cache."""
-    if options.data == "paths":
+    if options.data in SHAPES:
+        files = shape_directories(options.data)
+    elif options.data == "paths":
         # Only these data need packages beyond the standard library.
         from bench.data.paths import path_files
         from bench.experiments.vw import convert_paths
@@ -127,6 +133,8 @@ def prepare_files(options: Namespace, extension: str) -> Sequence[Path]:
 
 def prepare_job(options: Namespace) -> Command:
     train, test = prepare_files(options, "csv")
+    if options.data in SHAPES:
+        return [train, "--test", test]
     roles = ["--columns", "package=group"] if options.data == "paths" else ["--label", "click"]
     return [train, "--test", test, *roles]
 
@@ -190,13 +198,15 @@ def main() -> None:
     add_jobs(parser, JOBS, default=["train", "vw"])
     parser.add_argument(
         "--data",
-        choices=["clicks", "short", "paths"],
+        choices=["clicks", "short", "paths", *SHAPES],
         default="clicks",
-        help="generated clicks with 12 values or with 3, or all paths of Debian 12",
+        help="generated clicks with 12 values or with 3, all paths of Debian 12, or a table of an extreme shape",
     )
     parser.add_argument("--rows", type=parse_count, default=10_000_000, help="the number of generated rows")
     parser.add_argument("--memory", type=parse_counts, default="300,8000", help="the limits to try, in megabytes")
     options = parser.parse_args()
+    if options.data in SHAPES and set(options.jobs) != {"train"}:
+        raise RunError(f"--data {options.data} supports only the job train; name that job")
     if "vw" in options.jobs and not vowpal_wabbit.is_installed():
         raise RunError("Vowpal Wabbit is missing; run pip install vowpalwabbit, or name other jobs")
 
