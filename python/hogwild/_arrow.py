@@ -333,6 +333,23 @@ class Field(NamedTuple):
         return parts
 
 
+def estimate_encoded_bytes(table: pa.Table) -> int:
+    """Estimate the size of all batches of `table`. It can far exceed `nbytes`, because dictionaries are expanded."""
+    return sum(_estimate_expanded_bytes(c) if _has_dictionary(c.type) else c.nbytes for c in table.columns)
+
+
+def _has_dictionary(type_: pa.DataType) -> bool:
+    return types.is_dictionary(type_) or any(_has_dictionary(type_.field(i).type) for i in range(type_.num_fields))
+
+
+def _estimate_expanded_bytes(column: pa.ChunkedArray) -> int:
+    """Extrapolate the converted size of `column` from evenly spaced slices."""
+    n_slices, slice_rows, min_step = 16, 64, 4096
+    starts = range(0, len(column), max(min_step, len(column) // n_slices))
+    sample = [_convert(chunk) for start in starts for chunk in column.slice(start, slice_rows).chunks]
+    return sum(array.nbytes for array in sample) * len(column) // max(1, sum(map(len, sample)))
+
+
 def encode_batch(n_rows: int, fields: list[Field], arrays: Iterable[pa.Array | None]) -> Parts:
     """Return the parts whose concatenation is a batch. It has one of `arrays` for each of `fields`."""
     parts: Parts = [struct.pack("<QQ", n_rows, len(fields))]

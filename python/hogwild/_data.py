@@ -17,7 +17,7 @@ from sklearn.utils import assert_all_finite
 
 from ._frames import build_table, escape_commas, import_pyarrow, list_parents, make_unique_name, select_columns
 from ._npy import stream_npy, write_npy
-from ._program import create_memory_file, get_path
+from ._program import create_input_file, create_memory_file, get_path
 from ._recipe import Recipe
 
 
@@ -84,7 +84,7 @@ def open_rows(
         Kinds that override those of the types, by column name. Used only without a recipe.
     create_file : callable, default=None
         Creates a temporary file for the rows, which can then be read any number of times. With None, they can be read
-        only once: a dense array goes through a pipe, and other rows into a file in memory.
+        only once: a dense array goes through a pipe, and other rows into a file from create_input_file().
     """
     parts = iter(parts)
     first = next(parts)
@@ -95,22 +95,28 @@ def open_rows(
             yield data
         return
 
-    with (create_file or create_memory_file)() as file:
+    if matrices:
+        rows = _concatenate_matrices(matrices)
+        options, expected_bytes = [], _ENTRY_BYTES * rows.X.size
+    else:
+        layout = _follow_recipe(first, recipe) if recipe else _plan_recipe(first, column_kinds or {})
+        table = _arrange_columns(first, layout)
+        options, expected_bytes = layout.options, table.encoded_bytes
+
+    with create_file() if create_file else create_input_file(expected_bytes) as file:
         if matrices:
-            options = []
-            write_row_file(file, _concatenate_matrices(matrices))
+            write_row_file(file, rows)
+            del rows  # may be a copy, which must not be kept while the program runs
         else:
-            layout = _follow_recipe(first, recipe) if recipe else _plan_recipe(first, column_kinds or {})
-            _write_frame_file(file, chain([first], parts), layout)
-            options = layout.options
+            _write_frame_file(file, chain([table], (_arrange_columns(part, layout) for part in parts)))
         file.flush()
         yield ProgramInput(get_path(file), options, [file.fileno()], first.is_table)
 
 
 # ── Matrices ──
 
-# A block of a row file should have about a megabyte, and an entry takes 8 bytes.
-_ENTRIES_PER_BLOCK = 1 << 17
+_ENTRY_BYTES = 8
+_ENTRIES_PER_BLOCK = (1 << 20) // _ENTRY_BYTES  # a block of a row file should have about a megabyte
 _ROW_FILE_HEADER = struct.Struct("<8sIH2BQ4I")
 _NO_CHECKSUM = bytes(8)
 
@@ -244,6 +250,13 @@ class _Layout(NamedTuple):
     is_label_first: bool = False
 
 
+class _SizedTable(NamedTuple):
+    """A ``pyarrow.Table`` and its estimated size in a frame file."""
+
+    table: Any
+    encoded_bytes: int
+
+
 def _plan_recipe(rows: Rows, column_kinds: Mapping[str, str]) -> _Layout:
     """Return the layout from which the program fits a new recipe."""
     from ._arrow import is_nested
@@ -304,10 +317,10 @@ def _validate_column(name: str, kind: str | None, column: Any) -> None:
         raise ValueError(f"column {name!r} of X contains infinity; replace it with a number or with NaN")
 
 
-def _arrange_columns(rows: Rows, layout: _Layout) -> Any:
+def _arrange_columns(rows: Rows, layout: _Layout) -> _SizedTable:
     """Return the table that `layout` describes. Raise an error if the program cannot read a column of X."""
     pyarrow = import_pyarrow()
-    from ._arrow import find_writer_type, is_nested
+    from ._arrow import estimate_encoded_bytes, find_writer_type, is_nested
 
     X = select_columns(rows.X, list(layout.kinds))
     nested = {field.name: field for field in X.schema if is_nested(field)}
@@ -324,20 +337,20 @@ def _arrange_columns(rows: Rows, layout: _Layout) -> Any:
         columns[layout.weight_column] = pyarrow.array(rows.sample_weights)
     label = {layout.label: absent if rows.labels is None else pyarrow.array(rows.labels)}
     table = pyarrow.table(label | columns if layout.is_label_first else columns | label)
-    return build_table((nested.get(field.name, field) for field in table.schema), table.columns)
+    table = build_table((nested.get(field.name, field) for field in table.schema), table.columns)
+    return _SizedTable(table, estimate_encoded_bytes(table))
 
 
-def _write_frame_file(file: BinaryIO, parts: Iterable[Rows], layout: _Layout) -> None:
+def _write_frame_file(file: BinaryIO, parts: Iterable[_SizedTable]) -> None:
     """Write the tables `parts` as one frame file."""
     import_pyarrow()
     from ._arrow import Field, encode_batch, find_writer_type
 
     file.write(_FRAME_FILE_MAGIC)
-    for rows in parts:
-        table = _arrange_columns(rows, layout)
+    for table, encoded_bytes in parts:
         fields = [Field.create(field, find_writer_type(field.type)) for field in table.schema]
 
-        fitting_rows = _BATCH_BYTES * len(table) // max(1, table.nbytes)
+        fitting_rows = _BATCH_BYTES * len(table) // max(1, encoded_bytes)
         batch_rows = int(np.clip(fitting_rows, _MIN_BATCH_ROWS, _MAX_BATCH_ROWS))
         for first in range(0, len(table), batch_rows):
             for batch in table.slice(first, batch_rows).combine_chunks().to_batches():

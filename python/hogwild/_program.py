@@ -6,7 +6,7 @@ import os
 import shutil
 import tempfile
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from subprocess import DEVNULL, PIPE, STDOUT, Popen
 from typing import BinaryIO
 
@@ -23,6 +23,7 @@ _FAILURE_EVENTS = ("error", "failed", "data_load_failed", "diverged", "result_in
 
 _LIBC = ctypes.CDLL(None)
 _MFD_CLOEXEC = 1  # <sys/mman.h>
+_MAX_MEMORY_FILE_BYTES = 32 << 20
 
 
 def find_program() -> str:
@@ -41,6 +42,20 @@ def create_memory_file(content: bytes = b"") -> BinaryIO:
     file.write(content)
     file.flush()
     return file
+
+
+def create_input_file(expected_bytes: int) -> BinaryIO:
+    """Create a file like create_memory_file(), but put a large one into the program's temporary directory.
+
+    The kernel caches such a file while there is memory, and can evict it otherwise. If the directory is unusable or
+    lacks the space, the file stays in memory.
+    """
+    directory = os.environ.get("TMPDIR") or "/var/tmp"
+    with suppress(OSError):
+        # The size is an estimate, and the program may need space for its rows too.
+        if _MAX_MEMORY_FILE_BYTES < expected_bytes < shutil.disk_usage(directory).free // 2:
+            return tempfile.TemporaryFile(prefix="hogwild-", dir=directory)
+    return create_memory_file()
 
 
 def _open_anonymous_file() -> BinaryIO:
