@@ -5,7 +5,9 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <atomic>
 #include <cerrno>
+#include <memory>
 #include <stdexcept>
 #include <system_error>
 #include <utility>
@@ -39,33 +41,41 @@ void announce_spill(const std::string& directory, sgd::ProgressMeter* progress) 
       directory == temporary_directory() ? "; set TMPDIR to choose another disk" : ""));
 }
 
-/// Throws if the `expected_bytes` of some rows, of which `stored_bytes` are there, exceed `limits`
-/// or the disk.
+/// Throws if the `expected_bytes` of some rows, of which `stored_bytes` are there, clearly exceed
+/// `limits` or the disk. If that is merely likely, it posts a note to `progress`, which may be
+/// null.
 void refuse_excess_rows(const sgd::StorageLimits& limits, double stored_bytes,
-                        double expected_bytes) {
-  // The size is extrapolated. A refusal needs a good sample, and an excess beyond the usual error.
-  const auto exceeds = [&](double capacity) {
-    constexpr double kAmpleSampleBytes = 1e9;
-    return stored_bytes > std::min(capacity / 20, kAmpleSampleBytes) &&
-           expected_bytes > 1.1 * capacity;
-  };
+                        double expected_bytes, sgd::ProgressMeter* progress) {
+  const auto memory_bytes = static_cast<double>(limits.memory_bytes);
+  if (stored_bytes <= memory_bytes) return;
 
-  // Some file systems report no size.
+  // The size is extrapolated from the first rows, but later rows may be sparser or lack labels.
+  // A late refusal only costs time, whereas a false one makes the job impossible.
+  constexpr double kMaxOverestimate = 20;
+  const double min_bytes = stored_bytes + (expected_bytes - stored_bytes) / kMaxOverestimate;
+
+  // Some file systems report no size. On a tmpfs, the first rows stay outside the files.
   std::error_code error;
   const std::filesystem::space_info disk = std::filesystem::space(limits.directory, error);
   const double capacity = std::min(stored_bytes + static_cast<double>(disk.free),
-                                   static_cast<double>(limits.file_bytes));
-  if (!error && disk.capacity > 0 && exceeds(capacity)) {
-    throw std::runtime_error(fmt::format(
-        "the rows will take about {}, which fits neither into the memory nor into the {} that {} "
-        "can hold; free some space, set TMPDIR to a larger disk, or divide the rows among machines "
-        "with --split",
-        format_storage_size(expected_bytes), format_storage_size(capacity), limits.directory));
+                                   memory_bytes + static_cast<double>(limits.file_bytes));
+  if (!error && disk.capacity > 0 && expected_bytes > capacity) {
+    if (min_bytes > capacity) {
+      throw std::runtime_error(
+          fmt::format("the rows will take about {}, but only {} fit into the memory or into {}, or "
+                      "divide the rows among machines with --split",
+                      format_storage_size(expected_bytes), format_storage_size(capacity),
+                      limits.describe_full_directory()));
+    }
+    if (progress != nullptr) {
+      progress->post_note("if the remaining rows are like the first ones, they will not fit into " +
+                          limits.describe_full_directory());
+    }
   }
 
   // Page tables take 8 bytes for each 4,096 of a mapped file, and the shuffle maps two files.
   constexpr double kBytesPerTableByte = 256;
-  if (exceeds(kBytesPerTableByte * static_cast<double>(limits.memory_bytes + kRowFreeBytes))) {
+  if (min_bytes > kBytesPerTableByte * (memory_bytes + kRowFreeBytes)) {
     throw std::runtime_error(
         fmt::format("the rows will take about {} on disk, and the kernel needs {} of memory to map "
                     "them; add memory, or divide the rows among machines with --split",
@@ -87,20 +97,29 @@ sgd::StorageLimits find_storage_limits(sgd::ProgressMeter* progress,
   };
 
   // A file on a tmpfs takes memory too, so its size is limited.
-  const std::uint64_t available = available_memory_bytes();
+  const MemorySnapshot start = MemorySnapshot::take();
   sgd::StorageLimits limits{
-      .memory_bytes = find_memory_for_reading(available),
-      .file_bytes = is_tmpfs(directory) ? available / 4 : UINT64_MAX,
+      .memory_bytes = find_memory_for_reading(start.available_bytes),
+      .file_bytes = is_tmpfs(directory) ? start.available_bytes / 4 : UINT64_MAX,
       .has_disk = ::access(directory.c_str(), W_OK | X_OK) == 0 && !is_tmpfs(directory),
+      .is_tmpfs = is_tmpfs(directory),
       .create_file = create_file,
       .directory = directory};
   limits.on_spill = [limits, progress](std::uint64_t stored_bytes, std::uint64_t expected_bytes) {
     announce_spill(limits.directory, progress);
     if (expected_bytes > 0) {
       refuse_excess_rows(limits, static_cast<double>(stored_bytes),
-                         static_cast<double>(expected_bytes));
+                         static_cast<double>(expected_bytes), progress);
     }
   };
+  if (limits.has_disk) {
+    // Contention lasts for the whole job. Once all competing runs have spilled, the memory looks
+    // free again, and they would all claim it for their encoded rows at the same time.
+    limits.is_memory_contended = [start, was_contended = std::make_shared<std::atomic<bool>>()] {
+      if (is_memory_contended(start, MemorySnapshot::take())) *was_contended = true;
+      return was_contended->load();
+    };
+  }
   return limits;
 }
 
@@ -117,6 +136,10 @@ sgd::StorageLimits MemoryBudget::make_split_limits(sgd::DiskFullHandler on_disk_
 sgd::RowStore MemoryBudget::make_store(sgd::DataSplit split, std::uint64_t freed_bytes) const {
   constexpr double kTestShare = 0.25;  // The test rows take this in addition to the training rows.
   const double share = split == sgd::DataSplit::kTrain ? 1.0 : kTestShare;
+  if (limits_.is_tmpfs && split == sgd::DataSplit::kTrain && !model_) {
+    // The copy of a pipe may have taken memory since the limits were found.
+    return sgd::RowStore(find_storage_limits(progress_));
+  }
   if (!limits_.has_disk) return sgd::RowStore(limits_).share(share);
 
   // The recipe and other rows have taken some memory since the limits were found.

@@ -10,6 +10,7 @@
 #include <condition_variable>
 #include <fstream>
 #include <limits>
+#include <map>
 #include <mutex>
 #include <optional>
 
@@ -34,26 +35,53 @@ std::uint64_t read_mem_available(const std::filesystem::path& meminfo) {
   return kUnlimited;
 }
 
-/// Returns a cgroup's memory limit minus its usage. The page cache counts as free.
-std::uint64_t cgroup_available_bytes(const std::filesystem::path& group) {
-  // Without a limit, cgroup v2 says "max", and cgroup v1 has a number just below 2^63.
-  auto limit = read_cgroup_number(group / "memory.max");
-  const bool is_v2 = limit.has_value();
-  if (!is_v2) limit = read_cgroup_number(group / "memory.limit_in_bytes");
-  if (!limit || *limit > kUnlimited / 4) return kUnlimited;
-  const auto used =
-      read_cgroup_number(group / (is_v2 ? "memory.current" : "memory.usage_in_bytes"));
-
-  std::uint64_t reclaimable = 0;
-  std::ifstream stat(group / "memory.stat");
+/// Returns the counters in the file memory.stat of the cgroup `group`, by name.
+std::map<std::string, std::uint64_t> read_memory_stat(const std::filesystem::path& group) {
+  std::map<std::string, std::uint64_t> counters;
+  std::ifstream file(group / "memory.stat");
   std::uint64_t value = 0;
-  for (std::string key; stat >> key >> value;) {
-    if (key == "inactive_file" || key == "active_file") reclaimable += value;
-  }
+  for (std::string key; file >> key >> value;) counters[key] = value;
+  return counters;
+}
 
-  const std::uint64_t in_use = used.value_or(0);
-  const std::uint64_t unreclaimable = in_use - std::min(in_use, reclaimable);
-  return *limit - std::min(*limit, unreclaimable);
+/// Returns the unused part of `limit`. The `reclaimable` part of `usage` counts as unused.
+std::uint64_t subtract_usage(std::uint64_t limit, std::uint64_t usage, std::uint64_t reclaimable) {
+  const std::uint64_t unreclaimable = usage - std::min(usage, reclaimable);
+  return limit - std::min(limit, unreclaimable);
+}
+
+/// Returns the available memory of `group`, or kUnlimited unless it is a limited v1 cgroup.
+/// Source: Documentation/admin-guide/cgroup-v1/memory.rst in Linux.
+std::uint64_t cgroup_v1_available_bytes(const std::filesystem::path& group) {
+  auto limit = read_cgroup_number(group / "memory.limit_in_bytes");
+  if (!limit) return kUnlimited;
+
+  // The hierarchical limit includes the ancestors that are not visible in a container.
+  auto stat = read_memory_stat(group);
+  if (const auto inherited = stat.find("hierarchical_memory_limit"); inherited != stat.end()) {
+    limit = std::min(*limit, inherited->second);
+  }
+  if (*limit > kUnlimited / 4) return kUnlimited;  // "No limit" is a number just below 2^63.
+
+  // The usage includes all descendants. Of the counters, only those named total_* include them.
+  return subtract_usage(*limit, read_cgroup_number(group / "memory.usage_in_bytes").value_or(0),
+                        stat["total_inactive_file"] + stat["total_active_file"]);
+}
+
+/// Returns the available memory of `group`, or kUnlimited unless it is a limited v2 cgroup.
+/// Source: Documentation/admin-guide/cgroup-v2.rst in Linux.
+std::uint64_t cgroup_v2_available_bytes(const std::filesystem::path& group) {
+  // Above memory.high, a process is not killed, but is throttled so much that it barely runs.
+  const std::uint64_t limit =
+      std::min(read_cgroup_number(group / "memory.max").value_or(kUnlimited),
+               read_cgroup_number(group / "memory.high").value_or(kUnlimited));
+  if (limit == kUnlimited) return kUnlimited;
+
+  // All counters include the descendants. The counter "file" is unsuitable, because it includes
+  // files on a tmpfs, which cannot be reclaimed without swap.
+  auto stat = read_memory_stat(group);
+  return subtract_usage(limit, read_cgroup_number(group / "memory.current").value_or(0),
+                        stat["inactive_file"] + stat["active_file"] + stat["slab_reclaimable"]);
 }
 
 /// Returns the resident memory of this process, excluding mapped files.
@@ -72,6 +100,9 @@ void watch_resident_memory(std::uint64_t limit, const std::stop_token& stop) {
   constexpr std::uint64_t kMaxPauseUs = 60'000'000;
   const std::uint64_t reserve = (4U << 20U) + limit / 200;  // 4 MiB plus 0.5%.
 
+  // Temporary files on a tmpfs take memory, but do not count as resident.
+  const bool has_files_in_memory = is_tmpfs(temporary_directory());
+
   // The condition variable only provides a sleep that `stop` can interrupt.
   std::mutex mutex;
   std::unique_lock lock(mutex);
@@ -82,12 +113,13 @@ void watch_resident_memory(std::uint64_t limit, const std::stop_token& stop) {
     std::uint64_t remaining = limit - std::min(limit, resident);
 
     // Before giving up, check whether other processes have freed memory since `limit` was measured.
-    if (remaining < reserve) remaining = available_memory_bytes();
+    if (remaining < reserve || has_files_in_memory) remaining = available_memory_bytes();
     if (remaining < reserve) {
       print_to(stderr,
                "hogwild: out of memory: the command needs more than the {} MiB that it has, and {} "
-               "MiB are available; add memory, or use fewer features or threads\n",
-               resident >> 20U, remaining >> 20U);
+               "MiB are available; add memory, or use fewer features or threads{}\n",
+               resident >> 20U, remaining >> 20U,
+               has_files_in_memory ? ", or set TMPDIR to a disk instead of a tmpfs" : "");
       ::_exit(kFailed);
     }
 
@@ -102,9 +134,24 @@ void watch_resident_memory(std::uint64_t limit, const std::stop_token& stop) {
 std::uint64_t available_memory_bytes(const std::filesystem::path& root) {
   std::uint64_t available = read_mem_available(root / "proc/meminfo");
   for (const auto& group : cgroup_directories(root, "memory")) {
-    available = std::min(available, cgroup_available_bytes(group));
+    available =
+        std::min({available, cgroup_v1_available_bytes(group), cgroup_v2_available_bytes(group)});
   }
   return available;
+}
+
+MemorySnapshot MemorySnapshot::take() {
+  return {.available_bytes = std::min(available_memory_bytes(), kUnlimited / 2),
+          .own_bytes = private_resident_bytes()};
+}
+
+bool is_memory_contended(const MemorySnapshot& start, const MemorySnapshot& now) {
+  const std::uint64_t taken_by_others =
+      start.total_bytes() - std::min(start.total_bytes(), now.total_bytes());
+
+  // Other processes are assumed to need as much again as they have taken, up to the third of the
+  // memory that a single job also keeps free of rows.
+  return now.available_bytes < std::min(taken_by_others, start.available_bytes / 3);
 }
 
 std::filesystem::path temporary_directory() {
@@ -127,8 +174,7 @@ std::expected<void, std::string> validate_memory(const std::string& purpose,
 }
 
 std::jthread start_memory_watchdog() {
-  const std::uint64_t limit =
-      private_resident_bytes() + std::min(available_memory_bytes(), kUnlimited / 2);
+  const std::uint64_t limit = MemorySnapshot::take().total_bytes();
   return std::jthread([limit](const std::stop_token& stop) { watch_resident_memory(limit, stop); });
 }
 

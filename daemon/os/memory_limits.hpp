@@ -15,6 +15,20 @@ namespace hogwild::daemon {
 /// `root` is the directory that contains proc/ and sys/.
 [[nodiscard]] std::uint64_t available_memory_bytes(const std::filesystem::path& root = "/");
 
+/// The memory situation of this process at one moment.
+struct MemorySnapshot {
+  std::uint64_t available_bytes = 0;
+  std::uint64_t own_bytes = 0;  ///< Resident memory, excluding mapped files.
+
+  [[nodiscard]] static MemorySnapshot take();
+  /// Returns the size to which this process can grow.
+  [[nodiscard]] std::uint64_t total_bytes() const { return available_bytes + own_bytes; }
+};
+
+/// Returns true if memory is running low because other processes have grown since `start`.
+/// The growth of this process alone never makes it true.
+[[nodiscard]] bool is_memory_contended(const MemorySnapshot& start, const MemorySnapshot& now);
+
 /// Returns the directory for large temporary files: TMPDIR, or else /var/tmp,
 /// since /tmp may be a tmpfs.
 [[nodiscard]] std::filesystem::path temporary_directory();

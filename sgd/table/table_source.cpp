@@ -55,7 +55,7 @@ Result<std::unique_ptr<TableReader>> make_table_reader(TableInput& input,
 
   // Taking a sample means reading twice, so a pipe must be copied first.
   if (will_sample) {
-    const auto copied = input.make_seekable(options.storage.create_file, options.progress);
+    const auto copied = input.make_seekable(options.storage, options.progress);
     if (!copied) return std::unexpected(copied.error());
   }
   return make_text_reader(input, {hints.format, hints.csv, options.recipe.get()},

@@ -103,6 +103,12 @@ void move_to_block(RowVector<T>& values, const std::shared_ptr<StoredBlock>& blo
 
 }  // namespace
 
+std::string StorageLimits::describe_full_directory() const {
+  return directory + (is_tmpfs ? ", which is a tmpfs and keeps its files in memory; set TMPDIR to "
+                                 "a directory on a disk"
+                               : "; free some space or set TMPDIR to a larger disk");
+}
+
 // ── RowArena ──
 
 /// Allocates whole pages from a few large mappings, which are anonymous or backed by files.
@@ -120,6 +126,21 @@ class RowArena : public std::enable_shared_from_this<RowArena> {
   }
 
   [[nodiscard]] const StorageLimits& limits() const { return limits_; }
+
+  /// Counts a request for `bytes` of memory, and occasionally checks for contention.
+  void poll_contention(std::size_t bytes) {
+    if (!limits_.is_memory_contended || is_contended_) return;
+
+    // A check reads several files, so it is made only about 64 times until the memory is full.
+    constexpr std::uint64_t kMinIntervalBytes = 2 << 20;
+    const std::uint64_t interval = std::max(kMinIntervalBytes, limits_.memory_bytes / 64);
+    const bool is_due = requested_bytes_.fetch_add(bytes) % interval + bytes >= interval;
+    if (is_due && limits_.is_memory_contended()) is_contended_ = true;
+  }
+
+  /// Returns true if any check has found contention. This lasts, and applies to all stores of the
+  /// arena: rows that spilled during the shuffle must not return to memory in one large block.
+  [[nodiscard]] bool is_contended() const { return is_contended_; }
 
   static std::shared_ptr<StoredBlock> allocate_on_heap(std::size_t bytes) {
     auto block = std::make_shared<StoredBlock>();
@@ -214,9 +235,8 @@ class RowArena : public std::enable_shared_from_this<RowArena> {
 
   [[nodiscard]] std::system_error make_disk_error(int error) const {
     return {error, std::generic_category(),
-            fmt::format(
-                "the rows fit neither into the memory nor into {}; free some space or set TMPDIR",
-                limits_.directory)};
+            fmt::format("the rows fit neither into the memory nor into {}",
+                        limits_.describe_full_directory())};
   }
 
   std::shared_ptr<StoredBlock> take_block(PageMapping& mapping, std::size_t bytes) {
@@ -230,6 +250,8 @@ class RowArena : public std::enable_shared_from_this<RowArena> {
 
   const StorageLimits limits_;
   std::atomic<std::uint64_t> disk_bytes_{0};
+  std::atomic<std::uint64_t> requested_bytes_{0};
+  std::atomic<bool> is_contended_{false};
 
   std::mutex slab_mutex_;  ///< Guards `slab_`, and is locked before `mutex_`.
   std::weak_ptr<StoredBlock> slab_;
@@ -320,7 +342,8 @@ void RowStore::extrapolate(double fraction) {
 /// Counts `bytes` more bytes, and returns true if they belong into memory.
 bool RowStore::claim_memory(std::size_t bytes) {
   const std::uint64_t total = allocated_bytes_.fetch_add(bytes) + bytes;
-  if (static_cast<double>(total) > memory_bytes_) has_spilled_ = true;
+  if (!has_spilled_) arena_->poll_contention(bytes);
+  if (static_cast<double>(total) > memory_bytes_ || arena_->is_contended()) has_spilled_ = true;
   return !has_spilled_;
 }
 
@@ -334,8 +357,8 @@ std::shared_ptr<StoredBlock> RowStore::allocate_in_memory(std::size_t bytes, Blo
   return arena_->allocate_in_memory(bytes, kind);
 }
 
-/// Allocates in a file. If the disk is full and there is a handler, it uses memory despite the
-/// limit.
+/// Allocates in a file. If the disk is full, it uses memory instead, provided that the rows have
+/// spilled only because of an estimate, or that there is a DiskFullHandler.
 std::shared_ptr<StoredBlock> RowStore::spill(std::size_t bytes, BlockKind kind) {
   if (bytes == 0) return RowArena::allocate_on_heap(bytes);
 
@@ -344,10 +367,13 @@ std::shared_ptr<StoredBlock> RowStore::spill(std::size_t bytes, BlockKind kind) 
     if (limits().on_spill) limits().on_spill(allocated_bytes_, expected_bytes_);
     return block;
   } catch (const std::system_error& error) {
-    if (!limits().on_disk_full) throw;
+    if (limits().on_disk_full) {
+      const bool may_keep_rows = limits().on_disk_full(error.code().message(), bytes);
+      if (!may_keep_rows) is_overfull_ = true;
+    } else if (static_cast<double>(allocated_bytes_) > memory_bytes_ || arena_->is_contended()) {
+      throw;
+    }
     is_disk_full_ = true;
-    const bool may_keep_rows = limits().on_disk_full(error.code().message(), bytes);
-    if (!may_keep_rows) is_overfull_ = true;
   }
   return allocate_in_memory(bytes, kind);
 }
@@ -376,6 +402,7 @@ void RowStore::keep(RowBatch& batch) {
 
 void RowStore::complete_spill(std::span<RowBatch> batches) {
   if (!limits().has_disk) return;
+  expected_bytes_ = 0;  // All rows have been read, so the estimate is obsolete.
   for (RowBatch& batch : batches) {
     if (has_spilled_ && !is_disk_full_ && !batch.is_spilled) keep(batch);
   }

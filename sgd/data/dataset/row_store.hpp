@@ -33,10 +33,17 @@ struct StorageLimits {
   std::uint64_t file_bytes = UINT64_MAX;
   /// False if files cannot be created, or take memory too. Only rows that must go there then do.
   bool has_disk = true;
+  bool is_tmpfs = false;           ///< True if the files take memory.
   TempFileFactory create_file{};   ///< Needed if `memory_bytes` can be exceeded.
   std::string directory{};         ///< Where `create_file` creates its files, for messages.
   DiskFullHandler on_disk_full{};  ///< If empty, a full disk throws std::system_error.
   SpillHandler on_spill{};         ///< May be empty.
+  /// Returns true if other processes need the memory, so that rows should spill before they reach
+  /// `memory_bytes`. May be empty, and may be called from any thread.
+  std::function<bool()> is_memory_contended{};
+
+  /// Returns the end of an error message about a lack of space: `directory`, and what to do.
+  [[nodiscard]] std::string describe_full_directory() const;
 };
 
 /// Says what a StoredBlock holds. Each kind has a file of its own, because the kernel reads ahead:
@@ -96,8 +103,9 @@ class StoredBlock : public std::enable_shared_from_this<StoredBlock> {
 };
 
 /// Decides where rows are kept, with everything that exists once per row. They stay in memory until
-/// they exceed a limit, or are expected to. The store has then *spilled*, and uses only mapped
-/// temporary files that no other process can change. Its blocks may outlive it.
+/// they exceed a limit, are expected to, or other processes need the memory. The store has then
+/// *spilled*, and uses only mapped temporary files that no other process can change. Its blocks may
+/// outlive it.
 ///
 /// Thread safety: all members may be called concurrently.
 class RowStore {

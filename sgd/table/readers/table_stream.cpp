@@ -37,12 +37,15 @@ int open_memory_file() {
   return file;
 }
 
-void append_to_file(int file, std::span<const std::byte> bytes) {
+std::system_error make_copy_error(int error, const StorageLimits& storage) {
+  return {error, std::generic_category(),
+          "cannot copy the piped input to " + storage.describe_full_directory()};
+}
+
+void append_to_file(int file, std::span<const std::byte> bytes, const StorageLimits& storage) {
   while (!bytes.empty()) {
     const ssize_t written = TEMP_FAILURE_RETRY(write(file, bytes.data(), bytes.size()));
-    if (written < 0) {
-      throw std::system_error(errno, std::generic_category(), "cannot copy the input to TMPDIR");
-    }
+    if (written < 0) throw make_copy_error(errno, storage);
     bytes = bytes.subspan(static_cast<std::size_t>(written));
   }
 }
@@ -434,8 +437,8 @@ TableInput::TableInput(std::string path) : name(std::move(path)) {
 }
 
 // Copies each pipe to a temporary file and redirects its path there, so that it can be read twice.
-Result<void> TableInput::make_seekable(const TempFileFactory& create_file,
-                                       ProgressMeter* progress) {
+Result<void> TableInput::make_seekable(const StorageLimits& storage, ProgressMeter* progress) {
+  std::uint64_t copied_bytes = 0;
   for (File& file : files) {
     const auto stamp = stamp_file(file.path);
     if (!stamp) return std::unexpected(stamp.error());
@@ -448,12 +451,16 @@ Result<void> TableInput::make_seekable(const TempFileFactory& create_file,
     const auto fill = [&] { return std::as_bytes(buffer.span().first(pipe.read(buffer.span()))); };
     std::span<const std::byte> bytes = fill();
     const bool is_large = bytes.size() == buffer.size();
-    const int copy = is_large && create_file ? create_file() : open_memory_file();
+    const int copy = is_large && storage.create_file ? storage.create_file() : open_memory_file();
     // The deleter closes the copy when this object is destroyed.
     copies_.emplace_back(nullptr, [copy](const void*) { close(copy); });
 
     while (!bytes.empty()) {
-      append_to_file(copy, bytes);
+      copied_bytes += bytes.size();
+      if (is_large && storage.is_tmpfs && copied_bytes > storage.memory_bytes) {
+        throw make_copy_error(ENOMEM, storage);
+      }
+      append_to_file(copy, bytes, storage);
       bytes = fill();
     }
     if (!pipe.status()) return pipe.status();

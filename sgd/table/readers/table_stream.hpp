@@ -26,10 +26,9 @@ struct TableInput {
   explicit TableInput(std::string path);
 
   /// Copies standard input and pipes to anonymous files, so that they can be sampled and read more
-  /// than once. Large ones go to `create_file`, if it is set, and others stay in memory.
-  /// Throws std::system_error if the disk is full.
-  [[nodiscard]] Result<void> make_seekable(const TempFileFactory& create_file,
-                                           ProgressMeter* progress);
+  /// than once. Large ones go to the files of `storage`, if it has any, and others stay in memory.
+  /// Throws std::system_error if the disk is full, or if a tmpfs would take too much memory.
+  [[nodiscard]] Result<void> make_seekable(const StorageLimits& storage, ProgressMeter* progress);
 
   std::string name;  ///< The path or pattern as the user gave it.
   std::vector<File> files;

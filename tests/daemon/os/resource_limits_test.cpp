@@ -92,8 +92,62 @@ BOOST_AUTO_TEST_CASE(available_memory_is_the_minimum_of_the_machine_and_its_cgro
   BOOST_TEST(with({{"memory/memory.limit_in_bytes", "9223372036854771712\n"},  // cgroup v1
                    {"memory/a/memory.limit_in_bytes", "500000\n"},
                    {"memory/a/memory.usage_in_bytes", "100000\n"},
-                   {"memory/a/memory.stat", "cache 1\ninactive_file 3000\n"}}) == 403'000U);
+                   {"memory/a/memory.stat", "cache 1\ntotal_inactive_file 3000\n"}}) == 403'000U);
   BOOST_TEST(with({{"a/b/memory.max", "70000\n"}, {"a/b/memory.current", "90000\n"}}) == 0U);
+}
+
+/// Returns the available memory on a machine whose only limits are the cgroup `files`.
+std::uint64_t memory_with(const std::string& groups, const GroupFiles& files) {
+  const auto query = [](const std::filesystem::path& root) {
+    std::filesystem::remove(root / "proc/meminfo");
+    return available_memory_bytes(root);
+  };
+  return query_with_cgroups(query, groups, files);
+}
+
+BOOST_AUTO_TEST_CASE(cgroup_v1_counts_the_cache_of_descendants_and_the_limits_of_hidden_ancestors) {
+  const std::string stat =
+      "inactive_file 0\nactive_file 0\nhierarchical_memory_limit 200000\n"
+      "total_inactive_file 150000\ntotal_active_file 40000\n";
+  BOOST_TEST(memory_with("7:memory:/job/task\n", {{"memory/job/memory.limit_in_bytes", "200000\n"},
+                                                  {"memory/job/memory.usage_in_bytes", "200000\n"},
+                                                  {"memory/job/memory.stat", stat}}) == 190'000U);
+  BOOST_TEST(memory_with("7:memory:/\n", {{"memory/memory.limit_in_bytes", "9223372036854771712\n"},
+                                          {"memory/memory.usage_in_bytes", "200000\n"},
+                                          {"memory/memory.stat", stat}}) == 190'000U);
+}
+
+BOOST_AUTO_TEST_CASE(cgroup_v2_has_the_lower_of_its_two_limits_minus_the_unreclaimable_memory) {
+  // The counters of a Kubernetes container, from a kernel log.
+  const std::string recorded =
+      "anon 348016640\nfile 7502163968\nkernel 146997248\nkernel_stack 327680\n"
+      "pagetables 2224128\nsock 4096\nshmem 0\nfile_mapped 112041984\nfile_dirty 1181028352\n"
+      "inactive_anon 350756864\nactive_anon 36864\ninactive_file 3614003200\n"
+      "active_file 3888070656\nunevictable 0\nslab_reclaimable 143692600\n"
+      "slab_unreclaimable 545120\nslab 144237720\nworkingset_activate_file 2318\n";
+  const auto with = [](const std::string& max, const std::string& high, const std::string& stat) {
+    return memory_with("0::/pod/task\n", {{"pod/memory.max", max},
+                                          {"pod/memory.high", high},
+                                          {"pod/memory.current", "8000000000\n"},
+                                          {"pod/memory.stat", stat},
+                                          {"pod/task/memory.max", "max\n"}});
+  };
+  BOOST_TEST(with("max\n", "max\n", recorded) == UINT64_MAX);
+  BOOST_TEST(with("8000000000\n", "max\n", recorded) == 7'645'766'456U);
+  BOOST_TEST(with("max\n", "8000000000\n", recorded) == 7'645'766'456U);
+  BOOST_TEST(with("9000000000\n", "8000000000\n", recorded) == 7'645'766'456U);
+  BOOST_TEST(with("max\n", "300000000\n", recorded) == 0U);
+
+  // Files on a tmpfs cannot be reclaimed.
+  BOOST_TEST(with("8000000000\n", "max\n", "file 9000\nshmem 8000\nactive_file 1000\n") == 1000U);
+}
+
+BOOST_AUTO_TEST_CASE(memory_is_contended_only_if_other_processes_have_made_it_scarce) {
+  const MemorySnapshot start{.available_bytes = 900, .own_bytes = 10};
+  BOOST_TEST(!is_memory_contended(start, {.available_bytes = 50, .own_bytes = 850}));
+  BOOST_TEST(!is_memory_contended(start, {.available_bytes = 400, .own_bytes = 10}));
+  BOOST_TEST(!is_memory_contended(start, {.available_bytes = 100, .own_bytes = 2000}));
+  BOOST_TEST(is_memory_contended(start, {.available_bytes = 290, .own_bytes = 200}));
 }
 
 BOOST_AUTO_TEST_CASE(memory_error_states_needed_and_available_sizes) {

@@ -114,9 +114,9 @@ def block_reads(path):
     return listener
 
 
-def memory_limit(size):
+def memory_limit(size, is_nested=False):
     """Returns a control_group() that may use `size` bytes of memory."""
-    return control_group("memory", v1={"memory.limit_in_bytes": size}, v2={"memory.max": size})
+    return control_group("memory", v1={"memory.limit_in_bytes": size}, v2={"memory.max": size}, is_nested=is_nested)
 
 
 def cpu_limit(cpus):
@@ -131,10 +131,11 @@ def cpu_limit(cpus):
 
 
 @contextlib.contextmanager
-def control_group(controller, v1, v2):
+def control_group(controller, v1, v2, is_nested=False):
     """Creates a cgroup with the settings `v1` or `v2`, depending on the host.
 
     Yields a function that moves a process into it: by default the calling one, as a `preexec_fn`.
+    With `is_nested`, the process enters a child group without settings, as under Slurm.
     """
     is_v2 = (CGROUPS / "cgroup.controllers").exists()
     group = (CGROUPS if is_v2 else CGROUPS / controller) / f"hogwild-test-{os.getpid()}-{next(GROUP_NUMBERS)}"
@@ -144,9 +145,13 @@ def control_group(controller, v1, v2):
         group.mkdir()
     except OSError as error:
         pytest.skip(f"cannot create a control group: {error}")
+    leaf = group / "task" if is_nested else group
     try:
+        leaf.mkdir(exist_ok=True)
         for name, value in (v2 if is_v2 else v1).items():
             (group / name).write_text(str(value))
-        yield lambda pid=None: (group / "cgroup.procs").write_text(str(pid or os.getpid()))
+        yield lambda pid=None: (leaf / "cgroup.procs").write_text(str(pid or os.getpid()))
     finally:
+        if is_nested:
+            leaf.rmdir()
         group.rmdir()
