@@ -172,8 +172,9 @@ class SyntaxSharer {
   void share(TableChunk& chunk) {
     constexpr std::size_t kMaxNamedFiles = 256;
     ++files_;
-    // A directory such as year=2026 gives a column its value, so such a file needs its name.
-    if (files_ <= kMaxNamedFiles || chunk.file->name.contains('=')) return;
+    // JSON derives partition columns, such as year=2026, from the name of the file.
+    const bool needs_name = chunk.file->is_json && chunk.file->name.contains('=');
+    if (files_ <= kMaxNamedFiles || needs_name) return;
 
     if (!shared_ || !has_same_syntax(*shared_, *chunk.file)) {
       shared_ = std::make_shared<TableFile>(*chunk.file);
@@ -191,7 +192,7 @@ class SyntaxSharer {
       return std::tie(file.dialect.delimiter, file.dialect.quoting,
                       file.dialect.is_quoting_uncertain, file.dialect.is_also_valid_unquoted,
                       file.decimal_separator, file.has_header, file.header, file.names,
-                      file.has_bare_quotes, file.has_labeled_lines);
+                      file.has_bare_quotes, file.has_labeled_lines, file.partition_values);
     };
     return syntax(a) == syntax(b);
   }

@@ -45,6 +45,13 @@ def test_memory_does_not_grow_with_chunks_times_columns(tmp_path, files, rows, c
     assert measure_peak_mib(tmp_path, "--lambda", "1") < max_mib
 
 
+def test_small_files_in_a_partition_directory_take_no_more_memory(tmp_path):
+    (plain := tmp_path / "plain").mkdir()
+    write_numbers(plain, files=3000, rows=2, columns=100)
+    plain_mib = measure_peak_mib(plain, "--lambda", "1")
+    assert measure_peak_mib(plain.rename(tmp_path / "day=1"), "--lambda", "1") < 1.3 * plain_mib
+
+
 def test_error_in_one_of_many_small_files_has_its_place(tmp_path):
     write_numbers(tmp_path, files=400, rows=2, columns=1)
     (tmp_path / "0350.csv").write_text("label,x0\n0,1.5\n1,2.5\n1,2,3\n")
