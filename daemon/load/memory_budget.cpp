@@ -75,12 +75,18 @@ void refuse_excess_rows(const sgd::StorageLimits& limits, double stored_bytes,
 
   // Page tables take 8 bytes for each 4,096 of a mapped file, and the shuffle maps two files.
   constexpr double kBytesPerTableByte = 256;
-  if (min_bytes > kBytesPerTableByte * (memory_bytes + kRowFreeBytes)) {
+  const double mappable_bytes = kBytesPerTableByte * (memory_bytes + kRowFreeBytes);
+  if (min_bytes > mappable_bytes) {
     throw std::runtime_error(
         fmt::format("the rows will take about {} on disk, and the kernel needs {} of memory to map "
                     "them; add memory, or divide the rows among machines with --split",
                     format_storage_size(expected_bytes),
                     format_storage_size(expected_bytes / kBytesPerTableByte)));
+  }
+  if (expected_bytes > mappable_bytes && progress != nullptr) {
+    progress->post_note(
+        "if the remaining rows are like the first ones, the kernel will run out of memory to map "
+        "them; add memory, or divide the rows among machines with --split");
   }
 }
 
