@@ -85,8 +85,6 @@ class TableSource final : public Source {
   }
 
   Result<void> validate_header() override {
-    if (segment_bytes().empty()) return {};
-
     const auto inspect = [&](const TableReader::ChunkStream& next,
                              const TextSegment& origin) -> Result<void> {
       const std::optional<TableChunk> chunk = next();
@@ -104,8 +102,17 @@ class TableSource final : public Source {
       }
       return {};
     };
+
+    // Each check reads a chunk, so only the first files are checked. Parquet files share one
+    // schema.
+    constexpr std::size_t kMaxCheckedFiles = 16;
+    const std::size_t limit = is_parquet(input_.files.front().path) ? 1 : kMaxCheckedFiles;
     const std::set<std::string> columns = converter_->list_needed_columns();
-    return reader_->read(/*segment=*/0, {*recipe_, &columns, ReadOptions()}, inspect);
+    for (std::size_t i = 0; i < std::min(limit, segment_bytes().size()); ++i) {
+      const Result<void> valid = reader_->read(i, {*recipe_, &columns, ReadOptions()}, inspect);
+      if (!valid) return valid;
+    }
+    return {};
   }
 
   Result<void> read(std::size_t index, const ReadOptions& options, const BatchSink& sink) override {

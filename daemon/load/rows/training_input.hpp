@@ -48,7 +48,7 @@ class NoInput final : public TrainingInput {
 };
 
 /// Checks the options and the `test` files against the recipe of `source`, which has been opened
-/// but not read yet. The recipe must not be preliminary.
+/// but not read yet. A shard must wait with this call until it has the common recipe.
 [[nodiscard]] DataResult<void> validate_before_reading(sgd::Source& source,
                                                        const LoadOptions& options, TestInput& test);
 

@@ -85,7 +85,7 @@ class Source {
   /// Returns the findings so far. confirm() completes them.
   [[nodiscard]] virtual SourceFindings& findings() { return findings_; }
 
-  /// Checks that the first file has all required columns, without converting any row.
+  /// Checks that the first files have all required columns, without converting any row.
   /// REQUIRES: the input is not a pipe.
   [[nodiscard]] virtual Result<void> validate_header() { return {}; }
   /// Validates the rows of `segment` and passes them to `sink`. Returns the earliest error,

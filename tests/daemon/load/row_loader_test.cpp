@@ -316,6 +316,9 @@ BOOST_AUTO_TEST_CASE(mistakes_are_reported_before_any_training_row_is_read) {
     if (!mode.is_sharded) {
       learn.test = directory.write("narrow.csv", "label,size\nyes,1\n");
       check_fails_early(R"(no column "town")");
+      write_table("tests/0.csv", 20);
+      learn.test = directory.write("tests/1.csv", "label,size\nyes,1\n").parent_path();
+      check_fails_early(R"(1.csv:1:1: no column "town")");
       learn.test = directory.write("unlabeled.csv", "size,town\n1,north0\n");
       check_fails_early("no row has a label");
     }
