@@ -50,21 +50,28 @@ std::uint64_t subtract_usage(std::uint64_t limit, std::uint64_t usage, std::uint
   return limit - std::min(limit, unreclaimable);
 }
 
-/// Returns the available memory of `group`, or kUnlimited unless it is a limited v1 cgroup.
-/// Source: Documentation/admin-guide/cgroup-v1/memory.rst in Linux.
-std::uint64_t cgroup_v1_available_bytes(const std::filesystem::path& group) {
-  auto limit = read_cgroup_number(group / "memory.limit_in_bytes");
-  if (!limit) return kUnlimited;
+/// Returns true if the v1 cgroup `group` is mounted as the top of its hierarchy although it is not
+/// the root, as in a container. Only the real root has the file release_agent.
+bool has_hidden_ancestors(const std::filesystem::path& group) {
+  return group.parent_path().native().ends_with("sys/fs/cgroup") &&
+         ::access((group / "release_agent").c_str(), F_OK) != 0;
+}
 
-  // The hierarchical limit includes the ancestors that are not visible in a container.
+/// Returns the available memory of the v1 cgroup `group`, whose memory.limit_in_bytes is `limit`.
+/// Source: Documentation/admin-guide/cgroup-v1/memory.rst in Linux.
+std::uint64_t cgroup_v1_available_bytes(const std::filesystem::path& group, std::uint64_t limit) {
+  constexpr std::uint64_t kMaxLimit = kUnlimited / 4;  // "No limit" is a number just below 2^63.
+  // Avoid memory.stat if possible, because reading it noticeably slows down small jobs.
+  if (limit > kMaxLimit && !has_hidden_ancestors(group)) return kUnlimited;
+
   auto stat = read_memory_stat(group);
   if (const auto inherited = stat.find("hierarchical_memory_limit"); inherited != stat.end()) {
-    limit = std::min(*limit, inherited->second);
+    limit = std::min(limit, inherited->second);
   }
-  if (*limit > kUnlimited / 4) return kUnlimited;  // "No limit" is a number just below 2^63.
+  if (limit > kMaxLimit) return kUnlimited;
 
   // The usage includes all descendants. Of the counters, only those named total_* include them.
-  return subtract_usage(*limit, read_cgroup_number(group / "memory.usage_in_bytes").value_or(0),
+  return subtract_usage(limit, read_cgroup_number(group / "memory.usage_in_bytes").value_or(0),
                         stat["total_inactive_file"] + stat["total_active_file"]);
 }
 
@@ -134,8 +141,9 @@ void watch_resident_memory(std::uint64_t limit, const std::stop_token& stop) {
 std::uint64_t available_memory_bytes(const std::filesystem::path& root) {
   std::uint64_t available = read_mem_available(root / "proc/meminfo");
   for (const auto& group : cgroup_directories(root, "memory")) {
-    available =
-        std::min({available, cgroup_v1_available_bytes(group), cgroup_v2_available_bytes(group)});
+    const auto v1_limit = read_cgroup_number(group / "memory.limit_in_bytes");
+    available = std::min(available, v1_limit ? cgroup_v1_available_bytes(group, *v1_limit)
+                                             : cgroup_v2_available_bytes(group));
   }
   return available;
 }
