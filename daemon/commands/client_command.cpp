@@ -31,7 +31,7 @@ struct CommandError {
 };
 
 /// Converts an HTTP error response to a message, with a hint if authentication failed.
-CommandError to_command_error(const Options& options, const http::ClientResponse& response) {
+CommandError to_command_error(const ClientOptions& options, const http::ClientResponse& response) {
   std::string text = options.nodes[0].text() + ": " + http::describe_error_response(response);
   if (response.status == 401) {
     text +=
@@ -47,7 +47,7 @@ CommandError to_command_error(const Options& options, const http::ClientResponse
 
 /// An HTTP client for the node `options.nodes[0]`.
 struct NodeClient {
-  const Options& options;
+  const ClientOptions& options;
   std::optional<std::string> token{};
 
   /// Sends a GET request, or a POST if `body` is set. Returns the response body.
@@ -82,7 +82,7 @@ struct NodeClient {
 
 /// Returns the status or the member list of a node, in the format for standard output.
 std::expected<std::string, CommandError> fetch_view(const NodeClient& node, bool is_terminal) {
-  const Options& options = node.options;
+  const ClientOptions& options = node.options;
   const bool is_status = options.command == kStatusCommand;
   const char* const target = is_status ? "/v1/status" : "/v1/members";
   if (options.format == OutputFormat::kJson) return node.request(target, "application/json");
@@ -97,7 +97,7 @@ std::expected<std::string, CommandError> fetch_view(const NodeClient& node, bool
 
 /// Reads the token that a node on this machine generated. Returns nullopt if the node is remote or
 /// the token is not readable; the user must then pass --http-token-file.
-std::optional<std::string> find_local_token(const Options& options) {
+std::optional<std::string> find_local_token(const ClientOptions& options) {
   if (!options.nodes[0].is_loopback()) return std::nullopt;
   const auto config = NodeClient{options}.get<http::Config>("/v1/config");
   if (!config) return std::nullopt;
@@ -109,7 +109,7 @@ std::optional<std::string> find_local_token(const Options& options) {
 
 /// Asks `node` to stop its run or to leave, and returns the confirmation for standard output.
 std::expected<std::string, CommandError> request_stop_or_leave(const NodeClient& node) {
-  const Options& options = node.options;
+  const ClientOptions& options = node.options;
   const bool is_stop = options.command == kStopCommand;
   std::string body;
   if (!options.reason.empty()) {
@@ -198,7 +198,7 @@ HostPort find_local_node() {
 }
 
 // Runs `hogwild status`, `members`, `stop` or `leave`: asks one node, and prints its response.
-int run_client(Options options) {
+int run_client(ClientOptions options) {
   if (options.nodes.empty()) options.nodes = {find_local_node()};
 
   // A request that changes the node's state needs its token.

@@ -29,32 +29,33 @@
 namespace hogwild::daemon {
 
 struct JobInputs;
+struct NodeHooks;
 
 /// Runs `hogwild train`, which trains a model on this machine. Returns the exit code.
-int run_train(const Options& options);
+int run_train(const TrainOptions& options);
 /// Runs `hogwild predict`, which applies a saved model to a data set. Returns the exit code.
-int run_predict(const Options& options);
+int run_predict(const PredictOptions& options);
 /// Runs `hogwild serve`, which answers HTTP requests with a saved model. Returns the exit code.
-int run_serve(const Options& options);
+int run_serve(const ServeOptions& options);
 /// Runs `hogwild export`, which writes a saved model in another format. Returns the exit code.
-int run_export(const Options& options);
+int run_export(const ExportOptions& options);
 /// Runs `hogwild info`, which describes a saved model. Returns the exit code.
-int run_info(const Options& options);
+int run_info(const InfoOptions& options);
 /// Runs `hogwild data info`, `data convert` or `data synth`. Returns the exit code.
-int run_data(const Options& options);
+int run_data(const DataOptions& options);
 /// Runs `hogwild status`, `members`, `stop` or `leave` against one node. Returns the exit code.
-int run_client(Options options);
+int run_client(ClientOptions options);
 /// Runs `hogwild watch`, which prints a run's progress until the run ends. Returns the exit code.
-int run_watch(const Options& options);
+int run_watch(const ClientOptions& options);
 /// Runs `hogwild local`, which forks a cluster on this machine. Returns the exit code.
-int run_local(const Options& options);
+int run_local(const LocalOptions& options);
 /// Runs `hogwild report`, which prints or uploads a finished run's files. Returns the exit code.
-int run_report(Options options);
+int run_report(ReportOptions options);
 /// Runs `hogwild node`, a cluster member, until it shuts down. Returns the exit code.
 /// `hogwild local` passes the inputs that it has `loaded`.
-int run_node(Options options, const JobInputs* loaded = nullptr);
+int run_node(NodeOptions options, NodeHooks hooks, const JobInputs* loaded = nullptr);
 /// Runs `hogwild keygen`, which prints a new key or rotates a key file. Returns the exit code.
-int run_keygen(const Options& options);
+int run_keygen(const KeygenOptions& options);
 
 /// Connects watch_own_nodes() to the command that has started the nodes.
 struct WatchControl {
@@ -87,7 +88,7 @@ struct WatchOutcome {
 
 /// Starts a thread that prints the progress of a run, as `hogwild watch` does. `nodes` are the HTTP
 /// addresses of nodes that this program started with `options`. Trusts their --http-cert.
-[[nodiscard]] std::future<WatchOutcome> watch_own_nodes(Options options,
+[[nodiscard]] std::future<WatchOutcome> watch_own_nodes(const NodeOptions& options,
                                                         std::vector<HostPort> nodes,
                                                         WatchControl control);
 

@@ -168,8 +168,8 @@ void print_classes(const sgd::Recipe& recipe) {
 
 /// Opens --model for the recipe that will be fitted to `source`. Returns null if there is none.
 std::expected<std::unique_ptr<OutputFile>, std::string> open_recipe_output(
-    const Options& options, const sgd::DataSource& source) {
-  if (source.kind != sgd::DataSource::Kind::kTableOrText || !options.learn.recipe.empty()) {
+    const DataOptions& options, const sgd::DataSource& source) {
+  if (source.kind != sgd::DataSource::Kind::kTableOrText || !options.recipe.empty()) {
     return nullptr;
   }
 
@@ -209,8 +209,8 @@ void print_findings(const sgd::SourceFindings& findings, ProgressDisplay& displa
 /// and prints its classes. The files are committed last, so a failed write leaves the old files
 /// in place.
 sgd::WriteResult write_rows(const sgd::Batches& batches, const sgd::SourceFindings& findings,
-                            const Options& options, OutputFile& output, OutputFile* recipe_output,
-                            ProgressDisplay& display) {
+                            const DataOptions& options, OutputFile& output,
+                            OutputFile* recipe_output, ProgressDisplay& display) {
   if (recipe_output != nullptr) {
     if (auto written = recipe_output->write(sgd::format_recipe(*findings.recipe)); !written) {
       return written;
@@ -228,14 +228,14 @@ sgd::WriteResult write_rows(const sgd::Batches& batches, const sgd::SourceFindin
   if (options.output.extension() == ".hwd") {
     const sgd::RowFileImage image(batches, findings.names);
     progress.add_work(image.file_bytes());
-    written = image.write(options.learn.threads, [&](std::string_view bytes) {
+    written = image.write(options.threads, [&](std::string_view bytes) {
       progress.advance(bytes.size());
       return output.write(bytes);
     });
   } else {
     if (auto valid = validate_svmlight_weights(batches, output.path()); !valid) return valid;
     progress.add_work(batches.size());
-    written = sgd::write_svmlight(batches, options.learn.threads, [&](std::string_view batch) {
+    written = sgd::write_svmlight(batches, options.threads, [&](std::string_view batch) {
       progress.advance(1);
       return output.write(batch);
     });
@@ -248,8 +248,8 @@ sgd::WriteResult write_rows(const sgd::Batches& batches, const sgd::SourceFindin
 }
 
 /// Does the work of run_data(), and shows it on `display`.
-DataResult<void> describe_or_convert(const Options& options, ProgressDisplay& display) {
-  const unsigned threads = options.learn.threads;
+DataResult<void> describe_or_convert(const DataOptions& options, ProgressDisplay& display) {
+  const unsigned threads = options.threads;
   const bool writes_row_file = options.output.extension() == ".hwd";
 
   // Rows that do not fit into memory go to a temporary file. The disk that takes a row file is the
@@ -260,16 +260,15 @@ DataResult<void> describe_or_convert(const Options& options, ProgressDisplay& di
 
   // A recipe converts tables and text to features. It comes from --recipe, or is newly fitted.
   // kTrainShare checks the rows as strictly as for training, but leaves a given recipe unchanged.
-  sgd::SourceOptions reading{.fitting = sgd::resolve_recipe_options(options.learn.job.table),
+  sgd::SourceOptions reading{.fitting = sgd::resolve_recipe_options(options.table),
                              .use = sgd::TableUse::kTrainShare,
                              .finds_names = writes_row_file,
                              .threads = threads,
                              .storage = limits,
                              .progress = display.progress()};
-  std::optional<sgd::InputFormat> format = options.learn.job.table.format;
-  if (!options.learn.recipe.empty()) {
-    auto recipe =
-        read_with_retries([&] { return sgd::load_recipe(options.learn.recipe.string()); });
+  std::optional<sgd::InputFormat> format = options.table.format;
+  if (!options.recipe.empty()) {
+    auto recipe = read_with_retries([&] { return sgd::load_recipe(options.recipe.string()); });
     if (!recipe) return bad_data(recipe.error());
     format = format.value_or((*recipe)->format);
     reading.recipe = *recipe;
@@ -315,7 +314,7 @@ DataResult<void> describe_or_convert(const Options& options, ProgressDisplay& di
 
 // Runs `hogwild data info`, which describes a data set, or `data convert` or `data synth`, which
 // write a data set as svmlight text or as a binary row file (.hwd).
-int run_data(const Options& options) {
+int run_data(const DataOptions& options) {
   ProgressDisplay display(choose_display(options.log));
   const DataResult<void> done = describe_or_convert(options, display);
   display.finish();

@@ -16,6 +16,8 @@
 #include "daemon/load/startup_watchdog.hpp"
 #include "daemon/log/console.hpp"
 #include "daemon/log/errors.hpp"
+#include "daemon/node/context/node_hooks.hpp"
+#include "daemon/options/option_lookup.hpp"
 #include "daemon/options/option_table.hpp"
 #include "daemon/options/options.hpp"
 #include "daemon/os/cpu_limits.hpp"
@@ -57,12 +59,21 @@ void install_signal_handlers() {
 
 /// Validates the token, certificate and key files, so that a mistake is found before a long run.
 /// The content of a pipe is not checked, because it can be read only once.
-std::expected<void, std::string> validate_http_files(const NodeOptions& options) {
+std::expected<void, std::string> validate_http_files(Options& options) {
+  const auto find_path = [&](auto... members) {
+    const std::filesystem::path* const path = find_member(options, members...);
+    return path != nullptr ? *path : std::filesystem::path();
+  };
+  const auto token_file = find_path(&NodeOptions::http_token_file, &ClientOptions::http_token_file);
+  const auto cert_file = find_path(&HttpServerOptions::http_cert);
+  const auto key_file = find_path(&HttpServerOptions::http_key);
+  const auto ca_file = find_path(&ResultOptions::ca_file, &ClientOptions::ca_file);
+
   std::error_code error;
-  for (const auto& [flag, path] : {std::pair("--http-token-file", options.http_token_file),
-                                   {"--http-cert", options.http_cert},
-                                   {"--http-key", options.http_key},
-                                   {"--ca-file", options.ca_file}}) {
+  for (const auto& [flag, path] : {std::pair("--http-token-file", token_file),
+                                   {"--http-cert", cert_file},
+                                   {"--http-key", key_file},
+                                   {"--ca-file", ca_file}}) {
     if (path.empty()) continue;
     const std::string prefix = fmt::format("{} {}: ", flag, path.string());
     if (::access(path.c_str(), R_OK) != 0) return std::unexpected(prefix + std::strerror(errno));
@@ -70,16 +81,16 @@ std::expected<void, std::string> validate_http_files(const NodeOptions& options)
   }
 
   // All files are readable. Now check their content.
-  if (is_regular_file(options.http_token_file, error) && !read_token(options.http_token_file)) {
+  if (is_regular_file(token_file, error) && !read_token(token_file)) {
     return std::unexpected(fmt::format("--http-token-file {}: expected a token in its first line",
-                                       options.http_token_file.string()));
+                                       token_file.string()));
   }
-  if (is_regular_file(options.http_cert, error) && is_regular_file(options.http_key, error)) {
-    const auto tls = http::make_server_tls(options.http_cert, options.http_key);
+  if (is_regular_file(cert_file, error) && is_regular_file(key_file, error)) {
+    const auto tls = http::make_server_tls(cert_file, key_file);
     if (!tls) return std::unexpected("--http-cert and --http-key: " + tls.error());
   }
-  if (is_regular_file(options.ca_file, error)) {
-    if (const auto tls = http::make_client_tls(options.ca_file); !tls) {
+  if (is_regular_file(ca_file, error)) {
+    if (const auto tls = http::make_client_tls(ca_file); !tls) {
       return std::unexpected("--ca-file: " + tls.error());
     }
   }
@@ -88,9 +99,9 @@ std::expected<void, std::string> validate_http_files(const NodeOptions& options)
 
 /// Warns of options for SGD in a job with --init, which runs no SGD. These options are not refused,
 /// so that the first job and its continuations can share a configuration.
-void warn_of_unused_options(const Options& options) {
+void warn_of_unused_options(const CommonOptions& options, const LearnOptions& learn) {
   for (const char* name : {"epochs", "updates", "min-loss", "rate"}) {
-    if (options.learn.init.empty() || !options.sources.contains(name)) continue;
+    if (learn.init.empty() || !options.sources.contains(name)) continue;
     report_data_warning(
         fmt::format("--{} has no effect with --init, which runs exact passes and no SGD", name));
   }
@@ -99,66 +110,70 @@ void warn_of_unused_options(const Options& options) {
 /// Reduces --threads to the number that the host can afford. Says so if the user has set the
 /// option.
 void apply_thread_limits(Options& options) {
-  const unsigned processes = options.command == kLocalCommand ? options.node_count : 1;
+  unsigned* const option = find_thread_option(options);
+  unsigned threads = option != nullptr ? *option : available_cpu_count();
+  const auto* const local = std::get_if<LocalOptions>(&options);
+  const unsigned processes = local != nullptr ? local->node_count : 1;
   const Headroom headroom = measure_headroom(processes);
-  const ThreadCount per_process = fit_threads_to_host(options.learn.threads, headroom);
+  const ThreadCount per_process = fit_threads_to_host(threads, headroom);
 
   // A given number applies to each node of a local cluster, whereas the nodes divide the default.
-  unsigned& threads = options.learn.threads;
-  if (options.sources.contains("threads")) {
+  if (common_options(options).sources.contains("threads")) {
     threads = per_process.count();
     if (per_process.is_reduced()) report_data_warning(per_process.describe_reduction());
   } else {
     threads = std::min(threads, per_process.count() * processes);
   }
+  if (option != nullptr) *option = threads;
   limit_malloc_arenas(threads, headroom);
 }
 
 /// Runs the command that `options` name, and returns its exit code.
-int run(const Options& options) {
-  if (options.learn.exits_with_parent) exit_with_parent();
+int run(Options& options) {
+  const CommonOptions& common = common_options(options);
+  if (common.exits_with_parent) exit_with_parent();
 
   if (const auto valid = validate_http_files(options); !valid) {
-    return report_error(command_name(options.command), valid.error(), kUsage);
+    return report_error(command_name(common.command), valid.error(), kUsage);
   }
-  warn_of_unused_options(options);
+  if (const auto* learn = find_group<LearnOptions>(options)) warn_of_unused_options(common, *learn);
 
-  const auto with_memory_watchdog = [&](auto command) {
+  const auto with_memory_watchdog = [](auto command, const auto& command_options) {
     const auto watchdog = start_memory_watchdog();
-    return command(options);
+    return command(command_options);
   };
-  switch (options.command) {
+  switch (common.command) {
     case kNodeCommand:
-      return run_node(options);
+      return run_node(std::get<NodeOptions>(options), NodeHooks());
     case kLocalCommand:
-      return run_local(options);
+      return run_local(std::get<LocalOptions>(options));
     case kTrainCommand:
-      return with_memory_watchdog(run_train);
+      return with_memory_watchdog(run_train, std::get<TrainOptions>(options));
     case kPredictCommand:
-      return with_memory_watchdog(run_predict);
+      return with_memory_watchdog(run_predict, std::get<PredictOptions>(options));
     case kServeCommand:
-      return run_serve(options);
+      return run_serve(std::get<ServeOptions>(options));
     case kExportCommand:
-      return with_memory_watchdog(run_export);
+      return with_memory_watchdog(run_export, std::get<ExportOptions>(options));
     case kInfoCommand:
-      return with_memory_watchdog(run_info);
+      return with_memory_watchdog(run_info, std::get<InfoOptions>(options));
     case kDataInfoCommand:
     case kDataConvertCommand:
     case kDataSynthCommand:
-      return with_memory_watchdog(run_data);
+      return with_memory_watchdog(run_data, std::get<DataOptions>(options));
     case kStatusCommand:
     case kMembersCommand:
     case kStopCommand:
     case kLeaveCommand:
-      return run_client(options);
+      return run_client(std::get<ClientOptions>(options));
     case kWatchCommand:
-      return run_watch(options);
+      return run_watch(std::get<ClientOptions>(options));
     case kReportCommand:
-      return run_report(options);
+      return run_report(std::get<ReportOptions>(options));
     case kKeygenCommand:
-      return run_keygen(options);
+      return run_keygen(std::get<KeygenOptions>(options));
     case kPrintCommand:
-      print_to(stdout, "{}", options.text);
+      print_to(stdout, "{}", std::get<PrintOptions>(options).text);
   }
   return kDone;
 }
@@ -211,10 +226,10 @@ int run_command_line(int count, char** arguments) {
     return kUsage;
   }
 
-  use_json_errors = options->log.format == LogFormat::kJson;
+  use_json_errors = common_options(*options).log.format == LogFormat::kJson;
   apply_thread_limits(*options);
   const int exit_code = run(*options);
-  return flush_command_output(options->command, exit_code);
+  return flush_command_output(common_options(*options).command, exit_code);
 }
 
 }  // namespace

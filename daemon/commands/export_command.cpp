@@ -39,19 +39,18 @@ sgd::WriteResult export_to(OutputFile& file, const sgd::LinearModel& model, unsi
 
 }  // namespace
 
-int run_export(const Options& options) {
+int run_export(const ExportOptions& options) {
   auto model = read_with_retries([&] { return sgd::load_model(options.model.string()); });
   if (!model) return report_error("export", model.error().message(), to_exit_code(model.error()));
 
-  const sgd::JobOptions& job = options.learn.job;
-  if (const auto set = sgd::set_decision(job.positive, job.threshold, *model); !set) {
+  if (const auto set = sgd::set_decision(options.positive, options.threshold, *model); !set) {
     return report_error("export", set.error(), kBadData);
   }
   if (!options.keeps_state) model->drop_training_state();
 
   const auto output = OutputFile::open(options.output);
   if (!output) return report_error("export", output.error(), kFailed);
-  const auto written = export_to(**output, *model, options.learn.threads);
+  const auto written = export_to(**output, *model, options.threads);
   return written ? kDone : report_error("export", written.error(), kFailed);
 }
 

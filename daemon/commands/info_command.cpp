@@ -145,7 +145,7 @@ boost::json::object to_model_json(const sgd::LinearModel& model,
 
 }  // namespace
 
-int run_info(const Options& options) {
+int run_info(const InfoOptions& options) {
   std::string digest;
   const auto model = read_with_retries(
       [&] { return sgd::load_model(options.model.string(), sgd::ModelFields::kAll, &digest); });

@@ -33,7 +33,7 @@ void print_new_key() {
 
 }  // namespace
 
-int run_keygen(const Options& options) {
+int run_keygen(const KeygenOptions& options) {
   const std::pair<const std::filesystem::path&, RotationStep> steps[] = {
       {options.add_to, RotationStep::kAdd},
       {options.promote_in, RotationStep::kPromote},

@@ -23,6 +23,7 @@
 #include "daemon/log/errors.hpp"
 #include "daemon/log/progress_display.hpp"
 #include "daemon/node/context/join_command.hpp"
+#include "daemon/node/context/node_hooks.hpp"
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/interrupt_tracker.hpp"
 #include "daemon/os/memory_limits.hpp"
@@ -174,7 +175,11 @@ void suggest_command(std::string_view label, std::string_view start, std::string
 /// idle member that receives the result like any other, and delivers it.
 class LocalCluster {
  public:
-  explicit LocalCluster(const Options& options) : options_(options), nodes_(options.node_count) {
+  explicit LocalCluster(const LocalOptions& options)
+      : options_(options.node),
+        node_count_(options.node_count),
+        first_port_(options.first_port),
+        nodes_(options.node_count) {
     for (std::size_t i = 0; i < nodes_.size(); ++i) nodes_[i].name = fmt::format("node-{}", i + 1);
   }
 
@@ -191,7 +196,7 @@ class LocalCluster {
     }
 
     // If only some nodes could start their threads, they would wait for the other nodes forever.
-    if (const auto valid = validate_node_tasks(options_.node_count); !valid) {
+    if (const auto valid = validate_node_tasks(node_count_); !valid) {
       return report_error("local", valid.error(), kFailed);
     }
 
@@ -288,7 +293,7 @@ class LocalCluster {
     RowLoader loader(options_.learn, *inputs,
                      {.progress = display.progress(),
                       .files = options_.optional_files(),
-                      .local_nodes = LocalNodes{options_.node_count, thread_count(0)}});
+                      .local_nodes = LocalNodes{node_count_, thread_count(0)}});
     const auto spec = loader.open();
     if (!spec) return std::unexpected(spec.error());
     display.finish();
@@ -324,7 +329,7 @@ class LocalCluster {
 
     for (std::size_t i = 0; i < nodes_.size(); ++i) {
       if (has_termination_signal()) break;
-      if (!fork_node(nodes_[i], make_node_options(i), inputs_)) {
+      if (!fork_node(i, make_node_options(i), inputs_)) {
         return report_error("local",
                             "cannot start another process; use fewer nodes, or raise the limit on "
                             "processes (ulimit -u or pids.max)",
@@ -341,12 +346,13 @@ class LocalCluster {
     return kDone;
   }
 
-  /// Starts the process of `node`, and returns true if that has worked.
+  /// Starts the process of the node `index`, and returns true if that has worked.
   /// REQUIRES: this process has no other thread.
-  bool fork_node(NodeProcess& node, const Options& options, const JobInputs& inputs) {
+  bool fork_node(std::size_t index, const NodeOptions& options, const JobInputs& inputs) {
+    NodeProcess& node = nodes_[index];
     node.pid = start_child([&] {
       ::sigprocmask(SIG_SETMASK, &previous_mask_, nullptr);
-      return run_or_report([&] { return run_node(options, &inputs); });
+      return run_or_report([&] { return run_node(options, make_node_hooks(index), &inputs); });
     });
     return node.pid > 0;
   }
@@ -365,8 +371,8 @@ class LocalCluster {
   }
 
   /// Returns the options of the node `index`, with its own name, directories and ports.
-  [[nodiscard]] Options make_node_options(std::size_t index) const {
-    Options node = options_;
+  [[nodiscard]] NodeOptions make_node_options(std::size_t index) const {
+    NodeOptions node = options_;
     node.name = nodes_[index].name;
     node.out = options_.out / node.name;
     if (!options_.state.empty()) node.state = options_.state / node.name;
@@ -378,35 +384,39 @@ class LocalCluster {
     node.warns_without_user_key = index == 0;
 
     // Each node takes two adjacent ports. Port 0 lets the system choose.
-    const unsigned first = options_.first_port;
+    const unsigned first = first_port_;
     node.gossip.port = static_cast<std::uint16_t>(first == 0 ? 0 : first + 2 * index);
     node.http.port = static_cast<std::uint16_t>(first == 0 ? 0 : first + 2 * index + 1);
     if (index > 0) node.join = {{"127.0.0.1", nodes_[0].facts->gossip_port.load()}};
     // Be slow to warn of a failed join: the first node competes for the CPUs with all
     // starting nodes.
     node.join_warning_delay = seconds(30);
+    return node;
+  }
 
-    // The node communicates with this process through shared memory.
+  /// Returns the hooks that connect the node `index` to this process, through shared memory.
+  [[nodiscard]] NodeHooks make_node_hooks(std::size_t index) const {
+    NodeHooks hooks;
     const auto facts = nodes_[index].facts;
-    node.on_start = [facts](const NodeOptions& started, std::string_view id) {
+    hooks.on_start = [facts](const NodeOptions& started, std::string_view id) {
       id.copy(facts->id.data(), facts->id.size() - 1);
       facts->http_port = started.http.port;
       facts->gossip_port = started.gossip.port;
     };
-    node.on_reachability = [facts](unsigned reachable, unsigned unreachable) {
+    hooks.on_reachability = [facts](unsigned reachable, unsigned unreachable) {
       facts->reachable = reachable;
       facts->unreachable = unreachable;
     };
-    node.is_cut_off = [this, index] { return is_cut_off(index); };
-    node.on_end = [this, index, facts](const auto& status) {
+    hooks.is_cut_off = [this, index] { return is_cut_off(index); };
+    hooks.on_end = [this, index, facts](const auto& status) {
       facts->has_result = status.result && !is_cut_off(index);
     };
-    node.on_turn = [facts](bool has_joined_run) {
+    hooks.on_turn = [facts](bool has_joined_run) {
       facts->silence.reset();
       if (has_joined_run) facts->has_joined_run = true;
     };
-    node.should_leave = [this] { return is_stopping_->load(); };
-    return node;
+    hooks.should_leave = [this] { return is_stopping_->load(); };
+    return hooks;
   }
 
   [[nodiscard]] std::string format_url(const NodeProcess& node) const {
@@ -435,7 +445,7 @@ class LocalCluster {
 
   /// Returns the node that the suggested commands address.
   [[nodiscard]] const NodeProcess& suggested_node() const {
-    return nodes_[options_.mode == NodeMode::kSync ? options_.node_count - 1 : 0];
+    return nodes_[options_.mode == NodeMode::kSync ? node_count_ - 1 : 0];
   }
 
   /// Prints commands that interact with the run. They address a node that survives the suggested
@@ -636,15 +646,15 @@ class LocalCluster {
 
     last_killed_.reset();
     nodes_.emplace_back().name = "observer";
-    if (!fork_node(nodes_.back(), make_observer_options(std::move(seeds)), JobInputs())) {
+    if (!fork_node(nodes_.size() - 1, make_observer_options(std::move(seeds)), JobInputs())) {
       return false;
     }
     return !wait_until_started(nodes_.size()) && !has_termination_signal();
   }
 
   /// Returns the options of the observer, which joins through `seeds` and takes the job from them.
-  [[nodiscard]] Options make_observer_options(std::vector<HostPort> seeds) const {
-    Options observer = make_node_options(nodes_.size() - 1);
+  [[nodiscard]] NodeOptions make_observer_options(std::vector<HostPort> seeds) const {
+    NodeOptions observer = make_node_options(nodes_.size() - 1);
     observer.mode = NodeMode::kIdle;
     observer.is_observer = true;
     observer.learn.job = {};
@@ -713,7 +723,7 @@ class LocalCluster {
   int stop_nodes() {
     stop_watcher_.request_stop();
     const int signal = signal_;
-    const bool has_observer = nodes_.size() > options_.node_count;
+    const bool has_observer = nodes_.size() > node_count_;
     if (signal != 0 && has_observer) {
       print_to(stdout, "\n{}: leaving the run to the nodes that you have added\n",
                describe_termination(signal));
@@ -780,7 +790,7 @@ class LocalCluster {
     });
     const bool has_result = best->facts->has_result;
     if (has_result && !watched_code) {
-      Options report;
+      ReportOptions report;
       report.out = options_.out / best->name;
       static_cast<void>(run_report(report));
     }
@@ -798,7 +808,9 @@ class LocalCluster {
     return best->exit_code > kDone ? *best->exit_code : kFailed;
   }
 
-  Options options_;
+  NodeOptions options_;        ///< The options that all nodes have in common.
+  const unsigned node_count_;  ///< Does not count the observer.
+  const unsigned first_port_;
   JobInputs inputs_;
   std::optional<DirectoryLock> out_lock_;
   std::vector<NodeProcess> nodes_;
@@ -819,6 +831,6 @@ class LocalCluster {
 
 }  // namespace
 
-int run_local(const Options& options) { return LocalCluster(options).run(); }
+int run_local(const LocalOptions& options) { return LocalCluster(options).run(); }
 
 }  // namespace hogwild::daemon

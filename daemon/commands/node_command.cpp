@@ -34,7 +34,7 @@ bool starts_alone(const NodeOptions& options) {
   return options.join.empty() && options.learn.settings().expect <= 1;
 }
 
-DataResult<JobInputs> load_node_inputs(Options& options) {
+DataResult<JobInputs> load_node_inputs(NodeOptions& options) {
   const StartupWatchdog watchdog(/*may_wait=*/starts_alone(options));
   return load_job_inputs(options.learn, make_run_options(options).states_job());
 }
@@ -77,9 +77,9 @@ std::expected<std::optional<sgd::Snapshot>, DataFailure> load_checkpoint(NodeOpt
 /// nothing if the output is a pipe or a file, which get the plain log.
 class TerminalView {
  public:
-  /// Modifies `options` so that the node passes its port to the view, and does not log what the
-  /// view prints.
-  explicit TerminalView(Options& options) {
+  /// Sets `hooks` so that the node passes its port to the view, and modifies `options` so that the
+  /// node does not log what the view prints.
+  TerminalView(NodeOptions& options, NodeHooks& hooks) {
     const LogOptions& log = options.log;
     if (log.is_watched || !log.file.empty() || options.sources.contains("log-format")) return;
     if (!terminal_width(STDOUT_FILENO) || !terminal_width(STDERR_FILENO)) return;
@@ -89,9 +89,9 @@ class TerminalView {
     options.log.has_viewer = foreground_group <= 0 || foreground_group == ::getpgrp();
     options.log.is_watched = true;
 
-    options.on_join = print_join;
-    options.on_end = [this](const http::NodeStatus& status) { last_status_ = status; };
-    options.on_start = [this, &options](const NodeOptions& started, std::string_view /*id*/) {
+    hooks.on_join = print_join;
+    hooks.on_end = [this](const http::NodeStatus& status) { last_status_ = status; };
+    hooks.on_start = [this, &options](const NodeOptions& started, std::string_view /*id*/) {
       on_node_started(options, started);
     };
   }
@@ -116,7 +116,7 @@ class TerminalView {
 
  private:
   /// Starts to follow the node, whose actual name and ports are in `started`.
-  void on_node_started(const Options& options, const NodeOptions& started) {
+  void on_node_started(const NodeOptions& options, const NodeOptions& started) {
     print_to(stdout, "{}  {}\n", started.name, started.http_url());
     if (started.join.empty()) print_join_advice(started);
     if (!options.log.has_viewer) {
@@ -204,7 +204,7 @@ int run_event_loop(Node& node, Logging& log) {
 
 /// Runs a node until it has left the cluster, and returns the exit code.
 /// REQUIRES: SIGHUP is blocked.
-int run_job(NodeOptions& options, Logging& log, JobInputs inputs) {
+int run_job(NodeOptions& options, NodeHooks hooks, Logging& log, JobInputs inputs) {
   auto keys = load_cluster_keys(options, log);
   if (!keys) return report_error("node", keys.error(), kUsage);
 
@@ -216,8 +216,8 @@ int run_job(NodeOptions& options, Logging& log, JobInputs inputs) {
 
   std::unique_ptr<Node> node;
   try {
-    node = std::make_unique<Node>(options, std::move(*keys), std::move(*checkpoint), log,
-                                  std::move(inputs));
+    node = std::make_unique<Node>(options, std::move(hooks), std::move(*keys),
+                                  std::move(*checkpoint), log, std::move(inputs));
   } catch (const std::invalid_argument& error) {
     return report_error("node", error.what(), kUsage);
   } catch (const std::exception& error) {
@@ -236,7 +236,7 @@ int run_job(NodeOptions& options, Logging& log, JobInputs inputs) {
 
 // Sets up the process of one cluster member, and runs that member. `loaded` is null, unless
 // `hogwild local` has loaded the inputs before it forked this process.
-int run_node(Options options, const JobInputs* loaded) {
+int run_node(NodeOptions options, NodeHooks hooks, const JobInputs* loaded) {
   // Faulting in new pages costs more than the work done on them, so keep freed memory for reuse.
   // With one arena, each thread can reuse what other threads have freed. Only blocks of at least 32
   // MiB, and more than 64 MiB of free heap, go back to the system.
@@ -248,7 +248,7 @@ int run_node(Options options, const JobInputs* loaded) {
   set_sighup_blocked(true);
   const auto watchdog = start_memory_watchdog();
 
-  TerminalView view(options);
+  TerminalView view(options, hooks);
   auto log = Logging::open(options.log);
   if (!log) return report_error("node", log.error(), kUsage);
 
@@ -260,7 +260,7 @@ int run_node(Options options, const JobInputs* loaded) {
 
   const auto inputs = loaded != nullptr ? *loaded : load_node_inputs(options);
   if (!inputs) return report_error("node", inputs.error().message, inputs.error().exit_code);
-  const int exit_code = run_job(options, **log, *inputs);
+  const int exit_code = run_job(options, std::move(hooks), **log, *inputs);
   view.finish(exit_code);
   return exit_code;
 }

@@ -34,7 +34,7 @@ namespace hogwild::daemon {
 namespace {
 
 /// Returns the report on the `metrics` of the labelled rows. `classes` names the labels.
-NodeReport make_prediction_report(const Options& options, const sgd::Predictor& predictor,
+NodeReport make_prediction_report(const PredictOptions& options, const sgd::Predictor& predictor,
                                   const sgd::Metrics& metrics,
                                   const std::vector<std::string>& classes) {
   const sgd::LinearModel& model = predictor.model();
@@ -74,7 +74,7 @@ void print_prediction_metrics(const NodeReport& report, std::uint64_t unknown_la
 }
 
 /// Returns the line of JSON for --json and --report. `report` has the metrics of `labelled_rows`.
-std::string format_prediction_json(const Options& options, const sgd::Predictor& predictor,
+std::string format_prediction_json(const PredictOptions& options, const sgd::Predictor& predictor,
                                    const sgd::PredictionStats& stats, std::uint64_t labelled_rows,
                                    const NodeReport& report) {
   boost::json::object fields = {{"version", report.version},
@@ -93,13 +93,13 @@ std::string format_prediction_json(const Options& options, const sgd::Predictor&
 
 /// Prints the metrics of the labelled rows, and writes them to `file` unless that is null. Returns
 /// the exit code.
-int report_metrics(const Options& options, const sgd::Predictor& predictor,
+int report_metrics(const PredictOptions& options, const sgd::Predictor& predictor,
                    sgd::PredictionStats stats, const std::vector<std::string>& classes,
                    OutputFile* file) {
   const sgd::Metrics metrics =
       stats.labelled > 0 && stats.metrics.rows > 0
           ? sgd::compute_metrics(std::move(stats.metrics), predictor.model().positive_index(),
-                                 options.learn.threads)
+                                 options.threads)
           : sgd::Metrics();
   const NodeReport report = make_prediction_report(options, predictor, metrics, classes);
   const std::string json = format_prediction_json(options, predictor, stats, metrics.rows, report);
@@ -110,7 +110,7 @@ int report_metrics(const Options& options, const sgd::Predictor& predictor,
   } else if (metrics.rows > 0 && !use_json_errors) {
     print_prediction_metrics(report, stats.unknown_labels);
   }
-  const std::string label = options.learn.job.table.label.value_or("");
+  const std::string label = options.table.label.value_or("");
   if (!label.empty() && metrics.rows == 0) {
     report_data_warning(fmt::format("--label: no row has a value in a column \"{}\"", label));
   }
@@ -134,7 +134,7 @@ std::optional<sgd::TableFormat> find_table_format(const std::filesystem::path& p
   return ending == ".tsv" ? std::optional(sgd::TableFormat::kTsv) : std::nullopt;
 }
 
-sgd::PredictionFormat select_prediction_format(const Options& options) {
+sgd::PredictionFormat select_prediction_format(const PredictOptions& options) {
   if (options.binary_scores) return sgd::PredictionFormat::kBinaryScores;
   if (options.probabilities || options.top) return sgd::PredictionFormat::kProbabilities;
   return options.scores ? sgd::PredictionFormat::kScores : sgd::PredictionFormat::kLabels;
@@ -143,16 +143,14 @@ sgd::PredictionFormat select_prediction_format(const Options& options) {
 /// Predicts the rows of `located`, passes the output to `write`, and prints the warnings. If
 /// `table` is set, the output is the input table in that format, with the predictions as further
 /// columns. May append a name to `classes`, which name the labels in the metrics.
-sgd::Result<sgd::PredictionStats> predict_input(const Options& options, const LocatedInput& located,
-                                                const sgd::Predictor& predictor,
-                                                const sgd::SharedRecipe& recipe,
-                                                std::optional<sgd::TableFormat> table,
-                                                const sgd::ByteSink& write,
-                                                std::vector<std::string>& classes) {
+sgd::Result<sgd::PredictionStats> predict_input(
+    const PredictOptions& options, const LocatedInput& located, const sgd::Predictor& predictor,
+    const sgd::SharedRecipe& recipe, std::optional<sgd::TableFormat> table,
+    const sgd::ByteSink& write, std::vector<std::string>& classes) {
   const sgd::DataSource& input = located.source;
   const sgd::LinearModel& model = predictor.model();
   // With --recipe, the user states that numeric rows come from `hogwild data convert`.
-  const bool is_converted = !options.learn.recipe.empty();
+  const bool is_converted = !options.recipe.empty();
 
   // A file of unknown type is read as svmlight. Check first that the model accepts svmlight,
   // because text in another format would otherwise be reported as malformed.
@@ -162,14 +160,14 @@ sgd::Result<sgd::PredictionStats> predict_input(const Options& options, const Lo
     return sgd::file_error(input.name(), valid.error());
   }
 
-  const auto source = open_input(
-      located, {.recipe = recipe,
-                .fitting = {.csv = sgd::resolve_recipe_options(options.learn.job.table).csv},
-                .use = sgd::TableUse::kPredict,
-                .keeps_records = table.has_value(),
-                .keeps_terms = options.contributions,
-                .model_features = model.feature,
-                .kept_columns = options.kept_columns});
+  const auto source =
+      open_input(located, {.recipe = recipe,
+                           .fitting = {.csv = sgd::resolve_recipe_options(options.table).csv},
+                           .use = sgd::TableUse::kPredict,
+                           .keeps_records = table.has_value(),
+                           .keeps_terms = options.contributions,
+                           .model_features = model.feature,
+                           .kept_columns = options.kept_columns});
   if (!source) return std::unexpected(source.error());
 
   // Keep the input's byte order mark, which Excel needs to detect UTF-8.
@@ -181,7 +179,7 @@ sgd::Result<sgd::PredictionStats> predict_input(const Options& options, const Lo
   ProgressDisplay display(choose_display(options.log));
   display.progress()->begin(sgd::JobStage::kPredicting);
   if (is_terminal(options.output)) display.finish();  // The predictions show the progress.
-  const sgd::ReadOptions reading{options.learn.threads, display.progress()};
+  const sgd::ReadOptions reading{options.threads, display.progress()};
   const sgd::PredictionOptions prediction{.table = table,
                                           .is_converted = is_converted,
                                           .reading = reading,
@@ -209,14 +207,14 @@ bool writes_single_column(const sgd::Predictor& predictor, sgd::PredictionFormat
 }
 
 /// Returns a hint if the model's file is named like a table, which suggests swapped arguments.
-std::string describe_swapped_arguments(const Options& options) {
+std::string describe_swapped_arguments(const PredictOptions& options) {
   const auto source = sgd::parse_data_source(options.model.string());
   const bool is_data = (source && source->format) || options.model.extension() == ".svm";
   return is_data ? "; the model comes first: hogwild predict MODEL DATA" : "";
 }
 
 /// Loads the model, and applies --positive and --threshold to it.
-DataResult<sgd::LinearModel> load_prediction_model(const Options& options) {
+DataResult<sgd::LinearModel> load_prediction_model(const PredictOptions& options) {
   auto model = read_with_retries(
       [&] { return sgd::load_model(options.model.string(), sgd::ModelFields::kWithoutState); });
   if (!model) {
@@ -224,8 +222,7 @@ DataResult<sgd::LinearModel> load_prediction_model(const Options& options) {
                         model.error().message() + describe_swapped_arguments(options));
   }
 
-  const sgd::JobOptions& job = options.learn.job;
-  if (const auto set = sgd::set_decision(job.positive, job.threshold, *model); !set) {
+  if (const auto set = sgd::set_decision(options.positive, options.threshold, *model); !set) {
     return data_failure(kBadData, set.error());
   }
   return std::move(*model);
@@ -233,19 +230,18 @@ DataResult<sgd::LinearModel> load_prediction_model(const Options& options) {
 
 /// Returns the recipe that converts the input to features: that of `model`, with the label column
 /// of --label. Returns null if the model has no recipe. Fails if --recipe names a different one.
-DataResult<sgd::SharedRecipe> make_prediction_recipe(const Options& options,
+DataResult<sgd::SharedRecipe> make_prediction_recipe(const PredictOptions& options,
                                                      const sgd::LinearModel& model) {
   const auto recipe = model.recipe ? std::make_shared<sgd::Recipe>(*model.recipe) : nullptr;
-  if (recipe && !options.learn.recipe.empty()) {
-    const auto given =
-        read_with_retries([&] { return sgd::load_recipe(options.learn.recipe.string()); });
+  if (recipe && !options.recipe.empty()) {
+    const auto given = read_with_retries([&] { return sgd::load_recipe(options.recipe.string()); });
     if (!given) return bad_data(given.error());
     if (sgd::hash_recipe(*given) != sgd::hash_recipe(model.recipe)) {
       return data_failure(kBadData, "--recipe: the model was trained with another one");
     }
   }
 
-  const std::string label = options.learn.job.table.label.value_or("");
+  const std::string label = options.table.label.value_or("");
   if (!label.empty()) {
     if (!recipe || recipe->format != sgd::InputFormat::kTable) {
       return data_failure(kUsage, "--label: the model was not trained on CSV");
@@ -256,10 +252,10 @@ DataResult<sgd::SharedRecipe> make_prediction_recipe(const Options& options,
 }
 
 /// Finds the rows to predict, and determines their format.
-DataResult<LocatedInput> locate_prediction_input(const Options& options,
+DataResult<LocatedInput> locate_prediction_input(const PredictOptions& options,
                                                  const sgd::SharedRecipe& recipe) {
   // Standard input has no file extension. If the model was trained on CSV, assume CSV.
-  std::optional<sgd::InputFormat> format = options.learn.job.table.format;
+  std::optional<sgd::InputFormat> format = options.table.format;
   const bool is_piped_table =
       options.data == "-" && recipe && recipe->format == sgd::InputFormat::kTable;
   if (!format && is_piped_table) format = sgd::InputFormat::kTable;
@@ -268,7 +264,8 @@ DataResult<LocatedInput> locate_prediction_input(const Options& options,
 
 /// Checks that `model` can give --probabilities, --top, --keep and --contributions for `source`.
 /// Warns if class weights have shifted the probabilities.
-DataResult<void> validate_prediction_extras(const Options& options, const sgd::LinearModel& model,
+DataResult<void> validate_prediction_extras(const PredictOptions& options,
+                                            const sgd::LinearModel& model,
                                             const sgd::DataSource& source) {
   if (options.probabilities || options.top) {
     if (const auto valid = sgd::validate_probability_support(model); !valid) {
@@ -308,8 +305,8 @@ DataResult<void> validate_prediction_extras(const Options& options, const sgd::L
 
 /// Checks that --output suits what will be written: binary scores need a file or a pipe, and a file
 /// that is named like a table must get a valid table.
-DataResult<void> validate_prediction_output(const Options& options, const sgd::Predictor& predictor,
-                                            bool writes_table) {
+DataResult<void> validate_prediction_output(const PredictOptions& options,
+                                            const sgd::Predictor& predictor, bool writes_table) {
   const bool is_named_as_table = find_table_format(options.output).has_value();
   if (options.binary_scores && (is_named_as_table || is_terminal(options.output))) {
     return data_failure(kUsage,
@@ -341,7 +338,7 @@ int fail_prediction(const DataFailure& failure) {
 
 /// Writes the predictions for `located` to --output, and their metrics to `report` unless that is
 /// null. Returns the exit code. REQUIRES: `model` accepts the format of the input.
-int predict_and_report(const Options& options, const sgd::LinearModel& model,
+int predict_and_report(const PredictOptions& options, const sgd::LinearModel& model,
                        const sgd::SharedRecipe& recipe, const LocatedInput& located,
                        OutputFile* report) {
   const sgd::DataSource& source = located.source;
@@ -379,7 +376,7 @@ int predict_and_report(const Options& options, const sgd::LinearModel& model,
 
 }  // namespace
 
-int run_predict(const Options& options) {
+int run_predict(const PredictOptions& options) {
   const auto model = load_prediction_model(options);
   if (!model) return fail_prediction(model.error());
   const auto recipe = make_prediction_recipe(options, *model);

@@ -29,7 +29,7 @@ void print_report(const NodeReport& report, const std::filesystem::path& directo
 }
 
 /// Uploads the files of a finished run, and adds the links to its reports. Returns the exit code.
-int upload_saved_run(const Options& options, NodeReport& report) {
+int upload_saved_run(const ReportOptions& options, NodeReport& report) {
   const auto outcome = upload_results(options, report, [&](UploadPlan& plan) {
     // The upload is all that this command does, so it waits longer than a run.
     plan.destination.unreachable_timeout = std::chrono::seconds(10);
@@ -62,7 +62,7 @@ std::filesystem::path find_report_directory(const std::filesystem::path& out) {
 
 }  // namespace
 
-int run_report(Options options) {
+int run_report(ReportOptions options) {
   options.out = find_report_directory(options.out);
   const std::string file = options.out / "report.json";
   const auto text = read_file(file);

@@ -16,14 +16,13 @@
 
 namespace hogwild::daemon {
 
-int run_serve(const Options& options) {
+int run_serve(const ServeOptions& options) {
   // SIGHUP would end the process until the server has installed its handler.
   set_sighup_blocked(true);
   const auto log = Logging::open(options.log);
   if (!log) return report_error("serve", log.error(), kUsage);
 
-  auto model =
-      read_with_retries([&] { return load_served_model(options.model, options.learn.job); });
+  auto model = read_with_retries([&] { return load_served_model(options); });
   if (!model) return report_error("serve", model.error().message(), to_exit_code(model.error()));
 
   warn_if_not_private(options.http_key, **log);

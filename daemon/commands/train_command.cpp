@@ -112,7 +112,7 @@ class Interruption {
 enum class ProgressFormat : std::uint8_t { kNone, kText, kJson };
 
 /// Returns the value of --log-format, or kNone if an output file is standard output.
-ProgressFormat select_progress_format(const Options& options) {
+ProgressFormat select_progress_format(const TrainOptions& options) {
   if (options.model == "-" || options.weights == "-" || options.report == "-") {
     return ProgressFormat::kNone;
   }
@@ -121,14 +121,14 @@ ProgressFormat select_progress_format(const Options& options) {
 
 /// The inputs of `hogwild train`: its options and data, set up before training.
 struct TrainJob {
-  explicit TrainJob(const Options& given) : options(given) {}
+  explicit TrainJob(const TrainOptions& given) : options(given) {}
 
   /// Returns true if the job prints text for the log level `level`.
   [[nodiscard]] bool prints_text(int level) const {
     return progress_format == ProgressFormat::kText && options.log.level >= level;
   }
 
-  const Options& options;
+  const TrainOptions& options;
   ProgressFormat progress_format = select_progress_format(options);
   LearnOptions learn = options.learn;  ///< Adapted to the --init model and to the memory.
   std::optional<sgd::Fold> fold{};     ///< Set if the job is one part of --cv.
@@ -329,7 +329,7 @@ StageResult load_data(TrainJob& job) {
                    {.progress = job.display->progress(),
                     .fold = job.fold,
                     .needs_fingerprint = false,
-                    .files = job.options.optional_files()});
+                    .files = {.has_weights_csv = !job.options.weights.empty()}});
   auto spec = loader.open();
   if (!spec) return std::unexpected(spec.error());
 
@@ -509,7 +509,7 @@ NodeReport make_train_report(const TrainJob& job, const sgd::TrainedModel& train
 /// Uploads the saved files if --upload is given. As on a node, a failed upload does not fail the
 /// job. Returns false if the reports cannot be written again, with the links.
 bool upload_if_requested(const TrainJob& job, NodeReport& report) {
-  const Options& options = job.options;
+  const TrainOptions& options = job.options;
   if (options.upload.empty() || Interruption::is_requested()) return true;
   std::fflush(stdout);
   Interruption::remove_handlers();  // All files are saved, so a signal may now end the process.
@@ -611,7 +611,7 @@ int save(const TrainJob& job, const sgd::TrainedModel& trained, ResultWriter& wr
 
 }  // namespace
 
-int run_train(const Options& options) {
+int run_train(const TrainOptions& options) {
   // Never return freed memory to the system: faulting in new pages costs more than the work done on
   // them, and this process is short-lived.
   constexpr int kNever = std::numeric_limits<int>::max();
@@ -629,10 +629,10 @@ int run_train(const Options& options) {
   const auto lock =
       options.out.empty() ? std::nullopt : std::optional(DirectoryLock::acquire(options.out));
   if (lock && !*lock) return fail({kFailed, "--out " + lock->error().message});
-  if (const auto valid = validate_output_names(options); !valid) {
+  if (const auto valid = validate_output_names(options, options.learn, options.log); !valid) {
     return fail({kUsage, valid.error()});
   }
-  ResultWriter writer(options, wait_briefly_for_room(job));
+  ResultWriter writer(options, wait_briefly_for_room(job), options.learn.threads, "train");
   if (const auto opened = writer.open(); !opened) return fail({kFailed, opened.error()});
 
   if (!options.log.file.empty()) {

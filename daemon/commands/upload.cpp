@@ -14,7 +14,7 @@
 
 namespace hogwild::daemon {
 
-http::UploadOutcome upload_results(const NodeOptions& options, NodeReport& report,
+http::UploadOutcome upload_results(const ResultOptions& options, NodeReport& report,
                                    const std::function<void(UploadPlan&)>& on_start) {
   report.upload = {options.upload, {}};
   http::UploadOutcome outcome;
@@ -32,7 +32,7 @@ http::UploadOutcome upload_results(const NodeOptions& options, NodeReport& repor
   return outcome;
 }
 
-void print_upload_start(const NodeOptions& options, const UploadPlan& plan) {
+void print_upload_start(const ResultOptions& options, const UploadPlan& plan) {
   const auto& proxy = plan.destination.proxy;
   print_prose(
       stderr,
@@ -54,7 +54,7 @@ void print_upload_errors(std::string_view command, const http::UploadOutcome& ou
   }
 }
 
-int rewrite_reports(std::string_view command, NodeOptions options, const NodeReport& report) {
+int rewrite_reports(std::string_view command, ResultOptions options, const NodeReport& report) {
   std::error_code ignored;
   if (options.report == "-" || !is_regular_file(resolve_trusted_links(options.report), ignored)) {
     options.report.clear();

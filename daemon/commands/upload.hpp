@@ -12,11 +12,11 @@ namespace hogwild::daemon {
 
 /// Sends the files in --out to --upload, and records the links and errors in `report`. First calls
 /// `on_start`, which may change the plan, unless the URL or the proxy is invalid.
-[[nodiscard]] http::UploadOutcome upload_results(const NodeOptions& options, NodeReport& report,
+[[nodiscard]] http::UploadOutcome upload_results(const ResultOptions& options, NodeReport& report,
                                                  const std::function<void(UploadPlan&)>& on_start);
 
 /// Prints on standard error how much is sent to which server.
-void print_upload_start(const NodeOptions& options, const UploadPlan& plan);
+void print_upload_start(const ResultOptions& options, const UploadPlan& plan);
 
 /// Prints the name and the link of each stored file on standard output.
 void print_links(const http::UploadOutcome& outcome);
@@ -26,7 +26,7 @@ void print_upload_errors(std::string_view command, const http::UploadOutcome& ou
 
 /// Replaces the reports in --out by `report`, and also --report unless that is a stream. Returns
 /// kDone, or prints an error of `command` and returns kFailed.
-[[nodiscard]] int rewrite_reports(std::string_view command, NodeOptions options,
+[[nodiscard]] int rewrite_reports(std::string_view command, ResultOptions options,
                                   const NodeReport& report);
 
 }  // namespace hogwild::daemon

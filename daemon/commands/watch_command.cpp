@@ -110,8 +110,10 @@ void sleep_unless_stopped(std::chrono::milliseconds time, const std::stop_token&
 /// each event once, whichever node reports it.
 class RunWatcher {
  public:
-  RunWatcher(const Options& options, std::vector<HostPort> nodes, WatchControl control = {})
+  RunWatcher(const ClientOptions& options, std::vector<HostPort> nodes, WatchControl control = {},
+             OnFinish on_finish = OnFinish::kExit)
       : options_(options),
+        on_finish_(on_finish),
         nodes_(std::move(nodes)),
         control_(std::move(control)),
         history_(control_.history) {
@@ -309,7 +311,7 @@ class RunWatcher {
   int conclude(const HostPort& node) {
     if (find_live_terminal()) redraw_line(stdout);
     if (upload_error_) print_upload_failure();
-    if (options_.on_finish == OnFinish::kServe && passes_check(node, "/readyz")) {
+    if (on_finish_ == OnFinish::kServe && passes_check(node, "/readyz")) {
       print_to(stdout, "Serving the result; Ctrl-C ends it\n");
     }
     std::fflush(stdout);
@@ -528,7 +530,8 @@ class RunWatcher {
     is_stream_done_ = true;
   }
 
-  const Options& options_;
+  const ClientOptions& options_;
+  const OnFinish on_finish_;  ///< The --on-finish of the nodes, if this program has started them.
   const Clock::time_point started_ = Clock::now();
   std::vector<HostPort> nodes_;  ///< The endpoints to try, in order.
   WatchControl control_;
@@ -554,17 +557,21 @@ class RunWatcher {
 
 }  // namespace
 
-int run_watch(const Options& options) {
+int run_watch(const ClientOptions& options) {
   const auto code = RunWatcher(options, options.nodes).run();
   return code ? *code : report_error("watch", code.error(), kFailed);
 }
 
-std::future<WatchOutcome> watch_own_nodes(Options options, std::vector<HostPort> nodes,
+std::future<WatchOutcome> watch_own_nodes(const NodeOptions& options, std::vector<HostPort> nodes,
                                           WatchControl control) {
-  options.is_tls = !options.http_cert.empty();
-  options.ca_file = options.http_cert;
-  return std::async(std::launch::async, [=] {
-    RunWatcher watcher(options, nodes, control);
+  ClientOptions client;
+  client.command = options.command;
+  client.log = options.log;
+  client.is_tls = !options.http_cert.empty();
+  client.ca_file = options.http_cert;
+
+  return std::async(std::launch::async, [=, on_finish = options.on_finish] {
+    RunWatcher watcher(client, nodes, control, on_finish);
     const auto code = watcher.run();
     return WatchOutcome{.exit_code = code ? std::optional(*code) : std::nullopt,
                         .live_members = watcher.list_live_members(),

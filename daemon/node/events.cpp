@@ -70,7 +70,7 @@ class EventHandler {
 
   /// Reports the size of this node's side of a network partition to `hogwild local`.
   void report_reachability() const {
-    if (!context_.options.on_reachability) return;
+    if (!context_.hooks.on_reachability) return;
 
     unsigned reachable = 0;
     unsigned unreachable = 0;
@@ -83,7 +83,7 @@ class EventHandler {
         ++reachable;
       }
     }
-    context_.options.on_reachability(reachable, unreachable);
+    context_.hooks.on_reachability(reachable, unreachable);
   }
 
   /// Records a change of the membership, and ends this node if the change excludes it.
@@ -159,7 +159,7 @@ class EventHandler {
     has_announced_join_ = true;
     context_.log.event(LogLevel::kEvaluations, "cluster_joined",
                        {{"cluster", options.cluster}, {"nodes", node_count}});
-    if (options.on_join) options.on_join(options.cluster, node_count);
+    if (context_.hooks.on_join) context_.hooks.on_join(options.cluster, node_count);
   }
 
   /// Records that this node has taken the cluster name of its seed.

@@ -68,9 +68,9 @@ std::string_view name_exit_signal(int signal) {
 
 // ── Startup ──
 
-Node::Node(NodeOptions options, KeyRing keys, std::optional<sgd::Snapshot> checkpoint, Logging& log,
-           JobInputs inputs)
-    : context_(std::move(options), log,
+Node::Node(NodeOptions options, NodeHooks hooks, KeyRing keys,
+           std::optional<sgd::Snapshot> checkpoint, Logging& log, JobInputs inputs)
+    : context_(std::move(options), std::move(hooks), log,
                membership::NodeId::from_words(random_uint64(), random_uint64())),
       services_{.context = context_, .loader{context_, std::move(inputs)}},
       backend_(std::make_unique<NodeBackend>(services_)),
@@ -133,7 +133,7 @@ void Node::init_name_and_directories() {
   }
 
   // Try to open the output files now, so that a wrong path does not fail a finished run.
-  if (const auto valid = validate_output_names(options); !valid) {
+  if (const auto valid = validate_output_names(options, options.learn, options.log); !valid) {
     throw std::invalid_argument(valid.error());
   }
   if (const auto opened = ResultWriter(options).open(); !opened) {
@@ -205,10 +205,10 @@ int Node::run() {
 // Announces the node's addresses to `on_start` and in the log, with the notices from its startup.
 void Node::log_start() {
   const auto& self = context_.members().self().profile;
-  if (context_.options.on_start) {
+  if (context_.hooks.on_start) {
     NodeOptions started = context_.options;
     started.advertise = to_host_port(self.gossip);
-    context_.options.on_start(started, membership::to_string(context_.id));
+    context_.hooks.on_start(started, membership::to_string(context_.id));
   }
 
   context_.log.event(
@@ -245,10 +245,10 @@ void Node::log_start() {
 // queued messages and events, and schedules the next wake-up.
 void Node::run_turn() {
   if (context_.is_closed) return;
-  if (context_.options.on_turn) context_.options.on_turn(context_.has_joined_run());
+  if (context_.hooks.on_turn) context_.hooks.on_turn(context_.has_joined_run());
 
   // `hogwild local` stops all its nodes at the same moment, through should_leave().
-  if (!context_.is_leaving && context_.options.should_leave && context_.options.should_leave()) {
+  if (!context_.is_leaving && context_.hooks.should_leave && context_.hooks.should_leave()) {
     // Drop any queued heartbeat. It would tell a leaving peer that this node carries on the run,
     // and that peer would then not save the model.
     context_.core->outbox().datagrams.clear();
@@ -410,7 +410,7 @@ void Node::shut_down() {
   if (services_.results.writes_records()) {
     context_.log.warn_if_failed("log_files_unfinished", context_.log.finish_files());
   }
-  if (context_.options.on_end) context_.options.on_end(backend_->status());
+  if (context_.hooks.on_end) context_.hooks.on_end(backend_->status());
 
   signals_.cancel();
   services_.transport.close();

@@ -60,8 +60,8 @@ class Node {
   /// saved run found in --state, if any. `log` must outlive the node.
   /// Throws std::exception with a message for the user if the node cannot start; for a usage error,
   /// that is std::invalid_argument.
-  Node(NodeOptions options, KeyRing keys, std::optional<sgd::Snapshot> checkpoint, Logging& log,
-       JobInputs inputs);
+  Node(NodeOptions options, NodeHooks hooks, KeyRing keys, std::optional<sgd::Snapshot> checkpoint,
+       Logging& log, JobInputs inputs);
   ~Node();
   Node(const Node&) = delete;
   Node& operator=(const Node&) = delete;

@@ -25,32 +25,32 @@ constexpr OptionSpec positional(ValueSpec value, std::string_view help, OptionTa
 
 constexpr OptionSpec kDataArgument =
     positional(kDataValue, "A file, a directory or -. See --train for all sources.",
-               member_target<&Options::data>(), kData);
+               member_target<&InputOptions::data>(), kData);
 constexpr OptionSpec kInfoArguments[] = {kDataArgument};
 constexpr OptionSpec kConvertArguments[] = {
     positional({"IN", ValueKind::kData}, kDataArgument.help, kDataArgument.target, kData),
     positional(kOutValue, "Output file: .hwd (fastest to load), .svm or .svm.gz.",
-               member_target<&Options::output>(), kData)};
+               member_target<&DataOptions::output>(), kData)};
 constexpr OptionSpec kSynthArguments[] = {
     positional(kDataValue, "synth:rcv1[?n=ROWS&seed=S&part=train|test].",
-               parsed_target<parse_synthetic_source, &Options::data>(), kData),
-    positional(kOutValue, "Output file [standard output].", member_target<&Options::output>())};
+               parsed_target<parse_synthetic_source, &InputOptions::data>(), kData),
+    positional(kOutValue, "Output file [standard output].", member_target<&DataOptions::output>())};
 constexpr OptionSpec kExportArguments[] = {
     positional({"MODEL", ValueKind::kFile}, "Model file; may be compressed.",
-               member_target<&Options::model>(), kExportCommand),
+               member_target<&ModelOptions::model>(), kExportCommand),
     positional(kOutValue, "Output file: .liblinear, .csv (the weights) or .model.",
-               member_target<&Options::output>(), kExportCommand)};
+               member_target<&ExportOptions::output>(), kExportCommand)};
 constexpr OptionSpec kModelInfoArguments[] = {
     positional({"MODEL", ValueKind::kFile}, "Model file; may be compressed.",
-               member_target<&Options::model>(), kInfoCommand)};
+               member_target<&InfoOptions::model>(), kInfoCommand)};
 constexpr OptionSpec kServeArguments[] = {
     positional({"MODEL", ValueKind::kFile}, "Model file; may be compressed. SIGHUP reloads it.",
-               member_target<&Options::model>(), kServeCommand)};
+               member_target<&ModelOptions::model>(), kServeCommand)};
 constexpr OptionSpec kReportArguments[] = {
     positional("DIR",
                "The --out directory of a finished run. If it has a directory for each node, the "
                "newest report is used.",
-               member_target<&Options::out>(), kReportCommand)};
+               member_target<&ResultOptions::out>(), kReportCommand)};
 constexpr OptionSpec kClientArguments[] = {
     positional("HOST:PORT", "HTTP address or port of a node [one on this machine].", {add_node})};
 constexpr OptionSpec kLeaveArguments[] = {
@@ -65,12 +65,12 @@ constexpr OptionSpec kWatchArguments[] = {positional(
 constexpr std::string_view kTrainingModes[] = {"async", "sync"};
 constexpr OptionSpec kLocalArguments[] = {
     positional("MODE", "async, or sync to train in rounds [async].",
-               {set_option<parse_value<NodeMode>, &Options::mode>, kTrainingModes}),
-    positional("NODES", "Number of nodes, 1 to 1000 [4].", member_target<&Options::node_count>(),
+               {set_option<parse_value<NodeMode>, &NodeOptions::mode>, kTrainingModes}),
+    positional("NODES", "Number of nodes, 1 to 1000 [4].",
+               member_target<&LocalOptions::node_count>(),
                /*required_by=*/0, ValueRange{1, 1000}),
     positional("LEVEL", "Verbosity, from 0 to 3 [1]. See --log-level.",
-               member_target<&Options::log, &LogOptions::level>(), /*required_by=*/0,
-               ValueRange{0, 3})};
+               member_target<&LogOptions::level>(), /*required_by=*/0, ValueRange{0, 3})};
 
 constexpr Shorthand kTrainShorthands[] = {
     {"train", "DATA", "A CSV, Parquet or svmlight file or directory"}};
@@ -81,10 +81,16 @@ constexpr Shorthand kLocalShorthands[] = {
 constexpr Shorthand kPredictShorthands[] = {{"model", "MODEL", "The model file"},
                                             {"data", "DATA", "The rows to predict: a file, or -"}};
 
-/// Columns: command, name, summary, positional arguments, examples, shorthands, and the options
-/// that `-h` shows.
+template <typename Struct>
+Options make_options() {
+  return Struct();
+}
+
+/// Columns: command, its struct, name, summary, positional arguments, examples, shorthands, and the
+/// options that `-h` shows.
 constexpr CommandSpec kCommands[] = {
     {kTrainCommand,
+     make_options<TrainOptions>,
      "train",
      "Train a model on this machine, without a network",
      {},
@@ -94,6 +100,7 @@ constexpr CommandSpec kCommands[] = {
      kTrainShorthands,
      "label test model report out from columns auto-features loss lambda cv solver epochs"},
     {kPredictCommand,
+     make_options<PredictOptions>,
      "predict",
      "Predict labels, scores or probabilities with a model",
      {},
@@ -102,11 +109,13 @@ constexpr CommandSpec kCommands[] = {
      "hogwild predict my.model test.csv --report metrics.json\n",
      kPredictShorthands,
      "output keep top probabilities scores contributions threshold from label report"},
-    {kServeCommand, "serve", "Answer HTTP requests for predictions with a model", kServeArguments,
+    {kServeCommand, make_options<ServeOptions>, "serve",
+     "Answer HTTP requests for predictions with a model", kServeArguments,
      "hogwild serve my.model                      # at http://127.0.0.1:8080\n"
      "hogwild serve my.model --http 0.0.0.0:8080  # for other machines too\n"
      "hogwild serve my.model --http-cert cert.pem --http-key key.pem\n"},
     {kNodeCommand,
+     make_options<NodeOptions>,
      "node",
      "Run one node of a cluster",
      {},
@@ -115,21 +124,23 @@ constexpr CommandSpec kCommands[] = {
      "hogwild node --join localhost                     # on the same machine\n",
      kNodeShorthands,
      "label test model report out epochs max-time join key-file expect mode http"},
-    {kLocalCommand, "local", "Run a cluster on this machine and print the result", kLocalArguments,
+    {kLocalCommand, make_options<LocalOptions>, "local",
+     "Run a cluster on this machine and print the result", kLocalArguments,
      "hogwild local 4                                # generated data\n"
      "hogwild local sync 8 train.svm --test test.svm\n"
      "hogwild local 4 2 --epochs 20 --rate 20000  # slow, with more logs\n",
      kLocalShorthands, "label test model report out loss solver epochs max-time rate"},
-    {kInfoCommand, "info", "Describe a model", kModelInfoArguments,
+    {kInfoCommand, make_options<InfoOptions>, "info", "Describe a model", kModelInfoArguments,
      "hogwild info my.model\n"
      "hogwild info my.model --json\n"},
-    {kExportCommand, "export", "Write a model to hand out, or its table of weights",
-     kExportArguments,
+    {kExportCommand, make_options<ExportOptions>, "export",
+     "Write a model to hand out, or its table of weights", kExportArguments,
      "hogwild export my.model public.model  # without its training state\n"
      "hogwild export my.model my.liblinear\n"
      "hogwild export my.model weights.csv\n"
      "hogwild export my.model strict.model --positive spam --threshold 0.9\n"},
     {kDataInfoCommand,
+     make_options<DataOptions>,
      "data info",
      "Describe a data set",
      kInfoArguments,
@@ -138,6 +149,7 @@ constexpr CommandSpec kCommands[] = {
      {},
      "label from columns json"},
     {kDataConvertCommand,
+     make_options<DataOptions>,
      "data convert",
      "Convert a data set to another format",
      kConvertArguments,
@@ -146,30 +158,37 @@ constexpr CommandSpec kCommands[] = {
      "hogwild data convert test.csv test.svm --recipe fit.model\n",
      {},
      "label from columns model recipe"},
-    {kDataSynthCommand, "data synth", "Generate a synthetic data set in svmlight format",
-     kSynthArguments,
+    {kDataSynthCommand, make_options<DataOptions>, "data synth",
+     "Generate a synthetic data set in svmlight format", kSynthArguments,
      "hogwild data synth 'synth:rcv1?n=100000' train.svm\n"
      "hogwild data synth 'synth:rcv1?n=10000&part=test' test.svm\n"},
-    {kStatusCommand, "status", "Show the status of a node", kClientArguments,
+    {kStatusCommand, make_options<ClientOptions>, "status", "Show the status of a node",
+     kClientArguments,
      "hogwild status\n"
      "hogwild status 10.0.0.1:7421 --json\n"},
-    {kMembersCommand, "members", "List the cluster members known to a node", kClientArguments,
+    {kMembersCommand, make_options<ClientOptions>, "members",
+     "List the cluster members known to a node", kClientArguments,
      "hogwild members\n"
      "hogwild members 10.0.0.1:7421 --json\n"},
-    {kWatchCommand, "watch", "Follow a run's progress until it ends", kWatchArguments,
+    {kWatchCommand, make_options<ClientOptions>, "watch", "Follow a run's progress until it ends",
+     kWatchArguments,
      "hogwild watch                              # a run on this machine\n"
      "hogwild watch 10.0.0.1:7421 10.0.0.2:7421  # the first node that responds\n"
      "hogwild watch https://node-1:7421 --ca-file ca.pem\n"},
-    {kStopCommand, "stop", "Stop the cluster's run and save its result", kClientArguments,
+    {kStopCommand, make_options<ClientOptions>, "stop",
+     "Stop the cluster's run and save its result", kClientArguments,
      "hogwild stop\n"
      "hogwild stop 10.0.0.1:7421 --http-token-file token --reason 'good enough'\n"},
-    {kLeaveCommand, "leave", "Make a node leave its cluster", kLeaveArguments,
+    {kLeaveCommand, make_options<ClientOptions>, "leave", "Make a node leave its cluster",
+     kLeaveArguments,
      "hogwild leave 127.0.0.1:7423\n"
      "hogwild leave 10.0.0.2:7421 --http-token-file token\n"},
-    {kReportCommand, "report", "Show the result of a finished run, or upload it", kReportArguments,
+    {kReportCommand, make_options<ReportOptions>, "report",
+     "Show the result of a finished run, or upload it", kReportArguments,
      "hogwild report hogwild-out/node-1\n"
      "hogwild report hogwild-out/node-1 --upload https://files.example.org\n"},
     {kKeygenCommand,
+     make_options<KeygenOptions>,
      "keygen",
      "Generate a cluster key, or rotate the keys in a file",
      {},

@@ -15,6 +15,7 @@
 #include <utility>
 #include <vector>
 
+#include "daemon/options/option_lookup.hpp"
 #include "daemon/options/option_table.hpp"
 #include "http/api/types.hpp"
 #include "http/url.hpp"
@@ -23,7 +24,10 @@
 #include "sgd/base/text_buffer.hpp"
 
 // Parsers that convert the text of an option to a value, and helpers that bind a parser to a
-// member of Options. The member's type selects the parser, unless the option table names one.
+// struct member. The member's type selects the parser, unless the option table names one.
+//
+// kMembers is usually one member pointer, such as &NodeOptions::rate. If commands keep an option in
+// different structs, it lists the member of each struct.
 namespace hogwild::daemon {
 
 /// The commands that begin with `data`.
@@ -188,15 +192,14 @@ concept ListOf = requires(List list, Value value) {
   list.push_back(value);
 };
 
-/// Parses `text` with kParse and stores the result in the member of `values` that the chain of
-/// member pointers kPath selects. Appends the result if that member is a list.
-template <auto kParse, auto... kPath>
+/// Parses `text` with kParse and stores the result in the one of kMembers that the command has.
+/// Appends the result if that member is a list. REQUIRES: the command has one of kMembers.
+template <auto kParse, auto... kMembers>
 ParseResult<void> set_option(const OptionSpec& option, std::string_view text, Options& values) {
   auto value = kParse(option, text);
   if (!value) return std::unexpected(std::move(value.error()));
 
-  // The fold expands to values.*path1.*path2 and so on.
-  auto& member = (values.*....*kPath);
+  auto& member = *find_member(values, kMembers...);
   if constexpr (ListOf<decltype(member), decltype(*value)>) {
     member.push_back(std::move(*value));
   } else {
@@ -232,9 +235,10 @@ boost::json::value option_to_json(const OptionSpec& option, const T& value) {
   }
 }
 
-/// The type of the member of Options that the chain of member pointers kPath selects.
-template <auto... kPath>
-using MemberAt = std::remove_cvref_t<decltype((std::declval<Options&>().*....*kPath))>;
+/// The type that all kMembers have.
+template <auto... kMembers>
+using MemberType =
+    std::remove_pointer_t<decltype(find_member(std::declval<Options&>(), kMembers...))>;
 
 /// Yields T for both T and std::optional<T>. Only for use in decltype.
 template <typename T>
@@ -242,54 +246,58 @@ T unwrap_optional(T);
 template <typename T>
 T unwrap_optional(std::optional<T>);
 
-/// Returns the binding for an option that /v1/config omits. It parses the text with the function
-/// kParse, and stores the value in the member of Options that the chain of member
-/// pointers kPath selects.
-template <auto kParse, auto... kPath>
+/// Returns the binding for an option that /v1/config omits, with the parser kParse.
+template <auto kParse, auto... kMembers>
 constexpr OptionTarget hidden_target() {
   using Value = std::remove_cvref_t<decltype(*kParse({}, {}))>;
-  return {.set = set_option<kParse, kPath...>, .repeatable = ListOf<MemberAt<kPath...>, Value>};
+  return {
+      .set = set_option<kParse, kMembers...>,
+      .repeatable = ListOf<MemberType<kMembers...>, Value>,
+      .has_member = [](Options& values) { return find_member(values, kMembers...) != nullptr; }};
 }
 
-/// Returns the binding for an option with its own parser, the function kParse. It stores the value
-/// in the member of Options that the chain of member pointers kPath selects. /v1/config reports the
-/// option if that member belongs to NodeOptions.
-template <auto kParse, auto... kPath>
-constexpr OptionTarget parsed_target() {
-  OptionTarget target = hidden_target<kParse, kPath...>();
-  if constexpr (requires(const NodeOptions& node) { (node.*....*kPath); }) {
+/// Makes /v1/config report kMember, if a node has that member. The last argument deduces its Group.
+template <auto kMember, typename Value, typename Group>
+constexpr void report_in_config(OptionTarget& target, Value Group::*) {
+  if constexpr (requires(const NodeOptions& node) { *find_nested_group<const Group>(node); }) {
     target.to_json = [](const OptionSpec& option, const NodeOptions& node) {
-      return option_to_json(option, (node.*....*kPath));
+      return option_to_json(option, find_nested_group<const Group>(node)->*kMember);
     };
   }
+}
+
+/// Returns the binding for an option with its own parser, the function kParse.
+template <auto kParse, auto... kMembers>
+constexpr OptionTarget parsed_target() {
+  OptionTarget target = hidden_target<kParse, kMembers...>();
+  (report_in_config<kMembers>(target, kMembers), ...);
   return target;
 }
 
-/// Returns the binding for an option that is stored in the member of Options that the chain of
-/// member pointers kPath selects. The member's type determines the parser.
-template <auto... kPath>
+/// Returns the binding for an option whose parser follows from the type of kMembers.
+template <auto... kMembers>
 constexpr OptionTarget member_target() {
-  using Value = decltype(unwrap_optional(std::declval<MemberAt<kPath...>>()));
-  OptionTarget target = parsed_target<parse_value<Value>, kPath...>();
+  using Value = decltype(unwrap_optional(std::declval<MemberType<kMembers...>>()));
+  OptionTarget target = parsed_target<parse_value<Value>, kMembers...>();
   target.choices = kEnumNames<Value>;
   return target;
 }
 
-/// Returns the binding for the member of sgd::JobOptions that kPath selects, with the parser
+/// Returns the binding for a member of sgd::JobOptions or sgd::TableOptions, with the parser
 /// kParse. /v1/config omits it: it has the resolved settings, and must not name the user's columns.
-template <auto kParse, auto... kPath>
+template <auto kParse, auto... kMembers>
 constexpr OptionTarget parsed_job_target() {
-  OptionTarget target = hidden_target<kParse, &Options::learn, &LearnOptions::job, kPath...>();
+  OptionTarget target = hidden_target<kParse, kMembers...>();
   target.choices = kEnumNames<std::remove_cvref_t<decltype(*kParse({}, {}))>>;
   target.is_of_job = true;
   return target;
 }
 
 /// Returns parsed_job_target() with the parser of the member's type.
-template <auto... kPath>
+template <auto... kMembers>
 constexpr OptionTarget job_target() {
-  using Member = MemberAt<&Options::learn, &LearnOptions::job, kPath...>;
-  return parsed_job_target<parse_value<typename Member::value_type>, kPath...>();
+  using Member = MemberType<kMembers...>;
+  return parsed_job_target<parse_value<typename Member::value_type>, kMembers...>();
 }
 
 // Parsers for options that need more than the default parser of their type.
@@ -308,23 +316,23 @@ inline ParseResult<void> set_test_data(const OptionSpec& option, std::string_vie
   if (percent && (percent_to_share(*percent) <= 0 || *percent >= 100)) {
     return std::unexpected("expected a percentage above 0% and below 100%");
   }
-  values.learn.job.holdout = percent.transform(percent_to_share);
+  sgd::JobOptions& job = *find_group<sgd::JobOptions>(values);
+  job.holdout = percent.transform(percent_to_share);
 
   // A plain number is a share too, unless a file has that name.
   if (const auto share = parse_finite_double(text); share && !std::filesystem::exists(text)) {
     if (*share <= 0 || *share >= 1) {
       return std::unexpected("expected DATA, or a share of the training rows such as 10% or 0.1");
     }
-    values.learn.job.holdout = share;
+    job.holdout = share;
   }
 
-  return set_option<parse_value<std::string>, &Options::learn, &LearnOptions::test>(option, text,
-                                                                                    values);
+  return set_option<parse_value<std::string>, &LearnOptions::test>(option, text, values);
 }
 
 /// Returns the target of --test.
 constexpr OptionTarget test_target() {
-  OptionTarget target = member_target<&Options::learn, &LearnOptions::test>();
+  OptionTarget target = member_target<&LearnOptions::test>();
   target.set = set_test_data;
   return target;
 }
@@ -348,18 +356,19 @@ inline ParseResult<double> parse_seconds(const OptionSpec& option, std::string_v
 /// Parses one value of --class-weight and adds it to `values`.
 inline ParseResult<void> add_class_weight(const OptionSpec&, std::string_view text,
                                           Options& values) {
-  auto class_weights = values.learn.job.class_weight.value_or(sgd::ClassWeightSetting());
+  sgd::JobOptions& job = *find_group<sgd::JobOptions>(values);
+  auto class_weights = job.class_weight.value_or(sgd::ClassWeightSetting());
   const auto added = class_weights.add(text);
-  if (added) values.learn.job.class_weight = std::move(class_weights);
+  if (added) job.class_weight = std::move(class_weights);
   return added;
 }
 
 /// Parses --labels, a list of numbers or class names, into `values`. Names are sorted and numbered
 /// from 1, as the CSV and text readers do.
 inline ParseResult<void> set_labels(const OptionSpec&, std::string_view text, Options& values) {
-  auto& labels = values.learn.job.labels;
+  auto* const job = find_group<sgd::JobOptions>(values);  // Null for `data convert`.
   if (auto numbers = sgd::parse_label_list(text); numbers && !numbers->empty()) {
-    labels = std::move(*numbers);
+    if (job != nullptr) job->labels = std::move(*numbers);
     return {};
   }
 
@@ -379,9 +388,11 @@ inline ParseResult<void> set_labels(const OptionSpec&, std::string_view text, Op
     return std::unexpected("expected two or more different classes such as -1,1 or no,yes");
   }
 
-  labels = std::vector<float>(names.size());
-  std::iota(labels->begin(), labels->end(), 1.0F);
-  values.learn.job.table.classes = std::move(names);
+  if (job != nullptr) {
+    job->labels = std::vector<float>(names.size());
+    std::iota(job->labels->begin(), job->labels->end(), 1.0F);
+  }
+  find_group<sgd::TableOptions>(values)->classes = std::move(names);
   return {};
 }
 
@@ -494,8 +505,7 @@ inline ParseResult<sgd::DeclaredColumn> parse_column_kind(const OptionSpec& opti
 /// Returns the target of --columns. A name may contain commas: only a comma after `=KIND`
 /// ends a value.
 constexpr OptionTarget columns_target() {
-  OptionTarget target =
-      parsed_job_target<parse_column_kind, &sgd::JobOptions::table, &sgd::TableOptions::columns>();
+  OptionTarget target = parsed_job_target<parse_column_kind, &sgd::TableOptions::columns>();
   target.is_whole_value = [](std::string_view text) {
     const std::string_view kind = text.substr(text.rfind('=') + 1);
     return text.contains('=') &&
@@ -536,9 +546,10 @@ inline ParseResult<OutputFormat> parse_json_switch(const OptionSpec& option,
   return *is_json ? OutputFormat::kJson : OutputFormat::kText;
 }
 
-/// Parses a node's HTTP endpoint, `[http[s]://]HOST[:PORT]`, and appends it to `values.nodes`.
-/// A scheme sets `values.is_tls` for all endpoints, so two endpoints must not name different ones.
+/// Parses a node's HTTP endpoint, `[http[s]://]HOST[:PORT]`, and appends it to `nodes`.
+/// A scheme sets `is_tls` for all endpoints, so two endpoints must not name different ones.
 inline ParseResult<void> add_node(const OptionSpec&, std::string_view text, Options& values) {
+  auto& client = std::get<ClientOptions>(values);
   const http::UrlParts url(text);
 
   // A URL with another scheme or with a path is passed on whole, so that it fails to parse.
@@ -548,14 +559,14 @@ inline ParseResult<void> add_node(const OptionSpec&, std::string_view text, Opti
   if (!node) return std::unexpected(node.error());
 
   if (!url.scheme.empty()) {
-    if (values.has_scheme && values.is_tls != url.is_tls()) {
+    if (client.has_scheme && client.is_tls != url.is_tls()) {
       return std::unexpected("expected either http:// or https:// for all nodes");
     }
-    values.has_scheme = true;
-    values.is_tls = url.is_tls();
+    client.has_scheme = true;
+    client.is_tls = url.is_tls();
   }
 
-  values.nodes.push_back(*node);
+  client.nodes.push_back(*node);
   return {};
 }
 

@@ -55,7 +55,7 @@ constexpr OptionSpec kOptions[] = {
      "compressed), Parquet at `s3://BUCKET/PATH`, several files (`'part-*.gz'` or a directory), `-` "
      "for standard input, NumPy arrays (`X.npy,y.npy[,weights.npy]`), "
      "`synth:rcv1[?n=ROWS&seed=S&part=P]` or `lyrl2004:DIR[?topic=T&part=P]` (RCV1-v2).",
-     member_target<&Options::learn, &LearnOptions::train>(), {}, kTrainCommand},
+     member_target<&LearnOptions::train>(), {}, kTrainCommand},
     {"test", kDataValue, kLearning, {}, "none",
      "Test data, or a share of the rows, such as 10%. These rows measure loss and accuracy, and are "
      "never trained on. Every node holds out the same rows. 0.1 means 10%, unless a file has that name.",
@@ -63,11 +63,11 @@ constexpr OptionSpec kOptions[] = {
     {"from", "FORMAT", kRecipeFitting | kPredictCommand,
      {}, "csv for .csv and .tsv, jsonl for .jsonl, .ndjson and .json, otherwise svmlight",
      "Read csv, jsonl or text, whatever the file's name. Text has `LABEL<TAB>TEXT` or `TEXT` on each line.",
-     member_target<&Options::learn, &LearnOptions::job, &JobOptions::table, &TableOptions::format>()},
+     member_target<&TableOptions::format>()},
     {"label", "COLUMN", kRecipeFitting | kPredictCommand,
      {}, "from the model or recipe, otherwise label",
      "Column to predict: its name, or last. A nested field has a name such as meta.topic. It may contain numbers or class names.",
-     job_target<&JobOptions::table, &TableOptions::label>()},
+     job_target<&TableOptions::label>()},
     {"columns", "NAME=KIND", kRecipeFitting, {}, "inferred from the values",
      "Set the type of columns, as in id=ignored,a=text. KIND is numeric, date, categorical, text, "
      "embedding (lists of numbers), ignored, "
@@ -81,44 +81,44 @@ constexpr OptionSpec kOptions[] = {
      "Find curves, pairs of columns and pieces of words. It turns on --splines, --char-ngrams and "
      "--ngrams 2, and chooses values for --cross on a sample of the training rows. The model is usually more "
      "accurate, but takes longer, and can be worse on rows from a later time.",
-     member_target<&Options::learn, &LearnOptions::job, &JobOptions::table, &TableOptions::has_auto_features>()},
+     member_target<&TableOptions::has_auto_features>()},
     {"cross", "A:B", kRecipeFitting, {}, "none",
      "Add the product of two columns as features. Each may hold numbers, dates or categories. "
      "A@8 cuts a number or a date into 8 bins, and A@values gives each number a weight of its own; "
      "both also work without B. A@hour, A@weekday and A@month are parts of a date.",
-     parsed_job_target<parse_cross, &JobOptions::table, &TableOptions::crosses>()},
+     parsed_job_target<parse_cross, &TableOptions::crosses>()},
     {"splines", {}, kRecipeFitting, {}, "off",
      "Learn a curve for each numeric column. It is piecewise linear, instead of a straight line.",
-     member_target<&Options::learn, &LearnOptions::job, &JobOptions::table, &TableOptions::has_splines>()},
+     member_target<&TableOptions::has_splines>()},
     {"recipe", {"MODEL", ValueKind::kFile}, kRecipeFitting | kPredictCommand, {}, "none",
      "Turn CSV or text into features as this model does. If the training data is already converted, "
      "the new model stores this recipe, and can then predict from CSV or text. Such a model reads "
      "converted data only with this option.",
-     member_target<&Options::learn, &LearnOptions::recipe>()},
+     member_target<&LearnOptions::recipe, &InputOptions::recipe>()},
     {"hash", "BITS", kRecipeFitting, "18", {},
      "Hash words into 2^BITS features. Unlisted categories and very large crosses share them. "
      "More bits mean fewer collisions, but larger models.",
-     job_target<&JobOptions::table, &TableOptions::hash_bits>(), ValueRange{1, 24}},
+     job_target<&TableOptions::hash_bits>(), ValueRange{1, 24}},
     {"ngrams", "N", kRecipeFitting, "1", {},
      "Use word n-grams of up to N words as features.",
-     job_target<&JobOptions::table, &TableOptions::ngrams>(), ValueRange{1, 5}},
+     job_target<&TableOptions::ngrams>(), ValueRange{1, 5}},
     {"char-ngrams", {}, kRecipeFitting, {}, "off",
      "Use pieces of 3 and 4 characters as features too. They relate words with a common stem or a "
      "typo, and include punctuation.",
-     member_target<&Options::learn, &LearnOptions::job, &JobOptions::table, &TableOptions::has_char_ngrams>()},
+     member_target<&TableOptions::has_char_ngrams>()},
     {"delimiter", "C", kRecipeFitting | kPredictCommand, {}, "detected per file: , or ; or | or tab",
      "CSV field delimiter: a single character, or tab.",
-     parsed_job_target<parse_delimiter, &JobOptions::table, &TableOptions::delimiter>()},
+     parsed_job_target<parse_delimiter, &TableOptions::delimiter>()},
     {"decimal", "C", kRecipeFitting | kPredictCommand, {}, "detected per file",
      "Decimal separator in CSV: a point or a comma.",
-     parsed_job_target<parse_decimal_separator, &JobOptions::table, &TableOptions::decimal_separator>()},
+     parsed_job_target<parse_decimal_separator, &TableOptions::decimal_separator>()},
     {"quoting", "STYLE", kRecipeFitting | kPredictCommand, {}, "detected per file",
      "Quotes in CSV: standard, backslash or none. standard: they enclose fields, and `\"\"` is a "
      "quote. backslash: `\\\"` is a quote too. none: they are text.",
-     job_target<&JobOptions::table, &TableOptions::quoting>()},
+     job_target<&TableOptions::quoting>()},
     {"header", {}, kRecipeFitting | kPredictCommand, {}, "as in the training data, otherwise on",
      "With =false, a CSV file has no line of names. Its columns are then named 1, 2, and so on.",
-     job_target<&JobOptions::table, &TableOptions::has_header>()},
+     job_target<&TableOptions::has_header>()},
     // Learning.
     {"loss", "LOSS", kLearning, {},
      "squared if the labels are many different numbers, else logistic",
@@ -154,11 +154,11 @@ constexpr OptionSpec kOptions[] = {
      "Continue training this model on new rows. The result is about as if its earlier rows were there "
      "too. The model is first tested on the new rows. Only exact passes run, so --epochs has no effect. The model keeps its loss, "
      "regularization, class weights, positive class and threshold unless they are given. Joiners need no --init.",
-     member_target<&Options::learn, &LearnOptions::init>()},
+     member_target<&LearnOptions::init>()},
     {"forget", "ROWS", kLearning, {}, "all rows it was trained on",
      "Weight the --init model as at most this many rows. Use it if the data drifts over time: "
      "smaller values forget old rows faster.",
-     member_target<&Options::learn, &LearnOptions::job, &JobOptions::forget>()},
+     member_target<&JobOptions::forget>()},
     {"force", {}, kLearning, {}, "off",
      "Update the --init model even if the rows contradict it. Without this option, an update is "
      "refused if the model is far worse on the new rows than no model, or if they multiply the "
@@ -173,24 +173,25 @@ constexpr OptionSpec kOptions[] = {
      "The positive one of two classes. Scores, --threshold, precision and recall refer to it. The "
      "model stores it. --threshold needs this option if the class would otherwise be a guess. You "
      "can name either class after training, too.",
-     job_target<&JobOptions::positive>()},
+     job_target<&JobOptions::positive, &ModelOptions::positive>()},
     {"cv", "K", kTrainCommand, {}, "off",
      "Estimate the quality by K-fold cross-validation. This repeats the whole job K times before it "
      "trains on all rows, so it suits data that are too small for --test.",
-     member_target<&Options::folds>(), ValueRange{2, 1000}},
+     member_target<&TrainOptions::folds>(), ValueRange{2, 1000}},
     {"threads", "T", kThreaded, {}, "the available CPUs (affinity mask, cgroup quota)",
      "Maximum number of worker threads. Small data sets and small requests use one, and SGD uses "
      "fewer if more would make the model worse. Fewer are also used if memory is short, or if the "
      "system limits threads. Using more threads than CPUs is slower.",
-     member_target<&Options::learn, &LearnOptions::threads>(), ValueRange{1, 1024}},
+     member_target<&LearnOptions::threads, &ModelOptions::threads, &DataOptions::threads>(),
+     ValueRange{1, 1024}},
     {"instructions", "SET", kLearning, "auto", {},
      "Instruction set: auto, portable or avx2. auto uses the fastest set that the CPU supports. Runs "
      "are reproducible only with the same set.",
-     parsed_target<parse_instructions, &Options::learn, &LearnOptions::instructions>()},
+     parsed_target<parse_instructions, &LearnOptions::instructions>()},
     {"pin", "WHEN", kLearning, "auto", {},
      "Pin each worker to a CPU: auto, on or off. auto pins if --threads is above 1 and equals the "
      "number of available CPUs. on is slower if other processes use the same CPUs.",
-     member_target<&Options::learn, &LearnOptions::pin>()},
+     member_target<&LearnOptions::pin>()},
     {"seed", "S", kLearning, {}, "1, or the seed of the run that a node joins",
      "Random seed for the row order. The same seed gives a bit-identical model with one thread in "
      "`train`, and in sync mode with a --broadcast-interval in updates. Time-based options such as "
@@ -215,46 +216,46 @@ constexpr OptionSpec kOptions[] = {
     // Cluster.
     {"name", "NAME", kNodeCommand, {}, "the host name, plus -PORT unless the port is 7420",
      "Name of this node. It must be unique in the cluster.",
-     parsed_target<parse_name, &Options::name>()},
+     parsed_target<parse_name, &NodeOptions::name>()},
     {"gossip", "[HOST:]PORT", kNodeCommand, "7420", {},
      "Address for other nodes, TCP and UDP. Port 0 picks a free port. The default host is 0.0.0.0 "
      "with --key-file or --insecure, or [::] on a machine without IPv4. Otherwise it is 127.0.0.1, which only "
      "this machine can reach.",
-     member_target<&Options::gossip>()},
+     member_target<&NodeOptions::gossip>()},
     {"advertise", "HOST[:PORT]", kNodeCommand, {}, "the address on the route to the other nodes",
      "Address at which other nodes reach this one. Set it if it differs from --gossip, as behind NAT.",
-     parsed_target<parse_advertised_address, &Options::advertise>()},
+     parsed_target<parse_advertised_address, &NodeOptions::advertise>()},
     {"http", "[HOST:]PORT", kNodeCommand | kServeCommand, {}, "7421 for node, 8080 for serve",
      "Address of the web page and API [7421; serve: 8080]. Port 0 picks a free port. The default host "
      "is 127.0.0.1, which only this machine can reach.",
-     member_target<&Options::http>()},
+     member_target<&HttpServerOptions::http>()},
     {"first-port", "PORT", kLocalCommand, "7420", {},
      "Gossip port of the first node. Its HTTP port and the ports of the other nodes follow. "
      "Port 0 picks free ports.",
-     member_target<&Options::first_port>(), ValueRange{0, 60000}},
+     member_target<&LocalOptions::first_port>(), ValueRange{0, 60000}},
     {"join", "HOST[:PORT]", kNodeCommand, {}, "none",
      "Join the cluster of this node. Any live member works, by its gossip address or its http:// "
      "address. A port alone means this machine. Each retry resolves the name again.",
-     parsed_target<parse_peer_address, &Options::join>()},
+     parsed_target<parse_peer_address, &NodeOptions::join>()},
     {"join-timeout", kTimeValue, kNodeCommand, {}, "10m, but a spare node waits for a job for ever",
      "Give up waiting for other nodes after this time. Any progress restarts the clock. The exit code "
      "is 4 before the node is in a run, and 5 afterwards.",
-     member_target<&Options::join_timeout>(), ValueRange{0.1, kSecondsPerYear}},
+     member_target<&NodeOptions::join_timeout>(), ValueRange{0.1, kSecondsPerYear}},
     {"cluster", "NAME", kNodes, "hogwild", {},
      "Cluster name. A node only joins nodes with the same name. Without this option, a node with "
      "--join adopts the name of the node that it joins.",
-     parsed_target<parse_name, &Options::cluster>()},
+     parsed_target<parse_name, &NodeOptions::cluster>()},
     {"key-file", kFileValue, kNodes, {}, "a private key that admits only your nodes on this machine",
      "Key from `hogwild keygen`; needed between machines. The first key encrypts the traffic, and any "
      "key can decrypt. The file must not be readable by other users.",
-     member_target<&Options::key_file>()},
+     member_target<&NodeOptions::key_file>()},
     {"insecure", {}, kNodeCommand, {}, "off",
      "Let other users and machines join without a key. Give it to all nodes, and only on a trusted network.",
-     member_target<&Options::insecure>()},
+     member_target<&NodeOptions::insecure>()},
     {"mode", "MODE", kNodes, "async", {},
      "Mode: async, sync or idle. async: nodes train without waiting for each other. sync: nodes train "
      "in rounds, starting from the same state. idle: join the cluster, but do not train.",
-     member_target<&Options::mode>()},
+     member_target<&NodeOptions::mode>()},
     {"shard", {}, kNodeCommand, {}, "the same data on all nodes",
      "Treat --train as this node's private shard. Its rows never leave the node, and no other node "
      "trains on them. Set --expect to the number of shards. A shard may be empty. With --test "
@@ -264,7 +265,7 @@ constexpr OptionSpec kOptions[] = {
     {"shard-id", "N", kNodeCommand, {}, "a shard is identified by its rows alone",
      "Number that tells shards with equal rows apart. Shards with different numbers may have the same "
      "rows, which then count once for each shard.",
-     member_target<&Options::learn, &LearnOptions::shard_id>()},
+     member_target<&LearnOptions::shard_id>()},
     {"split", {}, kNodes, {}, "every node holds all rows",
      "Let each node load only its share of the data. All nodes name the same files. Use it for large "
      "data, to save time and memory. Set --expect to the number of nodes.",
@@ -288,146 +289,148 @@ constexpr OptionSpec kOptions[] = {
     {"rate", "U", kNodes, {}, "no limit",
      "Limit a node to U rows per second. Without it, a node that joins a run in which all nodes are "
      "limited takes the highest of their limits.",
-     member_target<&Options::rate>(), ValueRange{0, 1e12, /*is_min_exclusive=*/true}},
+     member_target<&NodeOptions::rate>(), ValueRange{0, 1e12, /*is_min_exclusive=*/true}},
     {"bandwidth", {"RATE", ValueKind::kBandwidth}, kNodes, {}, "no limit for TCP, and 1Gbit for UDP",
      "Limit outgoing bits per second, as in 200Mbit. That leaves room for other traffic. The node "
      "adapts to slower links automatically. Transfers and exact passes (TCP) get the part that the "
      "updates of SGD (UDP) leave, but at least half.",
-     parsed_target<parse_bandwidth_option, &Options::bandwidth_bits_per_second>(),
+     parsed_target<parse_bandwidth_option, &NodeOptions::bandwidth_bits_per_second>(),
      ValueRange{1e5, 1e12}},
     // Results.
     {"on-finish", "ACTION", kNodes, "exit", {},
      "After the run: exit, or serve HTTP requests.",
-     member_target<&Options::on_finish>()},
+     member_target<&NodeOptions::on_finish>()},
     {"out", "DIR", kLearning, {}, "./hogwild-out/NAME, but none for train",
      "Directory for the model, reports and statistics. A node adds its logs, and each node of a local "
      "cluster has a subdirectory. The files of the previous run move to `earlier/`.",
-     member_target<&Options::out>()},
+     member_target<&ResultOptions::out>()},
     {"state", "DIR", kNodes, {}, "none",
      "Directory for checkpoints and the member list. It lets a node rejoin after a restart, and a "
      "run resume after all nodes have stopped. A job that is done returns its result again.",
-     member_target<&Options::state>()},
+     member_target<&NodeOptions::state>()},
     {"checkpoint-interval", kTimeValue, kNodes, "10s", {},
      "Save to --state at this interval. A node also saves when it leaves. Shorter intervals lose less "
      "work in a crash, but write more.",
-     member_target<&Options::checkpoint_interval>(), ValueRange{0.1, 24 * 3600}},
+     member_target<&NodeOptions::checkpoint_interval>(), ValueRange{0.1, 24 * 3600}},
     {"upload", {"URL|none", ValueKind::kUrl}, kLearning | kReportCommand, "none", {},
      "Upload the statistics and logs to this server. Each file is sent with PUT URL/NAME. Honors "
      "http_proxy, https_proxy and no_proxy. `train` needs --out for it, and sends no logs.",
-     parsed_target<parse_upload_url, &Options::upload>()},
+     parsed_target<parse_upload_url, &ResultOptions::upload>()},
     {"upload-model", {}, kLearning | kReportCommand, {}, "off",
      "Also upload model.bin and all_logs.txt.",
-     member_target<&Options::upload_model>()},
+     member_target<&ResultOptions::upload_model>()},
     {"ca-file", kFileValue, kLearning | kReportCommand | kClients | kWatchCommand,
      {}, "SSL_CERT_FILE, or the system trust store",
      "PEM file with the CA certificates to trust for HTTPS.",
-     member_target<&Options::ca_file>()},
+     member_target<&ResultOptions::ca_file, &ClientOptions::ca_file>()},
     {"model", kFileValue, kDataConvertCommand | kLearning | kPredictCommand, {}, "not written",
      "Write the model to this file. An incomplete result never replaces it. `predict` reads it, and "
      "`data convert` writes only its recipe, which maps columns and words to features.",
-     member_target<&Options::model>(), {}, kPredictCommand},
+     member_target<&ResultOptions::model, &ModelOptions::model, &DataOptions::model>(),
+     {}, kPredictCommand},
     {"weights-csv", kOutputFileValue, kLearning, {}, "not written",
      "Write the weights to this CSV file. It names the columns and words of CSV and text input.",
-     member_target<&Options::weights>()},
+     member_target<&ResultOptions::weights>()},
     {"report", kOutputFileValue, kLearning | kPredictCommand | kReportCommand, {}, "not written",
      "Write a report: JSON, or a page if it ends in .html. It has the metrics and the statistics.",
-     member_target<&Options::report>()},
+     member_target<&ResultOptions::report, &PredictOptions::report>()},
     // Predictions.
     {"data", kDataValue, kPredictCommand, {}, {},
      "Data to predict. If it has labels, the accuracy is also printed.",
-     member_target<&Options::data>(), {}, kPredictCommand},
+     member_target<&InputOptions::data>(), {}, kPredictCommand},
     {"output", kOutputFileValue, kPredictCommand, {}, "standard output",
      "Write to this file; a .csv keeps the input columns. It has one prediction per row.",
-     member_target<&Options::output>()},
+     member_target<&PredictOptions::output>()},
     {"keep", "COLUMN", kPredictCommand, {}, "all columns for a .csv or .tsv, otherwise none",
      "Copy only these columns, such as id,url. Their values stay unchanged. The output is then a "
      "table with a header, also on standard output.",
-     parsed_target<parse_value<std::string>, &Options::kept_columns>()},
+     parsed_target<parse_value<std::string>, &PredictOptions::kept_columns>()},
     {"top", "K", kPredictCommand, {}, "off",
      "Print the K likeliest classes with probabilities. The predicted class comes first, even if a "
      "--threshold has chosen the less likely of two. The model needs the logistic loss.",
-     member_target<&Options::top>(), ValueRange{1, 1'000'000}},
+     member_target<&PredictOptions::top>(), ValueRange{1, 1'000'000}},
     {"scores", {}, kPredictCommand, {}, "labels",
      "Also print the scores. That is `w*x + b`, or LABEL:SCORE per class for a multiclass model.",
-     member_target<&Options::scores>()},
+     member_target<&PredictOptions::scores>()},
     {"probabilities", {}, kPredictCommand, {}, "off",
      "Also print LABEL:PROBABILITY for each class. The model needs the logistic loss.",
-     member_target<&Options::probabilities>()},
+     member_target<&PredictOptions::probabilities>()},
     {"contributions", {}, kPredictCommand, {}, "off",
      "Also print each column's part of the score. With the parts of the pairs and the intercept, "
      "they add up to it. The model must be trained on a table or on text.",
-     member_target<&Options::contributions>()},
+     member_target<&PredictOptions::contributions>()},
     {"binary-scores", {}, kPredictCommand, {}, "off",
      "Write only the scores, as binary doubles. They are little-endian, and have no header. There is "
      "one per row, or one per class for a multiclass model. Any --contributions follow in each row.",
-     member_target<&Options::binary_scores>()},
+     member_target<&PredictOptions::binary_scores>()},
     {"threshold", "P", kLearning | kPredictCommand | kExportCommand | kServeCommand, {}, "the model's, or 0.5",
      "Predict the positive class above probability P. Lower P to find more of that class, or "
      "raise it for the other. The model stores it, and needs the logistic loss.",
-     job_target<&JobOptions::threshold>(), ValueRange{0, 1, /*is_min_exclusive=*/true}},
+     job_target<&JobOptions::threshold, &ModelOptions::threshold>(),
+     ValueRange{0, 1, /*is_min_exclusive=*/true}},
     {"keep-state", {}, kExportCommand, {}, "off",
      "Keep the training state, which --init needs. It can reveal training rows.",
-     member_target<&Options::keeps_state>()},
+     member_target<&ExportOptions::keeps_state>()},
     // HTTP.
     {"http-token-file", kFileValue, kNodes | kClients,
      {}, "generated by the node, and found automatically by your local commands",
      "Token for stop and leave; needed from other machines. It guards all requests that change state, "
      "and the training state in a downloaded model.",
-     member_target<&Options::http_token_file>()},
+     member_target<&NodeOptions::http_token_file, &ClientOptions::http_token_file>()},
     {"http-host", "NAME", kNodes | kServeCommand, {}, "none",
      "Another host name that clients use, such as a proxy's.",
-     parsed_target<parse_host_name, &Options::http_hosts>()},
+     parsed_target<parse_host_name, &HttpServerOptions::http_hosts>()},
     {"http-cert", kFileValue, kNodes | kServeCommand, {}, "none",
      "Serve HTTPS with this PEM certificate and its chain. Requires --http-key. SIGHUP reloads both "
      "files.",
-     member_target<&Options::http_cert>()},
+     member_target<&HttpServerOptions::http_cert>()},
     {"http-key", kFileValue, kNodes | kServeCommand, {}, "none",
      "PEM private key for --http-cert.",
-     member_target<&Options::http_key>()},
+     member_target<&HttpServerOptions::http_key>()},
     // Logs.
     {"log-level", "0..3", kLearning, "1", {},
      "Log verbosity. 0: warnings, the summary and links. 1: also the progress, the coordinator, "
      "joins, departures and deaths. 2: also the details of the result, and all "
      "membership changes and elections. "
      "3: also rounds, and every send and receive.",
-     member_target<&Options::log, &LogOptions::level>(), ValueRange{0, 3}},
+     member_target<&LogOptions::level>(), ValueRange{0, 3}},
     {"log-format", "FORMAT", kNodeCommand | kTrainCommand | kPredictCommand | kServeCommand | kExportCommand | kDataConvertCommand | kReportCommand, "text", {},
      "Log format: text or json. json prints each event and error as one object per line.",
-     member_target<&Options::log, &LogOptions::format>()},
+     member_target<&LogOptions::format>()},
     {"log-file", kOutputFileValue, kLearning | kServeCommand, {}, "standard error",
      "Append the log to this file. `node` and `serve` reopen it on SIGHUP, for log rotation. "
      "`train` and `local` still print their progress.",
-     member_target<&Options::log, &LogOptions::file>()},
+     member_target<&LogOptions::file>()},
     // Other.
     {"exit-with-parent", {}, kNodeCommand | kTrainCommand | kPredictCommand | kServeCommand | kExportCommand | kDataConvertCommand | kReportCommand, {}, "off",
      "Exit when the parent process exits or is killed.",
-     member_target<&Options::learn, &LearnOptions::exits_with_parent>()},
+     member_target<&CommonOptions::exits_with_parent>()},
     {"fault", "SPEC", kNodes, {}, "none",
      "Disturb incoming datagrams, for testing. An example is `drop=.1,dup=.05,reorder=.1,seed=7`.",
-     hidden_target<parse_fault, &Options::fault>()},
+     hidden_target<parse_fault, &NodeOptions::fault>()},
     {"json", {}, kInfoCommand | kDataInfoCommand | kClients | kReportCommand | kPredictCommand | kEventPrinters, {}, "text",
      "Print JSON instead of text. `train`, `node` and `serve` print one object for each event, as "
      "with --log-format json. The other commands print one object. For `predict`, that is "
      "the report with the metrics, and the predictions go to --output. Without --output, "
      "`predict` ignores this setting in the environment and in a configuration file.",
-     parsed_target<parse_json_switch, &Options::format>()},
+     hidden_target<parse_json_switch, &CommonOptions::format>()},
     {"reason", "TEXT", kStopCommand, {}, "requested",
      "Stop reason for the reports, at most 200 bytes.",
-     parsed_target<parse_stop_reason, &Options::reason>()},
+     parsed_target<parse_stop_reason, &ClientOptions::reason>()},
     {"add-to", kFileValue, kKeygenCommand, {}, "none",
      "Key rotation, step 1: add a new key. It is used only to decrypt. Copy the file to all nodes "
      "before the next step.",
-     member_target<&Options::add_to>()},
+     member_target<&KeygenOptions::add_to>()},
     {"promote-in", kFileValue, kKeygenCommand, {}, "none",
      "Key rotation, step 2: encrypt with the last key.",
-     member_target<&Options::promote_in>()},
+     member_target<&KeygenOptions::promote_in>()},
     {"retire-in", kFileValue, kKeygenCommand, {}, "none",
      "Key rotation, step 3: remove all keys but the first.",
-     member_target<&Options::retire_in>()},
+     member_target<&KeygenOptions::retire_in>()},
     {"config", kFileValue, ~CommandMask{0}, {}, "none",
      "Read options from this TOML file. Keys are option names without the leading dashes. "
      "HOGWILD_CONFIG applies only to commands that train or predict.",
-     member_target<&Options::config>()},
+     hidden_target<parse_value<std::filesystem::path>, &CommonOptions::config>()},
 };
 // clang-format on
 

@@ -46,7 +46,7 @@ struct OptionSpec;
 using OptionSetter = std::expected<void, std::string> (*)(const OptionSpec&, std::string_view text,
                                                           Options&);
 
-/// Binds an option to its member of Options: how to parse and store a value, and how to report it.
+/// Binds an option to its struct member: how to parse and store a value, and how to report it.
 /// The helpers in daemon/options/option_parsers.hpp create targets.
 struct OptionTarget {
   OptionSetter set = nullptr;                      ///< Never null in the option table.
@@ -59,6 +59,8 @@ struct OptionTarget {
   bool (*is_whole_value)(std::string_view text) = nullptr;
   /// True for a member of sgd::JobOptions, which stays unset unless the user gives it.
   bool is_of_job = false;
+  /// Returns true if the command's struct has a member for the option. Null for a custom setter.
+  bool (*has_member)(Options&) = nullptr;
 };
 
 /// Declares one option or positional argument: its help text, its valid values and its target.
@@ -74,7 +76,7 @@ struct OptionSpec {
   std::string_view default_description;
   /// The paragraph in the manual. Its first sentence is the option's line in --help.
   std::string_view help;
-  /// Parses the option's value and stores it in a member of Options.
+  /// Parses the option's value and stores it in the command's struct.
   OptionTarget target;
   std::optional<ValueRange> range = {};
   CommandMask required_by = 0;  ///< The commands that require this positional or shorthand.
@@ -100,7 +102,8 @@ struct Shorthand {
 /// Declares one subcommand: its name, its help text and its positional arguments.
 struct CommandSpec {
   Command command;
-  std::string_view name;  ///< The name as typed, such as `data info`.
+  Options (*make_options)();  ///< Creates the struct that holds the command's options.
+  std::string_view name;      ///< The name as typed, such as `data info`.
   std::string_view summary;
   std::span<const OptionSpec> positionals = {};  ///< The positional arguments, in order.
   std::string_view examples = {};                ///< Example commands, one per line.

@@ -10,6 +10,7 @@
 
 #include "daemon/log/errors.hpp"
 #include "daemon/options/help_text.hpp"
+#include "daemon/options/option_lookup.hpp"
 #include "daemon/options/option_sources.hpp"
 #include "daemon/options/option_table.hpp"
 #include "daemon/os/output_file.hpp"
@@ -172,7 +173,8 @@ bool is_conflict(const FileArgument& a, const FileArgument& b) {
 
 /// Returns the endings that name a format which `option` writes, with the usual one first. The name
 /// of a positional argument is empty.
-std::vector<std::string_view> list_output_endings(std::string_view option, const Options& options) {
+std::vector<std::string_view> list_output_endings(std::string_view option,
+                                                  const CommonOptions& options) {
   if (option == "model") return {".model", ".bin"};
   if (option == "weights-csv") return {".csv"};
   if (option == "report") return {".json", ".html", ".htm"};
@@ -203,7 +205,7 @@ std::string find_format_ending(const FileArgument& file, bool can_compress) {
 
 /// Rejects an output `file` whose extension names a format that is not written, as in --model
 /// m.json. Also rejects a terminal as the destination of a model.
-void validate_ending(const FileArgument& file, const Options& options, UsageErrors& errors) {
+void validate_ending(const FileArgument& file, const CommonOptions& options, UsageErrors& errors) {
   // The list begins with the usual ending, and ends with ".gz" if the output can be compressed.
   const std::vector<std::string_view> endings = list_output_endings(file.option, options);
   const bool is_model = endings.front() == ".model";
@@ -259,7 +261,7 @@ std::string describe_file_conflict(const FileArgument& first, const FileArgument
 
 /// Checks that no output overwrites an input or another output, that no pipe is read twice, and
 /// that each output has a suitable ending.
-void validate_files(const std::vector<RawOption>& raw_options, const Options& options,
+void validate_files(const std::vector<RawOption>& raw_options, const CommonOptions& options,
                     UsageErrors& errors) {
   const std::vector<FileArgument> files = list_file_arguments(raw_options, options.command);
   bool has_conflict = false;
@@ -279,20 +281,20 @@ void validate_files(const std::vector<RawOption>& raw_options, const Options& op
 }
 
 /// Returns true if other machines could join without a key, and --insecure was not given.
-bool is_exposed(const Options& options) {
+bool is_exposed(const NodeOptions& options) {
   return options.wants_user_key() && !options.gossip.is_loopback();
 }
 
-bool is_table_or_text(const std::string& data, const LearnOptions& learn) {
-  if (sgd::is_table_by_name(data, learn.job.table.format)) return true;
-  const auto source = sgd::parse_data_source(data, learn.job.table.format);
+bool is_table_or_text(const std::string& data, const sgd::TableOptions& table) {
+  if (sgd::is_table_by_name(data, table.format)) return true;
+  const auto source = sgd::parse_data_source(data, table.format);
   return source && source->format;
 }
 
 /// Rejects options that shape the recipe, the conversion of columns and text to features, if they
-/// would have no effect: if `data` is numeric already, or if --recipe supplies a finished recipe.
-void validate_recipe(const Options& options, const std::string& data, UsageErrors& errors) {
-  const LearnOptions& learn = options.learn;
+/// would have no effect: if `input` is numeric already, or if --recipe supplies a finished recipe.
+void validate_recipe(const CommonOptions& options, const InputOptions& input, UsageErrors& errors) {
+  const std::string& data = input.data;
   const auto names = {"model", "hash",    "ngrams",      "label",        "columns",
                       "cross", "splines", "char-ngrams", "auto-features"};
   const auto is_given = [&](const char* name) {
@@ -305,7 +307,7 @@ void validate_recipe(const Options& options, const std::string& data, UsageError
   // nodes would never learn of this node, and would keep waiting for it.
   if (std::ranges::none_of(names, is_given)) return;
   if (data.empty()) return;
-  const bool will_fit_recipe = is_table_or_text(data, learn) && learn.recipe.empty();
+  const bool will_fit_recipe = is_table_or_text(data, input.table) && input.recipe.empty();
   if (will_fit_recipe) return;
 
   // No recipe will be fitted, so the options are a mistake. Choose the most helpful message.
@@ -324,15 +326,14 @@ void validate_recipe(const Options& options, const std::string& data, UsageError
     // Tolerate environment variables, which may be meant for the command that converted this data.
     const std::string source = options.option_source(name);
     errors.add_if(is_given(name) && source != environment_variable_name(name), "{}: {}", source,
-                  learn.recipe.empty()
+                  input.recipe.empty()
                       ? "applies only to CSV or text input; add --from text or --from csv"
                       : "--recipe already defines this; use only one of them");
   }
 }
 
 /// Rejects the options and the inputs that do not work with --cv.
-void validate_cross_validation(const Options& options, UsageErrors& errors) {
-  const LearnOptions& learn = options.learn;
+void validate_cross_validation(const LearnOptions& learn, UsageErrors& errors) {
   for (const auto& [name, is_set] :
        {std::pair("init", !learn.init.empty()), {"min-loss", learn.job.min_loss > 0.0}}) {
     errors.add_if(
@@ -350,10 +351,9 @@ void validate_cross_validation(const Options& options, UsageErrors& errors) {
 }
 
 /// Rejects combinations of options that make no sense for a command that trains.
-void validate_learning(const Options& options, UsageErrors& errors) {
-  const LearnOptions& learn = options.learn;
-  if (options.folds > 0) validate_cross_validation(options, errors);
-  validate_recipe(options, learn.train, errors);
+void validate_learning(const CommonOptions& options, const LearnOptions& learn,
+                       UsageErrors& errors) {
+  validate_recipe(options, {learn.train, learn.job.table, learn.recipe}, errors);
 
   // Options about classes.
   for (const auto& [name, is_set] : {std::pair("threshold", learn.job.threshold.has_value()),
@@ -366,25 +366,23 @@ void validate_learning(const Options& options, UsageErrors& errors) {
                   name, sgd::to_string(learn.settings().loss));
   }
   errors.add_if(
-      !learn.job.table.classes.empty() && !is_table_or_text(learn.train, learn),
+      !learn.job.table.classes.empty() && !is_table_or_text(learn.train, learn.job.table),
       "--labels: class names need CSV or text input; use numbers from -16777215 to 16777215");
 
   // Options that need another option.
   errors.add_if(learn.job.holdout && learn.train.empty(),
                 "--test {}: a percentage needs training data; add --train, or use --test DATA",
                 learn.test);
-  errors.add_if(options.command == kTrainCommand && !options.upload.empty() && options.out.empty(),
-                "{}: it sends the files of an output directory; add --out DIR",
-                options.option_source("upload"));
-  // A node with --join and without --expect never creates a run, and gets test rows from
-  // the cluster.
-  const bool may_create_run = !learn.train.empty() && (options.join.empty() || learn.job.expect);
-  errors.add_if(learn.job.min_loss > 0.0 && may_create_run && learn.test.empty(),
+}
+
+/// Checks that a job with --min-loss has test rows.
+void validate_min_loss(const LearnOptions& learn, UsageErrors& errors) {
+  errors.add_if(learn.job.min_loss > 0.0 && learn.test.empty(),
                 "--min-loss: it needs a test loss; add --test DATA or --test 10%");
 }
 
 /// Checks that the gossip port is protected, and differs from the HTTP port.
-void validate_network(const Options& options, UsageErrors& errors) {
+void validate_network(const NodeOptions& options, UsageErrors& errors) {
   const HostPort& gossip = options.gossip;
   const HostPort& http = options.http;
   errors.add_if(
@@ -400,7 +398,7 @@ void validate_network(const Options& options, UsageErrors& errors) {
 }
 
 /// Checks the options of a node with --shard.
-void validate_shard(const Options& options, UsageErrors& errors) {
+void validate_shard(const NodeOptions& options, UsageErrors& errors) {
   const LearnOptions& learn = options.learn;
   errors.add_if(
       learn.job.is_split == true,
@@ -413,7 +411,7 @@ void validate_shard(const Options& options, UsageErrors& errors) {
 
 /// Checks that a node's outputs are regular files. Several nodes can each replace the same
 /// file, but they cannot share a stream.
-void validate_node_outputs(const Options& options, UsageErrors& errors) {
+void validate_node_outputs(const NodeOptions& options, UsageErrors& errors) {
   for (const auto& [flag, path] : {std::pair("--model", options.model),
                                    {"--weights-csv", options.weights},
                                    {"--report", options.report}}) {
@@ -427,27 +425,33 @@ void validate_node_outputs(const Options& options, UsageErrors& errors) {
   }
 }
 
-/// Rejects options that contradict each other.
-void validate_combinations(const Options& options, UsageErrors& errors) {
-  if ((options.command & kNodes) != 0) {
-    validate_learning(options, errors);
-    validate_network(options, errors);
-    if (options.learn.settings().is_sharded) validate_shard(options, errors);
-    errors.add_if(options.learn.shard_id && !options.learn.settings().is_sharded,
-                  "--shard-id: expected --shard too");
-    validate_node_outputs(options, errors);
-    errors.add_if(options.command != kNodeCommand && options.mode == NodeMode::kIdle,
-                  "--mode idle: no node would train; expected async or sync");
-  } else if (options.command == kTrainCommand && !options.learn.train.empty()) {
-    validate_learning(options, errors);
-  } else if ((options.command & (kDataConvertCommand | kDataInfoCommand)) != 0) {
-    validate_recipe(options, options.data, errors);
-  }
+void validate_node_options(const NodeOptions& options, UsageErrors& errors) {
+  const LearnOptions& learn = options.learn;
+  validate_learning(options, learn, errors);
+  // A node with --join and without --expect never creates a run, and gets test rows from
+  // the cluster.
+  const bool may_create_run = !learn.train.empty() && (options.join.empty() || learn.job.expect);
+  if (may_create_run) validate_min_loss(learn, errors);
 
-  // These rules hold for all commands.
-  errors.add_if(options.log.file == "-", "--log-file '-': expected a file, such as run.log");
-  errors.add_if(options.http_cert.empty() != options.http_key.empty(),
-                "--http-cert and --http-key: use both or neither");
+  validate_network(options, errors);
+  if (learn.settings().is_sharded) validate_shard(options, errors);
+  errors.add_if(learn.shard_id && !learn.settings().is_sharded, "--shard-id: expected --shard too");
+  validate_node_outputs(options, errors);
+  errors.add_if(options.command != kNodeCommand && options.mode == NodeMode::kIdle,
+                "--mode idle: no node would train; expected async or sync");
+}
+
+void validate_train_options(const TrainOptions& options, UsageErrors& errors) {
+  if (options.learn.train.empty()) return;  // This error has been reported already.
+  if (options.folds > 0) validate_cross_validation(options.learn, errors);
+  validate_learning(options, options.learn, errors);
+  errors.add_if(!options.upload.empty() && options.out.empty(),
+                "{}: it sends the files of an output directory; add --out DIR",
+                options.option_source("upload"));
+  validate_min_loss(options.learn, errors);
+}
+
+void validate_predict_options(const PredictOptions& options, UsageErrors& errors) {
   errors.add_if(options.binary_scores && (options.scores || options.probabilities),
                 "--binary-scores: it replaces --scores and --probabilities");
   errors.add_if(options.scores && options.probabilities,
@@ -456,32 +460,56 @@ void validate_combinations(const Options& options, UsageErrors& errors) {
                 "--top: it prints probabilities; omit --scores and --binary-scores");
   errors.add_if(options.binary_scores && !options.kept_columns.empty(),
                 "--keep and --binary-scores: use only one of them");
-
-  const bool uploads_report = options.command == kReportCommand && !options.upload.empty();
-  errors.add_if(
-      uploads_report && options.format == OutputFormat::kJson,
-      "--json cannot be combined with --upload; upload first, and --json then shows the links");
-  errors.add_if(options.command == kPredictCommand && options.format == OutputFormat::kJson &&
-                    is_standard_output(options.output),
+  errors.add_if(options.format == OutputFormat::kJson && is_standard_output(options.output),
                 "--json prints the metrics, so the predictions need a file: add --output FILE. "
                 "For predictions as JSON, use hogwild serve");
 }
 
+/// Rejects options that contradict each other.
+void validate_combinations(Options& options, UsageErrors& errors) {
+  if (const auto* node = find_group<NodeOptions>(options)) {
+    validate_node_options(*node, errors);
+  } else if (const auto* train = find_group<TrainOptions>(options)) {
+    validate_train_options(*train, errors);
+  } else if (const auto* predict = find_group<PredictOptions>(options)) {
+    validate_predict_options(*predict, errors);
+  } else if (const auto* data = find_group<DataOptions>(options)) {
+    validate_recipe(*data, *data, errors);
+  } else if (const auto* report = find_group<ReportOptions>(options)) {
+    errors.add_if(
+        !report->upload.empty() && report->format == OutputFormat::kJson,
+        "--json cannot be combined with --upload; upload first, and --json then shows the links");
+  }
+
+  errors.add_if(common_options(options).log.file == "-",
+                "--log-file '-': expected a file, such as run.log");
+  if (const auto* server = find_group<HttpServerOptions>(options)) {
+    errors.add_if(server->http_cert.empty() != server->http_key.empty(),
+                  "--http-cert and --http-key: use both or neither");
+  }
+}
+
 /// Sets the defaults of `local`, which trains on generated data unless it gets other data.
-void apply_local_cluster_defaults(Options& options) {
+void apply_local_cluster_defaults(NodeOptions& options) {
   LearnOptions& learn = options.learn;
-  options.gossip.host = "127.0.0.1";
+  options.gossip = {"127.0.0.1", kDefaultGossipPort};
   if (learn.train.empty()) {
     learn.train = "synth:rcv1";
     if (learn.test.empty()) learn.test = "synth:rcv1";
   }
 }
 
-/// Fills in the hosts and the ports that the user has left out.
-void apply_address_defaults(Options& options) {
-  if (options.http.host.empty()) options.http.host = "127.0.0.1";
-  if (!options.sources.contains("http")) {
-    options.http.port = options.command == kServeCommand ? kDefaultServePort : kDefaultHttpPort;
+/// Sets the defaults of a node that depend on its other options.
+void apply_node_defaults(NodeOptions& options) {
+  if (options.command == kLocalCommand) apply_local_cluster_defaults(options);
+  options.adopts_cluster_name = !options.join.empty() && !options.sources.contains("cluster");
+
+  // The job has a mode only if the user has asked for one. `--mode idle` describes only this node,
+  // so it cannot conflict with the mode of a run.
+  sgd::JobOptions& job = options.learn.job;
+  if (options.mode == NodeMode::kSync) job.mode = sgd::Mode::kSync;
+  if (options.mode == NodeMode::kAsync && options.sources.contains("mode")) {
+    job.mode = sgd::Mode::kAsync;
   }
 
   // Gossip listens on all interfaces, unless is_exposed() finds that anyone could then join.
@@ -495,49 +523,49 @@ void apply_address_defaults(Options& options) {
     }
     options.may_listen_on_ipv6 = options.gossip.is_any_address();
   }
-
-  // `leave` does not search for a node: which node exits must not depend on which others are up.
-  if (options.command == kLeaveCommand && options.nodes.empty()) {
-    options.nodes = {{"127.0.0.1", kDefaultHttpPort}};
-  }
 }
 
 /// Sets the defaults that depend on the command or on other options.
 void apply_dependent_defaults(Options& options) {
-  // The job has a mode only if the user has asked for one. `--mode idle` describes only this node,
-  // so it cannot conflict with the mode of a run.
-  sgd::JobOptions& job = options.learn.job;
-  if (options.mode == NodeMode::kSync) job.mode = sgd::Mode::kSync;
-  if (options.mode == NodeMode::kAsync && options.sources.contains("mode")) {
-    job.mode = sgd::Mode::kAsync;
-  }
-
-  if (options.format == OutputFormat::kJson && (options.command & kEventPrinters) != 0) {
-    options.log.format = LogFormat::kJson;
-    options.sources["log-format"] = options.sources.at("json");
+  CommonOptions& common = common_options(options);
+  if (common.format == OutputFormat::kJson && (common.command & kEventPrinters) != 0) {
+    common.log.format = LogFormat::kJson;
+    common.sources["log-format"] = common.sources.at("json");
   }
 
   // HOGWILD_JSON and a configuration file apply to many commands, so they must not take the
   // standard output away from the predictions. Only the flag itself conflicts with them.
-  const bool prints_predictions =
-      options.command == kPredictCommand && is_standard_output(options.output);
-  if (prints_predictions && options.option_source("json") != "--json") {
-    options.format = OutputFormat::kText;
+  const auto* const predict = find_group<PredictOptions>(options);
+  const bool prints_predictions = predict != nullptr && is_standard_output(predict->output);
+  if (prints_predictions && common.option_source("json") != "--json") {
+    common.format = OutputFormat::kText;
   }
 
-  if (options.command == kLocalCommand) apply_local_cluster_defaults(options);
-  apply_address_defaults(options);
-  options.adopts_cluster_name = !options.join.empty() && !options.sources.contains("cluster");
+  if (auto* const node = find_group<NodeOptions>(options)) apply_node_defaults(*node);
+  if (auto* const server = find_group<HttpServerOptions>(options)) {
+    if (server->http.host.empty()) server->http.host = "127.0.0.1";
+    if (!common.sources.contains("http")) {
+      server->http.port = common.command == kServeCommand ? kDefaultServePort : kDefaultHttpPort;
+    }
+  }
+
+  // `leave` does not search for a node: which node exits must not depend on which others are up.
+  if (common.command == kLeaveCommand) {
+    auto& nodes = std::get<ClientOptions>(options).nodes;
+    if (nodes.empty()) nodes = {{"127.0.0.1", kDefaultHttpPort}};
+  }
 }
 
 /// Returns the options of `command` with the defaults of the option table. The options of the job
 /// stay unset, so that a default can be told from a value that the user has given.
-Options make_default_command_options(Command command, unsigned cpus) {
-  Options options;
-  options.command = command;
-  options.learn.threads = std::max(cpus, 1U);
+Options make_default_command_options(const CommandSpec& command, unsigned cpus) {
+  Options options = command.make_options();
+  common_options(options).command = command.command;
+  if (unsigned* const threads = find_thread_option(options)) *threads = std::max(cpus, 1U);
+
   for (const OptionSpec& option : option_table()) {
-    if (!option.default_value.empty() && !option.target.is_of_job) {
+    const bool has_default = !option.default_value.empty() && !option.target.is_of_job;
+    if (has_default && option.belongs_to(command.command)) {
       option.target.set(option, option.default_value, options).value();
     }
   }
@@ -550,21 +578,25 @@ void apply_raw_option(const RawOption& raw, const CommandSpec& command, Options&
                       UsageErrors& errors) {
   const OptionSpec& option = *raw.option;
   const bool is_positional = option.name.empty();
+  CommonOptions& common = common_options(options);
+  const auto* const node = find_group<NodeOptions>(options);
+  const auto mode = [node] { return node != nullptr ? node->mode : NodeMode::kAsync; };
+
   for (const std::string& text : raw.values) {
     if (option.value.kind == ValueKind::kData && is_refused_url(text)) {
       errors.add("{}: {}", raw.source, describe_refused_url(text, option, command));
       continue;
     }
 
-    const NodeMode mode_before = options.mode;
+    const NodeMode mode_before = mode();
     if (const auto set = option.target.set(option, text, options); !set) {
       // In other gossip systems, a seed is the address of a member.
       const bool may_mean_join = option.name == "seed" && command.command == kNodeCommand;
       errors.add("{} '{}': {}{}", raw.source, format_value_for_error(option, text), set.error(),
                  may_mean_join ? "; to join a cluster, use --join HOST" : "");
     } else if (!is_positional) {
-      options.sources[std::string(option.name)] = raw.source;
-    } else if (options.mode != mode_before && options.option_source("mode") == "--mode") {
+      common.sources[std::string(option.name)] = raw.source;
+    } else if (mode() != mode_before && common.option_source("mode") == "--mode") {
       // The positional MODE contradicts the flag, as in `hogwild local sync --mode async`.
       errors.add("'{}' and --mode differ; expected one mode", text);
     }
@@ -590,14 +622,14 @@ std::expected<Options, std::string> parse_command(const CommandSpec& command,
   UsageErrors errors;
   const std::vector<RawOption> raw_options =
       collect_options(command, arguments, environment, errors);
-  Options options = make_default_command_options(command.command, cpus);
+  Options options = make_default_command_options(command, cpus);
   for (const RawOption& raw : raw_options) apply_raw_option(raw, command, options, errors);
   validate_required_shorthands(command, raw_options, errors);
 
   // The checks below would mistake a URL for a missing file, or print it.
   if (std::ranges::any_of(raw_options, has_refused_url)) return usage_error(errors, command.name);
 
-  validate_files(raw_options, options, errors);
+  validate_files(raw_options, common_options(options), errors);
   apply_dependent_defaults(options);
   validate_combinations(options, errors);
   if (errors.empty()) return options;
@@ -605,7 +637,7 @@ std::expected<Options, std::string> parse_command(const CommandSpec& command,
 }
 
 Options make_print_command(std::string text) {
-  Options options;
+  PrintOptions options;
   options.text = std::move(text);
   return options;
 }

@@ -1,16 +1,18 @@
 #pragma once
 
-// daemon/options/ turns the command line, the environment and a TOML file into an Options struct.
+// daemon/options/ turns the command line, the environment and a TOML file into the options of one
+// command. Each family of commands has its own struct, such as PredictOptions. Options that several
+// families share form a group, such as ResultOptions, which is a base or a member of their structs.
 //
 // Each option is declared once, as an OptionSpec in option_table.cpp: its name, default, help text,
-// range, and the member of Options that it sets. Parsing, --help, the manual page, the shell
+// range, and the struct member that it sets. Parsing, --help, the manual page, the shell
 // completions and GET /v1/config are all generated from that table.
 //
 // parse_options() is the entry point. It works in four steps:
 //
 //   1. collect_options() (option_sources.hpp) gathers the unparsed values. A flag overrides a
 //      HOGWILD_* variable, which overrides the --config file.
-//   2. Each option's parser (option_parsers.hpp) converts the value and stores it in Options.
+//   2. Each option's parser (option_parsers.hpp) converts the value and stores it in that member.
 //   3. Defaults that depend on the command or on other options are filled in.
 //   4. Combinations are validated, for example that no output file overwrites an input.
 //
@@ -27,6 +29,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <variant>
 #include <vector>
 
 #include "daemon/log/log_line.hpp"
@@ -41,10 +44,6 @@
 #include "sgd/learn/losses/loss.hpp"
 #include "sgd/table/recipe/recipe.hpp"
 
-namespace hogwild::http {
-struct NodeStatus;
-}
-
 namespace hogwild::daemon {
 
 using http::Duration;
@@ -55,7 +54,7 @@ using http::parse_host_port;
 using CommandMask = std::uint32_t;
 /// A subcommand of the program. Each has its own bit, so commands combine into a CommandMask.
 enum Command : CommandMask {
-  kPrintCommand = 0,  ///< Only prints Options::text, for --help and --version.
+  kPrintCommand = 0,  ///< Only prints PrintOptions::text, for --help and --version.
   kNodeCommand = 1U << 0U,
   kTrainCommand = 1U << 1U,
   kPredictCommand = 1U << 2U,
@@ -92,6 +91,31 @@ struct FaultSpec {
   bool operator==(const FaultSpec&) const = default;
 };
 
+/// The commands whose output is a series of events, so that --json selects the format of their log.
+inline constexpr CommandMask kEventPrinters = kTrainCommand | kNodeCommand | kServeCommand;
+
+/// The format of a command's output. --json selects kJson.
+enum class OutputFormat { kText, kJson };
+
+// ── Groups of options that several commands share ──
+
+/// The options that concern the process and its output, whatever the command.
+struct CommonOptions {
+  Command command = kPrintCommand;
+  std::filesystem::path config;  ///< The TOML file of --config; may be empty.
+  LogOptions log;
+  OutputFormat format = OutputFormat::kText;
+  bool exits_with_parent = false;  ///< True to exit when the parent process exits.
+
+  /// For messages, the place where the user has set each option, by the option's name: `--lambda`,
+  /// `HOGWILD_LAMBDA` or `lambda in run.toml:3`.
+  std::map<std::string, std::string, std::less<>> sources;
+  /// Returns the flag, variable or config file line that set `option`, or "" if it was not set.
+  [[nodiscard]] std::string option_source(std::string_view option) const {
+    return sources.contains(option) ? sources.find(option)->second : "";
+  }
+};
+
 /// The data and learning options that `node` and `train` share.
 struct LearnOptions {
   /// The options that belong to the job. load_job_inputs() adds what `init` and `recipe` hold.
@@ -107,11 +131,55 @@ struct LearnOptions {
   std::filesystem::path recipe{};
   /// Distinguishes shards whose rows are equal (--shard-id). It becomes part of the fingerprint.
   std::optional<std::uint64_t> shard_id{};
-  bool exits_with_parent = false;  ///< True to exit when the parent process exits.
   unsigned threads = 0;  ///< The maximum number of worker threads; at least 1 after parsing.
   Pinning pin = Pinning::kAuto;
   sgd::InstructionSet instructions = sgd::best_instruction_set();
 };
+
+/// The files that hold the results of a run, and their upload.
+struct ResultOptions {
+  std::filesystem::path out;      ///< The output directory. If empty, a node chooses one.
+  std::filesystem::path model;    ///< An extra path for the model, besides `out`; may be empty.
+  std::filesystem::path weights;  ///< The path of --weights-csv; may be empty.
+  std::filesystem::path report;   ///< An extra path for the report; may be empty.
+
+  /// The http:// or https:// URL to upload results to, without a trailing slash; may be empty.
+  std::string upload;
+  bool upload_model = false;  ///< True to upload the model as well as statistics and logs.
+  /// A PEM file with the CA certificates to trust for HTTPS. If empty, the system's CAs.
+  std::filesystem::path ca_file;
+};
+
+/// The HTTP server of a node or of `serve`.
+struct HttpServerOptions {
+  /// The listen address of the HTTP API.
+  HostPort http;
+  std::vector<std::string> http_hosts;  ///< Additional names that the Host header may have.
+  std::filesystem::path http_cert;      ///< If empty, the HTTP server does not use TLS.
+  /// The PEM file with the private key of `http_cert`.
+  std::filesystem::path http_key;
+  /// Returns the base URL of the node's HTTP server, such as `http://127.0.0.1:7421`.
+  [[nodiscard]] std::string http_url() const {
+    return (http_cert.empty() ? "http://" : "https://") + http.text();
+  }
+};
+
+/// A saved model, and how to apply it.
+struct ModelOptions {
+  std::filesystem::path model;
+  std::optional<std::string> positive;  ///< Overrides the model's positive class.
+  std::optional<double> threshold;      ///< Overrides the model's threshold.
+  unsigned threads = 0;                 ///< At least 1 after parsing.
+};
+
+/// The input of a command that reads rows without training on them.
+struct InputOptions {
+  std::string data;  ///< The source of the rows.
+  sgd::TableOptions table;
+  std::filesystem::path recipe;  ///< See LearnOptions::recipe.
+};
+
+// ── The options of each family of commands ──
 
 /// How a node trains (--mode): without waiting for its peers, in synchronous rounds, or not at all.
 enum class NodeMode { kAsync, kSync, kIdle };
@@ -119,18 +187,15 @@ enum class NodeMode { kAsync, kSync, kIdle };
 enum class OnFinish { kExit, kServe };
 
 /// The configuration of a node. Most members hold the flag of the same name; see option_table.cpp.
-struct NodeOptions {
+struct NodeOptions : CommonOptions, ResultOptions, HttpServerOptions {
   LearnOptions learn;
-  LogOptions log;
 
   std::string name;  ///< If empty, default_node_name() is used once the port is known.
   HostPort gossip;   ///< The listen address for other nodes, TCP and UDP.
   /// True if the host of `gossip` is the default 0.0.0.0, which gives way to [::] where needed.
   bool may_listen_on_ipv6 = false;
   std::optional<HostPort> advertise;  ///< Port 0 means the port that `gossip` is bound to.
-  /// The listen address of the HTTP API.
-  HostPort http;
-  std::vector<HostPort> join;  ///< The seed nodes to join the cluster through.
+  std::vector<HostPort> join;         ///< The seed nodes to join the cluster through.
   /// The name of the cluster. Messages from clusters with other names are refused.
   std::string cluster;
   /// True if `cluster` is only a default, which gives way to the name of a seed in `join`.
@@ -157,101 +222,82 @@ struct NodeOptions {
   std::chrono::seconds join_warning_delay{1};
 
   OnFinish on_finish = OnFinish::kExit;
-  std::filesystem::path out;      ///< The output directory. If empty, a node chooses one.
-  std::filesystem::path model;    ///< An extra path for the model, besides `out`; may be empty.
-  std::filesystem::path weights;  ///< The path of --weights-csv; may be empty.
-  std::filesystem::path report;   ///< An extra path for the report; may be empty.
-  std::filesystem::path state;    ///< The checkpoint directory; nothing is saved if empty.
+  std::filesystem::path state;  ///< The checkpoint directory; nothing is saved if empty.
   Duration checkpoint_interval{};
   [[nodiscard]] sgd::OptionalFiles optional_files() const {
     return {.has_checkpoints = !state.empty(), .has_weights_csv = !weights.empty()};
   }
 
-  /// The http:// or https:// URL to upload results to, without a trailing slash; may be empty.
-  std::string upload;
-  bool upload_model = false;  ///< True to upload the model as well as statistics and logs.
-  /// A PEM file with the CA certificates to trust for HTTPS. If empty, the system's CAs.
-  std::filesystem::path ca_file;
-
   /// The file with the bearer token for mutating HTTP requests. If empty, a token is generated.
   std::filesystem::path http_token_file;
-  std::vector<std::string> http_hosts;  ///< Additional names that the Host header may have.
-  std::filesystem::path http_cert;      ///< If empty, the HTTP server does not use TLS.
-  /// The PEM file with the private key of `http_cert`.
-  std::filesystem::path http_key;
-  /// Returns the base URL of the node's HTTP server, such as `http://127.0.0.1:7421`.
-  [[nodiscard]] std::string http_url() const {
-    return (http_cert.empty() ? "http://" : "https://") + http.text();
-  }
 
   FaultSpec fault;
-  /// For messages, the place where the user has set each option, by the option's name: `--lambda`,
-  /// `HOGWILD_LAMBDA` or `lambda in run.toml:3`.
-  std::map<std::string, std::string, std::less<>> sources;
-  /// Returns the flag, variable or config file line that set `option`, or "" if it was not set.
-  [[nodiscard]] std::string option_source(std::string_view option) const {
-    return sources.contains(option) ? sources.find(option)->second : "";
-  }
   /// Messages about defaults that were chosen automatically. The node logs them at startup.
   std::vector<std::string> notices;
-
-  /// Called once the node is listening, with its actual name, ports and `advertise` filled in, and
-  /// with its member id.
-  std::function<void(const NodeOptions&, std::string_view id)> on_start{};
-  /// Called once, when a node with --join has joined. `node_count` includes this node.
-  std::function<void(std::string_view cluster, std::size_t node_count)> on_join{};
-  /// Called with the node's last status, when all its files are written.
-  std::function<void(const http::NodeStatus&)> on_end{};
-  /// Called in each turn of the event loop, to show that the node does not hang.
-  std::function<void(bool has_joined_run)> on_turn{};
-  /// Polled in each turn of the event loop. If it returns true, the node leaves as after SIGTERM.
-  std::function<bool()> should_leave{};
-  /// Called after a change of the membership, with the number of members that the node can reach
-  /// (including itself) and cannot reach over UDP.
-  std::function<void(unsigned reachable, unsigned unreachable)> on_reachability{};
-  /// Polled when the run ends. If it returns true, the other side of a network partition delivers
-  /// the result, so this node writes only to --out and does not upload.
-  std::function<bool()> is_cut_off{};
 };
 
-/// The commands whose output is a series of events, so that --json selects the format of their log.
-inline constexpr CommandMask kEventPrinters = kTrainCommand | kNodeCommand | kServeCommand;
+/// The options of `local`.
+struct LocalOptions {
+  NodeOptions node;         ///< The options that all nodes have in common.
+  unsigned node_count = 4;  ///< The number of nodes to start.
+  unsigned first_port = 0;  ///< The gossip port of the first node, or 0 for any free ports.
+};
 
-/// The format of a command's output. --json selects kJson.
-enum class OutputFormat { kText, kJson };
+/// The options of `train`.
+struct TrainOptions : CommonOptions, ResultOptions {
+  LearnOptions learn;
+  unsigned folds = 0;  ///< The number of cross-validation folds; 0 disables it.
+};
 
-/// The parsed options of any command. Members that the command does not use keep their defaults.
-struct Options : NodeOptions {
-  Command command = kPrintCommand;
-  std::string text;  ///< The text that kPrintCommand prints.
-  /// The TOML file of --config; may be empty.
-  std::filesystem::path config;
-
-  // train, predict, data, report
-  std::string data;              ///< The source of the input data.
+/// The options of `predict`.
+struct PredictOptions : CommonOptions, ModelOptions, InputOptions {
   std::filesystem::path output;  ///< Standard output if empty.
-  unsigned folds = 0;            ///< The number of cross-validation folds; 0 disables it.
+  std::filesystem::path report;  ///< The file for the metrics; may be empty.
   bool binary_scores = false;    ///< True if `predict` writes only the scores, as doubles.
   bool scores = false;           ///< True if `predict` also prints the scores.
   bool probabilities = false;    ///< True to print the probability of each class.
   bool contributions = false;    ///< True to print each term's part of the scores.
-  bool keeps_state = false;      ///< True if `export` keeps the training state.
   /// The columns that `predict` copies into its output. If empty, a table gets all columns.
   std::vector<std::string> kept_columns;
   std::optional<std::size_t> top;  ///< The number of likeliest classes that `predict` prints.
-  OutputFormat format = OutputFormat::kText;
+};
 
-  // status, members, stop, leave, watch
+/// The options of `serve`.
+struct ServeOptions : CommonOptions, ModelOptions, HttpServerOptions {};
+
+/// The options of `export`.
+struct ExportOptions : CommonOptions, ModelOptions {
+  std::filesystem::path output;
+  bool keeps_state = false;  ///< True to keep the training state.
+};
+
+/// The options of `info`.
+struct InfoOptions : CommonOptions {
+  std::filesystem::path model;
+};
+
+/// The options of `data info`, `data convert` and `data synth`.
+struct DataOptions : CommonOptions, InputOptions {
+  std::filesystem::path output;  ///< Standard output if empty.
+  std::filesystem::path model;   ///< The file for the fitted recipe; may be empty.
+  unsigned threads = 0;          ///< At least 1 after parsing.
+};
+
+/// The options of `report`.
+struct ReportOptions : CommonOptions, ResultOptions {};
+
+/// The options of `status`, `members`, `stop`, `leave` and `watch`.
+struct ClientOptions : CommonOptions {
   std::vector<HostPort> nodes;  ///< HTTP endpoints. If empty, find_local_node() chooses one.
   bool is_tls = false;          ///< True if the endpoints use HTTPS.
   bool has_scheme = false;      ///< True if any endpoint was given with http:// or https://.
   std::string reason;           ///< The stop reason. If empty, the node uses its default.
+  std::filesystem::path http_token_file;  ///< If empty, the token of a local node is looked up.
+  std::filesystem::path ca_file;          ///< If empty, the system's CAs are trusted.
+};
 
-  // local
-  unsigned node_count = 4;  ///< The number of nodes to start.
-  unsigned first_port = 0;  ///< The gossip port of the first node, or 0 for any free ports.
-
-  // keygen: the key file for each step of a key rotation. At most one may be set.
+/// The options of `keygen`: the key file for each step of a key rotation. At most one may be set.
+struct KeygenOptions : CommonOptions {
   /// The key file to append a new key to.
   std::filesystem::path add_to;
   /// The key file whose last key becomes the key that encrypts.
@@ -259,6 +305,16 @@ struct Options : NodeOptions {
   /// The key file from which all keys but the first are removed.
   std::filesystem::path retire_in;
 };
+
+/// The response to --help or --version.
+struct PrintOptions : CommonOptions {
+  std::string text;
+};
+
+/// The options of one command. Only parsing and dispatching use this type; see option_lookup.hpp.
+using Options = std::variant<PrintOptions, NodeOptions, LocalOptions, TrainOptions, PredictOptions,
+                             ServeOptions, ExportOptions, InfoOptions, DataOptions, ReportOptions,
+                             ClientOptions, KeygenOptions>;
 
 /// Parses and validates a command line, together with HOGWILD_* variables and the --config file.
 ///

@@ -61,7 +61,7 @@ void log_result(NodeReport report, std::string_view directory, const EventSink& 
   }
 }
 
-std::string format_upload_command(const NodeOptions& options) {
+std::string format_upload_command(const ResultOptions& options) {
   using http::shell_quote;
   return fmt::format(
       "hogwild report {} --upload {}{}{}", shell_quote(options.out.native()),
@@ -69,7 +69,7 @@ std::string format_upload_command(const NodeOptions& options) {
       options.ca_file.empty() ? "" : " --ca-file " + shell_quote(options.ca_file.native()));
 }
 
-void log_upload_start(const NodeOptions& options, const UploadPlan& plan, const EventSink& sink) {
+void log_upload_start(const ResultOptions& options, const UploadPlan& plan, const EventSink& sink) {
   const auto& proxy = plan.destination.proxy;
   const std::string through = proxy ? proxy->server.text() : "no proxy";
   const std::string names =
@@ -79,7 +79,7 @@ void log_upload_start(const NodeOptions& options, const UploadPlan& plan, const 
   sink(LogLevel::kMinimal, "uploading", fields);
 }
 
-void log_upload_failure(const NodeOptions& options, const http::UploadOutcome& outcome,
+void log_upload_failure(const ResultOptions& options, const http::UploadOutcome& outcome,
                         const EventSink& sink) {
   for (const auto& [name, reason] : outcome.errors) {
     const LogField fields[] = {{"file", name}, {"reason", reason}};

@@ -23,13 +23,13 @@ void log_last_evaluation(const sgd::RunSpec& spec, std::span<const sgd::HistoryP
 void log_result(NodeReport report, std::string_view directory, const EventSink& sink);
 
 /// Returns the command with which the user can upload the files in --out later.
-[[nodiscard]] std::string format_upload_command(const NodeOptions& options);
+[[nodiscard]] std::string format_upload_command(const ResultOptions& options);
 
 /// Logs the event `uploading`, with the server and the files of `plan`.
-void log_upload_start(const NodeOptions& options, const UploadPlan& plan, const EventSink& sink);
+void log_upload_start(const ResultOptions& options, const UploadPlan& plan, const EventSink& sink);
 
 /// Logs `file_not_uploaded` for each error of `outcome`, and then the error `upload_failed`.
-void log_upload_failure(const NodeOptions& options, const http::UploadOutcome& outcome,
+void log_upload_failure(const ResultOptions& options, const http::UploadOutcome& outcome,
                         const EventSink& sink);
 
 /// Logs the event `link` for each file that the server has stored.

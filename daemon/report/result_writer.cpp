@@ -73,7 +73,7 @@ void ResultWriter::write_model(const sgd::LinearModel& model, const sgd::RunSpec
   }
 
   if (!options_.weights.empty()) {
-    const std::string csv = sgd::to_weights_csv(model, features, options_.learn.threads);
+    const std::string csv = sgd::to_weights_csv(model, features, threads_);
     write({place_user_file(options_.weights, csv, outcome, is_newer)});
   }
 }
@@ -176,9 +176,7 @@ void ResultWriter::wait_for_room(const std::string& error) {
 
 /// Saves a `model` that could not be written, as a private file in a temporary directory.
 void ResultWriter::rescue(std::string_view model) {
-  const std::string name =
-      fmt::format("hogwild-{}-{:08x}.bin", options_.name.empty() ? "train" : options_.name,
-                  std::random_device{}());
+  const std::string name = fmt::format("hogwild-{}-{:08x}.bin", name_, std::random_device{}());
 
   // Try several directories, because TMPDIR is often on the disk that is full.
   const std::filesystem::path directories[] = {temporary_directory(), "/tmp", "/dev/shm"};

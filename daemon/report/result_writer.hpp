@@ -37,9 +37,11 @@ class ResultWriter {
   };
   using PathPredicate = std::function<bool(const std::filesystem::path&)>;
 
-  /// Creates a writer for the outputs of `options`, which must outlive it.
-  explicit ResultWriter(const NodeOptions& options, FullDiskPolicy policy = {})
-      : options_(options), policy_(std::move(policy)) {}
+  /// Creates a writer for the outputs of `options`, which must outlive it. It formats weights with
+  /// up to `threads` threads, and puts `name` into the file name of a rescued model.
+  explicit ResultWriter(const ResultOptions& options, FullDiskPolicy policy = {},
+                        unsigned threads = 1, std::string name = {})
+      : options_(options), threads_(threads), name_(std::move(name)), policy_(std::move(policy)) {}
 
   /// Opens the files that the user has named, so that a mistake shows before training.
   [[nodiscard]] std::expected<void, std::string> open();
@@ -73,7 +75,9 @@ class ResultWriter {
   void rescue(std::string_view model);
   [[nodiscard]] std::filesystem::path path_in_out_dir(const char* name) const;
 
-  const NodeOptions& options_;
+  const ResultOptions& options_;
+  unsigned threads_;
+  std::string name_;
   FullDiskPolicy policy_;
   /// The files from open(). They stay open, because a pipe can be opened only once.
   std::multimap<std::filesystem::path, std::unique_ptr<OutputFile>> opened_;

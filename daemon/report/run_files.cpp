@@ -92,13 +92,14 @@ std::expected<void, std::string> archive_earlier_files(const std::filesystem::pa
                          ": cannot move the files of an earlier run: " + error.message());
 }
 
-std::expected<void, std::string> validate_output_names(const NodeOptions& options) {
+std::expected<void, std::string> validate_output_names(const ResultOptions& options,
+                                                       const LearnOptions& learn,
+                                                       const LogOptions& log) {
   // A run replaces files such as model.bin in --out and in its archives. No file that the user has
   // named may be one of these.
-  const LearnOptions& learn = options.learn;
-  std::vector<std::filesystem::path> named{options.model,   options.weights, options.report,
-                                           learn.train,     learn.test,      learn.init,
-                                           options.log.file};
+  std::vector<std::filesystem::path> named{options.model, options.weights, options.report,
+                                           learn.train,   learn.test,      learn.init,
+                                           log.file};
 
   std::error_code error;
   for (const std::filesystem::path& path : named) {
@@ -116,7 +117,8 @@ std::expected<void, std::string> validate_output_names(const NodeOptions& option
   return {};
 }
 
-std::expected<UploadPlan, std::string> plan_upload(const NodeOptions& options, NodeReport report) {
+std::expected<UploadPlan, std::string> plan_upload(const ResultOptions& options,
+                                                   NodeReport report) {
   auto server = http::make_upload_options(options.upload, options.ca_file);
   if (!server) return std::unexpected(server.error());
   UploadPlan upload{std::move(*server)};

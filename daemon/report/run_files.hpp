@@ -22,7 +22,9 @@ namespace hogwild::daemon {
 
 /// Checks that no input and no other output is a file that a run replaces in --out,
 /// which must exist.
-[[nodiscard]] std::expected<void, std::string> validate_output_names(const NodeOptions& options);
+[[nodiscard]] std::expected<void, std::string> validate_output_names(const ResultOptions& options,
+                                                                     const LearnOptions& learn,
+                                                                     const LogOptions& log);
 
 /// Moves the output files of an earlier run to `directory`/earlier, replacing the files there.
 /// Only another good result displaces an archived one: an incomplete result goes to
@@ -48,7 +50,7 @@ struct UploadPlan {
 /// --upload-model. report.html and report.json come last, so that they can link to the others. They
 /// are rendered from `report`, without the parts that quote the data. Fails if the URL or the proxy
 /// is invalid. REQUIRES: report.upload is set.
-[[nodiscard]] std::expected<UploadPlan, std::string> plan_upload(const NodeOptions& options,
+[[nodiscard]] std::expected<UploadPlan, std::string> plan_upload(const ResultOptions& options,
                                                                  NodeReport report);
 
 /// Returns the errors of `outcome` by file name. If the upload as a whole could not begin or was

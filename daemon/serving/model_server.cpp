@@ -30,14 +30,14 @@ double to_unix_seconds(http::WallTime time) {
 }
 
 /// Loads the model again. Unlike the first load, it must neither block forever nor end the process.
-sgd::Result<LoadedModel> reload_served_model(const std::filesystem::path& path,
-                                             const sgd::JobOptions& job) {
+sgd::Result<LoadedModel> reload_served_model(const ModelOptions& options) {
+  const std::filesystem::path& path = options.model;
   std::error_code error;
   if (path == "-" || is_other(path, error)) {
     return sgd::file_error(path.string(), "only a regular file can be reloaded");
   }
   try {
-    return load_served_model(path, job);
+    return load_served_model(options);
   } catch (const std::bad_alloc&) {
     return sgd::file_error(path.string(), "not enough memory for the old and the new model");
   }
@@ -45,12 +45,12 @@ sgd::Result<LoadedModel> reload_served_model(const std::filesystem::path& path,
 
 }  // namespace
 
-sgd::Result<LoadedModel> load_served_model(const std::filesystem::path& path,
-                                           const sgd::JobOptions& job) {
+sgd::Result<LoadedModel> load_served_model(const ModelOptions& options) {
+  const std::filesystem::path& path = options.model;
   std::string digest;
   auto read = sgd::load_model(path.string(), sgd::ModelFields::kWithoutState, &digest);
   if (!read) return std::unexpected(std::move(read.error()));
-  if (const auto set = sgd::set_decision(job.positive, job.threshold, *read); !set) {
+  if (const auto set = sgd::set_decision(options.positive, options.threshold, *read); !set) {
     return sgd::file_error(path.string(), set.error());
   }
 
@@ -61,7 +61,7 @@ sgd::Result<LoadedModel> load_served_model(const std::filesystem::path& path,
   return LoadedModel{std::move(served), std::move(summary)};
 }
 
-ModelServer::ModelServer(Options options, LoadedModel model, Logging& log)
+ModelServer::ModelServer(ServeOptions options, LoadedModel model, Logging& log)
     : options_(std::move(options)),
       log_(log),
       model_(std::move(model)),
@@ -72,7 +72,7 @@ ModelServer::ModelServer(Options options, LoadedModel model, Logging& log)
                .key = options_.http_key,
                .max_connections = http::claim_connections(/*wanted=*/4096, /*other_files=*/128)},
               *this),
-      workers_(options_.learn.threads) {
+      workers_(options_.threads) {
   http::AccessPolicy access{.token = {}, .hosts = options_.http_hosts};
   access.hosts.push_back(host_name());
   access.hosts.push_back(options_.http.host);
@@ -195,8 +195,8 @@ void ModelServer::start_model_reload() {
   if (is_reloading_) return;
 
   is_reloading_ = true;
-  post_task(loader_, [this, path = options_.model, job = options_.learn.job] {
-    post_task(io_, [this, loaded = reload_served_model(path, job)]() mutable {
+  post_task(loader_, [this, options = ModelOptions(options_)] {
+    post_task(io_, [this, loaded = reload_served_model(options)]() mutable {
       finish_model_reload(std::move(loaded));
     });
   });

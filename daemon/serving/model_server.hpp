@@ -27,10 +27,9 @@ struct LoadedModel {
   http::ModelSummary summary;
 };
 
-/// Loads and prepares the model in `path`, with the --positive and --threshold of `job`.
+/// Loads and prepares `options.model`, with its --positive and --threshold.
 /// Fails if the file is unreadable or not a valid model, or if these options do not suit it.
-[[nodiscard]] sgd::Result<LoadedModel> load_served_model(const std::filesystem::path& path,
-                                                         const sgd::JobOptions& job);
+[[nodiscard]] sgd::Result<LoadedModel> load_served_model(const ModelOptions& options);
 
 /// The process of `hogwild serve`: answers HTTP requests with the model in one file, and reloads
 /// that file on SIGHUP. It is no member of any cluster.
@@ -43,7 +42,7 @@ class ModelServer final : public http::PredictionBackend {
  public:
   /// Creates a server for `model`, which came from `options.model`, and installs the signal
   /// handlers. `log` must outlive the server.
-  ModelServer(Options options, LoadedModel model, Logging& log);
+  ModelServer(ServeOptions options, LoadedModel model, Logging& log);
 
   /// Binds the server to --http, and returns its URL. Returns a message for the user on failure.
   [[nodiscard]] std::expected<std::string, std::string> listen();
@@ -70,7 +69,7 @@ class ModelServer final : public http::PredictionBackend {
   void finish_model_reload(sgd::Result<LoadedModel> loaded);
   void warn_of_shifted_probabilities();
 
-  Options options_;
+  ServeOptions options_;
   Logging& log_;
   LoadedModel model_;
   http::WallTime started_at_;

@@ -30,6 +30,7 @@
 #include "daemon/log/errors.hpp"
 #include "daemon/log/logging.hpp"
 #include "daemon/node/context/failure_report.hpp"
+#include "daemon/node/context/node_hooks.hpp"
 #include "daemon/options/options.hpp"
 #include "daemon/os/clocks.hpp"
 #include "daemon/os/exit_code.hpp"
@@ -44,8 +45,12 @@ namespace hogwild::daemon {
 ///
 /// Thread safety: use it only on the network thread, except for run_and_post_result().
 struct NodeContext {
-  NodeContext(NodeOptions node_options, Logging& node_log, membership::NodeId node_id)
-      : options(std::move(node_options)), log(node_log), id(node_id) {}
+  NodeContext(NodeOptions node_options, NodeHooks node_hooks, Logging& node_log,
+              membership::NodeId node_id)
+      : options(std::move(node_options)),
+        hooks(std::move(node_hooks)),
+        log(node_log),
+        id(node_id) {}
   /// Ends the jobs that poll `is_leaving`, such as a write that waits for disk space. The threads
   /// are declared last, so they are joined before the other members are destroyed.
   ~NodeContext() { is_leaving = true; }
@@ -53,6 +58,7 @@ struct NodeContext {
   NodeContext& operator=(const NodeContext&) = delete;
 
   NodeOptions options;
+  const NodeHooks hooks;
   Logging& log;
   const membership::NodeId id;
   /// The time at which this node was created.

@@ -80,8 +80,10 @@ struct FinalModelJob {
         sgd::to_linear_model(std::move(state), *spec, *rule, order.get(), options.learn.threads);
 
     ResultWriter writer(
-        options, {.on_first_wait = [this](const std::string& reason) { warn_of_full_disk(reason); },
-                  .should_wait = [this] { return !is_leaving; }});
+        options,
+        {.on_first_wait = [this](const std::string& reason) { warn_of_full_disk(reason); },
+         .should_wait = [this] { return !is_leaving; }},
+        options.learn.threads, options.name);
     // The writer does not replace a user's file that is newer than this run.
     writer.write_model(
         model, *spec, evaluation, outcome,
@@ -234,7 +236,7 @@ void RunResults::export_model(std::shared_ptr<const sgd::FeatureIndex> order) {
                      {{"digest", sgd::hex(run.replica()->digest())},
                       {"updates", run.replica()->sums().updates()}});
   context_.exit_code = choose_exit_code(*run.outcome(), context_.exit_code);
-  is_cut_off_ = context_.options.is_cut_off && context_.options.is_cut_off();
+  is_cut_off_ = context_.hooks.is_cut_off && context_.hooks.is_cut_off();
   if (!is_cut_off_) choose_uploader();
 
   // A node with --mode idle has not opened --out. It does so now only if no member that trains is

@@ -109,7 +109,7 @@ class RunResults {
   bool is_result_old_ = false;
   /// True if --out has the logs and reports of that same result, which must not be replaced.
   bool keeps_records_ = false;
-  bool is_cut_off_ = false;  ///< The value of NodeOptions::is_cut_off() when the run ended.
+  bool is_cut_off_ = false;  ///< The value of NodeHooks::is_cut_off() when the run ended.
 };
 
 }  // namespace hogwild::daemon

@@ -28,7 +28,7 @@ struct SingleNodeFixture : TemporaryDirectory {
   SingleNodeFixture() {
     const std::vector<std::string> arguments = {"node", "--gossip=127.0.0.1:0", "--train",
                                                 write("rows.svm", "+1 1:1\n-1 2:1\n")};
-    context.options = parse_options(arguments, {}, /*cpus=*/1).value();
+    context.options = std::get<NodeOptions>(parse_options(arguments, {}, /*cpus=*/1).value());
     context.options.state = context.options.out = path();
   }
   /// Opens the sockets and creates the core from the current options.
@@ -58,7 +58,7 @@ struct SingleNodeFixture : TemporaryDirectory {
   static Instant now() { return Clock::now(); }
 
   std::unique_ptr<Logging> log = Logging::open({.file = path() / "log"}).value();
-  NodeContext context{{}, *log, membership::NodeId::from_words(1, 2)};
+  NodeContext context{{}, {}, *log, membership::NodeId::from_words(1, 2)};
   Transport transport{context};
   SeedJoiner seeds{context, transport};
   DataLoader loader{context, {}};

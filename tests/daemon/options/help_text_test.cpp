@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "daemon/options/option_lookup.hpp"
 #include "http/util/strings.hpp"
 
 namespace hogwild::daemon {
@@ -56,9 +57,8 @@ BOOST_AUTO_TEST_CASE(every_command_has_examples_that_parse) {
     BOOST_TEST(!command.examples.empty(), command.name);
     for (std::string line : split_lines(command.examples)) {
       line = line.substr(line.find("hogwild ") + 8);
-      const auto options =
-          parse_options(split_words(line.substr(0, line.find_first_of("#>"))), {}, 1);
-      BOOST_TEST((options && options->command == command.command),
+      auto options = parse_options(split_words(line.substr(0, line.find_first_of("#>"))), {}, 1);
+      BOOST_TEST((options && common_options(*options).command == command.command),
                  line << (options ? "" : options.error()));
     }
   }

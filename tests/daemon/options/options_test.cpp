@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "daemon/options/help_text.hpp"
+#include "daemon/options/option_lookup.hpp"
 #include "daemon/options/option_sources.hpp"
 #include "daemon/report/report_types.hpp"
 #include "http/util/json.hpp"
@@ -32,10 +33,14 @@ std::expected<Options, std::string> parse(const std::string& line) {
   return parse_options(arguments, environment, kCpus);
 }
 
-Options parse_or_fail(const std::string& line) {
+/// Parses `line`, and returns the Group of its options.
+template <typename Group = NodeOptions>
+Group parse_or_fail(const std::string& line) {
   auto result = parse(line);
   BOOST_TEST_REQUIRE((result ? "" : result.error()) == "", line);
-  return std::move(*result);
+  const Group* const group = find_group<Group>(*result);
+  BOOST_TEST_REQUIRE((group != nullptr), line);
+  return *group;
 }
 
 Strings usage_errors(const std::string& line) {
@@ -59,7 +64,7 @@ BOOST_FIXTURE_TEST_SUITE(options, InTemporaryDirectory)
 
 // ── The table ──
 
-BOOST_AUTO_TEST_CASE(each_option_has_a_unique_name_a_help_sentence_and_a_valid_default) {
+BOOST_AUTO_TEST_CASE(each_option_has_a_unique_name_a_help_sentence_and_a_default) {
   for (const OptionSpec& option : option_table()) {
     BOOST_TEST_INFO_SCOPE(option.name);
     BOOST_TEST(find_option(option.name) == &option);
@@ -67,28 +72,48 @@ BOOST_AUTO_TEST_CASE(each_option_has_a_unique_name_a_help_sentence_and_a_valid_d
                std::string_view::npos);
     BOOST_TEST((option.commands != 0 && (option.required_by & ~option.commands) == 0));
     BOOST_TEST(option.help.ends_with('.'));
-    Options values;
-    BOOST_TEST((option.default_value.empty()
-                    ? !option.default_description.empty() || option.required_by == option.commands
-                    : option.target.set(option, option.default_value, values).has_value()));
+    BOOST_TEST((!option.default_value.empty() || !option.default_description.empty() ||
+                option.required_by == option.commands));
   }
   BOOST_TEST(environment_variable_name("max-time") == "HOGWILD_MAX_TIME");
   BOOST_TEST(format_range(*find_option("bandwidth")) == "100kbit to 1000Gbit");
 }
 
+BOOST_AUTO_TEST_CASE(the_struct_of_each_command_can_hold_its_options_and_their_defaults) {
+  for (const CommandSpec& command : command_table()) {
+    Options values = command.make_options();
+    const auto check = [&](const OptionSpec& option) {
+      BOOST_TEST_INFO_SCOPE(command.name << ": " << option.name << ' ' << option.value.placeholder);
+      const OptionTarget& target = option.target;
+      BOOST_TEST_REQUIRE((target.has_member == nullptr || target.has_member(values)));
+      if (option.default_value.empty()) return;
+      BOOST_TEST(target.set(option, option.default_value, values).has_value());
+    };
+
+    for (const OptionSpec& positional : command.positionals) check(positional);
+    for (const OptionSpec& option : option_table()) {
+      if (option.belongs_to(command.command)) check(option);
+    }
+  }
+}
+
 BOOST_AUTO_TEST_CASE(help_and_version_take_precedence_over_usage_errors) {
   for (const std::string line : {"", "-h", "--help", "help", "help nonsense", "data --help"}) {
     const auto length = line.contains("help") ? HelpLength::kFull : HelpLength::kShort;
-    BOOST_TEST(parse_or_fail("HOGWILD_NONSENSE=1 " + line).text == format_general_help(length),
+    BOOST_TEST(parse_or_fail<PrintOptions>("HOGWILD_NONSENSE=1 " + line).text ==
+                   format_general_help(length),
                line);
   }
   for (const std::string line : {"node --help", "node --lambda x -h", "help node"}) {
-    BOOST_TEST(parse_or_fail(line).text.starts_with("usage: hogwild node"), line);
-    BOOST_TEST(parse_or_fail(line).text.contains("--advertise") == line.contains("help"), line);
+    BOOST_TEST(parse_or_fail<PrintOptions>(line).text.starts_with("usage: hogwild node"), line);
+    BOOST_TEST(
+        parse_or_fail<PrintOptions>(line).text.contains("--advertise") == line.contains("help"),
+        line);
   }
-  BOOST_TEST(parse_or_fail("data synth --help").text.starts_with("usage: hogwild data synth"));
+  BOOST_TEST(parse_or_fail<PrintOptions>("data synth --help")
+                 .text.starts_with("usage: hogwild data synth"));
   for (const std::string line : {"version", "--version", "-V"}) {
-    BOOST_TEST(parse_or_fail(line).text.starts_with("hogwild "), line);
+    BOOST_TEST(parse_or_fail<PrintOptions>(line).text.starts_with("hogwild "), line);
   }
 }
 
@@ -96,9 +121,10 @@ BOOST_AUTO_TEST_CASE(the_arguments_of_a_local_cluster_are_recognized_by_their_fo
   write("rows", "");
   write("sync", "");
   const auto describe = [](const std::string& line) {
-    const Options got = parse_or_fail(line);
+    const auto local = parse_or_fail<LocalOptions>(line);
+    const NodeOptions& got = local.node;
     return fmt::format("{} {} {} {}", got.mode == NodeMode::kSync ? "sync" : "async",
-                       got.node_count, static_cast<int>(got.log.level), got.learn.train);
+                       local.node_count, static_cast<int>(got.log.level), got.learn.train);
   };
   BOOST_TEST(describe("local 3") == "async 3 1 synth:rcv1");
   BOOST_TEST(describe("local 8 2") == "async 8 2 synth:rcv1");
@@ -115,16 +141,16 @@ BOOST_AUTO_TEST_CASE(the_model_and_the_data_may_be_arguments_or_options) {
   for (const std::string line :
        {"predict m d", "predict d --model m", "predict m --data d", "predict --data d --model m",
         "HOGWILD_MODEL=m predict d", "HOGWILD_MODEL=x HOGWILD_DATA=y predict m d"}) {
-    const Options got = parse_or_fail(line);
+    const auto got = parse_or_fail<PredictOptions>(line);
     BOOST_TEST((got.model == "m" && got.data == "d"), line);
   }
   check_rejected("predict d", "--model FILE is missing");
   check_rejected("predict m d --output m", "--model and --output name the same file");
-  BOOST_TEST(parse_or_fail("node a.csv --label y").learn.train == "a.csv");
+  BOOST_TEST(parse_or_fail<LearnOptions>("node a.csv --label y").train == "a.csv");
 }
 
 BOOST_AUTO_TEST_CASE(the_default_seed_is_constant_and_no_part_of_the_job) {
-  const Options options = parse_or_fail("node");
+  const NodeOptions options = parse_or_fail("node");
   BOOST_TEST(options.learn.settings().seed == 1U);
   BOOST_TEST(!options.learn.job.seed.has_value());
 }
@@ -152,7 +178,7 @@ BOOST_AUTO_TEST_CASE(a_node_without_flags_has_the_documented_defaults) {
       "threads":3,"epochs":null,"http":"127.0.0.1:7421","cluster":"hogwild","mode":"async",
       "loss_interval":"1s","broadcast_interval":"5ms","expect":1,"bandwidth":null,"pin":"auto",
       "on_finish":"exit","upload":"none","log_level":1,"log_format":"text"})");
-  const Options options = parse_or_fail("node");
+  const NodeOptions options = parse_or_fail("node");
   const http::Config config =
       make_config_response(options, settings_to_json(options.learn.settings()), /*has_run=*/false);
   for (const auto& [name, value] : defaults.as_object()) {
@@ -193,29 +219,28 @@ BOOST_AUTO_TEST_CASE(every_node_flag_sets_its_field) {
 
 BOOST_AUTO_TEST_CASE(node_and_train_take_the_same_learning_options) {
   for (const std::string command : {"node --train", "train"}) {
-    const LearnOptions learn =
-        parse_or_fail(command +
-                      " x --loss squared-hinge --l1 1e-5 --init m --class-weight -1=2 "
-                      "--class-weight 1=0.5 --labels 2,-1,1 --pin on --test 0.5%")
-            .learn;
+    const LearnOptions learn = parse_or_fail<LearnOptions>(
+        command +
+        " x --loss squared-hinge --l1 1e-5 --init m --class-weight -1=2 "
+        "--class-weight 1=0.5 --labels 2,-1,1 --pin on --test 0.5%");
     BOOST_TEST((learn.train == "x" && learn.init == "m" && learn.settings().l1 == 1e-5));
     BOOST_TEST((learn.job.loss == sgd::Loss::kSquaredHinge && learn.pin == Pinning::kOn));
     BOOST_TEST(learn.settings().class_weight.to_string() == "-1=2,1=0.5");
     BOOST_TEST((learn.settings().labels == std::vector<float>{-1, 1, 2}));
     BOOST_TEST(learn.job.holdout.value() == 0.005);
-    BOOST_TEST(parse_or_fail(command + " x --test 0.2").learn.job.holdout.value() == 0.2);
+    BOOST_TEST(parse_or_fail<LearnOptions>(command + " x --test 0.2").job.holdout.value() == 0.2);
   }
-  BOOST_TEST(
-      (parse_or_fail("train x --test y --lambda auto").learn.job.lambda == sgd::LambdaOption()));
+  BOOST_TEST((parse_or_fail<LearnOptions>("train x --test y --lambda auto").job.lambda ==
+              sgd::LambdaOption()));
   for (const std::string test : {"./10", "sales%"}) {
-    BOOST_TEST(!parse_or_fail("train x --test " + test).learn.job.holdout.has_value());
+    BOOST_TEST(!parse_or_fail<LearnOptions>("train x --test " + test).job.holdout.has_value());
   }
-  BOOST_TEST(parse_or_fail("local --test 10%").learn.train == "synth:rcv1");
+  BOOST_TEST(parse_or_fail<LearnOptions>("local --test 10%").train == "synth:rcv1");
 }
 
 BOOST_AUTO_TEST_CASE(a_percentage_is_exactly_the_share_with_the_same_digits) {
   const auto parse_share = [](const std::string& text) {
-    return parse_or_fail("train x --test " + text).learn.job.holdout.value();
+    return parse_or_fail<LearnOptions>("train x --test " + text).job.holdout.value();
   };
   BOOST_TEST(parse_share("33.3%") == 0.333);
   BOOST_TEST(parse_share("3.33e1%") == 0.333);
@@ -225,29 +250,31 @@ BOOST_AUTO_TEST_CASE(a_percentage_is_exactly_the_share_with_the_same_digits) {
 }
 
 BOOST_AUTO_TEST_CASE(file_commands_parse_their_options) {
-  auto got = parse_or_fail("train a.csv --label y --model m --report r --cv 5");
-  BOOST_TEST((got.learn.job.table.label == "y" && got.model == "m" && got.report == "r" &&
-              got.folds == 5));
-  got = parse_or_fail("predict --model m - --output o --scores");
-  BOOST_TEST((got.model == "m" && got.data == "-" && got.output == "o" && got.scores));
-  got = parse_or_fail("data info --json -- --odd");
+  const auto train =
+      parse_or_fail<TrainOptions>("train a.csv --label y --model m --report r --cv 5");
+  BOOST_TEST((train.learn.job.table.label == "y" && train.model == "m" && train.report == "r" &&
+              train.folds == 5));
+
+  const auto predict = parse_or_fail<PredictOptions>("predict --model m - --output o --scores");
+  BOOST_TEST(
+      (predict.model == "m" && predict.data == "-" && predict.output == "o" && predict.scores));
+
+  auto got = parse_or_fail<DataOptions>("data info --json -- --odd");
   BOOST_TEST((got.command == kDataInfoCommand && got.data == "--odd" &&
               got.format == OutputFormat::kJson));
-  BOOST_TEST(parse_or_fail("data synth synth:rcv1?n=10").output.empty());
-  BOOST_CHECK(parse_or_fail("data convert --hash 9 in.csv out.svm").learn.job.table.hash_bits ==
+  BOOST_TEST(parse_or_fail<DataOptions>("data synth synth:rcv1?n=10").output.empty());
+  BOOST_CHECK(parse_or_fail<DataOptions>("data convert --hash 9 in.csv out.svm").table.hash_bits ==
               9U);
-  got = parse_or_fail(
+  got = parse_or_fail<DataOptions>(
       "data convert --from csv --columns a=b=text,c=ignored --columns d=numeric --delimiter tab - "
       "y.svm.gz");
   BOOST_TEST((got.data == "-" && got.output == "y.svm.gz"));
-  BOOST_TEST((got.learn.job.table.format == sgd::InputFormat::kTable &&
-              got.learn.job.table.delimiter == '\t'));
+  BOOST_TEST((got.table.format == sgd::InputFormat::kTable && got.table.delimiter == '\t'));
   using enum sgd::ColumnKind;
-  BOOST_TEST(
-      (got.learn.job.table.columns ==
-       decltype(got.learn.job.table.columns){{"a=b", kText}, {"c", kIgnored}, {"d", kNumeric}}));
-  got = parse_or_fail("report out --upload https://x/ --ca-file ca");
-  BOOST_TEST((got.out == "out" && got.upload == "https://x" && got.ca_file == "ca"));
+  BOOST_TEST((got.table.columns ==
+              decltype(got.table.columns){{"a=b", kText}, {"c", kIgnored}, {"d", kNumeric}}));
+  const auto report = parse_or_fail<ReportOptions>("report out --upload https://x/ --ca-file ca");
+  BOOST_TEST((report.out == "out" && report.upload == "https://x" && report.ca_file == "ca"));
 }
 
 BOOST_AUTO_TEST_CASE(client_commands_parse_their_options) {
@@ -256,20 +283,20 @@ BOOST_AUTO_TEST_CASE(client_commands_parse_their_options) {
                                    {"stop http://[::1]:8000/", "[::1]:8000"},
                                    {"watch x:1 y", "y:7421"},
                                    {"leave", "127.0.0.1:7421"}}) {
-    BOOST_TEST(parse_or_fail(line).nodes.back().text() == node);
+    BOOST_TEST(parse_or_fail<ClientOptions>(line).nodes.back().text() == node);
   }
-  auto got = parse_or_fail("status");
+  auto got = parse_or_fail<ClientOptions>("status");
   BOOST_TEST((got.nodes.empty() && got.format == OutputFormat::kText));
-  BOOST_TEST((parse_or_fail("members --json").format == OutputFormat::kJson));
+  BOOST_TEST((parse_or_fail<ClientOptions>("members --json").format == OutputFormat::kJson));
   BOOST_TEST((parse_or_fail("node --json").log.format == LogFormat::kJson));
-  got = parse_or_fail("stop --reason 'für heute' --http-token-file t");
+  got = parse_or_fail<ClientOptions>("stop --reason 'für heute' --http-token-file t");
   BOOST_TEST((got.reason == "für heute" && got.http_token_file == "t"));
 }
 
 BOOST_AUTO_TEST_CASE(the_scheme_of_any_watched_node_applies_to_all) {
-  BOOST_TEST(parse_or_fail("watch https://a b").is_tls);
-  BOOST_TEST(parse_or_fail("watch a https://b").is_tls);
-  BOOST_TEST(!parse_or_fail("watch http://a b").is_tls);
+  BOOST_TEST(parse_or_fail<ClientOptions>("watch https://a b").is_tls);
+  BOOST_TEST(parse_or_fail<ClientOptions>("watch a https://b").is_tls);
+  BOOST_TEST(!parse_or_fail<ClientOptions>("watch http://a b").is_tls);
   for (const char* line : {"watch https://a http://b", "watch http://a b https://c"}) {
     BOOST_TEST(usage_errors(line).at(0).contains("either http:// or https://"));
   }
@@ -284,18 +311,18 @@ BOOST_AUTO_TEST_CASE(without_a_key_only_this_machine_can_join) {
         {"--key-file k", "0.0.0.0:7420"},
         {"--insecure --gossip 10.0.0.1:7420", "10.0.0.1:7420"},
         {"--http 127.0.0.1:0 --gossip 127.0.0.1:0", "127.0.0.1:0"}}) {
-    const Options options = parse_or_fail(std::string("node ") + flags);
+    const NodeOptions options = parse_or_fail(std::string("node ") + flags);
     BOOST_TEST((options.gossip.text() == address && options.notices.empty()), flags);
   }
 }
 
 BOOST_AUTO_TEST_CASE(a_port_alone_gets_the_default_host) {
-  BOOST_TEST(parse_or_fail("serve m --http 9000").http.text() == "127.0.0.1:9000");
+  BOOST_TEST(parse_or_fail<ServeOptions>("serve m --http 9000").http.text() == "127.0.0.1:9000");
   BOOST_TEST(parse_or_fail("node --http 9000 --insecure").http.text() == "127.0.0.1:9000");
   BOOST_TEST(parse_or_fail("node --gossip 9000").gossip.text() == "127.0.0.1:9000");
   BOOST_TEST(parse_or_fail("node --gossip 9000 --key-file k").gossip.text() == "0.0.0.0:9000");
   BOOST_TEST(parse_or_fail("node --join 9000").join.at(0).text() == "127.0.0.1:9000");
-  BOOST_TEST(parse_or_fail("status 9000").nodes.at(0).text() == "127.0.0.1:9000");
+  BOOST_TEST(parse_or_fail<ClientOptions>("status 9000").nodes.at(0).text() == "127.0.0.1:9000");
 }
 
 BOOST_AUTO_TEST_CASE(default_node_names_are_valid) {
@@ -334,7 +361,7 @@ BOOST_AUTO_TEST_CASE(flags_override_the_environment_which_overrides_the_config_f
 }
 
 BOOST_AUTO_TEST_CASE(options_record_their_sources) {
-  const Options options = parse_or_fail("HOGWILD_EPOCHS=9 HOGWILD_BIAS=true node --bias=false");
+  const NodeOptions options = parse_or_fail("HOGWILD_EPOCHS=9 HOGWILD_BIAS=true node --bias=false");
   BOOST_TEST((options.sources ==
               decltype(options.sources){{"bias", "--bias"}, {"epochs", "HOGWILD_EPOCHS"}}));
   BOOST_TEST(!options.learn.settings().bias);
@@ -342,7 +369,7 @@ BOOST_AUTO_TEST_CASE(options_record_their_sources) {
 
 BOOST_AUTO_TEST_CASE(config_shows_values_and_sources_but_no_column_names) {
   write("c.toml", "pin = \"on\"\n");
-  const Options options = parse_or_fail(
+  const NodeOptions options = parse_or_fail(
       "HOGWILD_RATE=2.5 node --config c.toml --join a,b:2 --join-timeout 90s --mode sync "
       "--seed 7 --train t.csv --label secret --columns secret=text");
   const http::Config config = make_config_response(options, {{"seed", "8"}}, /*has_run=*/true);
@@ -362,7 +389,7 @@ BOOST_AUTO_TEST_CASE(config_shows_values_and_sources_but_no_column_names) {
 }
 
 BOOST_AUTO_TEST_CASE(variables_of_other_commands_and_of_kubernetes_are_ignored) {
-  parse_or_fail(
+  parse_or_fail<ClientOptions>(
       "HOGWILD_TRAIN=x HOGWILD_GOSSIP=nonsense HOGWILD_HTTP_PORT=tcp://10.0.0.1:7421 "
       "HOGWILD_HTTP_SERVICE_HOST=10.0.0.1 HOGWILD_HTTP_PORT_7421_TCP_ADDR=10.0.0.1 leave");
 }
@@ -376,7 +403,7 @@ BOOST_AUTO_TEST_CASE(column_names_may_contain_commas) {
        {"train t.csv --columns 'Price, EUR=numeric,b=text'",
         "'HOGWILD_COLUMNS=Price, EUR=numeric,b=text' train t.csv", "train t.csv --config text.toml",
         "train t.csv --config list.toml"}) {
-    BOOST_TEST((parse_or_fail(line).learn.job.table.columns == expected), line);
+    BOOST_TEST((parse_or_fail<LearnOptions>(line).job.table.columns == expected), line);
   }
 }
 
@@ -408,7 +435,7 @@ BOOST_AUTO_TEST_CASE(usage_errors_say_what_was_expected) {
   for (const std::string line :
        {"train a --test a --model new", "train - --model -", "predict a --model m.json",
         "train a --model /dev/null --report /dev/null", "predict - --model a --output -"}) {
-    parse_or_fail(line);
+    parse_or_fail<CommonOptions>(line);
   }
 }
 
@@ -426,10 +453,10 @@ BOOST_AUTO_TEST_CASE(partially_valid_values_are_rejected) {
     }
   }
   for (const std::string word : {"true", "1", "yes", "on"}) {
-    BOOST_TEST(parse_or_fail("node --bias=" + word).learn.settings().bias);
+    BOOST_TEST(parse_or_fail<LearnOptions>("node --bias=" + word).settings().bias);
   }
   for (const std::string word : {"false", "0", "no", "off"}) {
-    BOOST_TEST(!parse_or_fail("node --bias=" + word).learn.settings().bias);
+    BOOST_TEST(!parse_or_fail<LearnOptions>("node --bias=" + word).settings().bias);
   }
   BOOST_TEST((parse_or_fail("node --fault seed=7,reorder=.2,dup=.05,drop=.1").fault ==
               FaultSpec{0.1, 0.05, 0.2, 7}));

@@ -54,14 +54,14 @@ std::optional<SimFile> find_file(const std::string& name) {
 }
 
 /// Returns the options of `hogwild node` with `arguments`. They are cached for the other variants.
-const daemon::Options& parse_node_options(const std::vector<std::string>& arguments) {
-  static std::map<std::vector<std::string>, daemon::Options> cache;
+const daemon::NodeOptions& parse_node_options(const std::vector<std::string>& arguments) {
+  static std::map<std::vector<std::string>, daemon::NodeOptions> cache;
   if (const auto found = cache.find(arguments); found != cache.end()) return found->second;
   std::vector<std::string> command{"node", "--insecure"};
   command.insert(command.end(), arguments.begin(), arguments.end());
   auto options = daemon::parse_options(command, {}, /*cpus=*/1);
   if (!options) throw std::runtime_error(options.error());
-  return cache[arguments] = std::move(*options);
+  return cache[arguments] = std::get<daemon::NodeOptions>(std::move(*options));
 }
 
 int find_exit_code(const SimNode& node) {
@@ -254,7 +254,7 @@ void ScriptRunner::start(const std::string& name) {
   if (variant_.is_sync && states_job && std::ranges::count(arguments, "--mode") == 0) {
     arguments.emplace_back("--mode=sync");
   }
-  const daemon::Options& options = parse_node_options(arguments);
+  const daemon::NodeOptions& options = parse_node_options(arguments);
   process.run = daemon::make_run_options(options);
   process.run.reads_by_job = process.run.brings_rows() && !states_job;
   if (process.run.is_trainer) {

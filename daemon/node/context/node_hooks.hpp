@@ -1,0 +1,33 @@
+#pragma once
+
+#include <functional>
+#include <string_view>
+
+#include "daemon/options/options.hpp"
+#include "http/api/types.hpp"
+
+namespace hogwild::daemon {
+
+/// The callbacks through which a command observes and steers the node that it has started. Each may
+/// be empty. They run on the node's network thread.
+struct NodeHooks {
+  /// Called once the node is listening, with its actual name, ports and `advertise` filled in, and
+  /// with its member id.
+  std::function<void(const NodeOptions&, std::string_view id)> on_start{};
+  /// Called once, when a node with --join has joined. `node_count` includes this node.
+  std::function<void(std::string_view cluster, std::size_t node_count)> on_join{};
+  /// Called with the node's last status, when all its files are written.
+  std::function<void(const http::NodeStatus&)> on_end{};
+  /// Called in each turn of the event loop, to show that the node does not hang.
+  std::function<void(bool has_joined_run)> on_turn{};
+  /// Polled in each turn of the event loop. If it returns true, the node leaves as after SIGTERM.
+  std::function<bool()> should_leave{};
+  /// Called after a change of the membership, with the number of members that the node can reach
+  /// (including itself) and cannot reach over UDP.
+  std::function<void(unsigned reachable, unsigned unreachable)> on_reachability{};
+  /// Polled when the run ends. If it returns true, the other side of a network partition delivers
+  /// the result, so this node writes only to --out and does not upload.
+  std::function<bool()> is_cut_off{};
+};
+
+}  // namespace hogwild::daemon
