@@ -12,7 +12,7 @@ extra:
   outside_pages: [README.md, CHANGELOG.md, CONTRIBUTING.md, SECURITY.md, bench/README.md]
   linked_sources:
     - membership/swim.hpp
-    - sgd/cluster/member/coordinator.hpp
+    - sgd/cluster/state/election.hpp
     - sgd/learn/kernels/sgd_loop.hpp
     - sgd/replica/replica.hpp
 

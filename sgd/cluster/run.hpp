@@ -11,7 +11,7 @@
 //   messages/   the messages between members, and the events for the caller
 //
 // Start with the delta broadcast (train/async_mode.hpp), the synchronous rounds (train/rounds.hpp)
-// or the election of the coordinator (member/coordinator.hpp).
+// or the election of the coordinator (state/election.hpp).
 //
 // Run is deterministic and has no sockets, clocks or threads, so the daemon and the simulator drive
 // the same code. The caller passes in the time and each input, and then carries out the RunOutbox
@@ -45,12 +45,12 @@
 #include <vector>
 
 #include "sgd/cluster/end/termination.hpp"
-#include "sgd/cluster/member/transfer.hpp"
 #include "sgd/cluster/reduce/server.hpp"
 #include "sgd/cluster/start/bootstrap.hpp"
 #include "sgd/cluster/train/anti_entropy.hpp"
 #include "sgd/cluster/train/stop_rules.hpp"
 #include "sgd/cluster/train/sync_mode.hpp"
+#include "sgd/cluster/transfer/transfer.hpp"
 #include "sgd/job/stages/export_model.hpp"
 #include "sgd/job/stages/outcome.hpp"
 

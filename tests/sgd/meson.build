@@ -55,7 +55,7 @@ sgd_learning_tests += files('learn/tsan_timed_lock.cpp')
 sgd_run_tests = files(
   'base/codec_test.cpp',
   'cluster/bootstrap_test.cpp',
-  'cluster/coordinator_test.cpp',
+  'cluster/election_test.cpp',
   'cluster/evaluator_test.cpp',
   'cluster/heartbeat_test.cpp',
   'cluster/lifecycle_test.cpp',

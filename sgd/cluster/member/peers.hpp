@@ -11,10 +11,10 @@
 
 #include "sgd/base/ids.hpp"
 #include "sgd/base/rates.hpp"
-#include "sgd/cluster/member/coordinator.hpp"
 #include "sgd/cluster/member/timeouts.hpp"
 #include "sgd/cluster/member/wait.hpp"
 #include "sgd/cluster/messages/snapshot.hpp"
+#include "sgd/cluster/state/election.hpp"
 #include "sgd/replica/wire.hpp"
 
 namespace hogwild::sgd {

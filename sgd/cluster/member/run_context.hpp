@@ -14,7 +14,7 @@
 // * FinishProgress has the state from which the exact finish resumes.
 // * WaitTimer (wait.hpp) has the reason why this member waits, and limits that wait.
 // * timeouts.hpp has every time constant of the protocol.
-// * CoordinatorRanking and TakeoverTimer (coordinator.hpp) elect the coordinator.
+// * CoordinatorRanking and TakeoverTimer (election.hpp) elect the coordinator.
 // * Evaluator has the evaluation history.
 // * TrainingMode is the interface behind which asynchronous and synchronous runs differ.
 // * Donor and Fetcher (transfer.hpp) transfer snapshots and data sets over TCP.
@@ -24,11 +24,11 @@
 #include <optional>
 #include <string>
 
-#include "sgd/cluster/member/attendance.hpp"
-#include "sgd/cluster/member/evaluator.hpp"
-#include "sgd/cluster/member/finish_progress.hpp"
 #include "sgd/cluster/member/local_member.hpp"
-#include "sgd/cluster/member/training_mode.hpp"
+#include "sgd/cluster/state/attendance.hpp"
+#include "sgd/cluster/state/evaluator.hpp"
+#include "sgd/cluster/state/finish_progress.hpp"
+#include "sgd/cluster/train/training_mode.hpp"
 #include "sgd/job/stages/stop_rule.hpp"
 #include "sgd/replica/replica.hpp"
 

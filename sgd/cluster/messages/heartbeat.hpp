@@ -150,7 +150,7 @@ struct Heartbeat {
   bool has_test = false;  ///< True if the sender has test rows to evaluate the model on.
   /// True if the sender is creating, evaluating or finishing the run, or is waiting to take over
   /// the finishing. Members behind it in the ranking then do not take over
-  /// (sgd/cluster/member/coordinator.hpp).
+  /// (sgd/cluster/state/election.hpp).
   bool has_coordinator_task = false;
   bool is_leaving = false;             ///< True if the sender is about to leave the cluster.
   bool knows_receiver_leaves = false;  ///< True if the sender has seen the receiver's `is_leaving`.

@@ -6,7 +6,7 @@
 #include <span>
 #include <vector>
 
-#include "sgd/cluster/member/transfer.hpp"
+#include "sgd/cluster/transfer/transfer.hpp"
 
 namespace hogwild::sgd {
 

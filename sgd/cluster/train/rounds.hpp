@@ -62,7 +62,7 @@ struct RoundCounters {
 /// reproducible. It also applies the deltas of former members without a commit that lists them. The
 /// states agree again once these deltas have reached everyone.
 ///
-/// The coordinator is elected by ranking, without votes (sgd/cluster/member/coordinator.hpp). If
+/// The coordinator is elected by ranking, without votes (sgd/cluster/state/election.hpp). If
 /// SWIM reports it dead, or it is silent for Timeouts::coordinator_timeout(), the next member in
 /// the ranking takes over: tick_as_follower(). Two simultaneous coordinators are harmless, because
 /// their commits merge. A coordinator hands over by itself if it leaves, is much slower than most

@@ -10,7 +10,7 @@ namespace hogwild::sgd {
 /// Triggers the periodic evaluations of a run, and stops the run when a limit or --min-loss
 /// requires it.
 ///
-/// The coordinator evaluates (sgd/cluster/member/coordinator.hpp), and the other members copy its
+/// The coordinator evaluates (sgd/cluster/state/election.hpp), and the other members copy its
 /// history rows. Any member that sees a limit reached orders the stop, which is safe because all
 /// members adopt the earliest order.
 ///

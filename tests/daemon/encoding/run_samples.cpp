@@ -4,8 +4,8 @@
 #include <memory>
 #include <numeric>
 
-#include "sgd/cluster/member/transfer.hpp"
 #include "sgd/cluster/messages/snapshot.hpp"
+#include "sgd/cluster/transfer/transfer.hpp"
 #include "sgd/finish/passes/census.hpp"
 #include "sgd/finish/passes/pass_layout.hpp"
 #include "sgd/job/data_summary.hpp"

@@ -1,4 +1,4 @@
-#include "sgd/cluster/member/evaluator.hpp"
+#include "sgd/cluster/state/evaluator.hpp"
 
 #include <boost/test/unit_test.hpp>
 #include <cmath>

@@ -1,4 +1,4 @@
-#include "sgd/cluster/member/transfer.hpp"
+#include "sgd/cluster/transfer/transfer.hpp"
 
 #include <algorithm>
 #include <utility>

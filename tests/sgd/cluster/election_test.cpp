@@ -1,4 +1,4 @@
-#include "sgd/cluster/member/coordinator.hpp"
+#include "sgd/cluster/state/election.hpp"
 
 #include <boost/test/unit_test.hpp>
 
@@ -6,7 +6,7 @@
 
 namespace hogwild::sgd {
 
-BOOST_AUTO_TEST_SUITE(coordinator)
+BOOST_AUTO_TEST_SUITE(election)
 
 namespace {
 

@@ -1,4 +1,4 @@
-#include "sgd/cluster/member/attendance.hpp"
+#include "sgd/cluster/state/attendance.hpp"
 
 namespace hogwild::sgd {
 
