@@ -100,7 +100,7 @@ RunStatus Run::status(Instant now) const {
   }
 
   status.rate_limit = run_->feeder.rate_limit();
-  status.elapsed_s = run_->elapsed_s(now);
+  status.elapsed_s = run_->clock().elapsed_s(now);
   status.rows_missing = run_->rows_missing();
   status.is_progressing = phase() == Phase::kTraining && !status.lacks_coordinator;
   if (!status.is_progressing) return status;
@@ -138,7 +138,7 @@ std::optional<SharedSnapshot> Run::try_copy_run(Instant now) {
   if (!sums) return std::nullopt;
 
   SharedSnapshot copy{run_->shared_spec(), {}, std::move(sums)};
-  copy.state.elapsed_s = run_->elapsed_s(now);
+  copy.state.elapsed_s = run_->clock().elapsed_s(now);
   copy.state.replica = run_->replica().snapshot_without_sums();
   copy.state.history = history();
   copy.state.stop = stop_order();

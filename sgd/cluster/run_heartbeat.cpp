@@ -131,7 +131,7 @@ std::chrono::nanoseconds Run::heartbeat_period(Instant now) const {
   std::chrono::nanoseconds period = timeouts().heartbeat_interval();
   if (is_ending()) {
     period = timeouts().fast_heartbeat_interval(kEndingHeartbeatInterval);
-  } else if (phase() == Phase::kTraining && now - run_->entered_at() < kWarmUpTime) {
+  } else if (phase() == Phase::kTraining && now - run_->clock().entered_at() < kWarmUpTime) {
     period = timeouts().fast_heartbeat_interval(kWarmUpHeartbeatInterval);
   }
   if (period <= coordinator_period) return period;

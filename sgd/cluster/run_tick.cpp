@@ -91,14 +91,14 @@ std::optional<Wait> Run::tick_joining() const {
 }
 
 std::optional<Wait> Run::tick_training(Instant now, RunOutbox& out) {
-  run_->restart_clock(now);
+  run_->clock().hold_until_training(now);
   run_->stop_rules.on_tick(now, out);
   run_->mode().on_tick(now, out);
   return find_training_wait(now);
 }
 
 std::optional<Wait> Run::tick_stopped(Instant now, RunOutbox& out) {
-  run_->note_stopped(lifecycle().state_since());
+  run_->clock().note_stopped(lifecycle().state_since());
   run_->mode().on_tick(now, out);  // Rounds must still commit the last deltas.
   if (!final_record()) return run_->termination.await_record(now, out);
 
@@ -121,7 +121,7 @@ void Run::notice_stall(Instant now) {
   local_.peers().note_stall(now);
   local_.waits().note_progress(now);
   if (run_) {
-    run_->discount_pause(now - last_tick_at_, now);
+    run_->clock().discount_pause(now - last_tick_at_, now);
     last_tick_at_ = now;
   }
 }
@@ -137,7 +137,7 @@ void Run::maintain_run(Instant now, RunOutbox& out) {
   };
   if (!final_record() &&
       (run_->find_wait_for_partitions() || peers().any_in_run(is_silent_owner))) {
-    run_->discount_pause(now - last_tick_at_, now);
+    run_->clock().discount_pause(now - last_tick_at_, now);
   }
 
   run_->continue_evaluation(now, out);
@@ -224,7 +224,8 @@ std::optional<Wait> Run::find_training_wait(Instant now) {
 
 /// Returns the wait for the other trainers, if the run has had no update for kStallDelay.
 std::optional<Wait> Run::find_wait_for_updates(Instant now) const {
-  if (now - std::max(last_update_at_, run_->entered_at()) < timeouts().extended(kStallDelay)) {
+  if (now - std::max(last_update_at_, run_->clock().entered_at()) <
+      timeouts().extended(kStallDelay)) {
     return std::nullopt;
   }
 

@@ -243,7 +243,7 @@ http::RunOverview NodeBackend::run_overview() const {
   }
 
   const Instant now = Clock::now();
-  const duration<double> elapsed(run.joined()->elapsed_s(now));
+  const duration<double> elapsed(run.joined()->clock().elapsed_s(now));
   overview.started_at = to_wall_time(now - std::chrono::duration_cast<Clock::duration>(elapsed));
   return overview;
 }

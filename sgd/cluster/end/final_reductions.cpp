@@ -122,7 +122,7 @@ void FinalReductions::end_reduction(std::optional<ReduceAnswer> total, RunOutbox
 bool FinalReductions::is_out_of_time(Instant now) const {
   const double limit = run_.spec().settings.max_time_s;
   return run_.stop_order()->reason == StopReason::kMaxTime ||
-         (limit > 0 && run_.elapsed_s(now) >= limit);
+         (limit > 0 && run_.clock().elapsed_s(now) >= limit);
 }
 
 /// Returns true if --max-time, `hogwild stop` or a signal ends the current reduction now.

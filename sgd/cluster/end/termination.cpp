@@ -192,7 +192,7 @@ void Termination::on_evaluated(const EvaluationReport& report, Evaluator::Outcom
   // record this member does not have.
   Evaluator& evaluator = run_.evaluator();
   evaluator.drop_finished_point();
-  if (report.solution) outcome.point.t_seconds = run_.elapsed_s(now);
+  if (report.solution) outcome.point.t_seconds = run_.clock().elapsed_s(now);
   if (report.solution || !has_point_of_final_state()) {
     evaluator.append(outcome.point, outcome.sums->scalars, out);
   }

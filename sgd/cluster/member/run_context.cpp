@@ -84,10 +84,7 @@ RunContext::RunContext(LocalMember& local, PreparedRun& run, SnapshotSource sour
       replica_(std::move(run.replica)),
       evaluator_(*spec_, now),
       attendance_(local.options().name, run.state.members),
-      entered_at_(now),
-      created_at_(now - std::chrono::duration_cast<std::chrono::nanoseconds>(
-                            std::chrono::duration<double>(run.state.elapsed_s))),
-      start_(created_at_) {
+      clock_(*replica_, run.state.elapsed_s, now) {
   StateSnapshot& state = run.state;
   if (source == SnapshotSource::kCheckpoint) {
     resumed_ = {.updates = updates(), .had_result = state.final_record.has_value(), .at = now};
@@ -284,7 +281,8 @@ void RunContext::continue_evaluation(Instant now, RunOutbox& out) {
   }
   wanted_evaluation_.reset();
 
-  const double at_s = kind == EvaluationKind::kPeriodic ? elapsed_s(now) : stopped_at_s();
+  const double at_s =
+      kind == EvaluationKind::kPeriodic ? clock_.elapsed_s(now) : clock_.stopped_at_s();
   EvaluationRequest request = evaluator_.begin(kind, std::move(sums), at_s);
   request.skips_finish = lifecycle().is_interrupted();
   request.lacks_memory = lacks_memory();
@@ -299,16 +297,6 @@ std::vector<PeerId> RunContext::find_members_ahead_in_finish() const {
   return peers().filter_in_run([&](const Peer& peer) {
     return peer.heartbeat.saved_pass() >= known + FinishProgress::kMaxLag;
   });
-}
-
-// ── Time ──
-
-double RunContext::elapsed_s(Instant now) const {
-  return updates() == 0 ? 0 : seconds_between(start_, now);
-}
-
-void RunContext::note_stopped(Instant time) {
-  if (!stopped_at_s_) stopped_at_s_ = elapsed_s(time);
 }
 
 // ── Queries ──
@@ -354,7 +342,7 @@ bool RunContext::can_evaluate() const {
 
 bool RunContext::is_waiting_for_initial_members(Instant now) const {
   return phase() == Phase::kTraining &&
-         now - created_at_ < timeouts().extended(kInitialMemberTimeout);
+         now - clock_.created_at() < timeouts().extended(kInitialMemberTimeout);
 }
 
 bool RunContext::is_trainer(PeerId id, const Peer& peer, Instant now) const {
@@ -384,7 +372,7 @@ double RunContext::max_updates() const {
 
 JobProgress RunContext::progress(Instant now) const {
   return {.updates = updates() - repeated_updates(),
-          .elapsed_s = elapsed_s(now),
+          .elapsed_s = clock_.elapsed_s(now),
           .must_finish_epoch = must_finish_epoch()};
 }
 

@@ -28,6 +28,7 @@
 #include "sgd/cluster/state/attendance.hpp"
 #include "sgd/cluster/state/evaluator.hpp"
 #include "sgd/cluster/state/finish_progress.hpp"
+#include "sgd/cluster/state/run_clock.hpp"
 #include "sgd/cluster/train/training_mode.hpp"
 #include "sgd/job/stages/stop_rule.hpp"
 #include "sgd/replica/replica.hpp"
@@ -161,25 +162,8 @@ class RunContext {
   [[nodiscard]] std::vector<PeerId> find_members_ahead_in_finish() const;
 
   // ── Time ──
-  /// Returns the seconds since training began, without pauses.
-  [[nodiscard]] double elapsed_s(Instant now) const;
-  /// Makes elapsed_s() count from `now`, unless training has begun. Call it on each tick.
-  void restart_clock(Instant now) {
-    if (!has_taken_rows_ && updates() == 0) start_ = now;
-  }
-  /// Records that this member's workers get rows, whose updates the state will have only later.
-  void note_rows_taken() { has_taken_rows_ = true; }
-  /// Returns elapsed_s() at the time when this member stopped training.
-  /// REQUIRES: note_stopped() has been called.
-  [[nodiscard]] double stopped_at_s() const { return stopped_at_s_.value(); }
-  /// Records the time at which this member stopped training. Only the first call counts.
-  void note_stopped(Instant time);
-  /// Leaves the last `duration` out of elapsed_s(), because the run could not go on.
-  void discount_pause(std::chrono::nanoseconds duration, Instant now) {
-    start_ = std::min(now, start_ + duration);
-  }
-  /// Returns the time at which this member entered the run.
-  [[nodiscard]] Instant entered_at() const { return entered_at_; }
+  [[nodiscard]] RunClock& clock() { return clock_; }
+  [[nodiscard]] const RunClock& clock() const { return clock_; }
   /// Describes the checkpoint, if this member resumed the run from one.
   [[nodiscard]] const std::optional<ResumeInfo>& resumed() const { return resumed_; }
 
@@ -256,12 +240,8 @@ class RunContext {
   Attendance attendance_;
   TrainingMode* mode_ = nullptr;
 
-  Instant entered_at_;
-  Instant created_at_;  ///< The creation of the run. A joiner's estimate is somewhat later.
-  Instant start_;       ///< The run's first update, moved forward by pauses.
-  bool has_taken_rows_ = false;
+  RunClock clock_;
   bool is_slow_ = false;
-  std::optional<double> stopped_at_s_;
   std::optional<ResumeInfo> resumed_;
 
   TakeoverTimer takeover_timer_;

@@ -133,7 +133,7 @@ bool RowFeeder::update_partition(Instant now) {
 }
 
 std::optional<RowRange> RowFeeder::next_block() {
-  run_.note_rows_taken();
+  run_.clock().note_rows_taken();
   return partition_sampler_ ? partition_sampler_->next(run_.replica().block_counts())
                             : block_sampler_.next(run_.replica().block_counts());
 }
@@ -348,7 +348,7 @@ bool RowFeeder::is_waiting_to_meet_members(Instant now) {
     return id == run_.local().id() || run_.peers().contains(id);
   };
   has_met_members_ = has_met_members_ || is_late_joiner_ || run_.resumed() ||
-                     now - run_.entered_at() > run_.timeouts().coordinator_timeout() ||
+                     now - run_.clock().entered_at() > run_.timeouts().coordinator_timeout() ||
                      std::ranges::all_of(run_.spec().initial_members, is_known);
   return !has_met_members_;
 }

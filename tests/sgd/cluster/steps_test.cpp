@@ -240,7 +240,7 @@ BOOST_FIXTURE_TEST_CASE(a_snapshot_is_installed_if_no_work_is_lost, Cluster) {
 BOOST_FIXTURE_TEST_CASE(termination_waits_for_training_members_and_lists_lost_members, Cluster) {
   add_members({12, 17});
   run.request_stop(StopReason::kRequested, now, out);
-  run.note_stopped(now);
+  run.clock().note_stopped(now);
   const auto stop = [](Heartbeat& heartbeat) { set_phase(heartbeat, Phase::kStopped); };
   const auto is_evaluating = [&] {
     termination.await_record(now, out);
@@ -295,7 +295,7 @@ BOOST_FIXTURE_TEST_CASE(a_member_with_different_deltas_delays_termination_for_te
                         Cluster) {
   add_members({12});
   run.request_stop(StopReason::kRequested, now, out);
-  run.note_stopped(now);
+  run.clock().note_stopped(now);
   send_heartbeat(12, [](Heartbeat& heartbeat) {
     set_phase(heartbeat, Phase::kStopped);
     heartbeat.running->applied_hash = 1;
