@@ -251,19 +251,6 @@ void RunContext::check_overflow(Instant now, RunOutbox& out) {
 
 // ── Copies and evaluations ──
 
-std::shared_ptr<const SumsSnapshot> RunContext::try_copy_sums() {
-  SharedSums& sums = replica_->sums();
-  if (auto copy = last_copy_.lock(); copy && last_copy_digest_ == sums.digest()) return copy;
-
-  auto snapshot = sums.try_snapshot(local_.options().max_inline_bytes);
-  if (!snapshot) return nullptr;
-
-  auto copy = std::make_shared<const SumsSnapshot>(std::move(*snapshot));
-  last_copy_ = copy;
-  last_copy_digest_ = sums.digest();
-  return copy;
-}
-
 void RunContext::begin_evaluation(EvaluationKind kind, Instant now, RunOutbox& out) {
   assert(!is_evaluating());
   wanted_evaluation_ = kind;

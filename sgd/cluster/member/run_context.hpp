@@ -29,6 +29,7 @@
 #include "sgd/cluster/state/evaluator.hpp"
 #include "sgd/cluster/state/finish_progress.hpp"
 #include "sgd/cluster/state/run_clock.hpp"
+#include "sgd/cluster/state/sums_copier.hpp"
 #include "sgd/cluster/train/training_mode.hpp"
 #include "sgd/job/stages/stop_rule.hpp"
 #include "sgd/replica/replica.hpp"
@@ -142,7 +143,9 @@ class RunContext {
   // ── Copies and evaluations ──
   /// Returns a copy of the current sums, or null if the copy is not complete yet. Each call copies
   /// at most RunOptions::max_inline_bytes. Callers share a copy until the sums change.
-  [[nodiscard]] std::shared_ptr<const SumsSnapshot> try_copy_sums();
+  [[nodiscard]] std::shared_ptr<const SumsSnapshot> try_copy_sums() {
+    return copier_.try_copy(replica_->sums());
+  }
   /// Starts an evaluation of the current state. The Evaluate command is added to `out` here, or by
   /// continue_evaluation() if the state is large. REQUIRES: !is_evaluating().
   void begin_evaluation(EvaluationKind kind, Instant now, RunOutbox& out);
@@ -247,8 +250,7 @@ class RunContext {
   TakeoverTimer takeover_timer_;
   PeerId bypassed_coordinator_ = 0;  ///< The last coordinator whose task this member took over.
 
-  std::weak_ptr<const SumsSnapshot> last_copy_;
-  std::uint64_t last_copy_digest_ = 0;
+  SumsCopier copier_{local_.options().max_inline_bytes};
   /// The evaluation that waits for try_copy_sums().
   std::optional<EvaluationKind> wanted_evaluation_;
   FinishProgress finish_;
