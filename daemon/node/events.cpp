@@ -388,7 +388,7 @@ class EventHandler {
                         {"features", spec.constants.preconditioner.size()},
                         {"updates", replica.sums().updates()},
                         {"seed", spec.settings.seed}});
-    if (context_.run().joined()->lacks_memory()) {
+    if (context_.run_status().lacks_memory) {
       context_.log.warning("memory_low", {{"reason", sgd::describe_memory_shortage(spec)},
                                           {"hint", "one node with enough memory suffices"}});
     }

@@ -59,7 +59,9 @@ void Run::check_invariants() const {
   lifecycle().check_invariants();
   assert((run_ != nullptr) == (phase() >= Phase::kTraining));
   if (is_training()) assert(!run_->replica().is_frozen());
-  if (phase() >= Phase::kConfirmed) assert(run_->replica().is_frozen() && run_->has_final_state());
+  if (phase() >= Phase::kConfirmed) {
+    assert(run_->replica().is_frozen() && run_->matches(final_record().value()));
+  }
 }
 
 // ── Accessors ──
@@ -89,7 +91,8 @@ const Solution* Run::solution() const {
 RunStatus Run::status(Instant now) const {
   RunStatus status{.waiting_since = local_.waits().since()};
   status.has_background_work = (is_training() && !is_paused_) || input_jobs_ > 0 ||
-                               reduce_server_.is_computing() || (run_ && run_->is_evaluating());
+                               reduce_server_.is_computing() ||
+                               (run_ && run_->evaluator().is_busy());
   if (!run_) return status;
 
   const bool is_sync = rounds() != nullptr;
@@ -99,6 +102,7 @@ RunStatus Run::status(Instant now) const {
     status.coordinator = is_sync ? rounds()->coordinator() : coordinator();
   }
 
+  status.lacks_memory = lacks_memory(local_, *run_);
   status.rate_limit = run_->feeder.rate_limit();
   status.elapsed_s = run_->clock().elapsed_s(now);
   status.rows_missing = run_->rows_missing();

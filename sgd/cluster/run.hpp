@@ -74,6 +74,7 @@ struct RunStatus {
   PeerId coordinator = 0;
   bool lacks_coordinator = false;  ///< True if the rounds stall because no member commits them.
   bool is_progressing = false;     ///< True during SGD, unless it lacks a coordinator.
+  bool lacks_memory = false;       ///< True if this member cannot lead the exact finish.
   double local_rate = 0;           ///< This member's updates per second.
   double cluster_rate = 0;  ///< The updates per second of all members, while `is_progressing`.
   std::optional<double> rate_limit{};  ///< This member's own or inherited limit; see RowFeeder.

@@ -177,7 +177,7 @@ RunningSection Run::build_running_section(Instant now) const {
       std::span(history()).last(std::min(history().size(), kRecentRowsPerHeartbeat));
   return {.origin = replica.self(),
           .has_workers = is_training(),
-          .lacks_memory = run_->lacks_memory(),
+          .lacks_memory = lacks_memory(local_, *run_),
           .is_slow = run_->is_slow(),
           .is_stalled = run_->feeder.is_stalled(now),
           .awaits_download = run_->awaits_download(),
@@ -235,7 +235,7 @@ Heartbeat Run::build_heartbeat(Instant now) const {
   heartbeat.run = run_->spec().id;
   heartbeat.job_key = run_->job_key();
   heartbeat.has_coordinator_task =
-      run_->is_evaluating() || (stop_order() && phase() != Phase::kDone);
+      run_->evaluator().is_busy() || (stop_order() && phase() != Phase::kDone);
   heartbeat.running = build_running_section(now);
   if (stop_order()) heartbeat.ending = build_ending_section();
   return heartbeat;

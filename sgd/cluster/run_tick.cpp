@@ -140,7 +140,7 @@ void Run::maintain_run(Instant now, RunOutbox& out) {
     run_->clock().discount_pause(now - last_tick_at_, now);
   }
 
-  run_->continue_evaluation(now, out);
+  continue_evaluation(local_, *run_, now, out);
   if (final_record()) run_->final_reductions.abandon(out);
 }
 

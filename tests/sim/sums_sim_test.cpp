@@ -292,7 +292,8 @@ BOOST_AUTO_TEST_CASE(of_two_equally_fast_coordinators_after_a_restart_only_one_g
   cluster.run_for(10ms);
   const std::size_t younger = cluster.start({}, /*has_data=*/true, checkpoint);
   const auto leads = [&](std::size_t node) {
-    return cluster.run(node).joined() != nullptr && cluster.run(node).joined()->is_evaluating();
+    return cluster.run(node).joined() != nullptr &&
+           cluster.run(node).joined()->evaluator().is_busy();
   };
   require_within(cluster, 20s, [&] { return leads(older) && leads(younger); });
   cluster.join(younger, older);

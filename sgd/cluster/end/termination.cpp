@@ -89,7 +89,7 @@ std::optional<Wait> Termination::find_wait_for_barrier(Instant now) const {
 /// exact finish and the check for divergence. A member with too little memory is the last resort.
 bool Termination::can_lead_finish() const {
   if (!run_.can_train()) return false;
-  if (!run_.lacks_memory()) return true;
+  if (!lacks_memory(run_.local(), run_)) return true;
 
   const auto may_have_rows_and_memory = [](const Peer& peer) {
     const auto& running = peer.heartbeat.running;
@@ -155,7 +155,7 @@ std::optional<Wait> Termination::await_coordinator(Instant now, RunOutbox& out) 
 std::optional<Wait> Termination::await_record(Instant now, RunOutbox& out) {
   assert(run_.phase() == Phase::kStopped && !run_.final_record());
   if (run_.stop_order()->reason == StopReason::kDataMissing) reductions_.stop_waiting();
-  if (run_.is_evaluating()) return reductions_.on_tick(now, out);
+  if (run_.evaluator().is_busy()) return reductions_.on_tick(now, out);
 
   // Wait for all members to stop (the barrier), and then for this member's turn to coordinate. A
   // member that has left, and ends the run alone to save the model, skips both.
@@ -173,8 +173,8 @@ std::optional<Wait> Termination::await_record(Instant now, RunOutbox& out) {
   run_.replica().freeze();
   const bool needs_sgd_point =
       run_.spec().settings.finish != Finish::kNone && !has_point_of_final_state();
-  run_.begin_evaluation(needs_sgd_point ? EvaluationKind::kEndOfSgd : EvaluationKind::kFinal, now,
-                        out);
+  begin_evaluation(needs_sgd_point ? EvaluationKind::kEndOfSgd : EvaluationKind::kFinal,
+                   run_.local(), run_, now, out);
   return std::nullopt;
 }
 
@@ -198,7 +198,7 @@ void Termination::on_evaluated(const EvaluationReport& report, Evaluator::Outcom
   }
 
   if (outcome.kind == EvaluationKind::kEndOfSgd) {
-    run_.begin_evaluation(EvaluationKind::kFinal, now, out);
+    begin_evaluation(EvaluationKind::kFinal, run_.local(), run_, now, out);
   } else {
     feeder_.close_passed_epochs(now);
     adopt(build_record(report), now, out);
@@ -247,7 +247,7 @@ void Termination::confirm_if_equal(Instant now, RunOutbox& out) {
 
   const FinalRecord& record = *run_.final_record();
   run_.replica().freeze();
-  if (!run_.has_final_state()) return;  // AntiEntropy fetches the final state.
+  if (!run_.matches(*run_.final_record())) return;  // AntiEntropy fetches the final state.
 
   run_.replica().block_counts().set_closed_epochs(record.closed_epochs);
   run_.lifecycle().confirm(now, out);

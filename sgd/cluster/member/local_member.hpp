@@ -1,5 +1,15 @@
 #pragma once
 
+// sgd/cluster/member/ holds the state that lives as long as the process, across runs. Nothing here
+// does I/O or reads a clock: functions take the time as `now`, and append their messages and events
+// to a RunOutbox. All of it belongs to the network thread.
+//
+// * Lifecycle is the state machine of a member. Start there.
+// * LocalMember (this file) owns the options, the data description, Lifecycle and Peers.
+// * Peers lists the other members with their newest heartbeats, and measures round-trip times.
+// * WaitTimer (wait.hpp) records what this member is waiting for, and since when.
+// * timeouts.hpp defines every time constant of the protocol.
+
 #include <algorithm>
 #include <cassert>
 #include <cstdint>

@@ -48,55 +48,6 @@ CoordinatorRank rank_coordinator_candidate(const CoordinatorCandidate& member,
 
 }  // namespace
 
-// The key leaves out --expect, which only says when a run starts. It includes the fingerprint of
-// the training rows, because the job does not cover the rows of all shards.
-std::uint64_t compute_job_key(const RunSpec& spec) {
-  Job job = spec.job;
-  job.options.expect.reset();
-  return hash_job(job) ^ spec.constants.train_fingerprint;
-}
-
-PreparedRun prepare_run(Snapshot snapshot, OriginId origin, std::size_t delta_log_bytes) {
-  auto spec = std::make_shared<const RunSpec>(std::move(snapshot.spec));
-  auto replica = std::make_unique<Replica>(
-      spec->id, origin, spec->layout(), delta_log_bytes,
-      spec->settings.is_sync() ? ApplyMode::kOnCommit : ApplyMode::kImmediate,
-      BlockCounts(spec->block_count()));
-
-  // Move the sums into the replica. The state keeps a copy of the scalars, for the Evaluator.
-  std::vector<std::int64_t> scalars = snapshot.state.replica.sums.scalars;
-  const bool is_installed = replica->install(std::exchange(snapshot.state.replica, {}));
-  assert(is_installed);
-  snapshot.state.replica.sums.scalars = std::move(scalars);
-
-  auto rule = std::make_shared<const UpdateRule>(spec->rule());
-  const std::uint64_t encoding_key = hash_encoding(spec->constants);
-  return {std::move(spec), std::move(rule), std::move(replica), std::move(snapshot.state),
-          encoding_key};
-}
-
-RunContext::RunContext(LocalMember& local, PreparedRun& run, SnapshotSource source, Instant now)
-    : local_(local),
-      spec_(run.spec),
-      rule_(run.rule),
-      job_key_(compute_job_key(*spec_)),
-      encoding_key_(run.encoding_key),
-      replica_(std::move(run.replica)),
-      evaluator_(*spec_, now),
-      attendance_(local.options().name, run.state.members),
-      clock_(*replica_, run.state.elapsed_s, now) {
-  StateSnapshot& state = run.state;
-  if (source == SnapshotSource::kCheckpoint) {
-    resumed_ = {.updates = updates(), .had_result = state.final_record.has_value(), .at = now};
-    // The coordinator may have evaluated a newer state than the checkpoint contains.
-    std::erase_if(state.history,
-                  [this](const HistoryPoint& point) { return point.updates > updates(); });
-  }
-
-  evaluator_.set_history(std::move(state.history), state.replica.sums.scalars, now);
-  if (!state.final_record) evaluator_.drop_finished_point();
-}
-
 // ── Partitions ──
 
 std::vector<PeerId> RunContext::find_readers() const {
@@ -106,7 +57,7 @@ std::vector<PeerId> RunContext::find_readers() const {
 }
 
 std::vector<ShardKey> RunContext::find_missing_shards() const {
-  if (spec_->constants.shards.empty()) return {};
+  if (spec().constants.shards.empty()) return {};
 
   std::vector<ShardKey> present;
   if (can_train()) present.push_back(*local_.data()->shard);
@@ -116,12 +67,12 @@ std::vector<ShardKey> RunContext::find_missing_shards() const {
   std::ranges::sort(present);
 
   std::vector<ShardKey> missing;
-  std::ranges::set_difference(spec_->constants.shards, present, std::back_inserter(missing));
+  std::ranges::set_difference(spec().constants.shards, present, std::back_inserter(missing));
   return missing;
 }
 
 std::optional<std::uint64_t> RunContext::rows_missing() const {
-  if (spec_->constants.shards.empty()) return std::nullopt;
+  if (spec().constants.shards.empty()) return std::nullopt;
   std::uint64_t rows = 0;
   for (const ShardKey& shard : find_missing_shards()) rows += shard.rows;
   return rows;
@@ -153,10 +104,10 @@ std::optional<Wait> RunContext::find_wait_for_partitions() const {
 }
 
 std::vector<ShardResult> RunContext::list_shards(bool has_given_up) const {
-  const std::vector<ShardKey>& shards = spec_->constants.shards;
+  const std::vector<ShardKey>& shards = spec().constants.shards;
   if (shards.empty()) return {};
 
-  const auto epochs = PartitionSampler::count_epochs(partitions_, replica_->block_counts());
+  const auto epochs = PartitionSampler::count_epochs(partitions_, replica().block_counts());
   std::vector<ShardKey> gone;
   if (has_given_up && !lifecycle().is_interrupted()) gone = find_missing_shards();
 
@@ -189,7 +140,7 @@ CoordinatorRanking RunContext::ranking(Instant seen_since) const {
                                   .updates = updates(),
                                   .has_test = can_evaluate(),
                                   .has_train = can_train(),
-                                  .lacks_memory = lacks_memory(),
+                                  .lacks_memory = lacks_memory(local_, *this),
                                   .is_slow = is_slow_};
   CoordinatorRanking ranking(rank_coordinator_candidate(self, *this, highest_updates));
 
@@ -235,11 +186,11 @@ void RunContext::request_stop(StopReason reason, Instant now, RunOutbox& out, st
 }
 
 void RunContext::check_overflow(Instant now, RunOutbox& out) {
-  const SharedSums& sums = replica_->sums();
+  const SharedSums& sums = replica().sums();
   if (const std::int64_t index = sums.overflowed_index(); index >= 0 && !stop_order()) {
     const std::size_t rank = static_cast<std::size_t>(index) / sums.layout().outputs();
     out.warn("overflow", {{"reason", "the gradient sum of feature " +
-                                         std::to_string(spec_->constants.feature_ids[rank] + 1) +
+                                         std::to_string(spec().constants.feature_ids[rank] + 1) +
                                          " is too large; scale this feature down"}});
     request_stop(StopReason::kOverflow, now, out);
   }
@@ -251,36 +202,11 @@ void RunContext::check_overflow(Instant now, RunOutbox& out) {
 
 // ── Copies and evaluations ──
 
-void RunContext::begin_evaluation(EvaluationKind kind, Instant now, RunOutbox& out) {
-  assert(!is_evaluating());
-  wanted_evaluation_ = kind;
-  continue_evaluation(now, out);
-}
-
-void RunContext::continue_evaluation(Instant now, RunOutbox& out) {
-  if (!wanted_evaluation_) return;
-
-  const EvaluationKind kind = *wanted_evaluation_;
-  auto sums = try_copy_sums();
-  if (!sums) {
-    local_.ticks().wake_at(now);  // The next tick copies another slice.
-    return;
-  }
-  wanted_evaluation_.reset();
-
-  const double at_s =
-      kind == EvaluationKind::kPeriodic ? clock_.elapsed_s(now) : clock_.stopped_at_s();
-  EvaluationRequest request = evaluator_.begin(kind, std::move(sums), at_s);
-  request.skips_finish = lifecycle().is_interrupted();
-  request.lacks_memory = lacks_memory();
-  out.events.push_back(command::Evaluate{std::move(request), finish_.saved()});
-}
-
 std::vector<PeerId> RunContext::find_members_ahead_in_finish() const {
   if (final_record()) return {};
   // The last pass counts as known too. A member that takes part in the passes needs no transfer,
   // because its next task tells it which request to save.
-  const std::uint64_t known = std::max(finish_.saved_pass(), finish_.last_pass());
+  const std::uint64_t known = std::max(finish().saved_pass(), finish().last_pass());
   return peers().filter_in_run([&](const Peer& peer) {
     return peer.heartbeat.saved_pass() >= known + FinishProgress::kMaxLag;
   });
@@ -288,19 +214,14 @@ std::vector<PeerId> RunContext::find_members_ahead_in_finish() const {
 
 // ── Queries ──
 
-bool RunContext::has_final_state() const {
-  return final_record() && final_record()->applied_hash == replica_->applied_hash() &&
-         final_record()->digest == replica_->digest();
-}
-
 bool RunContext::has_encoded_rows() const {
-  return local_.data() && local_.data()->encoding_key == encoding_key_;
+  return local_.data() && local_.data()->encoding_key == encoding_key();
 }
 
 bool RunContext::awaits_download() const {
   const RunOptions& options = local_.options();
   return options.is_trainer && !options.names_training_data && !will_train() &&
-         !spec_->is_read_in_parts();
+         !spec().is_read_in_parts();
 }
 
 std::optional<Wait> RunContext::find_wait_for_rows() const {
@@ -319,7 +240,7 @@ std::optional<Wait> RunContext::find_wait_for_rows() const {
 
 bool RunContext::is_lost_member_expected() const {
   return std::ranges::any_of(peers().gone(), [this](const MemberView& member) {
-    return member.is_lost && attendance_.contains(member.id, member.name);
+    return member.is_lost && attendance().contains(member.id, member.name);
   });
 }
 
@@ -329,7 +250,7 @@ bool RunContext::can_evaluate() const {
 
 bool RunContext::is_waiting_for_initial_members(Instant now) const {
   return phase() == Phase::kTraining &&
-         now - clock_.created_at() < timeouts().extended(kInitialMemberTimeout);
+         now - clock().created_at() < timeouts().extended(kInitialMemberTimeout);
 }
 
 bool RunContext::is_trainer(PeerId id, const Peer& peer, Instant now) const {
@@ -339,40 +260,16 @@ bool RunContext::is_trainer(PeerId id, const Peer& peer, Instant now) const {
   return is_waiting_for_initial_members(now) && peers().is_missing_initial_member(id, peer);
 }
 
-bool RunContext::must_finish_epoch() const {
-  return spec_->settings.divides_rows() &&
-         static_cast<double>(replica_->block_counts().progress().epoch + 1) <=
-             spec_->settings.epochs;
-}
-
-std::uint64_t RunContext::repeated_updates() const {
-  return estimate_repeated_updates(*spec_, replica_->block_counts(), updates());
-}
-
-double RunContext::max_updates() const {
-  // While an epoch must be finished, only --updates limits the run, and --epochs does not.
-  const double limit =
-      must_finish_epoch() ? static_cast<double>(spec_->settings.updates) : spec_->max_updates();
-  return limit > 0.0 ? limit + static_cast<double>(repeated_updates())
-                     : std::numeric_limits<double>::infinity();
-}
-
-JobProgress RunContext::progress(Instant now) const {
-  return {.updates = updates() - repeated_updates(),
-          .elapsed_s = clock_.elapsed_s(now),
-          .must_finish_epoch = must_finish_epoch()};
-}
-
 bool RunContext::is_acknowledged_by_all() const {
   return !peers().any_in_run([this](const Peer& peer) {
-    return peer.cumulative_ack(replica_->self()) < replica_->last_seq();
+    return peer.cumulative_ack(replica().self()) < replica().last_seq();
   });
 }
 
 // Deltas that no live member has are lost for good, and are not counted.
 std::uint64_t RunContext::replica_lag() const {
   std::uint64_t sum = 0;
-  for (const Gap& gap : replica_->gaps()) {
+  for (const Gap& gap : replica().gaps()) {
     const auto has_some = [&](const Peer& peer) {
       return peer.has_any_delta(gap.origin, gap.missing);
     };
@@ -385,16 +282,16 @@ std::uint64_t RunContext::replica_lag() const {
 
 std::uint64_t RunContext::lag() const {
   const auto knows_this_origin = [this](PeerId, const Peer& peer) {
-    return peers().is_in_run(peer) && peer.version_vector.contains(replica_->self());
+    return peers().is_in_run(peer) && peer.version_vector.contains(replica().self());
   };
 
   // A peer's lag is (deltas published) − (deltas that it has received, with or without a gap).
   std::vector<std::uint64_t> lags;
   for (const PeerId id : peers().successors(local_.id(), kMaxWitnesses, knows_this_origin)) {
-    const VersionVectorEntry& entry = peers().find(id)->version_vector.at(replica_->self());
+    const VersionVectorEntry& entry = peers().find(id)->version_vector.at(replica().self());
     std::uint64_t received = entry.cumulative_ack;
     for (const SeqRange& range : entry.selective_acks) received += range.last - range.first + 1;
-    lags.push_back(replica_->last_seq() - std::min(received, replica_->last_seq()));
+    lags.push_back(replica().last_seq() - std::min(received, replica().last_seq()));
   }
 
   if (lags.empty()) return 0;

@@ -90,7 +90,7 @@ struct WaitingSection {
 struct RunningSection {
   OriginId origin = 0;        ///< The id under which the sender publishes deltas. Never 0.
   bool has_workers = false;   ///< True if the sender's workers run, so that more deltas may follow.
-  bool lacks_memory = false;  ///< See RunContext::lacks_memory().
+  bool lacks_memory = false;  ///< See lacks_memory().
   bool is_slow = false;       ///< See RunContext::is_slow().
   bool is_stalled = false;    ///< True if the sender is not training at its last `rate`.
   bool awaits_download = false;        ///< See RunContext::awaits_download().
@@ -137,7 +137,7 @@ struct Heartbeat {
   std::uint64_t progress = 0;  ///< See LocalMember::progress().
   Phase phase = Phase::kNoRun;
   RunId run = 0;  ///< The run that the sender is in or is joining; 0 in kNoRun.
-  /// RunContext::job_key(), or before kTraining the hash of the job that the sender accepts, or 0.
+  /// RunState::job_key(), or before kTraining the hash of the job that the sender accepts, or 0.
   std::uint64_t job_key = 0;
   std::uint64_t reading_key = 0;  ///< Job::reading_key of the sender's run, or else of its `job`.
   /// The job that the sender states, if any, after abridge(). Not stated in a run.

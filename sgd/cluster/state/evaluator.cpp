@@ -39,6 +39,7 @@ void Evaluator::schedule_after(std::uint64_t updates, Instant now) {
 EvaluationRequest Evaluator::begin(EvaluationKind kind, std::shared_ptr<const SumsSnapshot> sums,
                                    double at_s) {
   assert(!pending_);
+  reserved_.reset();
   ++last_number_;
   pending_ = {
       .number = last_number_, .kind = kind, .at_s = at_s, .sums = sums, .rows = history_.size()};

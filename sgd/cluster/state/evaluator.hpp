@@ -39,15 +39,18 @@ class Evaluator {
   /// evaluations that were due earlier are skipped.
   void schedule_after(std::uint64_t updates, Instant now);
 
-  /// Returns true if an evaluation is in progress.
-  [[nodiscard]] bool is_busy() const { return pending_.has_value(); }
+  /// Reserves the evaluator while the sums are being copied for begin().
+  void reserve(EvaluationKind kind) { reserved_ = kind; }
+  [[nodiscard]] std::optional<EvaluationKind> reserved() const { return reserved_; }
+  /// Returns true if an evaluation is reserved or in progress.
+  [[nodiscard]] bool is_busy() const { return reserved_ || pending_; }
   /// Returns true if the evaluation in progress has the EvaluationRequest::number `number`.
   [[nodiscard]] bool is_busy_with(std::uint64_t number) const {
     return pending_ && pending_->number == number;
   }
   /// Starts an evaluation of `sums` and returns the request for the caller to carry out. `at_s` is
   /// the time since the start of the run, for the history row.
-  /// REQUIRES: !is_busy().
+  /// REQUIRES: no evaluation is in progress.
   [[nodiscard]] EvaluationRequest begin(EvaluationKind kind,
                                         std::shared_ptr<const SumsSnapshot> sums, double at_s);
 
@@ -93,6 +96,7 @@ class Evaluator {
   std::uint64_t next_updates_ = 0;
   /// Starts at the run id, so that a late report from another run matches no request.
   std::uint64_t last_number_ = spec_.id.bits;
+  std::optional<EvaluationKind> reserved_;
   std::optional<PendingEvaluation> pending_;
   std::vector<HistoryPoint> history_;
   std::vector<std::int64_t> scalars_;  ///< The state's counters at the last history row.

@@ -254,7 +254,7 @@ std::vector<PeerId> AntiEntropy::donors() const {
 
   // With a final record, only the members that hold the final state can help.
   if (run_.final_record()) {
-    if (run_.phase() != Phase::kStopped || run_.has_final_state()) return {};
+    if (run_.phase() != Phase::kStopped || run_.matches(*run_.final_record())) return {};
     return peers.filter_in_run(
         [&](const Peer& peer) { return peer.heartbeat.has_confirmed(run_.final_record()->id()); });
   }
@@ -293,7 +293,7 @@ bool AntiEntropy::try_install(StateSnapshot& state, PeerId donor, Instant now, R
       (state.final_record && !is_clearly_ahead(run_.updates(), state.final_record->updates));
   if (!is_final) {
     // The record of a running final evaluation must describe the state that is being evaluated.
-    if (replica.is_frozen() && run_.is_evaluating()) return false;
+    if (replica.is_frozen() && run_.evaluator().is_busy()) return false;
     // The missing deltas may have arrived in the meantime.
     if (!replica.would_gain_deltas(state.replica)) return false;
     if (!should_accept_loss(state, donor, now) && replica.would_lose_deltas(state.replica)) {

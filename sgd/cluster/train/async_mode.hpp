@@ -75,7 +75,7 @@ class AsyncMode final : public TrainingMode {
     std::uint64_t max_in_flight;      ///< See max_rows_in_flight().
     std::uint64_t acknowledged_rows;  ///< The part of `fed_rows_` that is no longer in flight.
     double lookahead;                 ///< See RowFeeder::lookahead().
-    double max_updates;               ///< See RunContext::max_updates().
+    double max_updates;               ///< See RunState::max_updates().
   };
 
   // These functions are documented at their definitions.

@@ -59,8 +59,9 @@ void limit_sampler_memory(const RunContext& run, PartitionSampler& sampler) {
   const RunSpec& spec = run.spec();
   const double total_bytes = kBytesPerRow * static_cast<double>(spec.constants.rows) +
                              kBytesPerNonzero * static_cast<double>(spec.nonzeros);
-  const std::uint64_t memory_bytes =
-      run.is_reproducible() ? kAssumedMemoryBytes : run.local().data()->memory_bytes;
+  const std::uint64_t memory_bytes = run.spec().settings.is_reproducible()
+                                         ? kAssumedMemoryBytes
+                                         : run.local().data()->memory_bytes;
   sampler.limit_memory(kShareForRows * static_cast<double>(memory_bytes), total_bytes);
 }
 
@@ -97,7 +98,7 @@ void RowFeeder::start(Instant now) {
 /// differ from run to run. Other runs use the id, because their rounds go on while the roster lists
 /// a dead member whose name some members have forgotten.
 std::uint64_t RowFeeder::sampling_key(PeerId peer) const {
-  if (!run_.is_reproducible()) return peer.bits;
+  if (!run_.spec().settings.is_reproducible()) return peer.bits;
   if (peer == run_.local().id()) return run_.local().options().name_key;
   const Peer* found = run_.peers().find(peer);
   return found == nullptr ? 0 : found->name_key;
@@ -162,7 +163,7 @@ std::optional<double> RowFeeder::max_lead() const {
 
   const double lead =
       std::max(kMinLeadRows, kMaxLeadEpochs * static_cast<double>(spec.constants.rows));
-  if (!run_.is_reproducible()) return lead;
+  if (!run_.spec().settings.is_reproducible()) return lead;
 
   // Reproducible rounds keep the members in step by themselves. Add the updates of one round, so
   // that the limit never shortens a round.
@@ -244,7 +245,7 @@ BlockSampler::WorkShare RowFeeder::compute_share(std::uint64_t epoch) const {
 }
 
 std::optional<std::uint64_t> RowFeeder::epoch_to_skip_to() const {
-  if (partition_sampler_ || run_.is_reproducible()) return std::nullopt;
+  if (partition_sampler_ || run_.spec().settings.is_reproducible()) return std::nullopt;
   const double max_remaining_blocks = kMaxRemainingTime.count() * rate() / block_rows();
   return block_sampler_.epoch_to_skip_to(max_remaining_blocks);
 }
@@ -373,7 +374,9 @@ double RowFeeder::lookahead(Instant now) const {
   // All members count as equally fast until rates are known, and in reproducible runs, which must
   // not depend on a clock.
   const double local_rate = rate();
-  if (local_rate <= 0 || peer_rates.empty() || run_.is_reproducible()) return trainers;
+  if (local_rate <= 0 || peer_rates.empty() || run_.spec().settings.is_reproducible()) {
+    return trainers;
+  }
 
   // `total_rate` comes from heartbeats, which in a large cluster are seconds old. While all members
   // speed up, it is too low, so each would underestimate the others, and their steps would

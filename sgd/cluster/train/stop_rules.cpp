@@ -16,11 +16,11 @@ void StopRules::on_tick(Instant now, RunOutbox& out) {
   Evaluator& evaluator = run_.evaluator();
   const std::uint64_t updates = run_.updates();
   if (updates == 0) evaluator.schedule_after(0, now);  // Intervals count from the first update.
-  if (run_.is_evaluating() || !evaluator.is_due(updates, now)) return;
+  if (run_.evaluator().is_busy() || !evaluator.is_due(updates, now)) return;
   if (!run_.try_take_task(now, out)) return;  // Another member evaluates.
 
   evaluator.schedule_after(updates, now);
-  run_.begin_evaluation(EvaluationKind::kPeriodic, now, out);
+  begin_evaluation(EvaluationKind::kPeriodic, run_.local(), run_, now, out);
 }
 
 void StopRules::on_evaluated(Evaluator::Outcome outcome, Instant now, RunOutbox& out) {

@@ -73,7 +73,7 @@ std::vector<PeerId> SyncMode::other_trainers(Instant /*now*/) const {
 }
 
 bool SyncMode::is_at_reproducible_end() const {
-  return run_.is_reproducible() && run_.stop_order() &&
+  return run_.spec().settings.is_reproducible() && run_.stop_order() &&
          run_.updates() >= run_.stop_order()->updates;
 }
 
@@ -115,7 +115,7 @@ double SyncMode::max_batch_rows(Instant now) const {
   double max_rows = std::min(std::max(1.0, std::floor(stability_limit)), share_of_rest);
 
   const Interval& interval = run_.spec().settings.broadcast_interval;
-  if (run_.is_reproducible()) {
+  if (run_.spec().settings.is_reproducible()) {
     // The interval is a number of rows, and not a time.
     max_rows = std::min(max_rows, static_cast<double>(interval.amount));
   } else if (trainers > 1) {
@@ -136,7 +136,7 @@ double SyncMode::max_batch_rows(Instant now) const {
 /// nearly train on that many before the round's deadline.
 SyncMode::BatchLimit SyncMode::compute_batch_limit(Instant now) const {
   const double max_rows = max_batch_rows(now);
-  if (run_.is_reproducible()) {
+  if (run_.spec().settings.is_reproducible()) {
     return {.rows = static_cast<std::uint64_t>(max_rows), .is_capped = true};
   }
 
@@ -169,7 +169,9 @@ void SyncMode::start_round(RoundBarrier& barrier, Instant now) {
   feeder_.refill_tokens(batch.rows, now);
   const double tokens = feeder_.tokens();
   if (static_cast<double>(batch.rows) > tokens) {
-    if (run_.is_reproducible()) return;  // Wait, because the batch size must not depend on time.
+    if (run_.spec().settings.is_reproducible()) {
+      return;  // Wait, because the batch size must not depend on time.
+    }
     batch = {.rows = static_cast<std::uint64_t>(std::max(0.0, tokens)), .is_capped = false};
   }
 
@@ -177,7 +179,8 @@ void SyncMode::start_round(RoundBarrier& barrier, Instant now) {
   active_ = {.round = rounds_.last_commit().round + 1,
              .is_capped = batch.is_capped,
              .started_at = now,
-             .deadline = run_.is_reproducible() ? Instant::max() : now + rounds_.round_time()};
+             .deadline = run_.spec().settings.is_reproducible() ? Instant::max()
+                                                                : now + rounds_.round_time()};
   for (const RowRange& range : rows) active_->rows += range.count;
   barrier.open(rows);  // This releases the workers.
 }
@@ -242,7 +245,7 @@ Instant SyncMode::drive(WorkerChannel& workers, const LinkState& link, Instant n
   };
 
   // A reproducible round is never cut short by a stop order, whose arrival depends on time.
-  const bool must_complete_batch = run_.is_reproducible() && run_.stop_order();
+  const bool must_complete_batch = run_.spec().settings.is_reproducible() && run_.stop_order();
   const bool is_cut_short = !is_training() && !must_complete_batch;
   const bool is_time_up = is_cut_short || (active_ && now >= active_->deadline);
 
@@ -322,7 +325,8 @@ void SyncMode::update_inputs(Instant now) {
       [this](PeerId id) { return id == run_.local().id() || run_.peers().contains(id); });
 
   // Reproducible rounds also wait for a member that is still converting its rows.
-  const bool is_trainer = run_.is_reproducible() ? run_.will_train() : run_.can_train();
+  const bool is_trainer =
+      run_.spec().settings.is_reproducible() ? run_.will_train() : run_.can_train();
 
   // A takeover does not wait for silent members, even if SWIM has not declared them dead yet.
   const CoordinatorRanking ranking =
@@ -334,7 +338,7 @@ void SyncMode::update_inputs(Instant now) {
        .is_leaving = !lifecycle.is_staying() && !lifecycle.has_workers(),
        .is_stopping = run_.stop_order().has_value(),
        .is_final = is_at_reproducible_end(),
-       .is_paused = run_.is_reproducible() && run_.is_evaluating(),
+       .is_paused = run_.spec().settings.is_reproducible() && run_.evaluator().is_busy(),
        .initial_members = std::max<std::size_t>(1, static_cast<std::size_t>(initial_members)),
        .members_ahead = ranking.members_ahead()});
 }

@@ -149,8 +149,8 @@ void check_waits(SimCluster& cluster) {
     const bool follows_trainers =
         run.phase() == sgd::Phase::kTraining &&
         run.peers().any_in_run([](const sgd::Peer& peer) { return peer.heartbeat.has_train(); });
-    const bool is_busy =
-        run.is_training() || follows_trainers || (run.joined() && run.joined()->is_evaluating());
+    const bool is_busy = run.is_training() || follows_trainers ||
+                         (run.joined() && run.joined()->evaluator().is_busy());
     guarantee(is_busy || run.phase() == sgd::Phase::kDone ||
                   cluster.now() - since < kMaxSilentWait || run.wait(),
               node, "does not say what it waits for");

@@ -1,0 +1,20 @@
+#pragma once
+
+#include "sgd/cluster/state/run_state.hpp"
+
+namespace hogwild::sgd {
+
+/// Starts an evaluation of `state`. The Evaluate command is added to `out` once the sums have been
+/// copied, which takes several ticks for a large model. REQUIRES: the evaluator is not busy.
+void begin_evaluation(EvaluationKind kind, LocalMember& local, RunState& state, Instant now,
+                      RunOutbox& out);
+
+/// Continues the copy that begin_evaluation() has started, if any. Call it on every tick.
+void continue_evaluation(LocalMember& local, RunState& state, Instant now, RunOutbox& out);
+
+/// Returns true if this member has too little free memory to lead the exact finish.
+[[nodiscard]] inline bool lacks_memory(const LocalMember& local, const RunState& state) {
+  return local.data() && local.data()->memory_bytes < state.finish_bytes();
+}
+
+}  // namespace hogwild::sgd
