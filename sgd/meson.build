@@ -188,6 +188,7 @@ sgd_control_sources = files(
   'cluster/start/job_choice.cpp',
   'cluster/start/statistics_exchange.cpp',
   'cluster/state/attendance.cpp',
+  'cluster/state/coverage.cpp',
   'cluster/state/evaluation.cpp',
   'cluster/state/evaluator.cpp',
   'cluster/state/run_state.cpp',

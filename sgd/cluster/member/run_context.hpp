@@ -7,6 +7,7 @@
 
 #include "sgd/cluster/member/local_member.hpp"
 #include "sgd/cluster/state/attendance.hpp"
+#include "sgd/cluster/state/coverage.hpp"
 #include "sgd/cluster/state/evaluation.hpp"
 #include "sgd/cluster/state/evaluator.hpp"
 #include "sgd/cluster/state/finish_progress.hpp"
@@ -22,12 +23,12 @@ namespace hogwild::sgd {
 /// which is replaced when the member enters another run.
 ///
 /// Thread safety: network thread only.
-class RunContext : public RunState {
+class RunContext : public RunState, public Coverage {
  public:
   /// Takes the replica and the history out of `run`, which comes from `source`.
   /// `local` must outlive this object. Call set_mode() next.
   RunContext(LocalMember& local, PreparedRun& run, SnapshotSource source, Instant now)
-      : RunState(run, source, local.options(), now), local_(local) {}
+      : RunState(run, source, local.options(), now), Coverage(local, *this), local_(local) {}
   RunContext(const RunContext&) = delete;
   RunContext& operator=(const RunContext&) = delete;
   /// Sets the mode of the run, which must live as long as this object is used.
@@ -39,22 +40,6 @@ class RunContext : public RunState {
   [[nodiscard]] Peers& peers() const { return local_.peers(); }
   [[nodiscard]] const Timeouts& timeouts() const { return local_.timeouts(); }
   [[nodiscard]] TrainingMode& mode() const { return *mode_; }
-
-  // ── Partitions ──
-  /// Returns the fixed list of the run's partitions. Messages name a partition by its index here.
-  [[nodiscard]] const std::vector<Partition>& partitions() const { return partitions_; }
-  /// Returns the live members that can read partitions of the run now,
-  /// including this member if it can.
-  [[nodiscard]] std::vector<PeerId> find_readers() const;
-  /// Returns the shards of the run that have no reader.
-  [[nodiscard]] std::vector<ShardKey> find_missing_shards() const;
-  /// Returns the number of rows in the missing shards, or nothing if the run has no shards.
-  [[nodiscard]] std::optional<std::uint64_t> rows_missing() const;
-  /// Returns the wait for a reader, if a partition has none. Training is paused meanwhile.
-  [[nodiscard]] std::optional<Wait> find_wait_for_partitions() const;
-  /// Returns the shards for the final record. A shard without a reader counts as missing only if
-  /// the run `has_given_up` waiting for it.
-  [[nodiscard]] std::vector<ShardResult> list_shards(bool has_given_up) const;
 
   // ── The coordinator's tasks ──
   /// Elects the coordinator, and returns this member's position in the order of succession. It
@@ -96,29 +81,11 @@ class RunContext : public RunState {
   [[nodiscard]] const std::optional<FinalRecord>& final_record() const {
     return lifecycle().final_record();
   }
-  /// Returns true if this member's rows use the run's feature order. If the rows are read in
-  /// parts, the order comes from merged statistics, so members encode their rows after they join.
-  [[nodiscard]] bool has_encoded_rows() const;
-  /// Returns true if this member has the run's training rows and is allowed to train on them now.
-  [[nodiscard]] bool can_train() const { return will_train() && has_encoded_rows(); }
-  /// Returns true if this member has test rows in the run's feature order.
-  [[nodiscard]] bool can_evaluate() const;
   /// Returns true if this member can train now, or will once its rows use the run's feature order.
   [[nodiscard]] bool will_train() const { return local_.will_train(); }
-  /// Returns true if this member is to train on rows that it has not downloaded yet.
-  [[nodiscard]] bool awaits_download() const;
-  /// Returns the wait for training rows, if no live member of the run has any.
-  [[nodiscard]] std::optional<Wait> find_wait_for_rows() const;
   /// Returns true if a silent member of the run may still return, so that deltas must be kept for
   /// retransmission to it.
   [[nodiscard]] bool is_lost_member_expected() const;
-
-  /// Returns true during kInitialMemberTimeout, in which initial members that have not joined yet
-  /// are still expected.
-  [[nodiscard]] bool is_waiting_for_initial_members(Instant now) const;
-  /// Returns true if `peer` trains in this run, or is an initial member that is expected to.
-  /// Without the second case, the creator of a short run would finish it before the others begin.
-  [[nodiscard]] bool is_trainer(PeerId id, const Peer& peer, Instant now) const;
 
   /// Returns true if every member of the run is known to have all of this member's deltas.
   [[nodiscard]] bool is_acknowledged_by_all() const;
@@ -131,7 +98,6 @@ class RunContext : public RunState {
 
  private:
   LocalMember& local_;
-  std::vector<Partition> partitions_ = spec().partitions();
   TrainingMode* mode_ = nullptr;
 
   bool is_slow_ = false;

@@ -93,7 +93,7 @@ struct RunningSection {
   bool lacks_memory = false;  ///< See lacks_memory().
   bool is_slow = false;       ///< See RunContext::is_slow().
   bool is_stalled = false;    ///< True if the sender is not training at its last `rate`.
-  bool awaits_download = false;        ///< See RunContext::awaits_download().
+  bool awaits_download = false;        ///< See Coverage::awaits_download().
   std::uint64_t updates = 0;           ///< The updates of all members in the sender's replica.
   std::uint64_t last_seq = 0;          ///< The sequence number of the sender's last delta.
   std::uint64_t rate = 0;              ///< The sender's recent updates per second; 0 if unknown.

@@ -1,0 +1,63 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "sgd/cluster/state/run_state.hpp"
+
+namespace hogwild::sgd {
+
+/// Reports which members can read which training rows, and what the run waits for if some rows have
+/// no reader. A *reader* is a live member that has its rows in the run's feature order.
+///
+/// Invariant: nothing is cached, so all results reflect the newest heartbeats and the local data.
+class Coverage {
+ public:
+  /// Both arguments must outlive this object.
+  Coverage(const LocalMember& local, const RunState& state) : local_(local), state_(state) {}
+
+  // ── This member's rows ──
+  /// Returns true if the local rows use the run's feature order. If the rows are read in parts,
+  /// that order comes from merged statistics, so members encode their rows only after they have
+  /// joined.
+  [[nodiscard]] bool has_encoded_rows() const;
+  /// Returns true if this member is a reader.
+  [[nodiscard]] bool can_train() const { return local_.will_train() && has_encoded_rows(); }
+  /// Returns true if this member has test rows in the run's feature order.
+  [[nodiscard]] bool can_evaluate() const;
+  /// Returns true if this member must download the training rows before it can train.
+  [[nodiscard]] bool awaits_download() const;
+
+  // ── Other trainers ──
+  /// Returns true during kInitialMemberTimeout, while late initial members are still expected.
+  [[nodiscard]] bool is_waiting_for_initial_members(Instant now) const;
+  /// Returns true if `peer` trains in this run, or is an initial member that is still expected.
+  /// Without the second case, the creator of a short run would finish before the others begin.
+  [[nodiscard]] bool is_trainer(PeerId id, const Peer& peer, Instant now) const;
+
+  // ── Partitions ──
+  /// Returns the run's partitions. Messages refer to a partition by its index in this list.
+  [[nodiscard]] const std::vector<Partition>& partitions() const { return partitions_; }
+  /// Returns all readers, which may include this member.
+  [[nodiscard]] std::vector<PeerId> find_readers() const;
+  /// Returns the shards that have no reader.
+  [[nodiscard]] std::vector<ShardKey> find_missing_shards() const;
+  /// Returns the number of rows in the missing shards, or nullopt if the run has no shards.
+  [[nodiscard]] std::optional<std::uint64_t> rows_missing() const;
+  /// Returns a Wait if no live member of the run has any training rows.
+  [[nodiscard]] std::optional<Wait> find_wait_for_rows() const;
+  /// Returns a Wait if any partition has no reader. Training is paused in that case.
+  [[nodiscard]] std::optional<Wait> find_wait_for_partitions() const;
+  /// Lists the shards for the final record. A shard without a reader is marked as missing only if
+  /// the run `has_given_up` waiting for it.
+  [[nodiscard]] std::vector<ShardResult> list_shards(bool has_given_up) const;
+
+ private:
+  const LocalMember& local_;
+  const Peers& peers_ = local_.peers();
+  const RunState& state_;
+  std::vector<Partition> partitions_ = state_.spec().partitions();
+};
+
+}  // namespace hogwild::sgd
