@@ -148,7 +148,7 @@ std::optional<SharedSnapshot> Run::try_copy_run(Instant now) {
   copy.state.stop = stop_order();
   copy.state.finish = run_->finish().saved();
   copy.state.members = run_->attendance().others();
-  run_->mode().save(copy.state);
+  run_->commits().save(copy.state);
   return copy;
 }
 
@@ -202,7 +202,7 @@ void Run::set_members(const std::vector<MemberView>& members, Instant now, RunOu
   // If this member is in a run, tell its list of participants and its (a)synchronous training mode.
   if (run_) {
     run_->attendance().drop_departed(peers());
-    run_->mode().on_members_changed(now);
+    run_->training_mode->on_members_changed(now);
   }
 
   // Greet new members at once. That heartbeat may be lost, so keep the period short for a while.
@@ -241,14 +241,14 @@ Instant Run::drive_workers(WorkerChannel& workers, const LinkState& link, Instan
   assert(is_training());
   check_invariants();
   check_workers(workers, now, out);
-  return has_overflowed_ ? Instant::max() : run_->mode().drive(workers, link, now, out);
+  return has_overflowed_ ? Instant::max() : run_->training_mode->drive(workers, link, now, out);
 }
 
 void Run::on_workers_stopped(WorkerChannel& workers, Instant now, RunOutbox& out) {
   assert(is_training());
   check_workers(workers, now, out);
   if (lifecycle().state() == Lifecycle::State::kTraining) local_.lifecycle().stop_workers(now, out);
-  if (!has_overflowed_) run_->mode().publish_rest(workers.pending, now, out);
+  if (!has_overflowed_) run_->training_mode->publish_rest(workers.pending, now, out);
   local_.lifecycle().on_workers_stopped(now);
 
   // The workers may have been stopped so that this member can switch to another run.
@@ -317,7 +317,9 @@ bool Run::dispatch_datagram(PeerId from, std::span<const std::byte> payload, Ins
       return ack.has_value();
     }
     case MessageType::kRound:
-      if (run_ && peers().contains(from)) run_->mode().on_round_message(from, payload, now, out);
+      if (run_ && peers().contains(from)) {
+        run_->training_mode->on_round_message(from, payload, now, out);
+      }
       return true;
   }
   return false;
@@ -335,7 +337,7 @@ void Run::on_delta(std::span<const std::byte> payload, Instant now, RunOutbox& o
   }
 
   const bool is_new = *origin != 0;
-  if (is_new) run_->mode().on_delta(*origin, now, out);
+  if (is_new) run_->training_mode->on_delta(*origin, now, out);
 }
 
 // ── Stopping and leaving ──

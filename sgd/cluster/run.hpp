@@ -227,6 +227,8 @@ class Run {
   [[nodiscard]] const SyncMode* sync_mode() const {
     return run_ ? dynamic_cast<const SyncMode*>(run_->training_mode.get()) : nullptr;
   }
+  /// REQUIRES: joined().
+  [[nodiscard]] const TrainingMode& mode() const { return *run_->training_mode; }
   /// Returns the state of the synchronous rounds, or null in an asynchronous run.
   [[nodiscard]] const Rounds* rounds() const {
     return sync_mode() != nullptr ? &sync_mode()->rounds() : nullptr;

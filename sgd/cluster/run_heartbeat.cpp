@@ -286,7 +286,7 @@ void Run::on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now, Run
   const bool is_newest = local_.peers().record_heartbeat(from, heartbeat, now);
   if (!is_newest) return;
 
-  if (is_another_origin && run_) run_->mode().on_members_changed(now);
+  if (is_another_origin && run_) run_->training_mode->on_members_changed(now);
   check_shard(from, *peer, now, out);
   // A new member and a leaving member both wait for an answer.
   if (is_first || begins_leave) send_heartbeat_to(std::array{from}, now, out);

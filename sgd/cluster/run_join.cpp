@@ -41,11 +41,10 @@ Run::ActiveRun::ActiveRun(LocalMember& local, ReduceCollector& collector, Prepar
                         !std::ranges::binary_search(spec().initial_members, local.id())),
       final_reductions(*this, collector) {
   if (spec().settings.is_sync()) {
-    training_mode = std::make_unique<SyncMode>(*this, feeder, stop_rules, anti_entropy, now);
+    training_mode = std::make_unique<SyncMode>(*this, feeder, stop_rules, anti_entropy, *rounds());
   } else {
     training_mode = std::make_unique<AsyncMode>(*this, feeder, anti_entropy);
   }
-  set_mode(*training_mode);
 }
 
 // ── Data ──
@@ -246,7 +245,7 @@ void Run::enter_run(PreparedRun run, SnapshotSource source, Instant now, RunOutb
   // Take over what the heartbeats and the snapshot say about the members, the rounds and the end.
   for (const auto& [id, peer] : peers().in_run()) run_->attendance().note_member(id, peer);
   run_->attendance().drop_departed(peers());
-  run_->mode().start(state, source, now, out);
+  run_->training_mode->start(state, source, now, out);
   adopt_termination(state, now, out);
 
   // Get the rows ready, or start training if they are.

@@ -93,13 +93,13 @@ std::optional<Wait> Run::tick_joining() const {
 std::optional<Wait> Run::tick_training(Instant now, RunOutbox& out) {
   run_->clock().hold_until_training(now);
   run_->stop_rules.on_tick(now, out);
-  run_->mode().on_tick(now, out);
+  run_->training_mode->on_tick(now, out);
   return find_training_wait(now);
 }
 
 std::optional<Wait> Run::tick_stopped(Instant now, RunOutbox& out) {
   run_->clock().note_stopped(lifecycle().state_since());
-  run_->mode().on_tick(now, out);  // Rounds must still commit the last deltas.
+  run_->training_mode->on_tick(now, out);  // Rounds must still commit the last deltas.
   if (!final_record()) return run_->termination.await_record(now, out);
 
   const bool is_fetching = input_jobs_ > 0 || fetcher_.is_fetching(TransferKind::kSnapshot);

@@ -110,7 +110,7 @@ void Trainer::step(Instant now) {
 void Trainer::update_waiting_ratio(Instant now) {
   const double seconds = sgd::seconds_between(stepped_at_, now);
   stepped_at_ = now;
-  const bool is_waiting = context_.run().joined()->mode().is_waiting_for_network();
+  const bool is_waiting = context_.run().mode().is_waiting_for_network();
 
   // An exponential moving average over uneven steps: ratio += (x − ratio) · (1 − exp(−Δt / τ)).
   const double gain = 1 - std::exp(-seconds / kWaitingTimeConstantS);

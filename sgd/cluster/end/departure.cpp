@@ -21,7 +21,7 @@ DepartureOutcome decide_departure(const RunContext& run, Instant now) {
            !is_clearly_ahead(run.updates(), heartbeat.running->updates);
   });
   if (has_successor) {
-    const bool may_go = has_timed_out || run.mode().has_handed_over();
+    const bool may_go = has_timed_out || run.commits().has_handed_over();
     return may_go ? DepartureOutcome::kHandedOver : DepartureOutcome::kPending;
   }
 
@@ -33,7 +33,8 @@ DepartureOutcome decide_departure(const RunContext& run, Instant now) {
     return running && (running->has_workers ||
                        run.replica().cumulative_ack(running->origin) < running->last_seq);
   });
-  const bool has_exchanged_all = !awaits_peer && run.is_acknowledged_by_all();
+  const bool has_exchanged_all =
+      !awaits_peer && peers.have_acknowledged(run.replica().self(), run.replica().last_seq());
   return has_timed_out || has_exchanged_all ? DepartureOutcome::kLastOut
                                             : DepartureOutcome::kPending;
 }

@@ -19,7 +19,7 @@ void Termination::on_heartbeat(const Heartbeat& heartbeat, Instant now, RunOutbo
 }
 
 void Termination::end_alone(Instant now, RunOutbox& out) {
-  run_.mode().apply_all_deltas();
+  run_.commits().apply_all_deltas();
   run_.peers().drop_all();
   run_.lifecycle().leave_as_last({run_.updates(), run_.local().id(), StopReason::kInterrupted}, now,
                                  out);
@@ -40,7 +40,7 @@ bool Termination::has_stopped(const Peer& peer) const {
   if (!run_.peers().is_in_run(peer) || !heartbeat.running) return true;
 
   return heartbeat.phase >= Phase::kStopped && !needs_report_from(heartbeat) &&
-         run_.mode().has_applied(heartbeat.origin(), heartbeat.running->last_seq) &&
+         run_.commits().has_applied(heartbeat.origin(), heartbeat.running->last_seq) &&
          heartbeat.running->applied_hash == run_.replica().applied_hash();
 }
 
@@ -48,7 +48,7 @@ bool Termination::has_stopped(const Peer& peer) const {
 /// imply that the deltas of dead members have been retransmitted, unless no live member has them.
 bool Termination::have_all_stopped() const {
   const Replica& replica = run_.replica();
-  if (!run_.mode().has_applied(replica.self(), replica.last_seq())) return false;
+  if (!run_.commits().has_applied(replica.self(), replica.last_seq())) return false;
   return std::ranges::all_of(run_.peers(),
                              [this](const auto& entry) { return has_stopped(entry.second); });
 }

@@ -178,6 +178,10 @@ void Peers::measure_round_trip(Peer& peer, const Heartbeat& heartbeat, Instant n
   timeouts_.add_round_trip(measured, peer.best_round_trip);
 }
 
+bool Peers::have_acknowledged(OriginId origin, std::uint64_t seq) const {
+  return !any_in_run([&](const Peer& peer) { return peer.cumulative_ack(origin) < seq; });
+}
+
 PeerId Peers::find_owner(OriginId origin) const {
   const auto owner = owners_.find(origin);
   return owner != owners_.end() && is_in_run(live_.at(owner->second)) ? owner->second : 0;

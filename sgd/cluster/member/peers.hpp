@@ -171,6 +171,8 @@ class Peers {
   [[nodiscard]] bool any_in_run(auto&& predicate) const {
     return std::ranges::any_of(in_run() | std::views::values, predicate);
   }
+  /// Returns true if every peer in the run is known to have the deltas of `origin` up to `seq`.
+  [[nodiscard]] bool have_acknowledged(OriginId origin, std::uint64_t seq) const;
   /// Returns the lost and the departed members of the last call to set_members().
   [[nodiscard]] const std::vector<MemberView>& gone() const { return gone_; }
   /// Returns the name of the last member that announced `shard`, or "" if none did.

@@ -6,6 +6,8 @@
 #include <limits>
 #include <utility>
 
+#include "sgd/cluster/train/async_mode.hpp"
+#include "sgd/cluster/train/sync_mode.hpp"
 #include "sgd/job/repeated_work.hpp"
 #include "sgd/sampling/partition_sampler.hpp"
 
@@ -27,7 +29,7 @@ struct CoordinatorCandidate {
 /// has. Several criteria concern only the exact finish, and so apply only after the stop.
 CoordinatorRank rank_coordinator_candidate(const CoordinatorCandidate& member,
                                            const RunContext& run, std::uint64_t highest_updates) {
-  const std::optional<PeerId> incumbent = run.mode().coordinator();
+  const std::optional<PeerId> incumbent = run.commits().coordinator();
   const std::optional<FinalRecord>& record = run.final_record();
   const bool has_stopped = run.phase() >= Phase::kStopped;
   return {.is_not_record_author = record && record->coordinator != member.id,
@@ -141,12 +143,6 @@ bool RunContext::is_lost_member_expected() const {
   });
 }
 
-bool RunContext::is_acknowledged_by_all() const {
-  return !peers().any_in_run([this](const Peer& peer) {
-    return peer.cumulative_ack(replica().self()) < replica().last_seq();
-  });
-}
-
 // Deltas that no live member has are lost for good, and are not counted.
 std::uint64_t RunContext::replica_lag() const {
   std::uint64_t sum = 0;
@@ -180,5 +176,18 @@ std::uint64_t RunContext::lag() const {
   std::ranges::nth_element(lags, middle);
   return *middle;
 }
+
+std::unique_ptr<CommitPolicy> make_commit_policy(const LocalMember& local, RunState& state,
+                                                 const Coverage& coverage, Rounds* rounds) {
+  if (rounds != nullptr) return std::make_unique<RoundCommits>(local, state, *rounds);
+  return std::make_unique<ImmediateCommits>(local.peers(), state.replica(), coverage);
+}
+
+RunContext::RunContext(LocalMember& local, PreparedRun& run, SnapshotSource source, Instant now)
+    : RunState(run, source, local.options(), now),
+      Coverage(local, *this),
+      local_(local),
+      rounds_(make_rounds(local, *this, now)),
+      commits_(make_commit_policy(local, *this, *this, rounds_.get())) {}
 
 }  // namespace hogwild::sgd

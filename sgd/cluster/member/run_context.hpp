@@ -7,12 +7,14 @@
 
 #include "sgd/cluster/member/local_member.hpp"
 #include "sgd/cluster/state/attendance.hpp"
+#include "sgd/cluster/state/commit_policy.hpp"
 #include "sgd/cluster/state/coverage.hpp"
 #include "sgd/cluster/state/evaluation.hpp"
 #include "sgd/cluster/state/evaluator.hpp"
 #include "sgd/cluster/state/finish_progress.hpp"
 #include "sgd/cluster/state/run_clock.hpp"
 #include "sgd/cluster/state/sums_copier.hpp"
+#include "sgd/cluster/train/rounds.hpp"
 #include "sgd/cluster/train/training_mode.hpp"
 #include "sgd/job/stages/stop_rule.hpp"
 #include "sgd/replica/replica.hpp"
@@ -26,20 +28,18 @@ namespace hogwild::sgd {
 class RunContext : public RunState, public Coverage {
  public:
   /// Takes the replica and the history out of `run`, which comes from `source`.
-  /// `local` must outlive this object. Call set_mode() next.
-  RunContext(LocalMember& local, PreparedRun& run, SnapshotSource source, Instant now)
-      : RunState(run, source, local.options(), now), Coverage(local, *this), local_(local) {}
+  /// `local` must outlive this object.
+  RunContext(LocalMember& local, PreparedRun& run, SnapshotSource source, Instant now);
   RunContext(const RunContext&) = delete;
   RunContext& operator=(const RunContext&) = delete;
-  /// Sets the mode of the run, which must live as long as this object is used.
-  void set_mode(TrainingMode& mode) { mode_ = &mode; }
 
   // ── Parts ──
+  [[nodiscard]] Rounds* rounds() const { return rounds_.get(); }
+  [[nodiscard]] CommitPolicy& commits() const { return *commits_; }
   [[nodiscard]] LocalMember& local() const { return local_; }
   [[nodiscard]] Lifecycle& lifecycle() const { return local_.lifecycle(); }
   [[nodiscard]] Peers& peers() const { return local_.peers(); }
   [[nodiscard]] const Timeouts& timeouts() const { return local_.timeouts(); }
-  [[nodiscard]] TrainingMode& mode() const { return *mode_; }
 
   // ── The coordinator's tasks ──
   /// Elects the coordinator, and returns this member's position in the order of succession. It
@@ -87,8 +87,6 @@ class RunContext : public RunState, public Coverage {
   /// retransmission to it.
   [[nodiscard]] bool is_lost_member_expected() const;
 
-  /// Returns true if every member of the run is known to have all of this member's deltas.
-  [[nodiscard]] bool is_acknowledged_by_all() const;
   /// Returns the number of deltas that this member is missing and could still get
   /// from a live member.
   [[nodiscard]] std::uint64_t replica_lag() const;
@@ -98,7 +96,8 @@ class RunContext : public RunState, public Coverage {
 
  private:
   LocalMember& local_;
-  TrainingMode* mode_ = nullptr;
+  std::unique_ptr<Rounds> rounds_;
+  std::unique_ptr<CommitPolicy> commits_;
 
   bool is_slow_ = false;
 

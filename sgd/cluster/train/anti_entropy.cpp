@@ -124,7 +124,7 @@ PeerId AntiEntropy::choose_repair_source(const RepairRequest& request, Instant n
 
   // In a synchronous run, every second try goes to the sender of the newest commit, which has the
   // deltas of that commit. In an asynchronous run, `newest` is no member.
-  const PeerId newest = run_.mode().newest_source();
+  const PeerId newest = run_.commits().newest_source();
   if (request.retries % 2 == 0 && peers.contains(newest)) return newest;
 
   // Otherwise ask any member whose heartbeats show some of the deltas.
@@ -317,7 +317,7 @@ bool AntiEntropy::try_install(StateSnapshot& state, PeerId donor, Instant now, R
                            {"reason", "fell behind"}});
     replica.switch_origin(OriginId(run_.local().generate_id()));
   }
-  run_.mode().on_snapshot_installed(state, now);
+  run_.commits().on_snapshot_installed(state, now);
   return true;
 }
 

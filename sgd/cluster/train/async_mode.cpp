@@ -48,20 +48,20 @@ std::uint64_t count_unpublished_rows(const PendingDelta& pending) {
 
 }  // namespace
 
+std::vector<PeerId> ImmediateCommits::other_trainers(Instant now) const {
+  std::vector<PeerId> ids;
+  for (const auto& [id, peer] : peers_) {
+    if (coverage_.is_trainer(id, peer, now)) ids.push_back(id);
+  }
+  return ids;
+}
+
 void AsyncMode::on_delta(OriginId origin, Instant /*now*/, RunOutbox& out) {
   anti_entropy_.send_requested_ack(origin, out);
 }
 
 void AsyncMode::on_tick(Instant now, RunOutbox& out) {
   if (run_.lifecycle().has_workers()) request_acks(now, out);
-}
-
-std::vector<PeerId> AsyncMode::other_trainers(Instant now) const {
-  std::vector<PeerId> ids;
-  for (const auto& [id, peer] : run_.peers()) {
-    if (run_.is_trainer(id, peer, now)) ids.push_back(id);
-  }
-  return ids;
 }
 
 // ── Publishing ──

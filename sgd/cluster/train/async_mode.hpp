@@ -21,6 +21,32 @@
 
 namespace hogwild::sgd {
 
+/// The commit policy of an asynchronous run, in which the replica applies each delta as it arrives.
+class ImmediateCommits final : public CommitPolicy {
+ public:
+  /// All arguments must outlive this object.
+  ImmediateCommits(const Peers& peers, const Replica& replica, const Coverage& coverage)
+      : peers_(peers), replica_(replica), coverage_(coverage) {}
+
+  void save(StateSnapshot&) const override {}
+  void on_snapshot_installed(const StateSnapshot&, Instant) override {}
+  void apply_all_deltas() override {}
+  [[nodiscard]] bool has_applied(OriginId origin, std::uint64_t seq) const override {
+    return replica_.cumulative_ack(origin) >= seq;
+  }
+  [[nodiscard]] bool has_handed_over() const override {
+    return peers_.have_acknowledged(replica_.self(), replica_.last_seq());
+  }
+  [[nodiscard]] std::vector<PeerId> other_trainers(Instant now) const override;
+  [[nodiscard]] std::optional<PeerId> coordinator() const override { return std::nullopt; }
+  [[nodiscard]] PeerId newest_source() const override { return 0; }
+
+ private:
+  const Peers& peers_;
+  const Replica& replica_;
+  const Coverage& coverage_;
+};
+
 /// Drives this member's workers in an asynchronous run.
 ///
 /// A row is *in flight* from the time when the workers get it until the other members are known to
@@ -37,11 +63,8 @@ class AsyncMode final : public TrainingMode {
 
   // The replica is the whole state of this mode, and it applies deltas as they arrive.
   void start(const StateSnapshot&, SnapshotSource, Instant, RunOutbox&) override {}
-  void on_snapshot_installed(const StateSnapshot&, Instant) override {}
-  void save(StateSnapshot&) const override {}
   void on_members_changed(Instant) override {}
   void on_round_message(PeerId, std::span<const std::byte>, Instant, RunOutbox&) override {}
-  void apply_all_deltas() override {}
 
   void on_delta(OriginId origin, Instant now, RunOutbox& out) override;
   void on_tick(Instant now, RunOutbox& out) override;
@@ -49,13 +72,6 @@ class AsyncMode final : public TrainingMode {
                 RunOutbox& out) override;
   void publish_rest(PendingDelta& pending, Instant now, RunOutbox& out) override;
 
-  [[nodiscard]] std::vector<PeerId> other_trainers(Instant now) const override;
-  [[nodiscard]] std::optional<PeerId> coordinator() const override { return std::nullopt; }
-  [[nodiscard]] PeerId newest_source() const override { return 0; }
-  [[nodiscard]] bool has_applied(OriginId origin, std::uint64_t seq) const override {
-    return run_.replica().cumulative_ack(origin) >= seq;
-  }
-  [[nodiscard]] bool has_handed_over() const override { return run_.is_acknowledged_by_all(); }
   [[nodiscard]] bool is_waiting_for_network() const override { return is_waiting_; }
 
  private:

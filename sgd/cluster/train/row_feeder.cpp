@@ -125,7 +125,7 @@ bool RowFeeder::update_partition(Instant now) {
   // untrained, so that epoch has to wait.
   const Replica& replica = run_.replica();
   std::optional<std::uint64_t> first_uncounted_epoch;
-  if (!run_.mode().has_applied(replica.self(), replica.last_seq())) {
+  if (!run_.commits().has_applied(replica.self(), replica.last_seq())) {
     first_uncounted_epoch = replica.origin_epoch(replica.self());
   }
   block_sampler_.claim_leftovers(
@@ -190,7 +190,7 @@ MemberKeys RowFeeder::list_readers(Instant now) const {
 }
 
 std::vector<PeerId> RowFeeder::trainers(Instant now) const {
-  std::vector<PeerId> ids = run_.mode().other_trainers(now);
+  std::vector<PeerId> ids = run_.commits().other_trainers(now);
   if (run_.can_train()) ids.push_back(run_.local().id());
 
   // If the run limits the number of trainers, all members choose the same trainers by their keys.

@@ -19,23 +19,61 @@ double round_quota(double quota, std::uint64_t round) {
   return std::floor(quota * (rounds + 1)) - std::floor(quota * rounds);
 }
 
-/// A synchronous run is reproducible if its --broadcast-interval counts rows instead of time.
-RoundOptions to_round_options(const Interval& interval) {
-  RoundOptions options{.is_reproducible = interval.in_updates};
-  if (!interval.in_updates) options.round_time = std::chrono::milliseconds(interval.amount);
-  return options;
+/// Returns true if the run is reproducible and has reached the update count of its stop order.
+/// The run then ends with exactly this state, and later contributions are discarded.
+bool is_at_reproducible_end(const Lifecycle& lifecycle, const RunState& state) {
+  const std::optional<StopOrder>& stop = lifecycle.stop_order();
+  return state.spec().settings.is_reproducible() && stop && state.updates() >= stop->updates;
 }
 
 }  // namespace
 
+std::unique_ptr<Rounds> make_rounds(const LocalMember& local, RunState& state, Instant now) {
+  if (!state.spec().settings.is_sync()) return nullptr;
+
+  // The rounds are reproducible if --broadcast-interval counts rows instead of time.
+  const Interval& interval = state.spec().settings.broadcast_interval;
+  RoundOptions options{.is_reproducible = interval.in_updates};
+  if (!interval.in_updates) options.round_time = std::chrono::milliseconds(interval.amount);
+  return std::make_unique<Rounds>(local.id(), options, state.replica(), local.timeouts(), now);
+}
+
+// ── RoundCommits ──
+
+void RoundCommits::apply_all_deltas() {
+  if (!is_at_reproducible_end(local_.lifecycle(), state_)) {
+    static_cast<void>(state_.replica().commit(state_.replica().uncommitted_cuts()));
+  }
+}
+
+bool RoundCommits::has_applied(OriginId origin, std::uint64_t seq) const {
+  return is_at_reproducible_end(local_.lifecycle(), state_) ||
+         state_.replica().last_committed_seq(origin) >= seq;
+}
+
+// The coordinator takes a leaving member off the roster once it has all of that member's deltas.
+bool RoundCommits::has_handed_over() const {
+  return (local_.lifecycle().phase() >= Phase::kConfirmed || !rounds_.is_member()) &&
+         local_.peers().have_acknowledged(state_.replica().self(), state_.replica().last_seq());
+}
+
+std::vector<PeerId> RoundCommits::other_trainers(Instant /*now*/) const {
+  std::vector<PeerId> ids;
+  for (const RosterEntry& entry : rounds_.last_commit().roster) {
+    if (entry.is_trainer && entry.peer != local_.id()) ids.push_back(entry.peer);
+  }
+  return ids;
+}
+
+// ── SyncMode ──
+
 SyncMode::SyncMode(RunContext& run, RowFeeder& feeder, StopRules& stop_rules,
-                   AntiEntropy& anti_entropy, Instant now)
+                   AntiEntropy& anti_entropy, Rounds& rounds)
     : run_(run),
       feeder_(feeder),
       stop_rules_(stop_rules),
       anti_entropy_(anti_entropy),
-      rounds_(run.local().id(), to_round_options(run.spec().settings.broadcast_interval),
-              run.replica(), run.timeouts(), now) {}
+      rounds_(rounds) {}
 
 void SyncMode::step_rounds(Instant now, RunOutbox& out, const auto& step) {
   if (run_.phase() > Phase::kStopped || run_.lifecycle().has_left()) return;
@@ -48,7 +86,7 @@ void SyncMode::start(const StateSnapshot& state, SnapshotSource source, Instant 
                      RunOutbox& out) {
   on_members_changed(now);
   if (source == SnapshotSource::kDonor) {
-    on_snapshot_installed(state, now);
+    rounds_.follow(*state.commit, now);
     return;
   }
 
@@ -62,34 +100,9 @@ void SyncMode::start(const StateSnapshot& state, SnapshotSource source, Instant 
   });
 }
 
-// ── Queries ──
-
-std::vector<PeerId> SyncMode::other_trainers(Instant /*now*/) const {
-  std::vector<PeerId> ids;
-  for (const RosterEntry& entry : rounds_.last_commit().roster) {
-    if (entry.is_trainer && entry.peer != run_.local().id()) ids.push_back(entry.peer);
-  }
-  return ids;
-}
-
-bool SyncMode::is_at_reproducible_end() const {
-  return run_.spec().settings.is_reproducible() && run_.stop_order() &&
-         run_.updates() >= run_.stop_order()->updates;
-}
-
 bool SyncMode::has_uncommitted_work() const {
   const Replica& replica = run_.replica();
   return replica.last_committed_seq(replica.self()) < replica.last_seq();
-}
-
-bool SyncMode::has_applied(OriginId origin, std::uint64_t seq) const {
-  return is_at_reproducible_end() || run_.replica().last_committed_seq(origin) >= seq;
-}
-
-// The coordinator takes a leaving member off the roster once it has all of that member's deltas.
-bool SyncMode::has_handed_over() const {
-  return (run_.phase() >= Phase::kConfirmed || !rounds_.is_member()) &&
-         run_.is_acknowledged_by_all();
 }
 
 // ── The workers ──
@@ -304,12 +317,6 @@ void SyncMode::on_round_message(PeerId from, std::span<const std::byte> payload,
   });
 }
 
-void SyncMode::apply_all_deltas() {
-  if (!is_at_reproducible_end()) {
-    static_cast<void>(run_.replica().commit(run_.replica().uncommitted_cuts()));
-  }
-}
-
 void SyncMode::on_members_changed(Instant now) {
   std::map<PeerId, OriginId> live;
   for (const auto& [id, peer] : run_.peers()) {
@@ -337,7 +344,7 @@ void SyncMode::update_inputs(Instant now) {
       {.is_trainer = is_trainer && lifecycle.is_staying(),
        .is_leaving = !lifecycle.is_staying() && !lifecycle.has_workers(),
        .is_stopping = run_.stop_order().has_value(),
-       .is_final = is_at_reproducible_end(),
+       .is_final = is_at_reproducible_end(lifecycle, run_),
        .is_paused = run_.spec().settings.is_reproducible() && run_.evaluator().is_busy(),
        .initial_members = std::max<std::size_t>(1, static_cast<std::size_t>(initial_members)),
        .members_ahead = ranking.members_ahead()});

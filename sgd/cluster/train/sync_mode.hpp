@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <deque>
 #include <map>
+#include <memory>
 #include <optional>
 
 #include "sgd/cluster/train/anti_entropy.hpp"
@@ -19,6 +20,35 @@
 #include "sgd/cluster/train/stop_rules.hpp"
 
 namespace hogwild::sgd {
+
+/// The commit policy of a synchronous run, in which deltas take effect when their round is
+/// committed.
+class RoundCommits final : public CommitPolicy {
+ public:
+  /// All arguments must outlive this object.
+  RoundCommits(const LocalMember& local, RunState& state, Rounds& rounds)
+      : local_(local), state_(state), rounds_(rounds) {}
+
+  void save(StateSnapshot& snapshot) const override { snapshot.commit = rounds_.last_commit(); }
+  void on_snapshot_installed(const StateSnapshot& snapshot, Instant now) override {
+    rounds_.follow(*snapshot.commit, now);
+  }
+  void apply_all_deltas() override;
+  [[nodiscard]] bool has_applied(OriginId origin, std::uint64_t seq) const override;
+  [[nodiscard]] bool has_handed_over() const override;
+  [[nodiscard]] std::vector<PeerId> other_trainers(Instant now) const override;
+  [[nodiscard]] std::optional<PeerId> coordinator() const override { return rounds_.coordinator(); }
+  [[nodiscard]] PeerId newest_source() const override { return rounds_.source(); }
+
+ private:
+  const LocalMember& local_;
+  RunState& state_;
+  Rounds& rounds_;
+};
+
+/// Creates the rounds of `state`, or returns null if the run is asynchronous.
+[[nodiscard]] std::unique_ptr<Rounds> make_rounds(const LocalMember& local, RunState& state,
+                                                  Instant now);
 
 /// Drives this member's workers in a synchronous run. It gives them a batch of rows for each round,
 /// publishes their contribution, and passes the events of Rounds on to the steps of the run.
@@ -29,29 +59,19 @@ class SyncMode final : public TrainingMode {
  public:
   /// All references must outlive this object.
   SyncMode(RunContext& run, RowFeeder& feeder, StopRules& stop_rules, AntiEntropy& anti_entropy,
-           Instant now);
+           Rounds& rounds);
 
   void start(const StateSnapshot& state, SnapshotSource source, Instant now,
              RunOutbox& out) override;
-  void on_snapshot_installed(const StateSnapshot& state, Instant now) override {
-    rounds_.follow(*state.commit, now);
-  }
-  void save(StateSnapshot& state) const override { state.commit = rounds_.last_commit(); }
   void on_members_changed(Instant now) override;
   void on_delta(OriginId origin, Instant now, RunOutbox& out) override;
   void on_round_message(PeerId from, std::span<const std::byte> payload, Instant now,
                         RunOutbox& out) override;
   void on_tick(Instant now, RunOutbox& out) override;
-  void apply_all_deltas() override;
   Instant drive(WorkerChannel& workers, const LinkState& link, Instant now,
                 RunOutbox& out) override;
   void publish_rest(PendingDelta& pending, Instant now, RunOutbox& out) override;
 
-  [[nodiscard]] std::vector<PeerId> other_trainers(Instant now) const override;
-  [[nodiscard]] std::optional<PeerId> coordinator() const override { return rounds_.coordinator(); }
-  [[nodiscard]] PeerId newest_source() const override { return rounds_.source(); }
-  [[nodiscard]] bool has_applied(OriginId origin, std::uint64_t seq) const override;
-  [[nodiscard]] bool has_handed_over() const override;
   [[nodiscard]] bool is_waiting_for_network() const override { return false; }
 
   /// Returns the state machine of the rounds.
@@ -74,9 +94,6 @@ class SyncMode final : public TrainingMode {
   /// Calls `step(RunOutbox&)` on the rounds, then handles the resulting events and forwards the
   /// datagrams to `out`. Does nothing once this member has confirmed the final state, or has left.
   void step_rounds(Instant now, RunOutbox& out, const auto& step);
-  /// Returns true if the run is reproducible and has reached the update count of its stop order.
-  /// The run then ends with exactly this state, and later contributions are discarded.
-  [[nodiscard]] bool is_at_reproducible_end() const;
   [[nodiscard]] bool has_uncommitted_work() const;
   [[nodiscard]] std::vector<RowRange> take_rows(std::uint64_t max_rows, Instant now);
   void contribute(PendingDelta& pending, std::uint64_t round, Instant now, RunOutbox& out);
@@ -103,7 +120,7 @@ class SyncMode final : public TrainingMode {
   RowFeeder& feeder_;
   StopRules& stop_rules_;
   AntiEntropy& anti_entropy_;
-  Rounds rounds_;
+  Rounds& rounds_;
   std::optional<ActiveRound> active_;
   std::deque<RowRange> requeued_;  ///< Rows that were taken from the feeder but not trained on.
   /// The moving average of the workers' speed; 0 until it is measured.

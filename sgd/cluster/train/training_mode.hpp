@@ -18,23 +18,17 @@ struct LinkState {
   double latency_s = 0;  ///< The typical one-way delay to other members; 0 if unknown.
 };
 
-/// The part of the protocol in which asynchronous runs (AsyncMode) and synchronous runs
-/// (SyncMode) differ: how the workers get their rows, and when deltas take effect. The rest of
-/// the protocol sees only this interface.
+/// Decides when the workers may train, and when their updates are published. It is implemented by
+/// AsyncMode and SyncMode.
 ///
 /// Thread safety: network thread only.
 class TrainingMode {
  public:
   virtual ~TrainingMode() = default;
 
-  // ── Snapshots ──
   /// Begins with the `state` of the snapshot from which this member has entered the run.
   virtual void start(const StateSnapshot& state, SnapshotSource source, Instant now,
                      RunOutbox& out) = 0;
-  /// Continues from `state`, a snapshot that has just replaced the local state.
-  virtual void on_snapshot_installed(const StateSnapshot& state, Instant now) = 0;
-  /// Adds the state of this mode to a snapshot.
-  virtual void save(StateSnapshot& state) const = 0;
 
   // ── Inputs ──
   /// Handles a change of the live members, or of the origins under which they publish.
@@ -46,8 +40,6 @@ class TrainingMode {
                                 RunOutbox& out) = 0;
   /// Runs the timers of this mode.
   virtual void on_tick(Instant now, RunOutbox& out) = 0;
-  /// Applies all deltas that have arrived, because this member ends the run alone.
-  virtual void apply_all_deltas() = 0;
 
   // ── Workers ──
   /// Gives the workers rows, and publishes their updates, as far as either is due. Returns the time
@@ -57,19 +49,6 @@ class TrainingMode {
   /// Publishes the last updates of workers that have exited.
   virtual void publish_rest(PendingDelta& pending, Instant now, RunOutbox& out) = 0;
 
-  // ── Queries ──
-  /// Returns the other members that can train.
-  [[nodiscard]] virtual std::vector<PeerId> other_trainers(Instant now) const = 0;
-  /// Returns the member that coordinates the rounds, 0 if they have none,
-  /// or nullopt without rounds.
-  [[nodiscard]] virtual std::optional<PeerId> coordinator() const = 0;
-  /// Returns a member that probably has the newest deltas before its heartbeats say so, or 0.
-  [[nodiscard]] virtual PeerId newest_source() const = 0;
-  /// Returns true if the deltas of `origin` up to `seq` have been applied, or never will be because
-  /// the state is final.
-  [[nodiscard]] virtual bool has_applied(OriginId origin, std::uint64_t seq) const = 0;
-  /// Returns true if the other members no longer need this member for its deltas.
-  [[nodiscard]] virtual bool has_handed_over() const = 0;
   /// Returns true if the workers are idle because the network does not keep up.
   [[nodiscard]] virtual bool is_waiting_for_network() const = 0;
 };

@@ -95,11 +95,10 @@ struct ToyMember {
     local.lifecycle().aim_at(kRun, now);
     local.lifecycle().enter_run(SnapshotSource::kNewRun, now, out);
     if (settings.is_sync()) {
-      mode = std::make_unique<SyncMode>(run, feeder, stop_rules, anti_entropy, now);
+      mode = std::make_unique<SyncMode>(run, feeder, stop_rules, anti_entropy, *run.rounds());
     } else {
       mode = std::make_unique<AsyncMode>(run, feeder, anti_entropy);
     }
-    run.set_mode(*mode);
     mode->start(prepared.state, SnapshotSource::kNewRun, now, out);
     out = {};
   }
