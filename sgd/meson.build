@@ -189,6 +189,7 @@ sgd_control_sources = files(
   'cluster/start/statistics_exchange.cpp',
   'cluster/state/attendance.cpp',
   'cluster/state/coverage.cpp',
+  'cluster/state/election.cpp',
   'cluster/state/evaluation.cpp',
   'cluster/state/evaluator.cpp',
   'cluster/state/run_state.cpp',

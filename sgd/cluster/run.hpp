@@ -250,7 +250,9 @@ class Run {
   /// Returns whether the job was done as stated, once the run is done.
   [[nodiscard]] std::optional<Outcome> outcome() const;
   /// Returns the member that evaluates and finishes the run.
-  [[nodiscard]] PeerId coordinator() const { return run_ ? run_->ranking().coordinator() : 0; }
+  [[nodiscard]] PeerId coordinator() const {
+    return run_ ? run_->election().ranking().coordinator() : 0;
+  }
 
  private:
   /// The download of one row file.

@@ -138,7 +138,7 @@ std::chrono::nanoseconds Run::heartbeat_period(Instant now) const {
 
   // Overload has stretched the period. A member takes over after one timeout per member ahead of it
   // in the order of succession, so the k-th member must be heard every k coordinator periods.
-  return std::min(period, (run_->ranking().members_ahead() + 1) * coordinator_period);
+  return std::min(period, (run_->election().ranking().members_ahead() + 1) * coordinator_period);
 }
 
 Instant Run::send_heartbeats_if_due(Instant now, RunOutbox& out) {
@@ -178,7 +178,7 @@ RunningSection Run::build_running_section(Instant now) const {
   return {.origin = replica.self(),
           .has_workers = is_training(),
           .lacks_memory = lacks_memory(local_, *run_),
-          .is_slow = run_->is_slow(),
+          .is_slow = run_->election().is_slow(),
           .is_stalled = run_->feeder.is_stalled(now),
           .awaits_download = run_->awaits_download(),
           .updates = run_->updates(),

@@ -182,7 +182,7 @@ void Run::note_progress_of(const Peer& peer, const Heartbeat& heartbeat, Instant
   const bool has_new_pass = heartbeat.ending && peer.heartbeat.ending &&
                             heartbeat.ending->finish_pass > peer.heartbeat.ending->finish_pass;
   if (run_ && has_new_pass) {
-    run_->note_task_done(now);
+    run_->election().note_task_done(now);
     local_.waits().note_progress(now);
   }
 

@@ -126,8 +126,9 @@ BOOST_AUTO_TEST_CASE(a_member_that_wakes_up_during_the_final_evaluation_waits_fo
       return cluster.run(i).spec() && cluster.run(i).replica()->is_frozen();
     };
     require_within(cluster, 60s, [&] { return cluster.find(is_evaluating).has_value(); });
-    const std::size_t next = *cluster.find(
-        [&](std::size_t i) { return cluster.run(i).joined()->ranking().members_ahead() == 1; });
+    const std::size_t next = *cluster.find([&](std::size_t i) {
+      return cluster.run(i).joined()->election().ranking().members_ahead() == 1;
+    });
     // If this member took over on waking, it would finish before any heartbeat arrives.
     cluster.options().final_evaluation_time = 3ms;
     cluster.stall(next, 60s);

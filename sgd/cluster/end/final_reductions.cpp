@@ -79,9 +79,11 @@ bool FinalReductions::should_yield_finish() {
 /// After a restart of all members, each may rank first for a moment, and begin a finish. But a
 /// coordinator that this member has replaced because it was stuck does not get the finish back.
 bool FinalReductions::has_better_rival() {
-  const PeerId first = run_.ranking().coordinator();
+  const PeerId first = run_.election().ranking().coordinator();
   const Peer* const rival = run_.peers().find(first);
-  if (rival == nullptr || !rival->heartbeat.ending || run_.has_bypassed(first)) return false;
+  if (rival == nullptr || !rival->heartbeat.ending || run_.election().has_bypassed(first)) {
+    return false;
+  }
 
   const std::uint64_t pass = rival->heartbeat.ending->led_pass;
   if (pass == 0) return false;
@@ -95,15 +97,16 @@ bool FinalReductions::has_better_rival() {
 /// A slow coordinator delays each pass even without rows, because it runs the solver and adds all
 /// answers. It steps down only once, so it still finishes if its successor does not.
 bool FinalReductions::try_step_down() {
-  if (run_.is_slow() || !may_wait_ || run_.lifecycle().has_left()) return false;
+  if (run_.election().is_slow() || !may_wait_ || run_.lifecycle().has_left()) return false;
 
   // A member that has replaced a stuck coordinator stays, however slow it is.
-  const bool is_too_slow = collector_.has_relieved_itself() && run_.ranking().members_ahead() == 0;
+  const bool is_too_slow =
+      collector_.has_relieved_itself() && run_.election().ranking().members_ahead() == 0;
   if (!is_too_slow && !collector_.has_broken_link()) return false;
 
-  run_.note_slow();
+  run_.election().note_slow();
   run_.local().ticks().note_change();
-  return run_.ranking().members_ahead() > 0;
+  return run_.election().ranking().members_ahead() > 0;
 }
 
 void FinalReductions::abandon(RunOutbox& out) {

@@ -103,7 +103,7 @@ bool Termination::can_lead_finish() const {
 /// successor waits one more coordinator timeout, so that they do not all take over at once.
 bool Termination::is_coordinator_overdue(Instant now) const {
   const WaitTimer& waits = run_.local().waits();
-  const int earlier_successors = std::max(0, run_.ranking().members_ahead() - 1);
+  const int earlier_successors = std::max(0, run_.election().ranking().members_ahead() - 1);
   const auto stagger = earlier_successors * run_.timeouts().coordinator_timeout();
   return now - stagger >= waits.deadline() && waits.current()->ends_by_itself;
 }
@@ -111,7 +111,7 @@ bool Termination::is_coordinator_overdue(Instant now) const {
 /// Returns the wait for the coordinator to create the final record, or for its download.
 Wait Termination::wait_for_result() const {
   const Peers& peers = run_.peers();
-  const PeerId coordinator = run_.ranking().coordinator();
+  const PeerId coordinator = run_.election().ranking().coordinator();
   const auto donors =
       peers.filter_in_run([this](const Peer& peer) { return needs_report_from(peer.heartbeat); });
   if (donors.empty() && peers.contains(coordinator)) {
@@ -132,7 +132,7 @@ std::optional<Wait> Termination::await_coordinator(Instant now, RunOutbox& out) 
   auto wait_for_reader = run_.find_wait_for_partitions();
   const bool may_lead = can_lead_finish();
   if (may_lead) {
-    const bool is_own_turn = run_.try_take_task(now, out);
+    const bool is_own_turn = run_.election().try_take_task(now, out);
     if (is_own_turn) return std::nullopt;
     // Replace an overdue coordinator, unless it is held up by rows that no member can read. A
     // successor would only wait for the same rows.

@@ -14,7 +14,6 @@
 #include "sgd/cluster/member/timeouts.hpp"
 #include "sgd/cluster/member/wait.hpp"
 #include "sgd/cluster/messages/snapshot.hpp"
-#include "sgd/cluster/state/election.hpp"
 #include "sgd/replica/wire.hpp"
 
 namespace hogwild::sgd {

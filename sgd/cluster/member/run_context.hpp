@@ -9,6 +9,7 @@
 #include "sgd/cluster/state/attendance.hpp"
 #include "sgd/cluster/state/commit_policy.hpp"
 #include "sgd/cluster/state/coverage.hpp"
+#include "sgd/cluster/state/election.hpp"
 #include "sgd/cluster/state/evaluation.hpp"
 #include "sgd/cluster/state/evaluator.hpp"
 #include "sgd/cluster/state/finish_progress.hpp"
@@ -34,29 +35,14 @@ class RunContext : public RunState, public Coverage {
   RunContext& operator=(const RunContext&) = delete;
 
   // ── Parts ──
+  [[nodiscard]] Election& election() { return election_; }
+  [[nodiscard]] const Election& election() const { return election_; }
   [[nodiscard]] Rounds* rounds() const { return rounds_.get(); }
   [[nodiscard]] CommitPolicy& commits() const { return *commits_; }
   [[nodiscard]] LocalMember& local() const { return local_; }
   [[nodiscard]] Lifecycle& lifecycle() const { return local_.lifecycle(); }
   [[nodiscard]] Peers& peers() const { return local_.peers(); }
   [[nodiscard]] const Timeouts& timeouts() const { return local_.timeouts(); }
-
-  // ── The coordinator's tasks ──
-  /// Elects the coordinator, and returns this member's position in the order of succession. It
-  /// ranks the members that SWIM reports as alive, if they hold the run's state and have sent a
-  /// heartbeat since `seen_since`.
-  [[nodiscard]] CoordinatorRanking ranking(Instant seen_since = {}) const;
-  /// Returns true if this member should now do a task that one member does for all, such as an
-  /// evaluation. Call it on every tick while the task is due.
-  ///
-  /// The coordinator gets true at once. Another member gets true when all members before it in the
-  /// order of succession (by available data, then by age) have been inactive for a timeout each. It
-  /// then adds a warning to `out`, once per coordinator.
-  [[nodiscard]] bool try_take_task(Instant now, RunOutbox& out);
-  /// Returns true if `member` is the last coordinator from which try_take_task() has taken a task.
-  [[nodiscard]] bool has_bypassed(PeerId member) const { return member == bypassed_coordinator_; }
-  /// Restarts the wait of try_take_task(), because another member has done the task.
-  void note_task_done(Instant now) { takeover_timer_.restart(now); }
 
   // ── Stopping ──
   /// Orders all members to stop training, unless a stop order is already known.
@@ -66,10 +52,6 @@ class RunContext : public RunState, public Coverage {
   void check_overflow(Instant now, RunOutbox& out);
 
   // ── Copies and evaluations ──
-  /// Returns true if this member has kept delaying a finish that it led. It then ranks behind
-  /// equally capable members.
-  [[nodiscard]] bool is_slow() const { return is_slow_; }
-  void note_slow() { is_slow_ = true; }
   /// Returns the members whose saved request is FinishProgress::kMaxLag passes ahead, or more.
   [[nodiscard]] std::vector<PeerId> find_members_ahead_in_finish() const;
 
@@ -98,11 +80,7 @@ class RunContext : public RunState, public Coverage {
   LocalMember& local_;
   std::unique_ptr<Rounds> rounds_;
   std::unique_ptr<CommitPolicy> commits_;
-
-  bool is_slow_ = false;
-
-  TakeoverTimer takeover_timer_;
-  PeerId bypassed_coordinator_ = 0;  ///< The last coordinator whose task this member took over.
+  Election election_{local_, *this, *this, *commits_};
 };
 
 }  // namespace hogwild::sgd

@@ -91,7 +91,7 @@ struct RunningSection {
   OriginId origin = 0;        ///< The id under which the sender publishes deltas. Never 0.
   bool has_workers = false;   ///< True if the sender's workers run, so that more deltas may follow.
   bool lacks_memory = false;  ///< See lacks_memory().
-  bool is_slow = false;       ///< See RunContext::is_slow().
+  bool is_slow = false;       ///< See Election::is_slow().
   bool is_stalled = false;    ///< True if the sender is not training at its last `rate`.
   bool awaits_download = false;        ///< See Coverage::awaits_download().
   std::uint64_t updates = 0;           ///< The updates of all members in the sender's replica.

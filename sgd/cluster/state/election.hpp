@@ -1,39 +1,37 @@
 #pragma once
 
+// The election of the coordinator. The coordinator creates the run, commits synchronous rounds,
+// evaluates the model and creates the final record, on behalf of all members.
+//
+// There are no votes. Every member sorts the live members by the same key, CoordinatorRank, and the
+// first member is the coordinator. SWIM reports which members are alive, and their heartbeats
+// report which data they have. Election::ranking() combines the two. Before a run exists, Bootstrap
+// uses the same key to choose its creator.
+//
+// A coordinator is replaced in two ways:
+//
+// * SWIM reports that it has died or left. It drops out of the ranking, so the next member becomes
+//   the coordinator immediately.
+// * It stays alive but shows no activity. The second member then takes over after
+//   Timeouts::coordinator_timeout(), the third after twice that time, and so on. TakeoverTimer
+//   does this for single tasks, and Rounds::tick_as_follower() for synchronous rounds.
+//
+// In synchronous rounds, a successor must also have heard from another follower, if any is alive
+// (Rounds::can_reach_others()). A coordinator of rounds can also name its successor. It does so if
+// it is slow, if it leaves, or if it receives the members' reports but not their deltas.
+//
+// Members with different views, as in a network partition, may elect different coordinators. No
+// quorum is needed to prevent this, because it is safe to do a task twice: conflicts between runs
+// or final records are resolved deterministically, and round commits merge. However, a member with
+// less data than the coordinator must not take over early, because its result would be worse.
+
 #include <algorithm>
 #include <chrono>
 #include <compare>
 #include <cstdint>
-#include <utility>
 
-#include "sgd/base/ids.hpp"
-#include "sgd/cluster/member/timeouts.hpp"
-
-// The election of the coordinator, the member that does these tasks for all members: creating the
-// run, committing its rounds, evaluating the model, and creating the final record.
-//
-// The coordinator is elected by ranking, without votes: every member ranks the members that SWIM
-// reports as alive by the same criteria, and the first is the coordinator. SWIM's view arrives
-// through Run::set_members(), and heartbeats tell which data each member has. RunContext::ranking()
-// combines both into a CoordinatorRank per member.
-//
-// A coordinator is replaced in two ways:
-//
-// * SWIM reports that it has died or left. It drops out of the ranking, and the next member is
-//   first at once.
-// * It stays in SWIM's view, but shows no activity. The second member then takes over after
-//   Timeouts::coordinator_timeout(), the third after twice that time, and so on. TakeoverTimer
-//   does this for single tasks, and Rounds::tick_as_follower() for the synchronous rounds.
-//
-// In synchronous rounds, a successor must also have heard from another follower, if any is alive:
-// Rounds::can_reach_others(). A coordinator of rounds can also hand over, by naming its successor.
-// It does so if it is slow, if it leaves, or if the members' reports reach it but their deltas have
-// not for a coordinator timeout.
-//
-// Members whose views differ, as in a network partition, may elect different coordinators. No
-// quorum has to prevent that, because doing a task twice is safe: of two runs or two final records,
-// one wins deterministically, and round commits merge. The only restriction is that a member with
-// less data than the coordinator must not take over early, because its result would be worse.
+#include "sgd/cluster/state/commit_policy.hpp"
+#include "sgd/cluster/state/coverage.hpp"
 
 namespace hogwild::sgd {
 
@@ -128,6 +126,46 @@ class TakeoverTimer {
  private:
   Instant due_at_{};     ///< The time since which the current task has been due.
   Instant polled_at_{};  ///< The last call of try_take_task().
+};
+
+/// Elects the coordinator of one run, as described at the top of this file.
+///
+/// Invariant: the winner is never stored, so it always follows the current membership.
+class Election {
+ public:
+  /// All arguments must outlive this object.
+  Election(const LocalMember& local, const RunState& state, const Coverage& coverage,
+           const CommitPolicy& commits)
+      : local_(local), state_(state), coverage_(coverage), commits_(commits) {}
+
+  /// Ranks this member and all live members that hold the run's state and have sent a heartbeat
+  /// since `seen_since`. Takes O(members) time.
+  [[nodiscard]] CoordinatorRanking ranking(Instant seen_since = {}) const;
+
+  /// Returns true if this member should do a coordinator task now; see TakeoverTimer. Call it on
+  /// every tick while the task is due. A takeover adds a warning to `out`, once per coordinator.
+  [[nodiscard]] bool try_take_task(Instant now, RunOutbox& out);
+  /// Postpones a takeover, because another member has done the task.
+  void note_task_done(Instant now) { takeover_timer_.restart(now); }
+  /// Returns true if this member's most recent takeover was from `member`.
+  [[nodiscard]] bool has_bypassed(PeerId member) const { return member == bypassed_coordinator_; }
+
+  /// Steps down from leading the exact finish, because this member is too slow or cannot reach a
+  /// shard. From now on, it ranks behind equally capable members.
+  void note_slow() { is_slow_ = true; }
+  [[nodiscard]] bool is_slow() const { return is_slow_; }
+
+ private:
+  struct Candidate;
+  [[nodiscard]] CoordinatorRank rank(const Candidate& member, std::uint64_t highest_updates) const;
+
+  const LocalMember& local_;
+  const RunState& state_;
+  const Coverage& coverage_;
+  const CommitPolicy& commits_;
+  TakeoverTimer takeover_timer_;
+  PeerId bypassed_coordinator_ = 0;
+  bool is_slow_ = false;
 };
 
 }  // namespace hogwild::sgd

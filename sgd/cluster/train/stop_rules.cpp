@@ -17,7 +17,7 @@ void StopRules::on_tick(Instant now, RunOutbox& out) {
   const std::uint64_t updates = run_.updates();
   if (updates == 0) evaluator.schedule_after(0, now);  // Intervals count from the first update.
   if (run_.evaluator().is_busy() || !evaluator.is_due(updates, now)) return;
-  if (!run_.try_take_task(now, out)) return;  // Another member evaluates.
+  if (!run_.election().try_take_task(now, out)) return;  // Another member evaluates.
 
   evaluator.schedule_after(updates, now);
   begin_evaluation(EvaluationKind::kPeriodic, run_.local(), run_, now, out);
@@ -62,7 +62,7 @@ void StopRules::copy_rows(std::uint64_t first, const std::vector<HistoryPoint>& 
   for (std::size_t i = first_new_row; i < rows.size(); ++i) {
     if (!evaluator.append(rows[i], run_.replica().sums().copy_scalars(), out)) return;
     evaluator.schedule_after(rows[i].updates, now);
-    if (!run_.stop_order()) run_.note_task_done(now);
+    if (!run_.stop_order()) run_.election().note_task_done(now);
   }
 }
 

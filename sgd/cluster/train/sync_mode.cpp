@@ -337,7 +337,7 @@ void SyncMode::update_inputs(Instant now) {
 
   // A takeover does not wait for silent members, even if SWIM has not declared them dead yet.
   const CoordinatorRanking ranking =
-      run_.ranking(/*seen_since=*/now - run_.timeouts().coordinator_timeout());
+      run_.election().ranking(/*seen_since=*/now - run_.timeouts().coordinator_timeout());
 
   const Lifecycle& lifecycle = run_.lifecycle();
   rounds_.set_inputs(

@@ -126,21 +126,21 @@ BOOST_FIXTURE_TEST_CASE(responsive_members_with_recent_heartbeats_are_preferred_
 
 BOOST_FIXTURE_TEST_CASE(the_coordinator_is_the_oldest_member_with_data_and_state, Cluster) {
   add_members({3, 7, 12});
-  BOOST_TEST(run.ranking().coordinator() == 3);
-  BOOST_TEST(run.ranking().members_ahead() == 2);
+  BOOST_TEST(run.election().ranking().coordinator() == 3);
+  BOOST_TEST(run.election().ranking().members_ahead() == 2);
   send_heartbeat(3, [](Heartbeat& heartbeat) { heartbeat.has_test = false; });
-  BOOST_TEST(run.ranking().coordinator() == 7);
+  BOOST_TEST(run.election().ranking().coordinator() == 7);
   send_heartbeat(7, [](Heartbeat& heartbeat) { set_phase(heartbeat, Phase::kJoining); });
-  BOOST_TEST(run.ranking().coordinator() == kSelf);
-  BOOST_TEST(run.ranking().members_ahead() == 0);
+  BOOST_TEST(run.election().ranking().coordinator() == kSelf);
+  BOOST_TEST(run.election().ranking().members_ahead() == 0);
 }
 
 BOOST_FIXTURE_TEST_CASE(a_member_that_is_far_behind_does_not_lead_the_termination, Cluster) {
   add_members({3, 12});
   send_heartbeat(12, [](Heartbeat& heartbeat) { heartbeat.running->updates = 100'000; });
-  BOOST_TEST(run.ranking().coordinator() == 3);
+  BOOST_TEST(run.election().ranking().coordinator() == 3);
   run.request_stop(StopReason::kRequested, now, out);
-  BOOST_TEST(run.ranking().coordinator() == 12);
+  BOOST_TEST(run.election().ranking().coordinator() == 12);
 }
 
 BOOST_FIXTURE_TEST_CASE(a_member_evaluates_only_if_the_coordinator_does_not, Cluster) {
