@@ -352,8 +352,8 @@ void Run::request_stop(std::string note, Instant now, RunOutbox& out) {
 
   const bool has_all_shards = run_->find_missing_shards().empty();
   if (run_->find_wait_for_partitions()) give_up_on_rows();
-  run_->request_stop(has_all_shards ? StopReason::kRequested : StopReason::kDataMissing, now, out,
-                     std::move(note));
+  run_->stop_rules.request_stop(has_all_shards ? StopReason::kRequested : StopReason::kDataMissing,
+                                now, out, std::move(note));
 }
 
 void Run::leave(Instant now, RunOutbox& out) {
@@ -370,7 +370,7 @@ void Run::complete_leave_if_due(Instant now, RunOutbox& out) {
     return;
   }
 
-  const DepartureOutcome outcome = decide_departure(*run_, now);
+  const DepartureOutcome outcome = decide_departure(local_, *run_, run_->commits(), now);
   if (outcome == DepartureOutcome::kPending) return;
 
   // Members that leave together wait for each other's acknowledgements, so send a last heartbeat.

@@ -45,6 +45,7 @@
 #include <vector>
 
 #include "sgd/cluster/end/termination.hpp"
+#include "sgd/cluster/member/run_context.hpp"
 #include "sgd/cluster/reduce/server.hpp"
 #include "sgd/cluster/start/bootstrap.hpp"
 #include "sgd/cluster/train/anti_entropy.hpp"
@@ -227,6 +228,7 @@ class Run {
   [[nodiscard]] const SyncMode* sync_mode() const {
     return run_ ? dynamic_cast<const SyncMode*>(run_->training_mode.get()) : nullptr;
   }
+  [[nodiscard]] const AntiEntropy& anti_entropy() const { return run_->anti_entropy; }
   /// REQUIRES: joined().
   [[nodiscard]] const TrainingMode& mode() const { return *run_->training_mode; }
   /// Returns the state of the synchronous rounds, or null in an asynchronous run.
@@ -270,10 +272,10 @@ class Run {
               SnapshotSource source, Instant now);
 
     RowFeeder feeder;
-    StopRules stop_rules{*this};
-    AntiEntropy anti_entropy{*this};
+    StopRules stop_rules{local(), *this, election()};
+    AntiEntropy anti_entropy{local(), *this, *this, commits()};
     FinalReductions final_reductions;
-    Termination termination{*this, feeder, final_reductions};
+    Termination termination{local(), *this, *this, election(), commits(), feeder, final_reductions};
     std::unique_ptr<TrainingMode> training_mode;
     /// True if a peer has history rows or a final record to fetch.
     bool needs_report = false;

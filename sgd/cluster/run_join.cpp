@@ -37,13 +37,16 @@ std::array<bool, 3> rank_shard_claim(bool has_run, bool states_job, bool has_see
 Run::ActiveRun::ActiveRun(LocalMember& local, ReduceCollector& collector, PreparedRun& run,
                           SnapshotSource source, Instant now)
     : RunContext(local, run, source, now),
-      feeder(*this, /*is_late_joiner=*/source == SnapshotSource::kDonor &&
-                        !std::ranges::binary_search(spec().initial_members, local.id())),
-      final_reductions(*this, collector) {
+      feeder(local, *this, *this, commits(),
+             /*is_late_joiner=*/source == SnapshotSource::kDonor &&
+                 !std::ranges::binary_search(spec().initial_members, local.id())),
+      final_reductions(local, *this, *this, election(), collector) {
   if (spec().settings.is_sync()) {
-    training_mode = std::make_unique<SyncMode>(*this, feeder, stop_rules, anti_entropy, *rounds());
+    training_mode = std::make_unique<SyncMode>(local, *this, *this, election(), feeder, stop_rules,
+                                               anti_entropy, *rounds());
   } else {
-    training_mode = std::make_unique<AsyncMode>(*this, feeder, anti_entropy);
+    training_mode =
+        std::make_unique<AsyncMode>(local, *this, *this, stop_rules, feeder, anti_entropy);
   }
 }
 
@@ -240,7 +243,7 @@ void Run::enter_run(PreparedRun run, SnapshotSource source, Instant now, RunOutb
 
   local_.lifecycle().enter_run(source, now, out);
   run_ = std::make_unique<ActiveRun>(local_, reduce_collector_, run, source, now);
-  reduce_server_.enter_run(*run_);
+  reduce_server_.enter_run(*run_, *run_);
 
   // Take over what the heartbeats and the snapshot say about the members, the rounds and the end.
   for (const auto& [id, peer] : peers().in_run()) run_->attendance().note_member(id, peer);

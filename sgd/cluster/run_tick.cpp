@@ -282,7 +282,7 @@ void Run::enforce_join_timeout(Instant now, RunOutbox& out) {
   if (is_paused_ && run_->can_train()) {
     waits.note_progress(now);
     give_up_on_rows();
-    run_->request_stop(StopReason::kDataMissing, now, out);
+    run_->stop_rules.request_stop(StopReason::kDataMissing, now, out);
     return;
   }
 

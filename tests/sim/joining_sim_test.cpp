@@ -42,7 +42,8 @@ BOOST_AUTO_TEST_CASE(a_late_joiner_gets_the_state_and_takes_part) {
     cluster.run_for(500ms);
     const std::size_t late = cluster.start({1});
     require_within(cluster, 2s, [&] {
-      return cluster.trained_updates(late) > 0 && cluster.run(late).joined()->replica_lag() == 0;
+      return cluster.trained_updates(late) > 0 &&
+             cluster.run(late).anti_entropy().replica_lag() == 0;
     });
     require_consistent_result(cluster, 30s);
     BOOST_TEST(cluster.applied_updates(0) == cluster.total_trained_updates());

@@ -293,7 +293,7 @@ http::NodeStatus NodeBackend::status() const {
   status.run = run_overview();
   status.replica = {.state_digest = hex(run.replica()->digest()),
                     .pending_updates = services_.trainer.pending_updates(),
-                    .lag = run.joined()->replica_lag(),
+                    .lag = run.anti_entropy().replica_lag(),
                     .published_seq = run.replica()->last_seq()};
   status.network.datagrams_lost_total = run.replica()->counters().lost_total;
   status.network.datagrams_repaired_total = run.replica()->counters().repaired_total;

@@ -1,7 +1,7 @@
 #pragma once
 
 #include "daemon/options/options.hpp"
-#include "sgd/cluster/member/run_context.hpp"
+#include "sgd/cluster/member/local_member.hpp"
 
 namespace hogwild::daemon {
 

@@ -6,22 +6,23 @@ namespace hogwild::sgd {
 
 // Decides whether this leaving member may go. If no member stays to keep the model, this member is
 // the "last one out", and must save the model itself.
-DepartureOutcome decide_departure(const RunContext& run, Instant now) {
-  assert(run.lifecycle().presence() == Lifecycle::Presence::kLeaving &&
-         !run.lifecycle().has_workers());
-  const Peers& peers = run.peers();
+DepartureOutcome decide_departure(const LocalMember& local, const RunState& state,
+                                  const CommitPolicy& commits, Instant now) {
+  assert(local.lifecycle().presence() == Lifecycle::Presence::kLeaving &&
+         !local.lifecycle().has_workers());
+  const Peers& peers = local.peers();
   const bool has_timed_out =
-      now - run.lifecycle().leaving_since() > run.timeouts().extended(kLeaveTimeout);
+      now - local.lifecycle().leaving_since() > local.timeouts().extended(kLeaveTimeout);
 
   // If a member with an up-to-date model stays, go as soon as the last deltas are handed over. That
   // member must already know of this leave, or two leaving members could rely on each other.
   const bool has_successor = peers.any_in_run([&](const Peer& peer) {
     const Heartbeat& heartbeat = peer.heartbeat;
     return heartbeat.running && heartbeat.knows_receiver_leaves && !heartbeat.is_leaving &&
-           !is_clearly_ahead(run.updates(), heartbeat.running->updates);
+           !is_clearly_ahead(state.updates(), heartbeat.running->updates);
   });
   if (has_successor) {
-    const bool may_go = has_timed_out || run.commits().has_handed_over();
+    const bool may_go = has_timed_out || commits.has_handed_over();
     return may_go ? DepartureOutcome::kHandedOver : DepartureOutcome::kPending;
   }
 
@@ -31,10 +32,10 @@ DepartureOutcome decide_departure(const RunContext& run, Instant now) {
     if (!peer.heartbeat.is_leaving) return true;
     const auto& running = peer.heartbeat.running;
     return running && (running->has_workers ||
-                       run.replica().cumulative_ack(running->origin) < running->last_seq);
+                       state.replica().cumulative_ack(running->origin) < running->last_seq);
   });
   const bool has_exchanged_all =
-      !awaits_peer && peers.have_acknowledged(run.replica().self(), run.replica().last_seq());
+      !awaits_peer && peers.have_acknowledged(state.replica().self(), state.replica().last_seq());
   return has_timed_out || has_exchanged_all ? DepartureOutcome::kLastOut
                                             : DepartureOutcome::kPending;
 }

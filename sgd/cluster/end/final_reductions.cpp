@@ -5,9 +5,14 @@
 
 namespace hogwild::sgd {
 
-FinalReductions::FinalReductions(RunContext& run, ReduceCollector& collector)
-    : run_(run), collector_(collector) {
-  collector.reset(run.reduce_format(), ReduceOwners(run.local(), run.spec()));
+FinalReductions::FinalReductions(LocalMember& local, RunState& state, const Coverage& coverage,
+                                 Election& election, ReduceCollector& collector)
+    : local_(local),
+      state_(state),
+      coverage_(coverage),
+      election_(election),
+      collector_(collector) {
+  collector.reset(state.reduce_format(), ReduceOwners(local, state.spec()));
 }
 
 void FinalReductions::start(ReduceRequest request, Instant now) {
@@ -17,14 +22,14 @@ void FinalReductions::start(ReduceRequest request, Instant now) {
   if (!first_started_at_) first_started_at_ = now;
 
   const auto shared = std::make_shared<const ReduceRequest>(std::move(request));
-  run_.finish().note_request(shared);
+  state_.finish().note_request(shared);
   collector_.start(shared);
 }
 
 void FinalReductions::cancel(Instant now) {
   if (cancelled_at_) return;
   cancelled_at_ = now;
-  run_.local().ticks().note_change();
+  local_.ticks().note_change();
   stop_waiting();
 }
 
@@ -37,7 +42,7 @@ std::optional<Wait> FinalReductions::on_tick(Instant now, RunOutbox& out) {
     // Another member should lead the exact finish. Once the evaluation here is cancelled,
     // Termination elects a leader anew, who continues from the solver's last saved pass.
     rival_passes_.clear();
-    run_.evaluator().cancel();
+    state_.evaluator().cancel();
     abandon(out);
     return std::nullopt;
   }
@@ -47,7 +52,7 @@ std::optional<Wait> FinalReductions::on_tick(Instant now, RunOutbox& out) {
   }
   if (awaits_owners(now)) return std::nullopt;
 
-  if (auto total = collector_.on_tick(run_.find_readers(), now, out)) {
+  if (auto total = collector_.on_tick(coverage_.find_readers(), now, out)) {
     end_reduction(std::move(total), out);
     return std::nullopt;
   }
@@ -69,7 +74,7 @@ std::optional<Wait> FinalReductions::on_tick(Instant now, RunOutbox& out) {
 bool FinalReductions::should_yield_finish() {
   if (!reduction_->is_pass) return false;
   const bool is_overtaken =
-      run_.finish().saved_pass() >= reduction_->pass + FinishProgress::kMaxLag;
+      state_.finish().saved_pass() >= reduction_->pass + FinishProgress::kMaxLag;
   return is_overtaken || has_better_rival() || try_step_down();
 }
 
@@ -79,9 +84,9 @@ bool FinalReductions::should_yield_finish() {
 /// After a restart of all members, each may rank first for a moment, and begin a finish. But a
 /// coordinator that this member has replaced because it was stuck does not get the finish back.
 bool FinalReductions::has_better_rival() {
-  const PeerId first = run_.election().ranking().coordinator();
-  const Peer* const rival = run_.peers().find(first);
-  if (rival == nullptr || !rival->heartbeat.ending || run_.election().has_bypassed(first)) {
+  const PeerId first = election_.ranking().coordinator();
+  const Peer* const rival = local_.peers().find(first);
+  if (rival == nullptr || !rival->heartbeat.ending || election_.has_bypassed(first)) {
     return false;
   }
 
@@ -97,16 +102,16 @@ bool FinalReductions::has_better_rival() {
 /// A slow coordinator delays each pass even without rows, because it runs the solver and adds all
 /// answers. It steps down only once, so it still finishes if its successor does not.
 bool FinalReductions::try_step_down() {
-  if (run_.election().is_slow() || !may_wait_ || run_.lifecycle().has_left()) return false;
+  if (election_.is_slow() || !may_wait_ || local_.lifecycle().has_left()) return false;
 
   // A member that has replaced a stuck coordinator stays, however slow it is.
   const bool is_too_slow =
-      collector_.has_relieved_itself() && run_.election().ranking().members_ahead() == 0;
+      collector_.has_relieved_itself() && election_.ranking().members_ahead() == 0;
   if (!is_too_slow && !collector_.has_broken_link()) return false;
 
-  run_.election().note_slow();
-  run_.local().ticks().note_change();
-  return run_.election().ranking().members_ahead() > 0;
+  election_.note_slow();
+  local_.ticks().note_change();
+  return election_.ranking().members_ahead() > 0;
 }
 
 void FinalReductions::abandon(RunOutbox& out) {
@@ -123,9 +128,9 @@ void FinalReductions::end_reduction(std::optional<ReduceAnswer> total, RunOutbox
 /// Returns true if --max-time has passed, by this member's clock or by the clock of the member that
 /// has stopped the run, which may be a little ahead.
 bool FinalReductions::is_out_of_time(Instant now) const {
-  const double limit = run_.spec().settings.max_time_s;
-  return run_.stop_order()->reason == StopReason::kMaxTime ||
-         (limit > 0 && run_.clock().elapsed_s(now) >= limit);
+  const double limit = state_.spec().settings.max_time_s;
+  return local_.lifecycle().stop_order()->reason == StopReason::kMaxTime ||
+         (limit > 0 && state_.clock().elapsed_s(now) >= limit);
 }
 
 /// Returns true if --max-time, `hogwild stop` or a signal ends the current reduction now.
@@ -137,7 +142,7 @@ bool FinalReductions::should_interrupt(Instant now) {
 
   // After a user's interruption, a pass ends at once, and a measurement of the model gets a moment.
   const bool is_stopped = cancelled_at_ && now - *cancelled_at_ >= kInterruptedReduceTimeout;
-  if (!is_stopped && !run_.lifecycle().has_left()) return false;
+  if (!is_stopped && !local_.lifecycle().has_left()) return false;
   return reduction_->is_pass || now - reduction_->started_at >= kInterruptedReduceTimeout;
 }
 
@@ -148,20 +153,21 @@ bool FinalReductions::awaits_owners(Instant now) const {
   const auto is_encoding = [](const Peer& peer) {
     return peer.heartbeat.rows == RowState::kEncoding;
   };
-  return may_wait_ && !run_.lifecycle().has_left() && run_.spec().is_read_in_parts() &&
-         now - *first_started_at_ < kMinReduceStragglerWait && run_.peers().any_in_run(is_encoding);
+  return may_wait_ && !local_.lifecycle().has_left() && state_.spec().is_read_in_parts() &&
+         now - *first_started_at_ < kMinReduceStragglerWait &&
+         local_.peers().any_in_run(is_encoding);
 }
 
 /// Returns true if the wait for a partition without a working reader has lasted long enough.
 bool FinalReductions::should_give_up(Instant now) const {
-  if (!may_wait_ || run_.lifecycle().has_left()) return true;
+  if (!may_wait_ || local_.lifecycle().has_left()) return true;
 
-  auto timeout = run_.local().options().join_timeout.value_or(kDefaultJoinTimeout);
+  auto timeout = local_.options().join_timeout.value_or(kDefaultJoinTimeout);
   // After --max-time, wait only briefly. That suffices for a reader that is already on its way
   // back, as after a restart of all members, because its progress restarts the wait.
   if (is_out_of_time(now)) timeout = std::min<std::chrono::nanoseconds>(timeout, kStallDelay);
 
-  const WaitTimer& waits = run_.local().waits();
+  const WaitTimer& waits = local_.waits();
   return collector_.failing_time() >= timeout ||
          (waits.current() && now - waits.progress_at() >= timeout);
 }
@@ -169,14 +175,14 @@ bool FinalReductions::should_give_up(Instant now) const {
 /// Returns the wait for a partition that has no reader, or whose only readers keep failing.
 std::optional<Wait> FinalReductions::find_wait() const {
   if (collector_.lacks_reader()) {
-    return run_.find_wait_for_partitions().value_or(wait_for_own_data());
+    return coverage_.find_wait_for_partitions().value_or(wait_for_own_data());
   }
 
   std::vector<PeerId> failing = collector_.list_failing_members();
   if (failing.empty()) return std::nullopt;
-  std::erase_if(failing, [this](PeerId id) { return !run_.peers().contains(id); });
+  std::erase_if(failing, [this](PeerId id) { return !local_.peers().contains(id); });
   return failing.empty() ? wait_for_own_data()
-                         : run_.peers().wait_for_transfer("the sums of the rows", failing);
+                         : local_.peers().wait_for_transfer("the sums of the rows", failing);
 }
 
 }  // namespace hogwild::sgd

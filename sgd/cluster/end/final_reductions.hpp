@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "sgd/cluster/reduce/collector.hpp"
+#include "sgd/cluster/state/election.hpp"
 
 namespace hogwild::sgd {
 
@@ -18,8 +19,9 @@ namespace hogwild::sgd {
 /// Thread safety: network thread only.
 class FinalReductions {
  public:
-  /// Prepares `collector` for the reductions of `run`. Both must outlive this object.
-  FinalReductions(RunContext& run, ReduceCollector& collector);
+  /// Prepares `collector` for the reductions of the run. All arguments must outlive this object.
+  FinalReductions(LocalMember& local, RunState& state, const Coverage& coverage, Election& election,
+                  ReduceCollector& collector);
 
   /// Starts a reduction, which ends with a ContinueEvaluation command.
   /// REQUIRES: no reduction is under way.
@@ -58,7 +60,10 @@ class FinalReductions {
   [[nodiscard]] std::optional<Wait> find_wait() const;
   void end_reduction(std::optional<ReduceAnswer> total, RunOutbox& out);
 
-  RunContext& run_;
+  LocalMember& local_;
+  RunState& state_;
+  const Coverage& coverage_;
+  Election& election_;
   ReduceCollector& collector_;
   std::optional<CurrentReduction> reduction_;
   bool may_wait_ = true;

@@ -5,13 +5,14 @@
 #include <utility>
 
 #include "sgd/cluster/start/compatibility.hpp"
+#include "sgd/cluster/state/evaluation.hpp"
 #include "sgd/job/stages/outcome.hpp"
 
 namespace hogwild::sgd {
 
 void Termination::on_heartbeat(const Heartbeat& heartbeat, Instant now, RunOutbox& out) {
-  assert(heartbeat.ending && heartbeat.run == run_.spec().id);
-  run_.lifecycle().adopt_stop(heartbeat.ending->stop, now, out);
+  assert(heartbeat.ending && heartbeat.run == state_.spec().id);
+  lifecycle_.adopt_stop(heartbeat.ending->stop, now, out);
   if (heartbeat.ending->is_finish_cancelled) reductions_.cancel(now);
   if (heartbeat.phase == Phase::kDone && done_origins_.size() < kMaxRunMembers) {
     done_origins_.insert(heartbeat.origin());
@@ -19,17 +20,16 @@ void Termination::on_heartbeat(const Heartbeat& heartbeat, Instant now, RunOutbo
 }
 
 void Termination::end_alone(Instant now, RunOutbox& out) {
-  run_.commits().apply_all_deltas();
-  run_.peers().drop_all();
-  run_.lifecycle().leave_as_last({run_.updates(), run_.local().id(), StopReason::kInterrupted}, now,
-                                 out);
+  commits_.apply_all_deltas();
+  peers_.drop_all();
+  lifecycle_.leave_as_last({state_.updates(), local_.id(), StopReason::kInterrupted}, now, out);
 }
 
 // ── The final record ──
 
 bool Termination::is_barrier_complete() const {
-  if (run_.phase() == Phase::kDone) return has_reached_all_;
-  return run_.phase() == Phase::kStopped && have_all_stopped();
+  if (lifecycle_.phase() == Phase::kDone) return has_reached_all_;
+  return lifecycle_.phase() == Phase::kStopped && have_all_stopped();
 }
 
 /// Returns true if the barrier need not wait for `peer`: it has stopped with the same deltas as
@@ -37,29 +37,29 @@ bool Termination::is_barrier_complete() const {
 bool Termination::has_stopped(const Peer& peer) const {
   const Heartbeat& heartbeat = peer.heartbeat;
   if (!peer.has_heartbeat) return false;  // The member may be in the run.
-  if (!run_.peers().is_in_run(peer) || !heartbeat.running) return true;
+  if (!peers_.is_in_run(peer) || !heartbeat.running) return true;
 
   return heartbeat.phase >= Phase::kStopped && !needs_report_from(heartbeat) &&
-         run_.commits().has_applied(heartbeat.origin(), heartbeat.running->last_seq) &&
-         heartbeat.running->applied_hash == run_.replica().applied_hash();
+         commits_.has_applied(heartbeat.origin(), heartbeat.running->last_seq) &&
+         heartbeat.running->applied_hash == state_.replica().applied_hash();
 }
 
 /// Returns true if all members have stopped and have applied the same set of deltas. Equal sets
 /// imply that the deltas of dead members have been retransmitted, unless no live member has them.
 bool Termination::have_all_stopped() const {
-  const Replica& replica = run_.replica();
-  if (!run_.commits().has_applied(replica.self(), replica.last_seq())) return false;
-  return std::ranges::all_of(run_.peers(),
+  const Replica& replica = state_.replica();
+  if (!commits_.has_applied(replica.self(), replica.last_seq())) return false;
+  return std::ranges::all_of(peers_,
                              [this](const auto& entry) { return has_stopped(entry.second); });
 }
 
 /// Returns true if this member, or another member with the same deltas, has seen all members stop.
 /// Trusting the other member avoids a delay if the link between two members is broken.
 bool Termination::is_barrier_passed() const {
-  return have_all_stopped() || run_.peers().any_in_run([&](const Peer& peer) {
+  return have_all_stopped() || peers_.any_in_run([&](const Peer& peer) {
     const Heartbeat& heartbeat = peer.heartbeat;
     return heartbeat.phase == Phase::kStopped && heartbeat.ending->is_barrier_complete &&
-           heartbeat.running->applied_hash == run_.replica().applied_hash();
+           heartbeat.running->applied_hash == state_.replica().applied_hash();
   });
 }
 
@@ -69,17 +69,18 @@ std::optional<Wait> Termination::find_wait_for_barrier(Instant now) const {
   const auto wait_for = [](std::string text) {
     return Wait{Wait::Reason::kPeers, std::move(text), /*ends_by_itself=*/true};
   };
-  if (now - run_.lifecycle().state_since() > run_.timeouts().extended(kMaxBarrierWait)) {
+  if (now - lifecycle_.state_since() > local_.timeouts().extended(kMaxBarrierWait)) {
     return std::nullopt;
   }
 
   if (!is_barrier_passed()) {
-    const auto late = run_.peers().filter([this](const Peer& peer) { return !has_stopped(peer); });
-    return wait_for(run_.peers().format_names(late) + " to stop with the same updates");
+    const auto late = peers_.filter([this](const Peer& peer) { return !has_stopped(peer); });
+    return wait_for(peers_.format_names(late) + " to stop with the same updates");
   }
 
   // A resumed run may reach its end before the test rows are loaded.
-  if (run_.spec().constants.test_fingerprint != 0 && run_.can_train() && !run_.can_evaluate()) {
+  if (state_.spec().constants.test_fingerprint != 0 && coverage_.can_train() &&
+      !coverage_.can_evaluate()) {
     return wait_for("a node with the test rows");
   }
   return std::nullopt;
@@ -88,36 +89,35 @@ std::optional<Wait> Termination::find_wait_for_barrier(Instant now) const {
 /// Returns true if this member is fit to create the final record. That takes training rows, for the
 /// exact finish and the check for divergence. A member with too little memory is the last resort.
 bool Termination::can_lead_finish() const {
-  if (!run_.can_train()) return false;
-  if (!lacks_memory(run_.local(), run_)) return true;
+  if (!coverage_.can_train()) return false;
+  if (!lacks_memory(local_, state_)) return true;
 
   const auto may_have_rows_and_memory = [](const Peer& peer) {
     const auto& running = peer.heartbeat.running;
     if (!running || running->awaits_download) return true;  // It is too early to tell.
     return peer.heartbeat.rows >= RowState::kEncoding && !running->lacks_memory;
   };
-  return !run_.peers().any_in_run(may_have_rows_and_memory);
+  return !peers_.any_in_run(may_have_rows_and_memory);
 }
 
 /// Returns true if the coordinator's finish has shown no progress for --join-timeout. Each further
 /// successor waits one more coordinator timeout, so that they do not all take over at once.
 bool Termination::is_coordinator_overdue(Instant now) const {
-  const WaitTimer& waits = run_.local().waits();
-  const int earlier_successors = std::max(0, run_.election().ranking().members_ahead() - 1);
-  const auto stagger = earlier_successors * run_.timeouts().coordinator_timeout();
+  const WaitTimer& waits = local_.waits();
+  const int earlier_successors = std::max(0, election_.ranking().members_ahead() - 1);
+  const auto stagger = earlier_successors * local_.timeouts().coordinator_timeout();
   return now - stagger >= waits.deadline() && waits.current()->ends_by_itself;
 }
 
 /// Returns the wait for the coordinator to create the final record, or for its download.
 Wait Termination::wait_for_result() const {
-  const Peers& peers = run_.peers();
-  const PeerId coordinator = run_.election().ranking().coordinator();
+  const PeerId coordinator = election_.ranking().coordinator();
   const auto donors =
-      peers.filter_in_run([this](const Peer& peer) { return needs_report_from(peer.heartbeat); });
-  if (donors.empty() && peers.contains(coordinator)) {
-    return {Wait::Reason::kPeers, peers.format_names({coordinator}) + " to finish the model"};
+      peers_.filter_in_run([this](const Peer& peer) { return needs_report_from(peer.heartbeat); });
+  if (donors.empty() && peers_.contains(coordinator)) {
+    return {Wait::Reason::kPeers, peers_.format_names({coordinator}) + " to finish the model"};
   }
-  return peers.wait_for_transfer("the result", donors);
+  return peers_.wait_for_transfer("the result", donors);
 }
 
 /// Decides who creates the final record. Returns nothing if this member must, as the coordinator or
@@ -127,12 +127,14 @@ Wait Termination::wait_for_result() const {
 /// exempt from --join-timeout, after which this member would otherwise leave.
 std::optional<Wait> Termination::await_coordinator(Instant now, RunOutbox& out) {
   // If no member has training rows, wait for some. Once that is given up, any member ends the run.
-  if (auto wait = run_.find_wait_for_rows()) return reductions_.may_wait() ? wait : std::nullopt;
+  if (auto wait = coverage_.find_wait_for_rows()) {
+    return reductions_.may_wait() ? wait : std::nullopt;
+  }
 
-  auto wait_for_reader = run_.find_wait_for_partitions();
+  auto wait_for_reader = coverage_.find_wait_for_partitions();
   const bool may_lead = can_lead_finish();
   if (may_lead) {
-    const bool is_own_turn = run_.election().try_take_task(now, out);
+    const bool is_own_turn = election_.try_take_task(now, out);
     if (is_own_turn) return std::nullopt;
     // Replace an overdue coordinator, unless it is held up by rows that no member can read. A
     // successor would only wait for the same rows.
@@ -143,7 +145,7 @@ std::optional<Wait> Termination::await_coordinator(Instant now, RunOutbox& out) 
     wait_for_reader->ends_by_itself = true;  // The coordinator limits this wait.
     return wait_for_reader;
   }
-  if (run_.will_train() && !run_.can_train()) return wait_for_own_data();
+  if (local_.will_train() && !coverage_.can_train()) return wait_for_own_data();
 
   Wait wait = wait_for_result();
   wait.ends_by_itself = may_lead;  // Such a member takes over instead of giving up.
@@ -153,16 +155,16 @@ std::optional<Wait> Termination::await_coordinator(Instant now, RunOutbox& out) 
 // Runs after training has stopped, until there is a final record, which announces the run's result.
 // Starts or continues the evaluation for that record, or returns what this member waits for.
 std::optional<Wait> Termination::await_record(Instant now, RunOutbox& out) {
-  assert(run_.phase() == Phase::kStopped && !run_.final_record());
-  if (run_.stop_order()->reason == StopReason::kDataMissing) reductions_.stop_waiting();
-  if (run_.evaluator().is_busy()) return reductions_.on_tick(now, out);
+  assert(lifecycle_.phase() == Phase::kStopped && !lifecycle_.final_record());
+  if (lifecycle_.stop_order()->reason == StopReason::kDataMissing) reductions_.stop_waiting();
+  if (state_.evaluator().is_busy()) return reductions_.on_tick(now, out);
 
   // Wait for all members to stop (the barrier), and then for this member's turn to coordinate. A
   // member that has left, and ends the run alone to save the model, skips both.
-  if (!run_.lifecycle().has_left()) {
+  if (!lifecycle_.has_left()) {
     if (auto wait = find_wait_for_barrier(now)) {
       // The time at the barrier does not count against the coordinator.
-      run_.local().waits().note_progress(now);
+      local_.waits().note_progress(now);
       return wait;
     }
     if (auto wait = await_coordinator(now, out)) return wait;
@@ -170,35 +172,35 @@ std::optional<Wait> Termination::await_record(Instant now, RunOutbox& out) {
 
   // Freeze the state, and evaluate it. If the exact finish (a second-order solver) will refine the
   // model, the history first gets a point that shows where SGD ended.
-  run_.replica().freeze();
+  state_.replica().freeze();
   const bool needs_sgd_point =
-      run_.spec().settings.finish != Finish::kNone && !has_point_of_final_state();
-  begin_evaluation(needs_sgd_point ? EvaluationKind::kEndOfSgd : EvaluationKind::kFinal,
-                   run_.local(), run_, now, out);
+      state_.spec().settings.finish != Finish::kNone && !has_point_of_final_state();
+  begin_evaluation(needs_sgd_point ? EvaluationKind::kEndOfSgd : EvaluationKind::kFinal, local_,
+                   state_, now, out);
   return std::nullopt;
 }
 
 /// Returns true if the last row of the history evaluates the current state.
 bool Termination::has_point_of_final_state() const {
-  const auto& history = run_.evaluator().history();
-  return !history.empty() && history.back().updates == run_.updates();
+  const auto& history = state_.evaluator().history();
+  return !history.empty() && history.back().updates == state_.updates();
 }
 
 void Termination::on_evaluated(const EvaluationReport& report, Evaluator::Outcome outcome,
                                Instant now, RunOutbox& out) {
-  if (run_.final_record()) return;  // Another member's record has arrived in the meantime.
+  if (lifecycle_.final_record()) return;  // Another member's record has arrived in the meantime.
 
   // Add the result to the history. It replaces the result of another coordinator's finish, whose
   // record this member does not have.
-  Evaluator& evaluator = run_.evaluator();
+  Evaluator& evaluator = state_.evaluator();
   evaluator.drop_finished_point();
-  if (report.solution) outcome.point.t_seconds = run_.clock().elapsed_s(now);
+  if (report.solution) outcome.point.t_seconds = state_.clock().elapsed_s(now);
   if (report.solution || !has_point_of_final_state()) {
     evaluator.append(outcome.point, outcome.sums->scalars, out);
   }
 
   if (outcome.kind == EvaluationKind::kEndOfSgd) {
-    begin_evaluation(EvaluationKind::kFinal, run_.local(), run_, now, out);
+    begin_evaluation(EvaluationKind::kFinal, local_, state_, now, out);
   } else {
     feeder_.close_passed_epochs(now);
     adopt(build_record(report), now, out);
@@ -207,60 +209,60 @@ void Termination::on_evaluated(const EvaluationReport& report, Evaluator::Outcom
 
 /// Returns the final record for the frozen local state, whose evaluation is `report`.
 FinalRecord Termination::build_record(const EvaluationReport& report) const {
-  const Replica& replica = run_.replica();
-  FinalRecord record{.run = run_.spec().id,
-                     .coordinator = run_.local().id(),
+  const Replica& replica = state_.replica();
+  FinalRecord record{.run = state_.spec().id,
+                     .coordinator = local_.id(),
                      .applied_hash = replica.applied_hash(),
                      .digest = replica.digest(),
                      .updates = replica.sums().updates(),
-                     .stop = *run_.stop_order(),
+                     .stop = *lifecycle_.stop_order(),
                      .result = report,
-                     .history = run_.evaluator().history(),
+                     .history = state_.evaluator().history(),
                      .closed_epochs = replica.block_counts().closed_epochs()};
-  record.shards = run_.list_shards(/*has_given_up=*/!reductions_.may_wait());
+  record.shards = coverage_.list_shards(/*has_given_up=*/!reductions_.may_wait());
 
   // Events after the stop order can change the reason, but --max-time must not hide a failure.
   const bool has_failed =
       record.stop.reason == StopReason::kDataMissing || record.stop.reason == StopReason::kOverflow;
   if (reductions_.has_run_out_of_time() && !has_failed) record.stop.reason = StopReason::kMaxTime;
-  if (run_.lifecycle().is_interrupted()) record.stop.reason = StopReason::kInterrupted;
+  if (lifecycle_.is_interrupted()) record.stop.reason = StopReason::kInterrupted;
   return record;
 }
 
 void Termination::adopt(const FinalRecord& record, Instant now, RunOutbox& out) {
-  if (run_.phase() == Phase::kDone || record.id() == abandoned_record_id_) return;
+  if (lifecycle_.phase() == Phase::kDone || record.id() == abandoned_record_id_) return;
   if (!prefers_record(record.updates, record.id())) return;
-  if (is_clearly_ahead(run_.updates(), record.updates)) {
+  if (is_clearly_ahead(state_.updates(), record.updates)) {
     abandoned_record_id_ = record.id();
     return;
   }
 
-  run_.lifecycle().adopt_stop(record.stop, now, out);
-  run_.lifecycle().adopt_record(record, now);
-  run_.evaluator().set_history(record.history, run_.replica().sums().copy_scalars(), now);
+  lifecycle_.adopt_stop(record.stop, now, out);
+  lifecycle_.adopt_record(record, now);
+  state_.evaluator().set_history(record.history, state_.replica().sums().copy_scalars(), now);
   out.events.push_back(notice::HistoryChanged{});
   confirm_if_equal(now, out);
 }
 
 void Termination::confirm_if_equal(Instant now, RunOutbox& out) {
-  if (run_.phase() != Phase::kStopped || !run_.final_record()) return;
+  if (lifecycle_.phase() != Phase::kStopped || !lifecycle_.final_record()) return;
 
-  const FinalRecord& record = *run_.final_record();
-  run_.replica().freeze();
-  if (!run_.matches(*run_.final_record())) return;  // AntiEntropy fetches the final state.
+  const FinalRecord& record = *lifecycle_.final_record();
+  state_.replica().freeze();
+  if (!state_.matches(*lifecycle_.final_record())) return;  // AntiEntropy fetches the final state.
 
-  run_.replica().block_counts().set_closed_epochs(record.closed_epochs);
-  run_.lifecycle().confirm(now, out);
+  state_.replica().block_counts().set_closed_epochs(record.closed_epochs);
+  lifecycle_.confirm(now, out);
 }
 
 bool Termination::is_exported(std::uint64_t record) const {
-  return run_.peers().any_in_run([record](const Peer& peer) {
+  return peers_.any_in_run([record](const Peer& peer) {
     return peer.heartbeat.phase == Phase::kDone && peer.heartbeat.has_confirmed(record);
   });
 }
 
 bool Termination::prefers_record(std::uint64_t updates, std::uint64_t id) const {
-  const std::optional<FinalRecord>& own = run_.final_record();
+  const std::optional<FinalRecord>& own = lifecycle_.final_record();
   if (!own) return true;
   if (own->id() == id) return false;
 
@@ -272,13 +274,13 @@ bool Termination::prefers_record(std::uint64_t updates, std::uint64_t id) const 
 }
 
 bool Termination::needs_report_from(const Heartbeat& heartbeat) const {
-  if (run_.phase() == Phase::kDone) return false;
+  if (lifecycle_.phase() == Phase::kDone) return false;
   if (heartbeat.final_record_id() == 0 || heartbeat.final_record_id() == abandoned_record_id_) {
     return false;
   }
 
   // A member that has confirmed a record has as many updates as the record.
-  return !run_.final_record() ||
+  return !lifecycle_.final_record() ||
          (heartbeat.phase >= Phase::kConfirmed &&
           prefers_record(heartbeat.running->updates, heartbeat.final_record_id()));
 }
@@ -286,26 +288,26 @@ bool Termination::needs_report_from(const Heartbeat& heartbeat) const {
 // The coordinator's final record names the state with which the run ends. This member confirms the
 // record once its own state is equal, and until then waits for a member that can send that state.
 std::optional<Wait> Termination::await_final_state(bool is_fetching, Instant now, RunOutbox& out) {
-  assert(run_.phase() == Phase::kStopped && run_.final_record());
+  assert(lifecycle_.phase() == Phase::kStopped && lifecycle_.final_record());
   confirm_if_equal(now, out);
-  if (run_.phase() == Phase::kConfirmed) return std::nullopt;
+  if (lifecycle_.phase() == Phase::kConfirmed) return std::nullopt;
 
   // If the coordinator dies before any other member has the final state, its record is orphaned.
   // Drop such a record after some time, so that the remaining members create a new record.
-  const std::uint64_t id = run_.final_record()->id();
-  const auto donors = run_.peers().filter_in_run(
-      [id](const Peer& peer) { return peer.heartbeat.has_confirmed(id); });
+  const std::uint64_t id = lifecycle_.final_record()->id();
+  const auto donors =
+      peers_.filter_in_run([id](const Peer& peer) { return peer.heartbeat.has_confirmed(id); });
   if (is_fetching || !donors.empty()) {
     orphaned_since_.reset();
   } else if (!orphaned_since_) {
     orphaned_since_ = now;
-  } else if (now - *orphaned_since_ >= run_.timeouts().extended(kMaxConfirmationWait)) {
+  } else if (now - *orphaned_since_ >= local_.timeouts().extended(kMaxConfirmationWait)) {
     orphaned_since_.reset();
     abandoned_record_id_ = id;
-    run_.lifecycle().abandon_record(now);
+    lifecycle_.abandon_record(now);
   }
 
-  Wait wait = run_.peers().wait_for_transfer("the final state", donors);
+  Wait wait = peers_.wait_for_transfer("the final state", donors);
   wait.ends_by_itself = donors.empty();  // The timer above limits this wait.
   return wait;
 }
@@ -315,36 +317,35 @@ std::optional<Wait> Termination::await_final_state(bool is_fetching, Instant now
 /// Returns true if this member has just resumed the run, and other members of it are not back yet.
 /// Members that restart together should end with the same model, although each could finish alone.
 bool Termination::expects_restarts(Instant now) const {
-  const std::optional<ResumeInfo>& resumed = run_.resumed();
-  if (!resumed || resumed->had_result || run_.lifecycle().has_left()) return false;
+  const std::optional<ResumeInfo>& resumed = state_.resumed();
+  if (!resumed || resumed->had_result || lifecycle_.has_left()) return false;
   return now < resumed->at + kMaxRestartWait &&
-         std::ranges::any_of(run_.attendance().others(), [this](const RunMember& member) {
-           return member.confirmed_record == 0 && !run_.peers().contains(member.id);
+         std::ranges::any_of(state_.attendance().others(), [this](const RunMember& member) {
+           return member.confirmed_record == 0 && !peers_.contains(member.id);
          });
 }
 
 /// Returns the live members whose confirmation of the final record is still awaited.
 std::vector<PeerId> Termination::list_unconfirmed_members(Instant now) const {
-  const std::uint64_t record = run_.final_record()->id();
-  const auto waited = now - run_.lifecycle().state_since();
-  return run_.peers().filter([&](const Peer& peer) {
+  const std::uint64_t record = lifecycle_.final_record()->id();
+  const auto waited = now - lifecycle_.state_since();
+  return peers_.filter([&](const Peer& peer) {
     const Heartbeat& heartbeat = peer.heartbeat;
-    if (!peer.has_heartbeat || run_.peers().is_in_run(peer)) {
+    if (!peer.has_heartbeat || peers_.is_in_run(peer)) {
       return !heartbeat.has_confirmed(record);
     }
 
     // A short run may end before a member has learned of it.
     const bool is_about_to_join = heartbeat.run == 0 && heartbeat.rows != RowState::kLoading;
-    return is_about_to_join && waited < run_.timeouts().extended(kMaxJoinWait);
+    return is_about_to_join && waited < local_.timeouts().extended(kMaxJoinWait);
   });
 }
 
 // This member has confirmed that it has the run's final state. It waits a limited time for the
 // other members to confirm too, and then finishes.
 std::optional<Wait> Termination::await_confirmations(Instant now, RunOutbox& out) {
-  assert(run_.phase() == Phase::kConfirmed);
-  const Peers& peers = run_.peers();
-  const std::uint64_t record = run_.final_record()->id();
+  assert(lifecycle_.phase() == Phase::kConfirmed);
+  const std::uint64_t record = lifecycle_.final_record()->id();
   const std::vector<PeerId> late = list_unconfirmed_members(now);
 
   // A finished member that has heard from all live members can vouch for a late member, whose link
@@ -360,14 +361,14 @@ std::optional<Wait> Termination::await_confirmations(Instant now, RunOutbox& out
   const bool awaits_members = is_exported(record) ? !late.empty() && do_counts_differ
                                                   : !late.empty() || expects_restarts(now);
   const bool has_timed_out =
-      now - run_.lifecycle().state_since() > run_.timeouts().extended(kMaxConfirmationWait);
+      now - lifecycle_.state_since() > local_.timeouts().extended(kMaxConfirmationWait);
   if (awaits_members && !has_timed_out) {
-    return Wait{Wait::Reason::kPeers, peers.format_names(late) + " to confirm the result",
+    return Wait{Wait::Reason::kPeers, peers_.format_names(late) + " to confirm the result",
                 /*ends_by_itself=*/true};
   }
 
   confirmation_ = tally_confirmations(has_reached_all_);
-  run_.lifecycle().finish(now, out);
+  lifecycle_.finish(now, out);
   return std::nullopt;
 }
 
@@ -375,10 +376,10 @@ std::optional<Wait> Termination::await_confirmations(Instant now, RunOutbox& out
 /// heard from all live members, or 0 if there is no such member.
 std::size_t Termination::count_vouched_members() const {
   std::size_t count = 0;
-  for (const auto& [id, peer] : run_.peers()) {
+  for (const auto& [id, peer] : peers_) {
     const Heartbeat& heartbeat = peer.heartbeat;
-    const bool is_finished = run_.peers().is_in_run(peer) && heartbeat.phase == Phase::kDone &&
-                             heartbeat.has_confirmed(run_.final_record()->id());
+    const bool is_finished = peers_.is_in_run(peer) && heartbeat.phase == Phase::kDone &&
+                             heartbeat.has_confirmed(lifecycle_.final_record()->id());
     if (is_finished && heartbeat.ending->is_barrier_complete) {
       count = std::max<std::size_t>(count, heartbeat.ending->confirmed_members);
     }
@@ -390,12 +391,11 @@ std::size_t Termination::count_vouched_members() const {
 /// the result `has_reached_all`, a live member counts as confirmed unless it says that it is not in
 /// this run.
 Confirmation Termination::tally_confirmations(bool has_reached_all) const {
-  const std::uint64_t record = run_.final_record()->id();
+  const std::uint64_t record = lifecycle_.final_record()->id();
   Confirmation tally{.confirmed = 1, .lost = {}};  // This member.
-  for (const RunMember& member : run_.attendance().others()) {
-    const Peer* peer = run_.peers().find(member.id);
-    const bool may_be_in_run =
-        peer != nullptr && (!peer->has_heartbeat || run_.peers().is_in_run(*peer));
+  for (const RunMember& member : state_.attendance().others()) {
+    const Peer* peer = peers_.find(member.id);
+    const bool may_be_in_run = peer != nullptr && (!peer->has_heartbeat || peers_.is_in_run(*peer));
     const bool is_vouched_for = has_reached_all && may_be_in_run;
     if (member.confirmed_record == record || is_vouched_for) {
       ++tally.confirmed;
@@ -411,33 +411,32 @@ Confirmation Termination::tally_confirmations(bool has_reached_all) const {
 bool Termination::needs_result(const Peer& peer) const {
   const Heartbeat& heartbeat = peer.heartbeat;
   if (!peer.has_heartbeat || heartbeat.is_leaving) return false;
-  if (find_run_conflict(heartbeat.job, run_.spec(), /*is_finished=*/true)) return false;
-  return run_.peers().is_in_run(peer) ? heartbeat.phase != Phase::kDone : heartbeat.run == 0;
+  if (find_run_conflict(heartbeat.job, state_.spec(), /*is_finished=*/true)) return false;
+  return peers_.is_in_run(peer) ? heartbeat.phase != Phase::kDone : heartbeat.run == 0;
 }
 
 std::optional<Wait> Termination::find_wait_to_exit(Instant now) const {
-  assert(run_.phase() == Phase::kDone);
-  const Peers& peers = run_.peers();
-  const auto late = peers.filter([this](const Peer& peer) { return needs_result(peer); });
+  assert(lifecycle_.phase() == Phase::kDone);
+  const auto late = peers_.filter([this](const Peer& peer) { return needs_result(peer); });
 
   // Restarted joiners resume a finished run only when they see a member in it, so stay for them.
-  const bool expects_members = run_.resumed() && run_.resumed()->had_result &&
-                               done_origins_.size() < run_.attendance().others().size();
+  const bool expects_members = state_.resumed() && state_.resumed()->had_result &&
+                               done_origins_.size() < state_.attendance().others().size();
   if (late.empty() && !expects_members) return std::nullopt;
 
   // Stay while these members show progress, but for kTaskTimeout at most.
-  const Instant done_at = run_.lifecycle().state_since();
-  const auto patience = std::min(run_.timeouts().extended(kMaxExitWait),
-                                 run_.local().options().join_timeout.value_or(kTaskTimeout));
-  const Instant progress_at = std::max(done_at, run_.local().waits().progress_at());
+  const Instant done_at = lifecycle_.state_since();
+  const auto patience = std::min(local_.timeouts().extended(kMaxExitWait),
+                                 local_.options().join_timeout.value_or(kTaskTimeout));
+  const Instant progress_at = std::max(done_at, local_.waits().progress_at());
   if (now - progress_at >= patience || now - done_at >= kTaskTimeout) return std::nullopt;
 
-  return Wait{Wait::Reason::kPeers, peers.format_names(late) + " to take the result",
+  return Wait{Wait::Reason::kPeers, peers_.format_names(late) + " to take the result",
               /*ends_by_itself=*/true};
 }
 
 bool Termination::can_exit(Instant now) const {
-  return run_.phase() == Phase::kDone && !find_wait_to_exit(now);
+  return lifecycle_.phase() == Phase::kDone && !find_wait_to_exit(now);
 }
 
 }  // namespace hogwild::sgd

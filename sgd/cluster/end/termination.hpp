@@ -33,8 +33,15 @@ struct Confirmation {
 class Termination {
  public:
   /// All arguments must outlive this object.
-  Termination(RunContext& run, RowFeeder& feeder, FinalReductions& reductions)
-      : run_(run), feeder_(feeder), reductions_(reductions) {}
+  Termination(LocalMember& local, RunState& state, const Coverage& coverage, Election& election,
+              CommitPolicy& commits, RowFeeder& feeder, FinalReductions& reductions)
+      : local_(local),
+        state_(state),
+        coverage_(coverage),
+        election_(election),
+        commits_(commits),
+        feeder_(feeder),
+        reductions_(reductions) {}
 
   // ── The ticks. Each returns what this member waits for, if anything. ──
   /// Leads the final evaluation, or waits for its coordinator.
@@ -98,7 +105,13 @@ class Termination {
   [[nodiscard]] Confirmation tally_confirmations(bool has_reached_all) const;
   [[nodiscard]] bool needs_result(const Peer& peer) const;
 
-  RunContext& run_;
+  LocalMember& local_;
+  Lifecycle& lifecycle_ = local_.lifecycle();
+  Peers& peers_ = local_.peers();
+  RunState& state_;
+  const Coverage& coverage_;
+  Election& election_;
+  CommitPolicy& commits_;
   RowFeeder& feeder_;
   FinalReductions& reductions_;
   Confirmation confirmation_;

@@ -22,6 +22,12 @@
 
 namespace hogwild::sgd {
 
+/// Creates the commit policy of a run. `rounds` is null if the run is asynchronous.
+[[nodiscard]] std::unique_ptr<CommitPolicy> make_commit_policy(const LocalMember& local,
+                                                               RunState& state,
+                                                               const Coverage& coverage,
+                                                               Rounds* rounds);
+
 /// The run that this member is in. The steps of the protocol share one instance,
 /// which is replaced when the member enters another run.
 ///
@@ -44,13 +50,6 @@ class RunContext : public RunState, public Coverage {
   [[nodiscard]] Peers& peers() const { return local_.peers(); }
   [[nodiscard]] const Timeouts& timeouts() const { return local_.timeouts(); }
 
-  // ── Stopping ──
-  /// Orders all members to stop training, unless a stop order is already known.
-  /// REQUIRES: `note` has at most StopOrder::kMaxNoteBytes.
-  void request_stop(StopReason reason, Instant now, RunOutbox& out, std::string note = {});
-  /// Stops the run if a gradient sum or the update counter is about to overflow.
-  void check_overflow(Instant now, RunOutbox& out);
-
   // ── Copies and evaluations ──
   /// Returns the members whose saved request is FinishProgress::kMaxLag passes ahead, or more.
   [[nodiscard]] std::vector<PeerId> find_members_ahead_in_finish() const;
@@ -65,16 +64,6 @@ class RunContext : public RunState, public Coverage {
   }
   /// Returns true if this member can train now, or will once its rows use the run's feature order.
   [[nodiscard]] bool will_train() const { return local_.will_train(); }
-  /// Returns true if a silent member of the run may still return, so that deltas must be kept for
-  /// retransmission to it.
-  [[nodiscard]] bool is_lost_member_expected() const;
-
-  /// Returns the number of deltas that this member is missing and could still get
-  /// from a live member.
-  [[nodiscard]] std::uint64_t replica_lag() const;
-  /// Returns how many of this member's deltas a typical peer is not known to have. The value is the
-  /// median over the next kMaxWitnesses members in the ring of ids.
-  [[nodiscard]] std::uint64_t lag() const;
 
  private:
   LocalMember& local_;

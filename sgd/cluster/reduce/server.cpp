@@ -66,15 +66,16 @@ struct ReduceServer::Computation : OwnAnswer {
   bool has_started = false;  ///< From then until `is_done`, `answer` belongs to another thread.
 };
 
-void ReduceServer::enter_run(RunContext& run) {
+void ReduceServer::enter_run(RunState& state, const Coverage& coverage) {
   drop_all();
   computing_.reset();
-  run_ = &run;
-  format_ = run.reduce_format();
+  state_ = &state;
+  coverage_ = &coverage;
+  format_ = state.reduce_format();
 }
 
 void ReduceServer::accept(PeerId parent, std::shared_ptr<RpcStream> rpc_stream, Instant now) {
-  const bool has_rows = run_ != nullptr ? run_->can_train() : local_.will_train();
+  const bool has_rows = coverage_ != nullptr ? coverage_->can_train() : local_.will_train();
   if (!has_rows || !local_.peers().contains(parent)) return;
 
   drop(parent);
@@ -209,15 +210,17 @@ void ReduceServer::compute_next(Instant now, RunOutbox& out) {
     const auto done = std::exchange(computing_, nullptr);
     if (!done->is_dropped) computations_.erase(done->parent);
     // Keep another leader's request, so that the exact finish can resume here if that leader dies.
-    if (run_ != nullptr && done->parent != local_.id()) run_->finish().note_request(done->request);
+    if (state_ != nullptr && done->parent != local_.id()) {
+      state_->finish().note_request(done->request);
+    }
   }
   if (!computing_ && !computations_.empty()) computing_ = computations_.begin()->second;
 
   // Heartbeats tell whether this member is summing. They are rare before a run, so send one early.
-  if (run_ == nullptr && is_computing() != was_computing) local_.ticks().note_change();
+  if (state_ == nullptr && is_computing() != was_computing) local_.ticks().note_change();
   if (!computing_) return;
 
-  if (run_ != nullptr) {
+  if (state_ != nullptr) {
     compute_reduction(computing_, out);
   } else if (computing_->request->kind == ReduceKind::kReading) {
     read_segments(*computing_, out);

@@ -3,8 +3,8 @@
 #include <map>
 #include <memory>
 
-#include "sgd/cluster/member/run_context.hpp"
 #include "sgd/cluster/reduce/tree_sum.hpp"
+#include "sgd/cluster/state/coverage.hpp"
 
 namespace hogwild::sgd {
 
@@ -19,8 +19,9 @@ class ReduceServer {
  public:
   /// Creates a server for the statistics before a run. `local` must outlive it.
   explicit ReduceServer(LocalMember& local) : local_(local) {}
-  /// Drops all tasks, and serves the reductions of `run`, which must live until the next call.
-  void enter_run(RunContext& run);
+  /// Drops all tasks, and serves the reductions of a run. The arguments must live until the next
+  /// call.
+  void enter_run(RunState& state, const Coverage& coverage);
 
   /// Keeps `rpc_stream`, which brings the next task of `parent`,
   /// unless this member cannot answer it.
@@ -49,7 +50,8 @@ class ReduceServer {
   void read_segments(Computation& work, RunOutbox& out);
 
   LocalMember& local_;
-  RunContext* run_ = nullptr;
+  RunState* state_ = nullptr;  ///< Null before the first run, like `coverage_`.
+  const Coverage* coverage_ = nullptr;
   ReduceFormat format_;
   std::map<PeerId, std::shared_ptr<Task>> tasks_;                ///< By parent.
   std::map<PeerId, std::shared_ptr<Computation>> computations_;  ///< By parent; not yet done.

@@ -18,8 +18,8 @@ struct RunPriority {
   /// REQUIRES: `heartbeat` has a running section.
   explicit RunPriority(const Heartbeat& heartbeat)
       : run(heartbeat.run), phase(heartbeat.phase), updates(heartbeat.running.value().updates) {}
-  explicit RunPriority(const RunContext& own)
-      : run(own.spec().id), phase(own.phase()), updates(own.updates()) {}
+  RunPriority(const RunState& own, Phase own_phase)
+      : run(own.spec().id), phase(own_phase), updates(own.updates()) {}
 
   RunId run;
   Phase phase;
@@ -496,7 +496,7 @@ std::vector<PeerId> Bootstrap::list_job_donors(Instant now) const {
 // Returns true if the run of `peer` should become the target, the run whose snapshot this member
 // fetches in order to join. `current` is this member's present run, or null. RunPriority decides
 // alike on all members which of two runs wins.
-bool Bootstrap::should_join(const Peer& peer, const RunContext* current, Instant now) const {
+bool Bootstrap::should_join(const Peer& peer, const RunState* current, Instant now) const {
   const Heartbeat& heartbeat = peer.heartbeat;
   const Lifecycle& lifecycle = local_.lifecycle();
   if (!heartbeat.running || heartbeat.run == lifecycle.target_run()) return false;
@@ -513,7 +513,7 @@ bool Bootstrap::should_join(const Peer& peer, const RunContext* current, Instant
   } else {
     // A member gives up its run only for a winning run of the same job.
     if (heartbeat.job_key != current->job_key()) return false;
-    if (RunPriority(*current).wins_over(RunPriority(heartbeat))) return false;
+    if (RunPriority(*current, lifecycle.phase()).wins_over(RunPriority(heartbeat))) return false;
   }
 
   // Keep the target if it wins. Otherwise the heartbeats of two runs would alternately replace the

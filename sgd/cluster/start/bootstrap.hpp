@@ -16,10 +16,10 @@
 #include <string>
 #include <vector>
 
-#include "sgd/cluster/member/run_context.hpp"
 #include "sgd/cluster/start/first_snapshot.hpp"
 #include "sgd/cluster/start/job_choice.hpp"
 #include "sgd/cluster/start/statistics_exchange.hpp"
+#include "sgd/cluster/state/election.hpp"
 
 namespace hogwild::sgd {
 
@@ -74,7 +74,7 @@ class Bootstrap {
   /// Returns true if this member should aim at the run that `peer` announces. That run must take
   /// precedence over the previous target and over this member's `current` run, which is null if it
   /// is in none.
-  [[nodiscard]] bool should_join(const Peer& peer, const RunContext* current, Instant now) const;
+  [[nodiscard]] bool should_join(const Peer& peer, const RunState* current, Instant now) const;
   /// Checks that the run `spec` with `state`, from a donor or the checkpoint, is this member's job.
   [[nodiscard]] std::expected<void, std::string> validate_run(const RunSpec& spec,
                                                               const StateSnapshot& state) const;

@@ -28,7 +28,7 @@ constexpr std::size_t kMaxStaleEntries = 64;
 // Each publisher (origin) numbers its deltas, and the version vector lists the numbers received.
 void AntiEntropy::on_heartbeat(PeerId from, const RunningSection& heartbeat, Instant now,
                                RunOutbox& out) {
-  Replica& replica = run_.replica();
+  Replica& replica = state_.replica();
   replica.revive(heartbeat.origin);  // It may have been retired while the sender was unreachable.
 
   // Learn of the deltas that the sender has received, and then of the deltas that it has published.
@@ -40,8 +40,8 @@ void AntiEntropy::on_heartbeat(PeerId from, const RunningSection& heartbeat, Ins
     // Ignore news of a third member's deltas while that member's own heartbeats arrive. After the
     // stop, any member's word counts, because heartbeats may be too infrequent to wait for.
     const bool is_secondhand = highest > replica.highest_known(entry.origin) &&
-                               run_.phase() < Phase::kStopped &&
-                               run_.peers().has_fresh_owner(entry.origin, now);
+                               local_.lifecycle().phase() < Phase::kStopped &&
+                               peers_.has_fresh_owner(entry.origin, now);
     if (!is_secondhand) replica.note_published(entry.origin, highest, now);
   }
   replica.note_published(heartbeat.origin, heartbeat.last_seq, now);
@@ -58,8 +58,8 @@ void AntiEntropy::on_heartbeat(PeerId from, const RunningSection& heartbeat, Ins
 }
 
 void AntiEntropy::on_nack(PeerId from, const Nack& nack, Instant now, RunOutbox& out) {
-  Peer* peer = run_.peers().find(from);
-  if (nack.run != run_.spec().id || peer == nullptr) return;
+  Peer* peer = peers_.find(from);
+  if (nack.run != state_.spec().id || peer == nullptr) return;
 
   // A faulty member may name huge ranges, so both the lookups and the datagrams are limited.
   std::size_t sent = 0;
@@ -69,7 +69,7 @@ void AntiEntropy::on_nack(PeerId from, const Nack& nack, Instant now, RunOutbox&
       ++scanned;
       if (sent == kMaxRetransmitsPerNack || scanned > SeqWindow::kSize) return;
 
-      const auto datagram = run_.replica().find_datagram(nack.origin, seq);
+      const auto datagram = state_.replica().find_datagram(nack.origin, seq);
       if (datagram.empty()) continue;
       if (!peer->retransmit_limit.try_spend_one(now)) return;
       out.datagrams.push_back({from, Bytes(datagram.begin(), datagram.end())});
@@ -81,10 +81,10 @@ void AntiEntropy::on_nack(PeerId from, const Nack& nack, Instant now, RunOutbox&
 // An Ack either acknowledges the deltas of the publisher `origin` up to `seq`, or, with
 // `is_request`, asks this member for such an acknowledgement.
 void AntiEntropy::on_ack(PeerId from, const Ack& ack, Instant now, RunOutbox& out) {
-  Peer* peer = run_.peers().find(from);
-  if (ack.run != run_.spec().id || peer == nullptr || !run_.peers().is_in_run(*peer)) return;
+  Peer* peer = peers_.find(from);
+  if (ack.run != state_.spec().id || peer == nullptr || !peers_.is_in_run(*peer)) return;
 
-  Replica& replica = run_.replica();
+  Replica& replica = state_.replica();
   if (!ack.is_request) {
     const bool is_for_own_delta = ack.origin == replica.self() && ack.seq <= replica.last_seq();
     if (is_for_own_delta) peer->acknowledge(ack.origin, ack.seq);
@@ -97,52 +97,50 @@ void AntiEntropy::on_ack(PeerId from, const Ack& ack, Instant now, RunOutbox& ou
   peer->requested_ack = ack.seq;
   replica.note_published(ack.origin, ack.seq, now);
   if (replica.cumulative_ack(ack.origin) < ack.seq) {
-    run_.local().ticks().wake_at(replica.next_repair_deadline());
+    local_.ticks().wake_at(replica.next_repair_deadline());
   }
   send_requested_ack(ack.origin, out);
 }
 
 void AntiEntropy::send_requested_ack(OriginId origin, RunOutbox& out) {
-  const PeerId owner = run_.peers().find_owner(origin);
-  Peer* peer = run_.peers().find(owner);
-  const std::uint64_t received = run_.replica().cumulative_ack(origin);
+  const PeerId owner = peers_.find_owner(origin);
+  Peer* peer = peers_.find(owner);
+  const std::uint64_t received = state_.replica().cumulative_ack(origin);
   if (peer == nullptr || peer->requested_ack == 0 || received < peer->requested_ack) return;
 
   peer->requested_ack = 0;
-  out.datagrams.push_back({owner, encode(Ack{run_.spec().id, origin, received})});
+  out.datagrams.push_back({owner, encode(Ack{state_.spec().id, origin, received})});
 }
 
 /// Returns the member to ask for the missing deltas of `request`,
 /// or 0 if none is likely to have them.
 PeerId AntiEntropy::choose_repair_source(const RepairRequest& request, Instant now) {
-  const Peers& peers = run_.peers();
-
   // The first requests go to the member that has published the deltas.
-  const PeerId owner = peers.find_owner(request.origin);
-  const bool hears_owner = peers.has_fresh_owner(request.origin, now);
+  const PeerId owner = peers_.find_owner(request.origin);
+  const bool hears_owner = peers_.has_fresh_owner(request.origin, now);
   if (request.retries < kTriesAtOrigin && hears_owner) return owner;
 
   // In a synchronous run, every second try goes to the sender of the newest commit, which has the
   // deltas of that commit. In an asynchronous run, `newest` is no member.
-  const PeerId newest = run_.commits().newest_source();
-  if (request.retries % 2 == 0 && peers.contains(newest)) return newest;
+  const PeerId newest = commits_.newest_source();
+  if (request.retries % 2 == 0 && peers_.contains(newest)) return newest;
 
   // Otherwise ask any member whose heartbeats show some of the deltas.
   const auto has_some = [&](const Peer& peer) {
     return peer.has_any_delta(request.origin, request.missing);
   };
-  std::vector<PeerId> sources = peers.filter_in_run(has_some);
-  if (!sources.empty()) return peers.choose_source(std::move(sources), run_.local().random());
+  std::vector<PeerId> sources = peers_.filter_in_run(has_some);
+  if (!sources.empty()) return peers_.choose_source(std::move(sources), local_.random());
 
   // In a large cluster, heartbeats are too infrequent to show who has a recent delta, so guess.
-  return !hears_owner && peers.contains(newest) ? newest : owner;
+  return !hears_owner && peers_.contains(newest) ? newest : owner;
 }
 
 void AntiEntropy::send_nacks(Instant now, RunOutbox& out) {
-  const Timeouts& timeouts = run_.timeouts();
-  run_.replica().set_delays(timeouts.round_trip(), timeouts.queueing_delay());
+  const Timeouts& timeouts = local_.timeouts();
+  state_.replica().set_delays(timeouts.round_trip(), timeouts.queueing_delay());
 
-  for (RepairRequest& request : run_.replica().take_due_repairs(now)) {
+  for (RepairRequest& request : state_.replica().take_due_repairs(now)) {
     const PeerId source = choose_repair_source(request, now);
     if (source == 0) continue;
 
@@ -150,7 +148,7 @@ void AntiEntropy::send_nacks(Instant now, RunOutbox& out) {
       give_up_on_retransmission(request.origin, source, now, out);
     }
     out.datagrams.push_back(
-        {source, encode(Nack{run_.spec().id, request.origin, std::move(request.missing)})});
+        {source, encode(Nack{state_.spec().id, request.origin, std::move(request.missing)})});
   }
 }
 
@@ -159,7 +157,7 @@ void AntiEntropy::send_nacks(Instant now, RunOutbox& out) {
 void AntiEntropy::give_up_on_retransmission(OriginId origin, PeerId source, Instant now,
                                             RunOutbox& out) {
   // The previous snapshot has helped if it advanced the origin that was stalled then.
-  const bool has_helped = run_.replica().cumulative_ack(stalled_origin_) > stalled_ack_;
+  const bool has_helped = state_.replica().cumulative_ack(stalled_origin_) > stalled_ack_;
   if (has_helped) {
     snapshot_backoff_ = kMinSnapshotBackoff;
   } else {
@@ -169,7 +167,7 @@ void AntiEntropy::give_up_on_retransmission(OriginId origin, PeerId source, Inst
   next_snapshot_at_ = now + snapshot_backoff_;
 
   stalled_origin_ = origin;
-  stalled_ack_ = run_.replica().cumulative_ack(origin);
+  stalled_ack_ = state_.replica().cumulative_ack(origin);
   fall_back_to_snapshot(source, now, out);
 }
 
@@ -180,28 +178,27 @@ void AntiEntropy::collect_garbage(bool should_keep_deltas, Instant now) {
     const auto knows_origin = [&](const Peer& peer) {
       return peer.version_vector.contains(origin);
     };
-    return run_.peers().find_owner(origin) != 0 || run_.peers().any_in_run(knows_origin);
+    return peers_.find_owner(origin) != 0 || peers_.any_in_run(knows_origin);
   };
-  run_.replica().drop_unconfirmed_origins(is_available);
+  state_.replica().drop_unconfirmed_origins(is_available);
   retire_origins();
 
-  if (behind_since_ && run_.replica_lag() == 0) behind_since_.reset();
+  if (behind_since_ && replica_lag() == 0) behind_since_.reset();
 }
 
 /// Retires the oldest origins without a live owner, once there are too many.
 void AntiEntropy::retire_origins() {
-  Replica& replica = run_.replica();
-  Peers& peers = run_.peers();
-  const auto has_owner = [&](OriginId origin) { return peers.find_owner(origin) != 0; };
-  replica.retire_ended_origins(run_.local().options().max_ended_origins, has_owner);
+  Replica& replica = state_.replica();
+  const auto has_owner = [&](OriginId origin) { return peers_.find_owner(origin) != 0; };
+  replica.retire_ended_origins(local_.options().max_ended_origins, has_owner);
 
   // The peers' version vectors must forget these origins too. They are limited in size, and a full
   // vector could not record the acknowledgements for a new origin.
   const auto has_stale_entries = [&](const Peer& peer) {
     return peer.version_vector.size() > replica.active_origin_count() + kMaxStaleEntries;
   };
-  for (const PeerId id : peers.filter_in_run(has_stale_entries)) {
-    std::erase_if(peers.find(id)->version_vector, [&](const auto& entry) {
+  for (const PeerId id : peers_.filter_in_run(has_stale_entries)) {
+    std::erase_if(peers_.find(id)->version_vector, [&](const auto& entry) {
       const OriginId origin = entry.first;
       return !replica.is_active(origin) && origin != replica.self() && !has_owner(origin);
     });
@@ -211,13 +208,18 @@ void AntiEntropy::retire_origins() {
 /// Returns true if a member whose version vector is unknown may still ask for old deltas. It may be
 /// cut off, about to restart, or about to join.
 bool AntiEntropy::may_absent_member_need_deltas(Instant now) const {
-  const bool is_recently_resumed = run_.resumed() && now < run_.resumed()->at + kRestartRetention;
-  if (run_.is_lost_member_expected() || is_recently_resumed) return true;
+  const bool is_recently_resumed =
+      state_.resumed() && now < state_.resumed()->at + kRestartRetention;
+  const bool is_lost_member_expected =
+      std::ranges::any_of(peers_.gone(), [this](const MemberView& member) {
+        return member.is_lost && state_.attendance().contains(member.id, member.name);
+      });
+  if (is_lost_member_expected || is_recently_resumed) return true;
 
-  const bool expects_initial_members = run_.is_waiting_for_initial_members(now);
-  for (const auto& [id, peer] : run_.peers()) {
+  const bool expects_initial_members = coverage_.is_waiting_for_initial_members(now);
+  for (const auto& [id, peer] : peers_) {
     if (!peer.has_heartbeat) return true;
-    if (expects_initial_members && run_.peers().is_missing_initial_member(id, peer)) return true;
+    if (expects_initial_members && peers_.is_missing_initial_member(id, peer)) return true;
   }
   return false;
 }
@@ -227,17 +229,17 @@ bool AntiEntropy::may_absent_member_need_deltas(Instant now) const {
 void AntiEntropy::trim_delta_log(Instant now) {
   if (may_absent_member_need_deltas(now)) return;
 
-  const std::vector<VersionVectorEntry> version_vector = run_.replica().version_vector();
+  const std::vector<VersionVectorEntry> version_vector = state_.replica().version_vector();
   const std::size_t origin_count = std::min(kOriginsPerPass, version_vector.size());
   for (std::size_t i = 0; i < origin_count; ++i) {
     const VersionVectorEntry& entry = version_vector[next_trim_index_ % version_vector.size()];
     ++next_trim_index_;
 
     std::uint64_t received_by_all = entry.cumulative_ack;
-    for (const auto& [id, peer] : run_.peers().in_run()) {
+    for (const auto& [id, peer] : peers_.in_run()) {
       received_by_all = std::min(received_by_all, peer.cumulative_ack(entry.origin));
     }
-    run_.replica().discard_up_to(entry.origin, received_by_all);
+    state_.replica().discard_up_to(entry.origin, received_by_all);
   }
 }
 
@@ -250,23 +252,25 @@ void AntiEntropy::fall_back_to_snapshot(PeerId source, Instant now, RunOutbox& o
 }
 
 std::vector<PeerId> AntiEntropy::donors() const {
-  const Peers& peers = run_.peers();
-
   // With a final record, only the members that hold the final state can help.
-  if (run_.final_record()) {
-    if (run_.phase() != Phase::kStopped || run_.matches(*run_.final_record())) return {};
-    return peers.filter_in_run(
-        [&](const Peer& peer) { return peer.heartbeat.has_confirmed(run_.final_record()->id()); });
+  if (local_.lifecycle().final_record()) {
+    if (local_.lifecycle().phase() != Phase::kStopped ||
+        state_.matches(*local_.lifecycle().final_record())) {
+      return {};
+    }
+    return peers_.filter_in_run([&](const Peer& peer) {
+      return peer.heartbeat.has_confirmed(local_.lifecycle().final_record()->id());
+    });
   }
 
   // Before that, prefer the reachable members that have the missing deltas.
   if (!needs_snapshot_) return {};
   const auto has_state = [](const Peer& peer) { return peer.heartbeat.phase >= Phase::kTraining; };
-  const std::vector<PeerId> preferred = peers.filter_in_run([&](const Peer& peer) {
+  const std::vector<PeerId> preferred = peers_.filter_in_run([&](const Peer& peer) {
     return has_state(peer) && !peer.failing_since &&
-           peer.cumulative_ack(stalled_origin_) > run_.replica().cumulative_ack(stalled_origin_);
+           peer.cumulative_ack(stalled_origin_) > state_.replica().cumulative_ack(stalled_origin_);
   });
-  return preferred.empty() ? peers.filter_in_run(has_state) : preferred;
+  return preferred.empty() ? peers_.filter_in_run(has_state) : preferred;
 }
 
 /// Returns true if this member should install the `state` of `donor` even though it loses deltas.
@@ -274,26 +278,25 @@ std::vector<PeerId> AntiEntropy::donors() const {
 /// the member with fewer updates yields.
 bool AntiEntropy::should_accept_loss(const StateSnapshot& state, PeerId donor, Instant now) const {
   const bool has_timed_out =
-      behind_since_ && now - *behind_since_ > run_.timeouts().extended(kLosslessMergeTimeout);
+      behind_since_ && now - *behind_since_ > local_.timeouts().extended(kLosslessMergeTimeout);
   if (!has_timed_out) return false;
-  return std::pair(run_.updates(), run_.local().id()) <
-         std::pair(state.replica.sums.updates(), donor);
+  return std::pair(state_.updates(), local_.id()) < std::pair(state.replica.sums.updates(), donor);
 }
 
 // Installing merges two states: the replica takes the snapshot, and then reapplies the deltas from
 // its own log that the snapshot lacks. Only deltas that have left the log can be lost.
 bool AntiEntropy::try_install(StateSnapshot& state, PeerId donor, Instant now, RunOutbox& out) {
-  Replica& replica = run_.replica();
+  Replica& replica = state_.replica();
   needs_snapshot_ = false;
 
   // The state with which the run has ended is always installed, unless this member has trained
   // clearly further, and will therefore reject that result. Any other state must be an improvement.
   const bool is_final =
-      run_.final_record() ||
-      (state.final_record && !is_clearly_ahead(run_.updates(), state.final_record->updates));
+      local_.lifecycle().final_record() ||
+      (state.final_record && !is_clearly_ahead(state_.updates(), state.final_record->updates));
   if (!is_final) {
     // The record of a running final evaluation must describe the state that is being evaluated.
-    if (replica.is_frozen() && run_.evaluator().is_busy()) return false;
+    if (replica.is_frozen() && state_.evaluator().is_busy()) return false;
     // The missing deltas may have arrived in the meantime.
     if (!replica.would_gain_deltas(state.replica)) return false;
     if (!should_accept_loss(state, donor, now) && replica.would_lose_deltas(state.replica)) {
@@ -304,21 +307,55 @@ bool AntiEntropy::try_install(StateSnapshot& state, PeerId donor, Instant now, R
 
   behind_since_.reset();
   if (!replica.install(std::move(state.replica))) {
-    run_.peers().record_rejection(Rejection::kBadSnapshot);
+    peers_.record_rejection(Rejection::kBadSnapshot);
     return false;
   }
-  run_.local().ticks().note_change();
-  if (run_.final_record()) return true;
+  local_.ticks().note_change();
+  if (local_.lifecycle().final_record()) return true;
 
   // If this member has lost deltas of its own, their sequence has a gap that nobody can fill. The
   // gap would block all later deltas, so start a new sequence under a new publisher id (origin).
   if (const std::uint64_t lost = replica.lost_local_deltas(); lost > 0) {
     out.warn("work_lost", {{"lost", std::to_string(lost) + " deltas that no node can retransmit"},
                            {"reason", "fell behind"}});
-    replica.switch_origin(OriginId(run_.local().generate_id()));
+    replica.switch_origin(OriginId(local_.generate_id()));
   }
-  run_.commits().on_snapshot_installed(state, now);
+  commits_.on_snapshot_installed(state, now);
   return true;
+}
+
+// Deltas that no live member has are lost for good, and are not counted.
+std::uint64_t AntiEntropy::replica_lag() const {
+  std::uint64_t sum = 0;
+  for (const Gap& gap : state_.replica().gaps()) {
+    const auto has_some = [&](const Peer& peer) {
+      return peer.has_any_delta(gap.origin, gap.missing);
+    };
+
+    const bool is_recoverable = peers_.find_owner(gap.origin) != 0 || peers_.any_in_run(has_some);
+    if (is_recoverable) sum += gap.count;
+  }
+  return sum;
+}
+
+std::uint64_t AntiEntropy::lag() const {
+  const auto knows_this_origin = [this](PeerId, const Peer& peer) {
+    return peers_.is_in_run(peer) && peer.version_vector.contains(state_.replica().self());
+  };
+
+  // A peer's lag is (deltas published) − (deltas that it has received, with or without a gap).
+  std::vector<std::uint64_t> lags;
+  for (const PeerId id : peers_.successors(local_.id(), kMaxWitnesses, knows_this_origin)) {
+    const VersionVectorEntry& entry = peers_.find(id)->version_vector.at(state_.replica().self());
+    std::uint64_t received = entry.cumulative_ack;
+    for (const SeqRange& range : entry.selective_acks) received += range.last - range.first + 1;
+    lags.push_back(state_.replica().last_seq() - std::min(received, state_.replica().last_seq()));
+  }
+
+  if (lags.empty()) return 0;
+  const auto middle = lags.begin() + static_cast<std::ptrdiff_t>(lags.size() / 2);
+  std::ranges::nth_element(lags, middle);
+  return *middle;
 }
 
 }  // namespace hogwild::sgd

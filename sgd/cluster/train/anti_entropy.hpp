@@ -5,7 +5,8 @@
 #include <optional>
 #include <vector>
 
-#include "sgd/cluster/member/run_context.hpp"
+#include "sgd/cluster/state/commit_policy.hpp"
+#include "sgd/cluster/state/coverage.hpp"
 
 namespace hogwild::sgd {
 
@@ -16,8 +17,9 @@ namespace hogwild::sgd {
 /// Thread safety: network thread only.
 class AntiEntropy {
  public:
-  /// `run` must outlive this object.
-  explicit AntiEntropy(RunContext& run) : run_(run) {}
+  /// All references must outlive this object.
+  AntiEntropy(LocalMember& local, RunState& state, const Coverage& coverage, CommitPolicy& commits)
+      : local_(local), state_(state), coverage_(coverage), commits_(commits) {}
 
   // ── Deltas ──
   /// Learns from a heartbeat which deltas exist, so that missing deltas can be requested. Adds a
@@ -39,6 +41,12 @@ class AntiEntropy {
   /// heartbeats, and retires origins that ended long ago. Pass `should_keep_deltas` while another
   /// member is downloading a snapshot and will need the later deltas.
   void collect_garbage(bool should_keep_deltas, Instant now);
+  /// Returns the number of deltas that this member is missing and could still get
+  /// from a live member.
+  [[nodiscard]] std::uint64_t replica_lag() const;
+  /// Returns how many of this member's deltas a typical peer is not known to have. The value is the
+  /// median over the next kMaxWitnesses members in the ring of ids.
+  [[nodiscard]] std::uint64_t lag() const;
 
   // ── Snapshots ──
   /// Records that the missing deltas have arrived after all, so that no snapshot is needed.
@@ -65,7 +73,11 @@ class AntiEntropy {
   void trim_delta_log(Instant now);
   void retire_origins();
 
-  RunContext& run_;
+  LocalMember& local_;
+  Peers& peers_ = local_.peers();
+  RunState& state_;
+  const Coverage& coverage_;
+  CommitPolicy& commits_;
   bool has_mismatch_ = false;  ///< True once `digest_mismatch` has been reported.
   /// The index of the origin at which trim_delta_log() continues.
   std::size_t next_trim_index_ = 0;

@@ -61,7 +61,7 @@ void AsyncMode::on_delta(OriginId origin, Instant /*now*/, RunOutbox& out) {
 }
 
 void AsyncMode::on_tick(Instant now, RunOutbox& out) {
-  if (run_.lifecycle().has_workers()) request_acks(now, out);
+  if (local_.lifecycle().has_workers()) request_acks(now, out);
 }
 
 // ── Publishing ──
@@ -69,8 +69,8 @@ void AsyncMode::on_tick(Instant now, RunOutbox& out) {
 /// Returns the time between two checks of whether a delta is due. If --broadcast-interval is given
 /// in updates, their number is checked every millisecond, or less often under load.
 std::chrono::nanoseconds AsyncMode::broadcast_interval() const {
-  const Interval& interval = run_.spec().settings.broadcast_interval;
-  return run_.timeouts().broadcast_interval(
+  const Interval& interval = state_.spec().settings.broadcast_interval;
+  return local_.timeouts().broadcast_interval(
       std::chrono::milliseconds(interval.in_updates ? 1 : interval.amount));
 }
 
@@ -81,15 +81,15 @@ std::chrono::nanoseconds AsyncMode::broadcast_interval() const {
 double AsyncMode::batching_time_s(Instant now) const {
   if (trainer_count_ <= 1) return 0;
 
-  const double age_s = run_.clock().elapsed_s(now);
-  const double epoch_s = age_s / std::max(1.0, run_.spec().to_epochs(run_.updates()));
+  const double age_s = state_.clock().elapsed_s(now);
+  const double epoch_s = age_s / std::max(1.0, state_.spec().to_epochs(state_.updates()));
   return std::min(
       {kBatchingFraction * age_s, epoch_s / kMinDeltasPerEpoch, kMaxBatchingTime.count()});
 }
 
 /// Returns true if `pending` has collected enough updates, or for long enough, to be published.
 bool AsyncMode::is_batch_complete(const PendingDelta& pending, Instant now) const {
-  const Interval& interval = run_.spec().settings.broadcast_interval;
+  const Interval& interval = state_.spec().settings.broadcast_interval;
   if (interval.in_updates) return count_unpublished_rows(pending) >= interval.amount;
   return seconds_between(published_at_, now) >= batching_time_s(now);
 }
@@ -147,7 +147,7 @@ void AsyncMode::publish_rest(PendingDelta& pending, Instant now, RunOutbox& out)
 void AsyncMode::publish(PendingDelta& pending, Instant now, RunOutbox& out) {
   // Move the gradients into the local sums, and list the cells that have changed.
   std::vector<CellDelta> entries;
-  pending.collect(run_.replica().sums(), entries, kMaxSumsPerTurn);
+  pending.collect(state_.replica().sums(), entries, kMaxSumsPerTurn);
   feeder_.measure_rate(pending, now);
   if (entries.empty()) return;
 
@@ -159,12 +159,12 @@ void AsyncMode::publish(PendingDelta& pending, Instant now, RunOutbox& out) {
   window_.add_published(rows);
   request_acks(now, out);
 
-  run_.check_overflow(now, out);
+  stop_rules_.check_overflow(now, out);
 }
 
 /// Updates the workers' look-ahead, which depends on the latency and on the time between deltas.
 void AsyncMode::update_control(WorkerControl& control, const LinkState& link, Instant now) {
-  const Interval& interval = run_.spec().settings.broadcast_interval;
+  const Interval& interval = state_.spec().settings.broadcast_interval;
   const double interval_s =
       interval.in_updates ? static_cast<double>(interval.amount) / feeder_.rate()
                           : std::max(std::chrono::duration<double>(broadcast_interval()).count(),
@@ -177,7 +177,7 @@ void AsyncMode::update_control(WorkerControl& control, const LinkState& link, In
 /// Returns the number of rows that the workers train on in kMaxQueuedTime, within the bounds of the
 /// queue. A short queue lets the other members take over a slow member's rows soon.
 std::uint64_t AsyncMode::target_queued_rows(const RowQueue& queue, Instant now) const {
-  if (run_.peers().empty()) return kMaxQueuedRows;
+  if (local_.peers().empty()) return kMaxQueuedRows;
 
   double rate = feeder_.rate();
   if (rate <= 0) {
@@ -200,11 +200,11 @@ std::uint64_t AsyncMode::max_rows_in_flight() const {
 
   // The limit for the whole cluster grows with the rows trained so far (`updates`), up to
   // two epochs.
-  const auto updates = static_cast<double>(run_.updates());
-  const double max_staleness = is_regression(run_.spec().settings.loss)
+  const auto updates = static_cast<double>(state_.updates());
+  const double max_staleness = is_regression(state_.spec().settings.loss)
                                    ? max_regression_staleness(updates)
                                    : std::max(kMinUpdatesInFlight, kMaxInFlightFraction * updates);
-  const double two_epochs = 2 * static_cast<double>(run_.spec().constants.rows);
+  const double two_epochs = 2 * static_cast<double>(state_.spec().constants.rows);
   const double cluster_limit = std::min(two_epochs, max_staleness);
 
   // All members get equal shares, because only equal shares add up to the limit regardless of what
@@ -216,8 +216,8 @@ std::uint64_t AsyncMode::max_rows_in_flight() const {
   // except in the last windows of a run, where the additional rows could exceed the run's limit.
   const double block = feeder_.block_rows();
   const double rounded = std::ceil(share / block) * block;
-  const bool is_near_end =
-      updates + kFinalWindows * rounded * static_cast<double>(trainer_count_) > run_.max_updates();
+  const bool is_near_end = updates + kFinalWindows * rounded * static_cast<double>(trainer_count_) >
+                           state_.max_updates();
   return static_cast<std::uint64_t>(std::max(block, is_near_end ? share : rounded));
 }
 
@@ -235,10 +235,10 @@ std::uint64_t AsyncMode::count_rows_in_flight(Instant now) {
 /// blocks differently.
 bool AsyncMode::is_waiting_for_initial_members(Instant now) const {
   // An update shows that another member has ended this wait, even if heartbeats were lost here.
-  if (run_.updates() > 0 || !run_.is_waiting_for_initial_members(now)) return false;
+  if (state_.updates() > 0 || !coverage_.is_waiting_for_initial_members(now)) return false;
 
-  return std::ranges::any_of(run_.peers(), [this](const auto& entry) {
-    return run_.peers().is_missing_initial_member(entry.first, entry.second);
+  return std::ranges::any_of(local_.peers(), [this](const auto& entry) {
+    return local_.peers().is_missing_initial_member(entry.first, entry.second);
   });
 }
 
@@ -251,7 +251,7 @@ void AsyncMode::feed(WorkerChannel& workers, Instant now) {
   RowQueue& queue = workers.queue;
   workers.control.wants_rows.store(false, std::memory_order_relaxed);
 
-  const bool is_training = run_.lifecycle().state() == Lifecycle::State::kTraining;
+  const bool is_training = local_.lifecycle().state() == Lifecycle::State::kTraining;
   const FeedResult result = is_training ? fill_queue(queue, now) : FeedResult::kPartial;
   is_blocked_ = result == FeedResult::kBlocked;
 
@@ -282,8 +282,8 @@ AsyncMode::FeedResult AsyncMode::fill_queue(RowQueue& queue, Instant now) {
 
   const std::vector<PeerId> trainers = feeder_.trainers(now);
   trainer_count_ = trainers.size();
-  const bool is_trainer = std::ranges::count(trainers, run_.local().id()) > 0;
-  if (!is_trainer || run_.find_wait_for_partitions()) return FeedResult::kPartial;
+  const bool is_trainer = std::ranges::count(trainers, local_.id()) > 0;
+  if (!is_trainer || coverage_.find_wait_for_partitions()) return FeedResult::kPartial;
 
   // A member that lacks more updates than can be in flight would repeat the others' rows.
   if (trainer_count_ > 1 && feeder_.must_catch_up(trainer_count_ * max_rows_in_flight())) {
@@ -318,14 +318,14 @@ AsyncMode::FeedLimits AsyncMode::compute_feed_limits(const RowQueue& queue, Inst
           .max_in_flight = max_rows_in_flight(),
           .acknowledged_rows = fed_rows_ - count_rows_in_flight(now),
           .lookahead = feeder_.lookahead(now),
-          .max_updates = run_.max_updates()};
+          .max_updates = state_.max_updates()};
 }
 
 /// Returns the number of updates that the run still needs once all rows in flight have arrived. The
 /// other members are assumed to have (look-ahead − 1) rows in flight for each row of this member.
 double AsyncMode::estimate_updates_left(const FeedLimits& limits) const {
   const std::uint64_t unpublished = fed_rows_ - feeder_.published_rows();
-  const auto known_updates = static_cast<double>(run_.updates() + unpublished);
+  const auto known_updates = static_cast<double>(state_.updates() + unpublished);
   const double in_flight_elsewhere =
       (limits.lookahead - 1) * static_cast<double>(rows_in_flight(limits));
   return limits.max_updates - known_updates - in_flight_elsewhere;
@@ -373,7 +373,7 @@ AsyncMode::FeedResult AsyncMode::push_blocks(RowQueue& queue, const FeedLimits& 
   // With --shard or --split, a member that is out of blocks waits for the others to train on their
   // rows. They may in turn wait for its unpublished work, so report kBlocked, which makes drive()
   // publish early.
-  const bool awaits_owners = is_out_of_blocks && run_.spec().settings.divides_rows();
+  const bool awaits_owners = is_out_of_blocks && state_.spec().settings.divides_rows();
   if (is_at_limit(limits) || awaits_owners) return FeedResult::kBlocked;
   return queued_blocks_ >= limits.max_queued_blocks ? FeedResult::kFull : FeedResult::kPartial;
 }

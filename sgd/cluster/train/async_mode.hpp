@@ -18,6 +18,8 @@
 #include "sgd/cluster/train/anti_entropy.hpp"
 #include "sgd/cluster/train/row_feeder.hpp"
 #include "sgd/cluster/train/send_window.hpp"
+#include "sgd/cluster/train/stop_rules.hpp"
+#include "sgd/cluster/train/training_mode.hpp"
 
 namespace hogwild::sgd {
 
@@ -58,8 +60,14 @@ class ImmediateCommits final : public CommitPolicy {
 class AsyncMode final : public TrainingMode {
  public:
   /// All arguments must outlive this object.
-  AsyncMode(RunContext& run, RowFeeder& feeder, AntiEntropy& anti_entropy)
-      : run_(run), feeder_(feeder), anti_entropy_(anti_entropy) {}
+  AsyncMode(LocalMember& local, RunState& state, const Coverage& coverage, StopRules& stop_rules,
+            RowFeeder& feeder, AntiEntropy& anti_entropy)
+      : local_(local),
+        state_(state),
+        coverage_(coverage),
+        stop_rules_(stop_rules),
+        feeder_(feeder),
+        anti_entropy_(anti_entropy) {}
 
   // The replica is the whole state of this mode, and it applies deltas as they arrive.
   void start(const StateSnapshot&, SnapshotSource, Instant, RunOutbox&) override {}
@@ -118,10 +126,13 @@ class AsyncMode final : public TrainingMode {
   [[nodiscard]] std::uint64_t count_rows_in_flight(Instant now);
   [[nodiscard]] std::uint64_t target_queued_rows(const RowQueue& queue, Instant now) const;
 
-  RunContext& run_;
+  LocalMember& local_;
+  RunState& state_;
+  const Coverage& coverage_;
+  StopRules& stop_rules_;
   RowFeeder& feeder_;
   AntiEntropy& anti_entropy_;
-  SendWindow window_{run_};
+  SendWindow window_{local_, state_, coverage_};
   Instant next_publish_at_{};
   Instant published_at_{};
   Instant next_feed_at_ = Instant::max();  ///< Set if the last feed was rate-limited.

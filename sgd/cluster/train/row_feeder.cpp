@@ -49,30 +49,32 @@ double estimate_total_update_rate(double local_rate, std::vector<double> peer_ra
 }
 
 /// Tells `sampler` how much of the training rows fits into the memory of this member.
-void limit_sampler_memory(const RunContext& run, PartitionSampler& sampler) {
+void limit_sampler_memory(const RunSpec& spec, const LocalData& data, PartitionSampler& sampler) {
   // The order of the rows in a reproducible run must not depend on the free memory.
   constexpr std::uint64_t kAssumedMemoryBytes = std::uint64_t{4} << 30U;
   constexpr double kShareForRows = 0.5;   // The rest is for the model.
   constexpr double kBytesPerNonzero = 8;  // An index and a value.
   constexpr double kBytesPerRow = 12;     // An offset and a label.
 
-  const RunSpec& spec = run.spec();
   const double total_bytes = kBytesPerRow * static_cast<double>(spec.constants.rows) +
                              kBytesPerNonzero * static_cast<double>(spec.nonzeros);
-  const std::uint64_t memory_bytes = run.spec().settings.is_reproducible()
-                                         ? kAssumedMemoryBytes
-                                         : run.local().data()->memory_bytes;
+  const std::uint64_t memory_bytes =
+      spec.settings.is_reproducible() ? kAssumedMemoryBytes : data.memory_bytes;
   sampler.limit_memory(kShareForRows * static_cast<double>(memory_bytes), total_bytes);
 }
 
 }  // namespace
 
-RowFeeder::RowFeeder(RunContext& run, bool is_late_joiner)
-    : run_(run),
+RowFeeder::RowFeeder(LocalMember& local, RunState& state, const Coverage& coverage,
+                     const CommitPolicy& commits, bool is_late_joiner)
+    : local_(local),
+      state_(state),
+      coverage_(coverage),
+      commits_(commits),
       is_late_joiner_(is_late_joiner),
-      block_sampler_(run.spec().constants.rows, run.spec().settings.seed,
-                     sampling_key(run.local().id())) {
-  if (const double own_limit = run.local().options().rate_limit; own_limit > 0) {
+      block_sampler_(state.spec().constants.rows, state.spec().settings.seed,
+                     sampling_key(local.id())) {
+  if (const double own_limit = local.options().rate_limit; own_limit > 0) {
     rate_limit_ = own_limit;
   } else if (is_late_joiner) {
     rate_limit_ = highest_peer_limit().value_or(kNoRateLimit);
@@ -83,12 +85,11 @@ void RowFeeder::start(Instant now) {
   started_at_ = refilled_at_ = now;
   if (rate_limit()) tokens_ = 0;
 
-  const RunSpec& spec = run_.spec();
+  const RunSpec& spec = state_.spec();
   if (!spec.settings.divides_rows()) return;
-  partition_sampler_.emplace(run_.partitions(), run_.local().data()->shard,
-                             !spec.is_read_in_parts(), spec.settings.seed,
-                             run_.local().options().name_key);
-  limit_sampler_memory(run_, *partition_sampler_);
+  partition_sampler_.emplace(coverage_.partitions(), local_.data()->shard, !spec.is_read_in_parts(),
+                             spec.settings.seed, local_.options().name_key);
+  limit_sampler_memory(spec, *local_.data(), *partition_sampler_);
   if (const auto lead = max_lead()) partition_sampler_->limit_lead(*lead);
 }
 
@@ -98,14 +99,14 @@ void RowFeeder::start(Instant now) {
 /// differ from run to run. Other runs use the id, because their rounds go on while the roster lists
 /// a dead member whose name some members have forgotten.
 std::uint64_t RowFeeder::sampling_key(PeerId peer) const {
-  if (!run_.spec().settings.is_reproducible()) return peer.bits;
-  if (peer == run_.local().id()) return run_.local().options().name_key;
-  const Peer* found = run_.peers().find(peer);
+  if (!state_.spec().settings.is_reproducible()) return peer.bits;
+  if (peer == local_.id()) return local_.options().name_key;
+  const Peer* found = local_.peers().find(peer);
   return found == nullptr ? 0 : found->name_key;
 }
 
 bool RowFeeder::update_partition(Instant now) {
-  const BlockCounts& counts = run_.replica().block_counts();
+  const BlockCounts& counts = state_.replica().block_counts();
   // Only with --shard or --split can blocks that are already queued pass to another member.
   if (partition_sampler_) return partition_sampler_->update(list_readers(now), counts, now);
 
@@ -115,7 +116,7 @@ bool RowFeeder::update_partition(Instant now) {
     const std::uint64_t next_epoch = counts.end_epoch();
     const bool joins_current_epoch = !is_late_joiner_ && next_epoch > 0;
     block_sampler_.start(joins_current_epoch ? next_epoch - 1 : next_epoch, participants(now));
-    run_.local().ticks().note_change();  // Heartbeats carry first_epoch().
+    local_.ticks().note_change();  // Heartbeats carry first_epoch().
     return false;
   }
   block_sampler_.set_participants(participants(now));
@@ -123,9 +124,9 @@ bool RowFeeder::update_partition(Instant now) {
   // Take a share of the blocks that past epochs have left untrained. All members must agree on
   // these blocks. If this member's last delta is not committed yet, `counts` shows its blocks as
   // untrained, so that epoch has to wait.
-  const Replica& replica = run_.replica();
+  const Replica& replica = state_.replica();
   std::optional<std::uint64_t> first_uncounted_epoch;
-  if (!run_.commits().has_applied(replica.self(), replica.last_seq())) {
+  if (!commits_.has_applied(replica.self(), replica.last_seq())) {
     first_uncounted_epoch = replica.origin_epoch(replica.self());
   }
   block_sampler_.claim_leftovers(
@@ -134,9 +135,9 @@ bool RowFeeder::update_partition(Instant now) {
 }
 
 std::optional<RowRange> RowFeeder::next_block() {
-  run_.clock().note_rows_taken();
-  return partition_sampler_ ? partition_sampler_->next(run_.replica().block_counts())
-                            : block_sampler_.next(run_.replica().block_counts());
+  state_.clock().note_rows_taken();
+  return partition_sampler_ ? partition_sampler_->next(state_.replica().block_counts())
+                            : block_sampler_.next(state_.replica().block_counts());
 }
 
 void RowFeeder::return_blocks(const std::vector<RowRange>& blocks) {
@@ -148,22 +149,22 @@ void RowFeeder::return_blocks(const std::vector<RowRange>& blocks) {
 }
 
 std::uint32_t RowFeeder::block_rows() const {
-  return BlockSampler::rows_per_block(run_.spec().constants.rows);
+  return BlockSampler::rows_per_block(state_.spec().constants.rows);
 }
 
 std::optional<double> RowFeeder::fixed_share() const {
-  const auto shard = run_.local().data()->shard;
+  const auto shard = local_.data()->shard;
   if (!shard) return std::nullopt;
-  return static_cast<double>(shard->rows) / static_cast<double>(run_.spec().constants.rows);
+  return static_cast<double>(shard->rows) / static_cast<double>(state_.spec().constants.rows);
 }
 
 std::optional<double> RowFeeder::max_lead() const {
-  const RunSpec& spec = run_.spec();
+  const RunSpec& spec = state_.spec();
   if (spec.constants.shards.size() < 2) return std::nullopt;
 
   const double lead =
       std::max(kMinLeadRows, kMaxLeadEpochs * static_cast<double>(spec.constants.rows));
-  if (!run_.spec().settings.is_reproducible()) return lead;
+  if (!state_.spec().settings.is_reproducible()) return lead;
 
   // Reproducible rounds keep the members in step by themselves. Add the updates of one round, so
   // that the limit never shortens a round.
@@ -175,26 +176,26 @@ std::optional<double> RowFeeder::max_lead() const {
 /// so a restarted node owns the same partitions. A member that is still encoding its rows counts,
 /// because the others would otherwise read its segments in the meantime.
 MemberKeys RowFeeder::list_readers(Instant now) const {
-  const std::optional<ShardKey> shard = run_.local().data()->shard;
-  MemberKeys readers{run_.local().options().name_key};
-  for (const auto& [id, peer] : run_.peers()) {
+  const std::optional<ShardKey> shard = local_.data()->shard;
+  MemberKeys readers{local_.options().name_key};
+  for (const auto& [id, peer] : local_.peers()) {
     if (peer.heartbeat.shard != shard) continue;
 
-    const bool has_input = run_.peers().is_in_run(peer) && run_.spec().is_read_in_parts() &&
+    const bool has_input = local_.peers().is_in_run(peer) && state_.spec().is_read_in_parts() &&
                            peer.heartbeat.rows >= RowState::kEncoding;
     const bool will_read = has_input && (peer.heartbeat.phase == Phase::kTraining ||
-                                         run_.peers().is_missing_initial_member(id, peer));
-    if (will_read || run_.is_trainer(id, peer, now)) readers.insert(peer.name_key);
+                                         local_.peers().is_missing_initial_member(id, peer));
+    if (will_read || coverage_.is_trainer(id, peer, now)) readers.insert(peer.name_key);
   }
   return readers;
 }
 
 std::vector<PeerId> RowFeeder::trainers(Instant now) const {
-  std::vector<PeerId> ids = run_.commits().other_trainers(now);
-  if (run_.can_train()) ids.push_back(run_.local().id());
+  std::vector<PeerId> ids = commits_.other_trainers(now);
+  if (coverage_.can_train()) ids.push_back(local_.id());
 
   // If the run limits the number of trainers, all members choose the same trainers by their keys.
-  if (const std::size_t limit = run_.spec().max_trainers(); ids.size() > limit) {
+  if (const std::size_t limit = state_.spec().max_trainers(); ids.size() > limit) {
     std::ranges::sort(ids, {}, [this](PeerId id) { return sampling_key(id); });
     ids.resize(limit);
   }
@@ -203,12 +204,12 @@ std::vector<PeerId> RowFeeder::trainers(Instant now) const {
 
 std::vector<PeerId> RowFeeder::other_trainers(Instant now) const {
   std::vector<PeerId> ids = trainers(now);
-  std::erase(ids, run_.local().id());
+  std::erase(ids, local_.id());
   return ids;
 }
 
 bool RowFeeder::is_trainer(Instant now) const {
-  return std::ranges::count(trainers(now), run_.local().id()) > 0;
+  return std::ranges::count(trainers(now), local_.id()) > 0;
 }
 
 /// Returns the other trainers, each with its first epoch and the epoch that it has reached.
@@ -216,10 +217,10 @@ BlockSampler::Participants RowFeeder::participants(Instant now) const {
   BlockSampler::Participants participants;
   for (const PeerId id : other_trainers(now)) {
     BlockSampler::Participant participant;
-    if (const RunningSection* running = run_.peers().find_running(id)) {
+    if (const RunningSection* running = local_.peers().find_running(id)) {
       participant.first_epoch = running->first_epoch;
       participant.epoch =
-          std::max(running->first_epoch, run_.replica().origin_epoch(running->origin));
+          std::max(running->first_epoch, state_.replica().origin_epoch(running->origin));
     }
     participants.emplace(sampling_key(id), participant);
   }
@@ -230,29 +231,29 @@ BlockSampler::Participants RowFeeder::participants(Instant now) const {
 /// number of blocks that it trained in that epoch.
 BlockSampler::WorkShare RowFeeder::compute_share(std::uint64_t epoch) const {
   BlockSampler::WorkShare share{
-      .count = run_.replica().assigned_blocks_trained(run_.replica().self(), epoch)};
+      .count = state_.replica().assigned_blocks_trained(state_.replica().self(), epoch)};
   share.total = share.count;
 
   // The shares lie side by side in the order of the ids, so this member's share begins after the
   // blocks of all members with lower ids.
-  for (const auto& [id, peer] : run_.peers().in_run()) {
+  for (const auto& [id, peer] : local_.peers().in_run()) {
     const std::uint64_t blocks =
-        run_.replica().assigned_blocks_trained(peer.heartbeat.origin(), epoch);
-    share.first += id < run_.local().id() ? blocks : 0;
+        state_.replica().assigned_blocks_trained(peer.heartbeat.origin(), epoch);
+    share.first += id < local_.id() ? blocks : 0;
     share.total += blocks;
   }
   return share;
 }
 
 std::optional<std::uint64_t> RowFeeder::epoch_to_skip_to() const {
-  if (partition_sampler_ || run_.spec().settings.is_reproducible()) return std::nullopt;
+  if (partition_sampler_ || state_.spec().settings.is_reproducible()) return std::nullopt;
   const double max_remaining_blocks = kMaxRemainingTime.count() * rate() / block_rows();
   return block_sampler_.epoch_to_skip_to(max_remaining_blocks);
 }
 
 void RowFeeder::close_passed_epochs(Instant now) {
-  BlockCounts& counts = run_.replica().block_counts();
-  if (run_.spec().settings.divides_rows()) {
+  BlockCounts& counts = state_.replica().block_counts();
+  if (state_.spec().settings.divides_rows()) {
     counts.advance_to(counts.progress().epoch);
     return;
   }
@@ -275,14 +276,14 @@ std::uint64_t RowFeeder::publish(std::vector<CellDelta> entries, std::uint64_t w
   // lies beyond the last cell.
   const auto finished = partition_sampler_ ? partition_sampler_->take_finished(rows)
                                            : block_sampler_.take_finished(waiting_blocks);
-  const std::uint32_t cells = run_.replica().sums().layout().cell_count();
+  const std::uint32_t cells = state_.replica().sums().layout().cell_count();
   for (const BlockSampler::FinishedBlock& block : finished) {
     entries.push_back({static_cast<std::uint32_t>(cells + block.index), block.increment});
   }
 
   // Encode, number and log the deltas, and address them to all members whose state is not final.
-  run_.replica().publish(entries, out.broadcasts);
-  out.broadcast_to = run_.peers().filter_in_run(
+  state_.replica().publish(entries, out.broadcasts);
+  out.broadcast_to = local_.peers().filter_in_run(
       [](const Peer& peer) { return peer.heartbeat.phase < Phase::kConfirmed; });
   return rows;
 }
@@ -290,7 +291,7 @@ std::uint64_t RowFeeder::publish(std::vector<CellDelta> entries, std::uint64_t w
 // ── Limits ──
 
 double RowFeeder::max_overshoot(std::size_t trainers) const {
-  const double limit = run_.spec().max_updates();
+  const double limit = state_.spec().max_updates();
   if (limit <= 0) return std::numeric_limits<double>::infinity();
   return std::max<double>(block_rows(), kMaxOvershoot * limit / static_cast<double>(trainers));
 }
@@ -303,9 +304,9 @@ std::optional<double> RowFeeder::rate_limit() const {
 /// trainer without a limit counts as infinity. Returns nothing if there is no such member.
 std::optional<double> RowFeeder::highest_peer_limit() const {
   std::optional<double> highest;
-  for (const auto& [id, peer] : run_.local().peers()) {
+  for (const auto& [id, peer] : local_.peers()) {
     const Heartbeat& heartbeat = peer.heartbeat;
-    if (heartbeat.run != run_.spec().id || !heartbeat.running) continue;
+    if (heartbeat.run != state_.spec().id || !heartbeat.running) continue;
     if (!heartbeat.has_train() && !heartbeat.running->rate_limit) continue;
     highest = std::max(highest.value_or(0), heartbeat.running->rate_limit.value_or(kNoRateLimit));
   }
@@ -314,7 +315,7 @@ std::optional<double> RowFeeder::highest_peer_limit() const {
 
 void RowFeeder::refill_tokens(std::uint64_t max_rows, Instant now) {
   // A joiner may have heard only from the slowest member at first, so an inherited limit can rise.
-  const bool is_limit_inherited = rate_limit() && run_.local().options().rate_limit == 0;
+  const bool is_limit_inherited = rate_limit() && local_.options().rate_limit == 0;
   if (is_limit_inherited) {
     rate_limit_ = std::max(rate_limit_, highest_peer_limit().value_or(0));
   }
@@ -336,9 +337,9 @@ void RowFeeder::refill_tokens(std::uint64_t max_rows, Instant now) {
 // and would repeat them. The trainer with the most updates is never behind, so the run goes on.
 bool RowFeeder::must_catch_up(std::uint64_t max_in_flight) {
   const std::uint64_t max_lag = is_catching_up_ ? 0 : max_in_flight;
-  is_catching_up_ = run_.peers().any_in_run([&](const Peer& peer) {
+  is_catching_up_ = local_.peers().any_in_run([&](const Peer& peer) {
     const auto& running = peer.heartbeat.running;
-    return running && running->has_workers && running->updates > run_.updates() + max_lag;
+    return running && running->has_workers && running->updates > state_.updates() + max_lag;
   });
   return is_catching_up_;
 }
@@ -346,11 +347,11 @@ bool RowFeeder::must_catch_up(std::uint64_t max_in_flight) {
 // The creator of a run knows all initial members, but gossip may not have told them of each other.
 bool RowFeeder::is_waiting_to_meet_members(Instant now) {
   const auto is_known = [this](PeerId id) {
-    return id == run_.local().id() || run_.peers().contains(id);
+    return id == local_.id() || local_.peers().contains(id);
   };
-  has_met_members_ = has_met_members_ || is_late_joiner_ || run_.resumed() ||
-                     now - run_.clock().entered_at() > run_.timeouts().coordinator_timeout() ||
-                     std::ranges::all_of(run_.spec().initial_members, is_known);
+  has_met_members_ = has_met_members_ || is_late_joiner_ || state_.resumed() ||
+                     now - state_.clock().entered_at() > local_.timeouts().coordinator_timeout() ||
+                     std::ranges::all_of(state_.spec().initial_members, is_known);
   return !has_met_members_;
 }
 
@@ -361,7 +362,7 @@ double RowFeeder::lookahead(Instant now) const {
   double trainers = 1;
   for (const PeerId id : other_trainers(now)) {
     ++trainers;
-    const RunningSection* running = run_.peers().find_running(id);
+    const RunningSection* running = local_.peers().find_running(id);
     if (running != nullptr && running->rate > 0) {
       peer_rates.push_back(static_cast<double>(running->rate));
     }
@@ -374,7 +375,7 @@ double RowFeeder::lookahead(Instant now) const {
   // All members count as equally fast until rates are known, and in reproducible runs, which must
   // not depend on a clock.
   const double local_rate = rate();
-  if (local_rate <= 0 || peer_rates.empty() || run_.spec().settings.is_reproducible()) {
+  if (local_rate <= 0 || peer_rates.empty() || state_.spec().settings.is_reproducible()) {
     return trainers;
   }
 
@@ -399,7 +400,7 @@ void RowFeeder::update_control(WorkerControl& control, double latency_s, double 
   // would otherwise overestimate the progress, and decay its steps too early.
   const double pace = fixed_share() ? ratio : static_cast<double>(other_trainers(now).size() + 1);
   control.max_progress_lookahead.store(static_cast<float>(pace), std::memory_order_relaxed);
-  control.repeated_updates.store(run_.repeated_updates(), std::memory_order_relaxed);
+  control.repeated_updates.store(state_.repeated_updates(), std::memory_order_relaxed);
 }
 
 }  // namespace hogwild::sgd

@@ -13,7 +13,9 @@
 #include <vector>
 
 #include "sgd/base/rates.hpp"
-#include "sgd/cluster/member/run_context.hpp"
+#include "sgd/cluster/state/commit_policy.hpp"
+#include "sgd/cluster/state/coverage.hpp"
+#include "sgd/learn/workers/worker_channel.hpp"
 #include "sgd/sampling/block_sampler.hpp"
 #include "sgd/sampling/partition_sampler.hpp"
 
@@ -25,8 +27,9 @@ namespace hogwild::sgd {
 /// Thread safety: network thread only.
 class RowFeeder {
  public:
-  /// `run` must outlive this object. A late joiner gets rows only from the next epoch on.
-  RowFeeder(RunContext& run, bool is_late_joiner);
+  /// All references must outlive this object. A late joiner gets rows only from the next epoch on.
+  RowFeeder(LocalMember& local, RunState& state, const Coverage& coverage,
+            const CommitPolicy& commits, bool is_late_joiner);
 
   /// Sets up the sampler. Call it when the workers start, which they do at most once per run.
   void start(Instant now);
@@ -83,7 +86,7 @@ class RowFeeder {
   /// Updates rate() from the number of rows that the workers have merged into `pending`.
   void measure_rate(const PendingDelta& pending, Instant now) {
     rate_.add(now, pending.merged_updates());
-    cluster_rate_.add(now, run_.updates());
+    cluster_rate_.add(now, state_.updates());
   }
   /// Adds the workers' `entries` to the broadcasts of `out`, with the blocks of rows that they
   /// complete. The last `waiting_blocks` from next_block() have not been trained on yet. Returns
@@ -123,7 +126,10 @@ class RowFeeder {
   [[nodiscard]] BlockSampler::Participants participants(Instant now) const;
   [[nodiscard]] BlockSampler::WorkShare compute_share(std::uint64_t epoch) const;
 
-  RunContext& run_;
+  LocalMember& local_;
+  RunState& state_;
+  const Coverage& coverage_;
+  const CommitPolicy& commits_;
   bool is_late_joiner_;
   BlockSampler block_sampler_;
   std::optional<PartitionSampler> partition_sampler_;  ///< Replaces block_sampler_ if set.

@@ -16,24 +16,24 @@ constexpr std::uint32_t kRequestsBeforeSilent = 3;
 
 /// Returns the next kMaxWitnesses trainers in the ring of member ids, skipping silent members.
 std::vector<PeerId> SendWindow::witnesses(Instant now) const {
-  const auto timeout = run_.timeouts().coordinator_timeout();
+  const auto timeout = local_.timeouts().coordinator_timeout();
   const auto can_witness = [&](PeerId id, const Peer& peer) {
     const bool is_silent = peer.unanswered_requests >= kRequestsBeforeSilent &&
                            now - std::max(peer.last_heartbeat_at, peer.joined_at) > timeout;
-    return !is_silent && run_.is_trainer(id, peer, now);
+    return !is_silent && coverage_.is_trainer(id, peer, now);
   };
-  return run_.peers().successors(run_.local().id(), kMaxWitnesses, can_witness);
+  return local_.peers().successors(local_.id(), kMaxWitnesses, can_witness);
 }
 
 void SendWindow::add_published(std::uint64_t rows) {
   // After Replica::switch_origin(), the deltas of the old origin no longer count.
-  if (origin_ != run_.replica().self()) {
-    origin_ = run_.replica().self();
+  if (origin_ != state_.replica().self()) {
+    origin_ = state_.replica().self();
     unacknowledged_.clear();
     rows_ = 0;
   }
 
-  unacknowledged_.push_back({run_.replica().last_seq(), rows});
+  unacknowledged_.push_back({state_.replica().last_seq(), rows});
   rows_ += rows;
   unrequested_rows_ += rows;
 }
@@ -46,9 +46,9 @@ std::uint64_t SendWindow::update(Instant now) {
   // List how far this member and each witness have received the deltas. This member has them all.
   std::vector<std::uint64_t> received{std::numeric_limits<std::uint64_t>::max()};
   // If this member has since switched to a new publisher id, the old deltas need no acks.
-  if (origin_ == run_.replica().self()) {
+  if (origin_ == state_.replica().self()) {
     for (const PeerId id : witnesses(now)) {
-      received.push_back(run_.peers().find(id)->cumulative_ack(origin_));
+      received.push_back(local_.peers().find(id)->cumulative_ack(origin_));
     }
   }
 
@@ -70,7 +70,7 @@ void SendWindow::request_acks(std::uint64_t min_rows, bool is_blocked, Instant n
   const std::uint64_t unacknowledged_rows = update(now);
   if (unacknowledged_rows == 0) return;
 
-  const bool is_overdue = now - requested_at_ >= run_.timeouts().retry_interval();
+  const bool is_overdue = now - requested_at_ >= local_.timeouts().retry_interval();
   const bool is_due =
       is_blocked ? unrequested_rows_ > 0 || is_overdue : unrequested_rows_ >= min_rows;
   if (!is_due) return;
@@ -80,9 +80,9 @@ void SendWindow::request_acks(std::uint64_t min_rows, bool is_blocked, Instant n
   // Acks are cumulative, so one request for the latest delta covers the whole window.
   const std::uint64_t seq = unacknowledged_.back().last_seq;
   const Bytes request =
-      encode(Ack{.run = run_.spec().id, .origin = origin_, .seq = seq, .is_request = true});
+      encode(Ack{.run = state_.spec().id, .origin = origin_, .seq = seq, .is_request = true});
   for (const PeerId id : witnesses(now)) {
-    Peer& witness = *run_.peers().find(id);
+    Peer& witness = *local_.peers().find(id);
     if (witness.cumulative_ack(origin_) >= seq) continue;
     ++witness.unanswered_requests;
     out.datagrams.push_back({id, request});

@@ -4,7 +4,7 @@
 #include <deque>
 #include <vector>
 
-#include "sgd/cluster/member/run_context.hpp"
+#include "sgd/cluster/state/coverage.hpp"
 
 namespace hogwild::sgd {
 
@@ -22,8 +22,9 @@ namespace hogwild::sgd {
 /// Thread safety: network thread only.
 class SendWindow {
  public:
-  /// `run` must outlive this object.
-  explicit SendWindow(RunContext& run) : run_(run) {}
+  /// All references must outlive this object.
+  SendWindow(LocalMember& local, const RunState& state, const Coverage& coverage)
+      : local_(local), state_(state), coverage_(coverage) {}
 
   /// Records that the deltas just published contain the updates of `rows` training rows, which
   /// count as unacknowledged from now on.
@@ -46,7 +47,9 @@ class SendWindow {
 
   [[nodiscard]] std::vector<PeerId> witnesses(Instant now) const;
 
-  RunContext& run_;
+  LocalMember& local_;
+  const RunState& state_;
+  const Coverage& coverage_;
   OriginId origin_ = 0;                 ///< The origin of the deltas in unacknowledged_.
   std::deque<Batch> unacknowledged_;    ///< Oldest first.
   std::uint64_t rows_ = 0;              ///< The total of the rows in unacknowledged_.

@@ -1,9 +1,10 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
 #include <vector>
 
-#include "sgd/cluster/member/run_context.hpp"
+#include "sgd/cluster/state/election.hpp"
 
 namespace hogwild::sgd {
 
@@ -17,8 +18,9 @@ namespace hogwild::sgd {
 /// Thread safety: network thread only.
 class StopRules {
  public:
-  /// `run` must outlive this object.
-  explicit StopRules(RunContext& run) : run_(run) {}
+  /// All references must outlive this object.
+  StopRules(LocalMember& local, RunState& state, Election& election)
+      : local_(local), state_(state), election_(election) {}
 
   /// Orders the run to stop if its limit on epochs, updates or time is reached. Otherwise starts an
   /// evaluation, if one is due and this member is the coordinator or takes over for it. Adds the
@@ -39,8 +41,16 @@ class StopRules {
   void copy_rows(std::uint64_t first, const std::vector<HistoryPoint>& rows, Instant now,
                  RunOutbox& out);
 
+  /// Orders all members to stop training, unless a stop order is already known.
+  /// REQUIRES: `note` has at most StopOrder::kMaxNoteBytes.
+  void request_stop(StopReason reason, Instant now, RunOutbox& out, std::string note = {});
+  /// Stops the run if a gradient sum or the update counter is about to overflow.
+  void check_overflow(Instant now, RunOutbox& out);
+
  private:
-  RunContext& run_;
+  LocalMember& local_;
+  RunState& state_;
+  Election& election_;
 };
 
 }  // namespace hogwild::sgd

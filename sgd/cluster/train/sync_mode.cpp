@@ -67,16 +67,20 @@ std::vector<PeerId> RoundCommits::other_trainers(Instant /*now*/) const {
 
 // ── SyncMode ──
 
-SyncMode::SyncMode(RunContext& run, RowFeeder& feeder, StopRules& stop_rules,
+SyncMode::SyncMode(LocalMember& local, const RunState& state, const Coverage& coverage,
+                   const Election& election, RowFeeder& feeder, StopRules& stop_rules,
                    AntiEntropy& anti_entropy, Rounds& rounds)
-    : run_(run),
+    : local_(local),
+      state_(state),
+      coverage_(coverage),
+      election_(election),
       feeder_(feeder),
       stop_rules_(stop_rules),
       anti_entropy_(anti_entropy),
       rounds_(rounds) {}
 
 void SyncMode::step_rounds(Instant now, RunOutbox& out, const auto& step) {
-  if (run_.phase() > Phase::kStopped || run_.lifecycle().has_left()) return;
+  if (local_.lifecycle().phase() > Phase::kStopped || local_.lifecycle().has_left()) return;
   RunOutbox round_outbox;
   step(round_outbox);
   dispatch(round_outbox, now, out);
@@ -101,7 +105,7 @@ void SyncMode::start(const StateSnapshot& state, SnapshotSource source, Instant 
 }
 
 bool SyncMode::has_uncommitted_work() const {
-  const Replica& replica = run_.replica();
+  const Replica& replica = state_.replica();
   return replica.last_committed_seq(replica.self()) < replica.last_seq();
 }
 
@@ -112,23 +116,23 @@ bool SyncMode::has_uncommitted_work() const {
 double SyncMode::max_batch_rows(Instant now) const {
   const std::size_t trainers = std::max<std::size_t>(1, feeder_.trainers(now).size());
   const auto nodes = static_cast<double>(trainers);
-  const auto rows = static_cast<double>(run_.spec().constants.rows);
-  const auto updates = static_cast<double>(run_.updates());
+  const auto rows = static_cast<double>(state_.spec().constants.rows);
+  const auto updates = static_cast<double>(state_.updates());
 
   // Members do not see each other's work during a round, and early rounds change the model a lot.
   // For stability, a round of all members has at most half an epoch, and at most a fraction of the
   // updates so far.
-  const double max_uncommitted = is_regression(run_.spec().settings.loss)
+  const double max_uncommitted = is_regression(state_.spec().settings.loss)
                                      ? max_regression_staleness(updates)
                                      : std::max(kMinUpdatesPerRound, updates / 2);
   const double stability_limit = std::min(rows / 2, max_uncommitted) / nodes;
 
   // The last round has only the updates that the run still needs.
-  const double share_of_rest = std::ceil(std::max(0.0, run_.max_updates() - updates) / nodes);
+  const double share_of_rest = std::ceil(std::max(0.0, state_.max_updates() - updates) / nodes);
   double max_rows = std::min(std::max(1.0, std::floor(stability_limit)), share_of_rest);
 
-  const Interval& interval = run_.spec().settings.broadcast_interval;
-  if (run_.spec().settings.is_reproducible()) {
+  const Interval& interval = state_.spec().settings.broadcast_interval;
+  if (state_.spec().settings.is_reproducible()) {
     // The interval is a number of rows, and not a time.
     max_rows = std::min(max_rows, static_cast<double>(interval.amount));
   } else if (trainers > 1) {
@@ -149,7 +153,7 @@ double SyncMode::max_batch_rows(Instant now) const {
 /// nearly train on that many before the round's deadline.
 SyncMode::BatchLimit SyncMode::compute_batch_limit(Instant now) const {
   const double max_rows = max_batch_rows(now);
-  if (run_.spec().settings.is_reproducible()) {
+  if (state_.spec().settings.is_reproducible()) {
     return {.rows = static_cast<std::uint64_t>(max_rows), .is_capped = true};
   }
 
@@ -173,8 +177,10 @@ bool SyncMode::can_start() const {
 
 /// Gives the workers their batch for the next round, unless training must wait.
 void SyncMode::start_round(RoundBarrier& barrier, Instant now) {
-  if (feeder_.is_waiting_to_meet_members(now) || run_.find_wait_for_partitions()) return;
-  if (static_cast<double>(run_.updates()) >= run_.max_updates()) return;  // A stop order follows.
+  if (feeder_.is_waiting_to_meet_members(now) || coverage_.find_wait_for_partitions()) return;
+  if (static_cast<double>(state_.updates()) >= state_.max_updates()) {
+    return;  // A stop order follows.
+  }
 
   // Size the batch, and shrink it to the rows that --rate allows, at one token per row. `is_capped`
   // marks a batch of the maximum size, which drive() publishes without waiting for the deadline.
@@ -182,7 +188,7 @@ void SyncMode::start_round(RoundBarrier& barrier, Instant now) {
   feeder_.refill_tokens(batch.rows, now);
   const double tokens = feeder_.tokens();
   if (static_cast<double>(batch.rows) > tokens) {
-    if (run_.spec().settings.is_reproducible()) {
+    if (state_.spec().settings.is_reproducible()) {
       return;  // Wait, because the batch size must not depend on time.
     }
     batch = {.rows = static_cast<std::uint64_t>(std::max(0.0, tokens)), .is_capped = false};
@@ -192,8 +198,8 @@ void SyncMode::start_round(RoundBarrier& barrier, Instant now) {
   active_ = {.round = rounds_.last_commit().round + 1,
              .is_capped = batch.is_capped,
              .started_at = now,
-             .deadline = run_.spec().settings.is_reproducible() ? Instant::max()
-                                                                : now + rounds_.round_time()};
+             .deadline = state_.spec().settings.is_reproducible() ? Instant::max()
+                                                                  : now + rounds_.round_time()};
   for (const RowRange& range : rows) active_->rows += range.count;
   barrier.open(rows);  // This releases the workers.
 }
@@ -206,7 +212,7 @@ std::vector<RowRange> SyncMode::take_rows(std::uint64_t max_rows, Instant now) {
 
   // A member that wakes from a pause may coordinate rounds of its own before it has the others'
   // deltas. If it is more than a round behind, it would repeat their rows, so it takes none.
-  const std::uint64_t updates_per_round = (run_.peers().size() + 1) * max_rows;
+  const std::uint64_t updates_per_round = (local_.peers().size() + 1) * max_rows;
   if (rounds_.is_coordinator() && feeder_.must_catch_up(updates_per_round)) return {};
 
   feeder_.update_partition(now);
@@ -254,11 +260,12 @@ Instant SyncMode::drive(WorkerChannel& workers, const LinkState& link, Instant n
   // `active_` is set from the start of a round until this member has published its work for it.
   RoundBarrier& barrier = *workers.barrier;
   const auto is_training = [this] {
-    return run_.lifecycle().state() == Lifecycle::State::kTraining;
+    return local_.lifecycle().state() == Lifecycle::State::kTraining;
   };
 
   // A reproducible round is never cut short by a stop order, whose arrival depends on time.
-  const bool must_complete_batch = run_.spec().settings.is_reproducible() && run_.stop_order();
+  const bool must_complete_batch =
+      state_.spec().settings.is_reproducible() && local_.lifecycle().stop_order();
   const bool is_cut_short = !is_training() && !must_complete_batch;
   const bool is_time_up = is_cut_short || (active_ && now >= active_->deadline);
 
@@ -312,15 +319,15 @@ void SyncMode::on_round_message(PeerId from, std::span<const std::byte> payload,
                                 RunOutbox& out) {
   step_rounds(now, out, [&](RunOutbox& round_outbox) {
     if (!rounds_.on_datagram(from, payload, now, round_outbox)) {
-      run_.peers().record_rejection(Rejection::kBadMessage);
+      local_.peers().record_rejection(Rejection::kBadMessage);
     }
   });
 }
 
 void SyncMode::on_members_changed(Instant now) {
   std::map<PeerId, OriginId> live;
-  for (const auto& [id, peer] : run_.peers()) {
-    live.emplace(id, run_.peers().is_in_run(peer) ? peer.heartbeat.origin() : 0);
+  for (const auto& [id, peer] : local_.peers()) {
+    live.emplace(id, local_.peers().is_in_run(peer) ? peer.heartbeat.origin() : 0);
   }
   rounds_.set_live_members(std::move(live), now);
 }
@@ -328,24 +335,24 @@ void SyncMode::on_members_changed(Instant now) {
 /// Passes the current state of the run and of this member to the rounds.
 void SyncMode::update_inputs(Instant now) {
   const auto initial_members = std::ranges::count_if(
-      run_.spec().initial_members,
-      [this](PeerId id) { return id == run_.local().id() || run_.peers().contains(id); });
+      state_.spec().initial_members,
+      [this](PeerId id) { return id == local_.id() || local_.peers().contains(id); });
 
   // Reproducible rounds also wait for a member that is still converting its rows.
   const bool is_trainer =
-      run_.spec().settings.is_reproducible() ? run_.will_train() : run_.can_train();
+      state_.spec().settings.is_reproducible() ? local_.will_train() : coverage_.can_train();
 
   // A takeover does not wait for silent members, even if SWIM has not declared them dead yet.
   const CoordinatorRanking ranking =
-      run_.election().ranking(/*seen_since=*/now - run_.timeouts().coordinator_timeout());
+      election_.ranking(/*seen_since=*/now - local_.timeouts().coordinator_timeout());
 
-  const Lifecycle& lifecycle = run_.lifecycle();
+  const Lifecycle& lifecycle = local_.lifecycle();
   rounds_.set_inputs(
       {.is_trainer = is_trainer && lifecycle.is_staying(),
        .is_leaving = !lifecycle.is_staying() && !lifecycle.has_workers(),
-       .is_stopping = run_.stop_order().has_value(),
-       .is_final = is_at_reproducible_end(lifecycle, run_),
-       .is_paused = run_.spec().settings.is_reproducible() && run_.evaluator().is_busy(),
+       .is_stopping = local_.lifecycle().stop_order().has_value(),
+       .is_final = is_at_reproducible_end(lifecycle, state_),
+       .is_paused = state_.spec().settings.is_reproducible() && state_.evaluator().is_busy(),
        .initial_members = std::max<std::size_t>(1, static_cast<std::size_t>(initial_members)),
        .members_ahead = ranking.members_ahead()});
 }
@@ -364,35 +371,35 @@ void SyncMode::dispatch(RunOutbox& round_outbox, Instant now, RunOutbox& out) {
     if (std::holds_alternative<notice::RoundCommitted>(event)) {
       anti_entropy_.on_caught_up();
       on_round_committed(now, out);
-      run_.check_overflow(now, out);
+      stop_rules_.check_overflow(now, out);
       stop_rules_.on_tick(now, out);  // Check this state, before the next round changes it.
       update_inputs(now);
     } else if (const auto* behind = std::get_if<notice::FellBehind>(&event)) {
       anti_entropy_.fall_back_to_snapshot(behind->source, now, out);
     } else {
       // The coordinator has changed or is lost.
-      run_.local().ticks().note_change();
+      local_.ticks().note_change();
       out.events.push_back(event);
     }
   }
 
-  run_.local().ticks().wake_at(rounds_.next_deadline());
+  local_.ticks().wake_at(rounds_.next_deadline());
 }
 
 /// Updates the statistics of the rounds after a commit, and adds a RoundCommitted notice to `out`.
 void SyncMode::on_round_committed(Instant now, RunOutbox& out) {
-  run_.local().ticks().wake_at(now);
+  local_.ticks().wake_at(now);
 
   // A member has contributed if its committed sequence number has grown since the last commit.
   RoundSummary summary{.round = rounds_.last_commit().round};
   auto previous_seqs = std::exchange(committed_seqs_, {});
   for (const RosterEntry& entry : rounds_.last_commit().roster) {
-    const std::uint64_t last_seq = run_.replica().last_committed_seq(entry.origin);
+    const std::uint64_t last_seq = state_.replica().last_committed_seq(entry.origin);
     committed_seqs_[entry.origin] = last_seq;
     if (last_seq > previous_seqs[entry.origin]) ++summary.contributors;
   }
-  summary.updates = run_.updates() - std::min(run_.updates(), updates_);
-  updates_ = run_.updates();
+  summary.updates = state_.updates() - std::min(state_.updates(), updates_);
+  updates_ = state_.updates();
 
   // Skip a commit without work, and this member's first commit, which covers all earlier
   // rounds too.

@@ -18,6 +18,7 @@
 #include "sgd/cluster/train/rounds.hpp"
 #include "sgd/cluster/train/row_feeder.hpp"
 #include "sgd/cluster/train/stop_rules.hpp"
+#include "sgd/cluster/train/training_mode.hpp"
 
 namespace hogwild::sgd {
 
@@ -58,8 +59,9 @@ class RoundCommits final : public CommitPolicy {
 class SyncMode final : public TrainingMode {
  public:
   /// All references must outlive this object.
-  SyncMode(RunContext& run, RowFeeder& feeder, StopRules& stop_rules, AntiEntropy& anti_entropy,
-           Rounds& rounds);
+  SyncMode(LocalMember& local, const RunState& state, const Coverage& coverage,
+           const Election& election, RowFeeder& feeder, StopRules& stop_rules,
+           AntiEntropy& anti_entropy, Rounds& rounds);
 
   void start(const StateSnapshot& state, SnapshotSource source, Instant now,
              RunOutbox& out) override;
@@ -116,7 +118,10 @@ class SyncMode final : public TrainingMode {
     bool is_collected = false;  ///< True once the untrained rows have been requeued.
   };
 
-  RunContext& run_;
+  LocalMember& local_;
+  const RunState& state_;
+  const Coverage& coverage_;
+  const Election& election_;
   RowFeeder& feeder_;
   StopRules& stop_rules_;
   AntiEntropy& anti_entropy_;

@@ -177,7 +177,7 @@ BOOST_AUTO_TEST_CASE(a_run_that_is_clearly_ahead_wins_then_a_finished_run_then_t
 
 BOOST_FIXTURE_TEST_CASE(
     a_run_is_not_joined_before_it_trains_during_backoff_or_if_the_current_run_wins, NewMember) {
-  const auto is_targeted = [&](const Heartbeat& heartbeat, const RunContext* current = nullptr) {
+  const auto is_targeted = [&](const Heartbeat& heartbeat, const RunState* current = nullptr) {
     heartbeats[kLater] = heartbeat;
     receive_heartbeats();
     return bootstrap.should_join(*local.peers().find(kLater), current, now);

@@ -46,7 +46,7 @@ struct Sender : ToyMember {
     return recipients;
   }
 
-  SendWindow window{run};
+  SendWindow window{local, run, coverage};
 };
 
 }  // namespace

@@ -89,7 +89,7 @@ struct Cluster : ToyMember {
   void drive_workers() { static_cast<void>(mode->drive(workers, kIdleLink, now, out)); }
   /// Stops the run, and confirms a final record that `coordinator` has created.
   void confirm(PeerId coordinator) {
-    run.request_stop(StopReason::kRequested, now, out);
+    stop_rules.request_stop(StopReason::kRequested, now, out);
     local.lifecycle().adopt_record({.coordinator = coordinator, .stop = {}, .result = {}}, now);
     local.lifecycle().confirm(now, out);
   }
@@ -126,21 +126,21 @@ BOOST_FIXTURE_TEST_CASE(responsive_members_with_recent_heartbeats_are_preferred_
 
 BOOST_FIXTURE_TEST_CASE(the_coordinator_is_the_oldest_member_with_data_and_state, Cluster) {
   add_members({3, 7, 12});
-  BOOST_TEST(run.election().ranking().coordinator() == 3);
-  BOOST_TEST(run.election().ranking().members_ahead() == 2);
+  BOOST_TEST(election.ranking().coordinator() == 3);
+  BOOST_TEST(election.ranking().members_ahead() == 2);
   send_heartbeat(3, [](Heartbeat& heartbeat) { heartbeat.has_test = false; });
-  BOOST_TEST(run.election().ranking().coordinator() == 7);
+  BOOST_TEST(election.ranking().coordinator() == 7);
   send_heartbeat(7, [](Heartbeat& heartbeat) { set_phase(heartbeat, Phase::kJoining); });
-  BOOST_TEST(run.election().ranking().coordinator() == kSelf);
-  BOOST_TEST(run.election().ranking().members_ahead() == 0);
+  BOOST_TEST(election.ranking().coordinator() == kSelf);
+  BOOST_TEST(election.ranking().members_ahead() == 0);
 }
 
 BOOST_FIXTURE_TEST_CASE(a_member_that_is_far_behind_does_not_lead_the_termination, Cluster) {
   add_members({3, 12});
   send_heartbeat(12, [](Heartbeat& heartbeat) { heartbeat.running->updates = 100'000; });
-  BOOST_TEST(run.election().ranking().coordinator() == 3);
-  run.request_stop(StopReason::kRequested, now, out);
-  BOOST_TEST(run.election().ranking().coordinator() == 12);
+  BOOST_TEST(election.ranking().coordinator() == 3);
+  stop_rules.request_stop(StopReason::kRequested, now, out);
+  BOOST_TEST(election.ranking().coordinator() == 12);
 }
 
 BOOST_FIXTURE_TEST_CASE(a_member_evaluates_only_if_the_coordinator_does_not, Cluster) {
@@ -184,8 +184,8 @@ BOOST_AUTO_TEST_CASE(reaching_min_loss_stops_the_run) {
     const EvaluationReport report{.number = alone.evaluation_number(), .test_loss = loss};
     alone.stop_rules.on_evaluated(alone.run.evaluator().complete(report).value(), alone.now,
                                   alone.out);
-    BOOST_TEST((alone.run.stop_order() && alone.run.stop_order()->text() == "min_loss") ==
-               (loss == 0.3));
+    BOOST_TEST((alone.local.lifecycle().stop_order() &&
+                alone.local.lifecycle().stop_order()->text() == "min_loss") == (loss == 0.3));
   }
 }
 
@@ -239,7 +239,7 @@ BOOST_FIXTURE_TEST_CASE(a_snapshot_is_installed_if_no_work_is_lost, Cluster) {
 
 BOOST_FIXTURE_TEST_CASE(termination_waits_for_training_members_and_lists_lost_members, Cluster) {
   add_members({12, 17});
-  run.request_stop(StopReason::kRequested, now, out);
+  stop_rules.request_stop(StopReason::kRequested, now, out);
   run.clock().note_stopped(now);
   const auto stop = [](Heartbeat& heartbeat) { set_phase(heartbeat, Phase::kStopped); };
   const auto is_evaluating = [&] {
@@ -257,12 +257,12 @@ BOOST_FIXTURE_TEST_CASE(termination_waits_for_training_members_and_lists_lost_me
                            out);
   send_heartbeat(12, [&](Heartbeat& heartbeat) {
     set_phase(heartbeat, Phase::kConfirmed);
-    heartbeat.ending->final_record_id = run.final_record().value().id();
+    heartbeat.ending->final_record_id = local.lifecycle().final_record().value().id();
   });
   termination.await_confirmations(now + 10s, out);
-  BOOST_CHECK(run.phase() == Phase::kConfirmed);
+  BOOST_CHECK(local.lifecycle().phase() == Phase::kConfirmed);
   termination.await_confirmations(now + 16s, out);
-  BOOST_CHECK(run.phase() == Phase::kDone);
+  BOOST_CHECK(local.lifecycle().phase() == Phase::kDone);
   BOOST_TEST(termination.confirmation().lost == std::vector<std::string>{"node17"});
 }
 
@@ -273,7 +273,7 @@ BOOST_AUTO_TEST_CASE(a_finished_member_vouches_for_a_silent_member_only_if_it_ha
     cluster.confirm(/*coordinator=*/12);
     const auto finish = [&](Heartbeat& heartbeat) {
       set_phase(heartbeat, Phase::kDone);
-      heartbeat.ending->final_record_id = cluster.run.final_record().value().id();
+      heartbeat.ending->final_record_id = cluster.local.lifecycle().final_record().value().id();
       heartbeat.ending->is_barrier_complete = true;
       heartbeat.ending->confirmed_members = counted;
     };
@@ -294,7 +294,7 @@ BOOST_AUTO_TEST_CASE(a_finished_member_vouches_for_a_silent_member_only_if_it_ha
 BOOST_FIXTURE_TEST_CASE(a_member_with_different_deltas_delays_termination_for_ten_seconds,
                         Cluster) {
   add_members({12});
-  run.request_stop(StopReason::kRequested, now, out);
+  stop_rules.request_stop(StopReason::kRequested, now, out);
   run.clock().note_stopped(now);
   send_heartbeat(12, [](Heartbeat& heartbeat) {
     set_phase(heartbeat, Phase::kStopped);
@@ -314,7 +314,7 @@ BOOST_FIXTURE_TEST_CASE(a_final_record_with_far_fewer_updates_is_rejected, Clust
   train(30, 1, 100'000);
   FinalRecord record{.run = kRun, .coordinator = 3, .updates = 50'000, .stop = {}, .result = {}};
   termination.adopt(record, now, out);
-  BOOST_TEST(!run.final_record());
+  BOOST_TEST(!local.lifecycle().final_record());
   Heartbeat heartbeat = make_heartbeat(kRun);
   set_phase(heartbeat, Phase::kStopped);
   heartbeat.ending->final_record_id = record.id();
@@ -322,7 +322,7 @@ BOOST_FIXTURE_TEST_CASE(a_final_record_with_far_fewer_updates_is_rejected, Clust
   record.updates = 90'000;
   record.digest = 1;
   termination.adopt(record, now, out);
-  BOOST_TEST(run.final_record().has_value());
+  BOOST_TEST(local.lifecycle().final_record().has_value());
 }
 
 BOOST_FIXTURE_TEST_CASE(the_lookahead_weights_other_members_by_their_rates, Cluster) {
@@ -428,11 +428,11 @@ BOOST_FIXTURE_TEST_CASE(a_late_joiner_is_limited_only_while_all_other_trainers_a
   add_members({7, 8, 9});
   send_heartbeat(7, [](Heartbeat& heartbeat) { heartbeat.running->rate_limit = 100; });
   send_heartbeat(8, [](Heartbeat& heartbeat) { heartbeat.running->rate_limit = 300; });
-  BOOST_CHECK(!RowFeeder(run, /*is_late_joiner=*/true).rate_limit());
+  BOOST_CHECK(!RowFeeder(local, run, coverage, *commits, /*is_late_joiner=*/true).rate_limit());
 
   send_heartbeat(9, [](Heartbeat& heartbeat) { heartbeat.rows = RowState::kNone; });
-  BOOST_CHECK(!RowFeeder(run, /*is_late_joiner=*/false).rate_limit());
-  RowFeeder joiner(run, /*is_late_joiner=*/true);
+  BOOST_CHECK(!RowFeeder(local, run, coverage, *commits, /*is_late_joiner=*/false).rate_limit());
+  RowFeeder joiner(local, run, coverage, *commits, /*is_late_joiner=*/true);
   joiner.start(now);
   joiner.refill_tokens(1'000, now + 1s);
   BOOST_TEST(joiner.tokens() == 300.0);
@@ -445,7 +445,8 @@ BOOST_FIXTURE_TEST_CASE(a_late_joiner_is_limited_only_while_all_other_trainers_a
 BOOST_AUTO_TEST_CASE(a_late_joiner_keeps_its_own_rate_limit) {
   Cluster cluster({}, {.rate_limit = 50});
   cluster.add_members({7});
-  RowFeeder joiner(cluster.run, /*is_late_joiner=*/true);
+  RowFeeder joiner(cluster.local, cluster.run, cluster.coverage, *cluster.commits,
+                   /*is_late_joiner=*/true);
   joiner.start(cluster.now);
   joiner.refill_tokens(1'000, cluster.now + 1s);
   BOOST_TEST(joiner.tokens() == 50.0);

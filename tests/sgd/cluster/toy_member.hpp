@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "sgd/cluster/end/termination.hpp"
+#include "sgd/cluster/member/run_context.hpp"
 #include "sgd/cluster/start/compatibility.hpp"
 #include "sgd/cluster/train/async_mode.hpp"
 #include "sgd/cluster/train/stop_rules.hpp"
@@ -95,9 +96,10 @@ struct ToyMember {
     local.lifecycle().aim_at(kRun, now);
     local.lifecycle().enter_run(SnapshotSource::kNewRun, now, out);
     if (settings.is_sync()) {
-      mode = std::make_unique<SyncMode>(run, feeder, stop_rules, anti_entropy, *run.rounds());
+      mode = std::make_unique<SyncMode>(local, run, coverage, election, feeder, stop_rules,
+                                        anti_entropy, *rounds);
     } else {
-      mode = std::make_unique<AsyncMode>(run, feeder, anti_entropy);
+      mode = std::make_unique<AsyncMode>(local, run, coverage, stop_rules, feeder, anti_entropy);
     }
     mode->start(prepared.state, SnapshotSource::kNewRun, now, out);
     out = {};
@@ -106,14 +108,18 @@ struct ToyMember {
   Instant now{std::chrono::hours(1)};
   LocalMember local;
   PreparedRun prepared;
-  RunContext run{local, prepared, SnapshotSource::kNewRun, now};
-  RowFeeder feeder{run, /*is_late_joiner=*/false};
-  StopRules stop_rules{run};
-  AntiEntropy anti_entropy{run};
+  RunState run{prepared, SnapshotSource::kNewRun, local.options(), now};
+  Coverage coverage{local, run};
+  std::unique_ptr<Rounds> rounds = make_rounds(local, run, now);
+  std::unique_ptr<CommitPolicy> commits = make_commit_policy(local, run, coverage, rounds.get());
+  Election election{local, run, coverage, *commits};
+  RowFeeder feeder{local, run, coverage, *commits, /*is_late_joiner=*/false};
+  StopRules stop_rules{local, run, election};
+  AntiEntropy anti_entropy{local, run, coverage, *commits};
   ReduceServer sum_server{local};
   ReduceCollector collector{local, sum_server};
-  FinalReductions sums{run, collector};
-  Termination termination{run, feeder, sums};
+  FinalReductions sums{local, run, coverage, election, collector};
+  Termination termination{local, run, coverage, election, *commits, feeder, sums};
   std::unique_ptr<TrainingMode> mode;
   RunOutbox out;
 };
