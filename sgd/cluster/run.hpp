@@ -51,6 +51,7 @@
 #include "sgd/cluster/train/anti_entropy.hpp"
 #include "sgd/cluster/train/stop_rules.hpp"
 #include "sgd/cluster/train/sync_mode.hpp"
+#include "sgd/cluster/transfer/row_transfers.hpp"
 #include "sgd/cluster/transfer/transfer.hpp"
 #include "sgd/job/stages/export_model.hpp"
 #include "sgd/job/stages/outcome.hpp"
@@ -130,17 +131,11 @@ class Run {
   /// RpcStream for its body and its response, which has expired if the request is refused.
   [[nodiscard]] std::weak_ptr<RpcStream> on_request(PeerId from, std::span<const std::byte> head,
                                                     Instant now);
-  /// Lets other members download the run's training or test rows from this member.
-  /// REQUIRES: joined().
-  void offer_data(DataSplit split, Body file);
-  /// Starts downloading the run's training or test rows from other members. The chunks appear in
-  /// RunOutbox::chunks. They follow the `stored_bytes` of an earlier download. REQUIRES: joined().
-  void fetch_data(DataSplit split, std::uint64_t stored_bytes, Instant now);
-  /// Reports that the caller has stored the last FetchedRows of `split`, and can take more.
-  void on_chunk_stored(DataSplit split, Instant now);
-  /// Reports that the downloaded training or test rows failed validation. The next fetch_data()
-  /// prefers to download from other members.
-  void report_corrupt_data(DataSplit split, Instant now);
+  /// Returns the downloads and offers of row files. REQUIRES: joined().
+  [[nodiscard]] RowTransfers& row_transfers() {
+    assert(joined());
+    return run_->rows;
+  }
   /// Runs all timers of the protocol. Call it when next_deadline() is reached. Adds the heartbeats,
   /// other messages and events that are due to `out`.
   void on_tick(Instant now, RunOutbox& out);
@@ -257,15 +252,6 @@ class Run {
   }
 
  private:
-  /// The download of one row file.
-  struct RowDownload {
-    Fetcher fetcher;
-    std::uint64_t offset = 0;  ///< The bytes that the caller has got.
-    bool is_storing = false;   ///< True until the caller has stored them.
-    bool is_complete = false;
-    std::set<PeerId> donors{};  ///< The members that have supplied bytes.
-  };
-
   /// A RunContext together with the steps that work on it. It is created again for each run.
   struct ActiveRun : RunContext {
     ActiveRun(LocalMember& local, ReduceCollector& collector, PreparedRun& run,
@@ -281,9 +267,8 @@ class Run {
     bool needs_report = false;
     /// True once a brief report has referred to a model that this member does not have.
     bool needs_full_report = false;
-    std::map<DataSplit, RowDownload> downloads;
-    std::map<TransferKind, Body> row_files;  ///< See offer_data().
-    std::set<RunId> ignored_runs;            ///< The runs that `run_ignored` has reported.
+    RowTransfers rows{local(), spec().id};
+    std::set<RunId> ignored_runs;  ///< The runs that `run_ignored` has reported.
   };
 
   /// Tracks when heartbeats were last sent to all members (a sweep), and limits early sweeps.
@@ -370,7 +355,6 @@ class Run {
   [[nodiscard]] std::optional<FetchTarget> find_fetch_target() const;
   [[nodiscard]] std::optional<FetchTarget> find_report_to_fetch() const;
   void fetch_missing_state(Instant now, RunOutbox& out);
-  void fetch_rows(Instant now, RunOutbox& out);
   [[nodiscard]] const Job& job() const { return run_ ? run_->spec().job : local_.job(); }
   void on_job(FetchResult fetched, Instant now, RunOutbox& out);
   void on_snapshot(FetchResult fetched, Instant now, RunOutbox& out);

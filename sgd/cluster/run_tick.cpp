@@ -34,7 +34,7 @@ void Run::on_tick(Instant now, RunOutbox& out) {
   if (run_) run_->anti_entropy.send_nacks(now, out);
   reduce_server_.on_tick(now, out);
   fetch_missing_state(now, out);
-  if (run_) fetch_rows(now, out);
+  if (run_) run_->rows.on_tick(now, out);
   serve_readers(now, out);
   if (now >= next_cleanup_at_) collect_garbage(now);
 
@@ -212,7 +212,7 @@ std::optional<Wait> Run::find_training_wait(Instant now) {
   }
 
   const auto has_train = [](const Peer& peer) { return peer.heartbeat.has_train(); };
-  if (run_->downloads.contains(DataSplit::kTrain) && !run_->can_train()) {
+  if (run_->rows.has_download(DataSplit::kTrain) && !run_->can_train()) {
     return peers().wait_for_transfer("the rows of the run", peers().filter_in_run(has_train));
   }
 

@@ -16,50 +16,6 @@ std::size_t count_model_bytes(const RunSpec& spec) {
 
 }  // namespace
 
-// ── Fetching rows ──
-
-void Run::fetch_data(DataSplit split, std::uint64_t stored_bytes, Instant now) {
-  assert(joined());
-  run_->downloads.erase(split);
-  run_->downloads.emplace(split, RowDownload{Fetcher(local_), stored_bytes});
-  on_input(now);
-}
-
-/// Advances the downloads of the training and test rows, and adds the new chunks to `out`. A
-/// download then pauses until the caller has stored them.
-void Run::fetch_rows(Instant now, RunOutbox& out) {
-  for (auto& [split, download] : run_->downloads) {
-    if (download.is_storing || download.is_complete) continue;
-
-    const auto has_rows = [is_train = split == DataSplit::kTrain](const Peer& peer) {
-      return is_train ? peer.heartbeat.has_train() : peer.heartbeat.has_test;
-    };
-    const TransferRequest request{to_transfer_kind(split), run_->spec().id, download.offset};
-    auto fetched = download.fetcher.fetch({request, peers().filter_in_run(has_rows)}, now, out);
-    if (!fetched || fetched->chunks.empty()) continue;
-
-    download.offset += fetched->bytes;
-    download.is_storing = true;
-    download.is_complete = fetched->is_complete;
-    download.donors.insert(fetched->from);
-    out.chunks.push_back({split, std::move(fetched->chunks), fetched->is_complete});
-  }
-}
-
-void Run::on_chunk_stored(DataSplit split, Instant now) {
-  if (run_->downloads.contains(split)) run_->downloads.at(split).is_storing = false;
-  local_.waits().note_progress(now);
-  on_input(now);
-}
-
-void Run::report_corrupt_data(DataSplit split, Instant now) {
-  const auto download = run_->downloads.extract(split);
-  if (!download) return;
-  for (const PeerId id : download.mapped().donors) {
-    local_.peers().record_response(id, /*is_success=*/false, now);
-  }
-}
-
 // ── Fetching the state ──
 
 /// Returns the most urgent object to fetch. Apart from data sets, only one is fetched at a time.
@@ -252,11 +208,6 @@ void Run::on_report_decoded(std::optional<RunReport> report, TransferKind kind, 
 
 // ── Serving ──
 
-void Run::offer_data(DataSplit split, Body file) {
-  assert(joined());
-  run_->row_files[to_transfer_kind(split)] = std::move(file);
-}
-
 // Accepts a TCP request for a download or for a sum over rows. Returns the stream for the response,
 // which the ReduceServer or a Donor owns, or an empty pointer to refuse the request.
 std::weak_ptr<RpcStream> Run::on_request(PeerId from, std::span<const std::byte> head,
@@ -274,8 +225,9 @@ std::weak_ptr<RpcStream> Run::on_request(PeerId from, std::span<const std::byte>
   const auto rpc_stream = make_rpc_stream(local_, now);
   const bool is_row_file = kind >= TransferKind::kTrain;
   if (is_row_file) {
-    if (!run_ || !run_->row_files.contains(kind)) return {};
-    rpc_stream->send(run_->row_files[kind], offset);
+    const Body* file = run_ ? run_->rows.find_file(kind) : nullptr;
+    if (file == nullptr) return {};
+    rpc_stream->send(*file, offset);
   }
 
   if (kind == TransferKind::kReduction) {

@@ -112,7 +112,7 @@ void SimNode::leave(LeaveCause cause, Instant now) {
 void SimNode::fetch_data(Instant now) {
   if (options_.data_bytes == 0) return;
   downloaded.clear();
-  core.run().fetch_data(sgd::DataSplit::kTrain, 0, now);
+  core.run().row_transfers().start_download(sgd::DataSplit::kTrain, 0, now);
 }
 
 void SimNode::offer_data() {
@@ -124,7 +124,7 @@ void SimNode::offer_data() {
     for (std::byte& byte : bytes) byte = data_byte(is_bad ? ~offset++ : offset++);
     return std::span<const std::byte>(bytes);
   };
-  core.run().offer_data(sgd::DataSplit::kTrain, read);
+  core.run().row_transfers().offer(sgd::DataSplit::kTrain, read);
 }
 
 bool SimNode::store_chunk(const sgd::FetchedRows& chunk, Instant now) {
@@ -136,7 +136,7 @@ bool SimNode::store_chunk(const sgd::FetchedRows& chunk, Instant now) {
   for (const Bytes& part : chunk.chunks) {
     downloaded.insert(downloaded.end(), part.begin(), part.end());
   }
-  core.run().on_chunk_stored(sgd::DataSplit::kTrain, now);
+  core.run().row_transfers().on_chunk_stored(sgd::DataSplit::kTrain, now);
   if (!chunk.is_last) return false;
 
   // Verify the complete download, and start over at the first wrong byte.
@@ -144,7 +144,7 @@ bool SimNode::store_chunk(const sgd::FetchedRows& chunk, Instant now) {
     if (downloaded[i] == data_byte(i)) continue;
     require(options_.bad_donors > 0, "data fetched wrongly");
     ++corrupt_downloads;
-    core.run().report_corrupt_data(sgd::DataSplit::kTrain, now);
+    core.run().row_transfers().report_corrupt_data(sgd::DataSplit::kTrain, now);
     fetch_data(now);
     return false;
   }

@@ -278,7 +278,7 @@ void DataLoader::start_download(sgd::DataSplit split) {
   context_.log.event(
       LogLevel::kMembership, "fetching_data",
       {{"part", split_name(split)}, {"id", sgd::hex(id)}, {"have_bytes", (*file)->stored_bytes}});
-  context_.run().fetch_data(split, (*file)->stored_bytes, Clock::now());
+  context_.run().row_transfers().start_download(split, (*file)->stored_bytes, Clock::now());
   download.file = std::move(*file);
 }
 
@@ -299,7 +299,7 @@ void DataLoader::store_chunk(sgd::FetchedRows chunk) {
           context_.fail(stored.error());
           return;
         }
-        context_.run().on_chunk_stored(split, Clock::now());
+        context_.run().row_transfers().on_chunk_stored(split, Clock::now());
         if (is_last) complete_download(split);
       });
 }
@@ -355,7 +355,7 @@ bool DataLoader::retry_download(const DataFailure& failure) {
         "fetched_data_unusable",
         {{"hint", "the data are downloaded again, from another node if possible"}});
     for (const sgd::DataSplit split : kSplits) {
-      context_.run().report_corrupt_data(split, Clock::now());
+      context_.run().row_transfers().report_corrupt_data(split, Clock::now());
     }
   } else {
     context_.log.warning("stored_data_unusable", {{"directory", context_.options.state.string()}});
@@ -410,7 +410,9 @@ void DataLoader::offer(sgd::DataSplit split, const sgd::TrainingRows& rows) {
         std::make_shared<const sgd::RowFileImage>(rows, spec->constants.labels, id));
   };
   context_.run_on(context_.protocol_thread, make_offer, [this, split, spec](sgd::Body offered) {
-    if (context_.run().spec()->id == spec->id) context_.run().offer_data(split, std::move(offered));
+    if (context_.run().spec()->id == spec->id) {
+      context_.run().row_transfers().offer(split, std::move(offered));
+    }
   });
 }
 

@@ -52,7 +52,7 @@ struct ComputeStatistics {
 };
 /// Encode the local rows by the run's constants, then call Run::on_data_loaded().
 struct EncodeRows {};
-/// Download the run's rows (Run::fetch_data()), then call Run::on_data_loaded().
+/// Download the run's rows (RowTransfers::start_download()), then call Run::on_data_loaded().
 struct ObtainRows {};
 /// Start the workers, and call Run::drive_workers() until they have exited.
 struct StartWorkers {};

@@ -68,7 +68,7 @@ struct RunOutbox {
   std::vector<PeerId> broadcast_to;
   std::vector<PeerRequest> requests;
   /// Fetched chunks of the run's data sets, which the caller must store,
-  /// and then report to Run::on_chunk_stored().
+  /// and then report to RowTransfers::on_chunk_stored().
   std::vector<FetchedRows> chunks;
   std::vector<RunEvent> events;
   std::vector<RunJob> jobs;
