@@ -163,6 +163,7 @@ sgd_control_sources = files(
   'cluster/end/departure.cpp',
   'cluster/end/final_reductions.cpp',
   'cluster/end/termination.cpp',
+  'cluster/member/heartbeat_sender.cpp',
   'cluster/member/lifecycle.cpp',
   'cluster/member/local_member.cpp',
   'cluster/member/peers.cpp',

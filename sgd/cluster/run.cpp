@@ -208,7 +208,7 @@ void Run::set_members(const std::vector<MemberView>& members, Instant now, RunOu
   // Greet new members at once. That heartbeat may be lost, so keep the period short for a while.
   if (!change.joined.empty()) {
     send_heartbeat_to(change.joined, now, out);
-    heartbeats_.last_change = now;
+    heartbeats_.reset_idle_period(now);
   }
   on_input(now);  // Schedules a tick, which acts on these changes.
 }

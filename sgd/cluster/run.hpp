@@ -45,6 +45,7 @@
 #include <vector>
 
 #include "sgd/cluster/end/termination.hpp"
+#include "sgd/cluster/member/heartbeat_sender.hpp"
 #include "sgd/cluster/member/run_context.hpp"
 #include "sgd/cluster/reduce/server.hpp"
 #include "sgd/cluster/start/bootstrap.hpp"
@@ -271,16 +272,6 @@ class Run {
     std::set<RunId> ignored_runs;  ///< The runs that `run_ignored` has reported.
   };
 
-  /// Tracks when heartbeats were last sent to all members (a sweep), and limits early sweeps.
-  struct HeartbeatSchedule {
-    std::uint64_t number = 0;  ///< Heartbeat::number of the newest heartbeat.
-    std::uint64_t sweeps = 0;  ///< The number of sweeps so far.
-    Instant last{};            ///< The time of the last sweep.
-    Instant last_change{};     ///< The time of the last sweep that carried a change.
-    /// Limits the heartbeats of early sweeps. The burst suffices for a run with 100 members.
-    TokenBucket extra{/*per_second=*/100, /*burst=*/1000};
-  };
-
   /// Schedules the tick that follows an input.
   void on_input(Instant now) { local_.ticks().wake_at(now); }
   void check_invariants() const;
@@ -309,7 +300,6 @@ class Run {
   [[nodiscard]] EndingSection build_ending_section() const;
   [[nodiscard]] Heartbeat build_heartbeat(Instant now) const;
   void send_heartbeat_to(std::span<const PeerId> to, Instant now, RunOutbox& out);
-  [[nodiscard]] std::chrono::nanoseconds heartbeat_period_without_run(Instant now) const;
   [[nodiscard]] std::chrono::nanoseconds heartbeat_period(Instant now) const;
   /// Returns true during the short handshakes that end a run or a membership.
   [[nodiscard]] bool is_ending() const;
@@ -388,7 +378,7 @@ class Run {
   Instant last_update_at_{};
   Instant last_tick_at_;
   Instant next_cleanup_at_;
-  HeartbeatSchedule heartbeats_;
+  HeartbeatSender heartbeats_{local_};
   Fetcher fetcher_{local_};  ///< For all objects but row files.
   std::map<TransferKind, Donor> donors_;
   SnapshotCounters snapshots_;

@@ -8,87 +8,8 @@
 namespace hogwild::sgd {
 namespace {
 
-// The counts in this file are judgements, which trade the size and number of heartbeats against the
-// time until every member has heard of a change.
-
-/// A heartbeat has version vector entries for this many other origins of live and departed members.
-constexpr std::size_t kLiveOriginsPerHeartbeat = 16;
-constexpr std::size_t kEndedOriginsPerHeartbeat = 32;
-/// A few retired origins rotate too. Otherwise, a member that was cut off while an origin lived and
-/// was retired would never learn that it misses deltas.
-constexpr std::size_t kRetiredOriginsPerHeartbeat = 4;
 /// The number of history rows that each heartbeat carries.
 constexpr std::size_t kRecentRowsPerHeartbeat = 4;
-
-/// Chooses the entries of the version vector for the heartbeats of one sweep.
-///
-/// A full vector in every heartbeat would make each member's traffic quadratic in the cluster's
-/// size. The receiver needs only the entries of its own origin and the sender's origin promptly.
-/// The other entries rotate, because they only serve to find a source for retransmission and to
-/// trim the log.
-class VersionVectorRotation {
- public:
-  using Entries = std::vector<VersionVectorEntry>;
-
-  VersionVectorRotation(Replica& replica, const Peers& peers, std::size_t first_turn)
-      : self_(replica.self()),
-        all_(replica.version_vector()),
-        retired_(replica.next_retired_entries(kRetiredOriginsPerHeartbeat)),
-        turn_(first_turn) {
-    for (const VersionVectorEntry& entry : all_) {
-      if (entry.origin == self_) continue;
-      if (peers.find_owner(entry.origin) != 0) {
-        live_.push_back(entry);
-      } else {
-        ended_.push_back(entry);
-      }
-    }
-  }
-
-  /// Replaces `entries` by the entries for `receiver`.
-  void choose(const Peer& receiver, Entries& entries) {
-    // A member that may have a checkpoint compares it with the whole vector.
-    if (!receiver.has_heartbeat || receiver.heartbeat.has_checkpoint()) {
-      entries = all_;  // See Bootstrap::is_checkpoint_ahead_of().
-      return;
-    }
-
-    entries = retired_;
-    const OriginId other = receiver.heartbeat.origin();
-    for (const OriginId origin : {self_, other}) {
-      const auto entry = std::ranges::lower_bound(all_, origin, {}, &VersionVectorEntry::origin);
-      if (entry != all_.end() && entry->origin == origin) entries.push_back(*entry);
-    }
-
-    append_slice(live_, kLiveOriginsPerHeartbeat, other, entries);
-    append_slice(ended_, kEndedOriginsPerHeartbeat, other, entries);
-    ++turn_;
-  }
-
- private:
-  /// Appends this turn's `count` entries of `source` to `out`, but not the entry of `except`.
-  void append_slice(const Entries& source, std::size_t count, OriginId except, Entries& out) const {
-    for (std::size_t i = 0; i < std::min(count, source.size()); ++i) {
-      const VersionVectorEntry& entry = source[(turn_ * count + i) % source.size()];
-      if (entry.origin != except) out.push_back(entry);
-    }
-  }
-
-  OriginId self_;
-  Entries all_;    ///< All active origins, sorted.
-  Entries live_;   ///< The origins of the other live members.
-  Entries ended_;  ///< The active origins without a live owner.
-  Entries retired_;
-  std::size_t turn_;
-};
-
-/// Returns Heartbeat::echo_us for `peer`: its last timestamp, plus the time since that arrived.
-std::uint64_t compute_echo_us(const Peer& peer, Instant now) {
-  if (!peer.has_heartbeat) return 0;
-  const auto held_us =
-      std::chrono::floor<std::chrono::microseconds>(now - peer.last_heartbeat_at).count();
-  return (peer.heartbeat.sent_us + static_cast<std::uint64_t>(held_us)) % ByteReader::kMaxCounter;
-}
 
 }  // namespace
 
@@ -99,32 +20,12 @@ bool Run::is_ending() const {
   return is_at_barrier || phase() == Phase::kConfirmed || !lifecycle().is_staying();
 }
 
-/// Returns the time between the heartbeats of a member without a run. It may wait for months, so it
-/// slows down in two steps while its state does not change.
-std::chrono::nanoseconds Run::heartbeat_period_without_run(Instant now) const {
-  constexpr int kRepeatsPerStep = 5;  // Nearly all members receive one of this many heartbeats.
-  constexpr int kDormantSlowdown = 15;
-  const auto unchanged_for = now - heartbeats_.last_change;
-
-  const auto normal_period = timeouts().heartbeat_interval();
-  if (unchanged_for < kRepeatsPerStep * normal_period) return normal_period;
-
-  const auto idle_period =
-      std::max<std::chrono::nanoseconds>(normal_period, kIdleHeartbeatInterval);
-  const bool is_dormant =
-      phase() != Phase::kJoining && unchanged_for >= kRepeatsPerStep * idle_period;
-  return is_dormant ? kDormantSlowdown * idle_period : idle_period;
-}
-
 /// Returns the time between two regular heartbeats to the same peer, in the current state.
 std::chrono::nanoseconds Run::heartbeat_period(Instant now) const {
-  // A coordinator must send several heartbeats per coordinator timeout, because some may be lost.
-  // Six per shortest timeout are enough, so the period is never shorter than that.
-  const auto coordinator_period = std::max<std::chrono::nanoseconds>(
-      kMinCoordinatorTimeout / 6, timeouts().coordinator_heartbeat_interval());
+  const auto longest_for_coordinator = coordinator_period(timeouts());
   if (!run_) {
-    if (bootstrap_.has_coordinator_task()) return coordinator_period;
-    return heartbeat_period_without_run(now);
+    if (bootstrap_.has_coordinator_task()) return longest_for_coordinator;
+    return heartbeats_.idle_period(now);
   }
 
   // Heartbeats are faster at both ends of a run, where members wait for each other.
@@ -134,32 +35,12 @@ std::chrono::nanoseconds Run::heartbeat_period(Instant now) const {
   } else if (phase() == Phase::kTraining && now - run_->clock().entered_at() < kWarmUpTime) {
     period = timeouts().fast_heartbeat_interval(kWarmUpHeartbeatInterval);
   }
-  if (period <= coordinator_period) return period;
+  if (period <= longest_for_coordinator) return period;
 
   // Overload has stretched the period. A member takes over after one timeout per member ahead of it
   // in the order of succession, so the k-th member must be heard every k coordinator periods.
-  return std::min(period, (run_->election().ranking().members_ahead() + 1) * coordinator_period);
-}
-
-Instant Run::send_heartbeats_if_due(Instant now, RunOutbox& out) {
-  // A change of state makes the sweep due early, as long as the budget for extra heartbeats lasts.
-  const auto period = heartbeat_period(now);
-  const auto min_interval =
-      std::max<std::chrono::nanoseconds>(kMinSweepInterval, timeouts().queueing_delay());
-  const bool can_send_early = local_.ticks().has_change() && heartbeats_.extra.available(now) > 0;
-  const Instant due = heartbeats_.last + (can_send_early ? std::min(period, min_interval) : period);
-  if (now < due) return due;
-
-  const bool is_early = now < heartbeats_.last + period;
-  if (is_early) heartbeats_.extra.spend(static_cast<double>(peers().size()));
-  ++heartbeats_.sweeps;
-  const std::vector<PeerId> all_peers = peers().filter([](const Peer&) { return true; });
-  send_heartbeat_to(all_peers, now, out);
-
-  if (local_.ticks().has_change()) heartbeats_.last_change = now;
-  local_.ticks().clear_change();
-  heartbeats_.last = now;
-  return now + heartbeat_period(now);
+  return std::min(period,
+                  (run_->election().ranking().members_ahead() + 1) * longest_for_coordinator);
 }
 
 RowState Run::row_state() const {
@@ -207,9 +88,7 @@ EndingSection Run::build_ending_section() const {
 /// Returns this member's heartbeat, without the fields that send_heartbeat_to() sets per receiver.
 Heartbeat Run::build_heartbeat(Instant now) const {
   const auto& data = local_.data();
-  Heartbeat heartbeat{.number = heartbeats_.number,
-                      .sent_us = to_timestamp(now),
-                      .progress = local_.progress(),
+  Heartbeat heartbeat{.progress = local_.progress(),
                       .phase = phase(),
                       .reading_key = job().reading_key,
                       .rows = row_state(),
@@ -239,31 +118,6 @@ Heartbeat Run::build_heartbeat(Instant now) const {
   heartbeat.running = build_running_section(now);
   if (stop_order()) heartbeat.ending = build_ending_section();
   return heartbeat;
-}
-
-/// Sends a heartbeat to each of the live members `to`. Each receiver gets an echo of its last
-/// timestamp, to measure the round trip. In a run, it also gets a rotating part of the version
-/// vector, which lists the deltas that this member has.
-void Run::send_heartbeat_to(std::span<const PeerId> to, Instant now, RunOutbox& out) {
-  ++heartbeats_.number;
-  if (to.empty()) return;
-  check_invariants();
-
-  Heartbeat heartbeat = build_heartbeat(now);
-  assert(heartbeat.fits_phase());
-  std::optional<VersionVectorRotation> rotation;
-  if (run_) rotation.emplace(run_->replica(), peers(), heartbeats_.sweeps);
-
-  for (const PeerId id : to) {
-    const Peer& peer = *peers().find(id);
-    heartbeat.echo_us = compute_echo_us(peer, now);
-    heartbeat.knows_receiver_leaves = peer.heartbeat.is_leaving;
-    if (rotation) rotation->choose(peer, heartbeat.running->version_vector);
-
-    for (Bytes& fragment : encode_heartbeat(heartbeat)) {
-      out.datagrams.push_back({id, std::move(fragment)});
-    }
-  }
 }
 
 /// Stores the `heartbeat` of the member `from`, and reacts to the changes that it shows.
@@ -314,6 +168,20 @@ void Run::on_heartbeat_in_run(PeerId from, const Heartbeat& heartbeat, Instant n
     run_->termination.on_heartbeat(heartbeat, now, out);
     if (run_->termination.needs_report_from(heartbeat)) run_->needs_report = true;
   }
+}
+
+/// Sends a heartbeat to every peer if a sweep is due. Returns the time of the next sweep.
+Instant Run::send_heartbeats_if_due(Instant now, RunOutbox& out) {
+  const auto period = heartbeat_period(now);
+  if (const Instant due = heartbeats_.next_sweep_at(period, now); now < due) return due;
+
+  send_heartbeat_to(heartbeats_.begin_sweep(period, now), now, out);
+  return now + heartbeat_period(now);
+}
+
+void Run::send_heartbeat_to(std::span<const PeerId> to, Instant now, RunOutbox& out) {
+  check_invariants();
+  heartbeats_.send(build_heartbeat(now), to, replica(), now, out);
 }
 
 }  // namespace hogwild::sgd

@@ -7,6 +7,7 @@
 // * Lifecycle is the state machine of a member. Start there.
 // * LocalMember (this file) owns the options, the data description, Lifecycle and Peers.
 // * Peers lists the other members with their newest heartbeats, and measures round-trip times.
+// * HeartbeatSender schedules the heartbeats of this member.
 // * WaitTimer (wait.hpp) records what this member is waiting for, and since when.
 // * timeouts.hpp defines every time constant of the protocol.
 
