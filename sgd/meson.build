@@ -168,6 +168,7 @@ sgd_control_sources = files(
   'cluster/member/local_member.cpp',
   'cluster/member/peers.cpp',
   'cluster/member/run_context.cpp',
+  'cluster/member/stall_detector.cpp',
   'cluster/member/timeouts.cpp',
   'cluster/messages/heartbeat.cpp',
   'cluster/messages/round_messages.cpp',

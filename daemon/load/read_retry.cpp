@@ -54,7 +54,7 @@ bool ReadRetry::back_off(const sgd::DataError& error) {
   return true;
 }
 
-std::optional<StallDetector::Stall> StallDetector::poll() {
+std::optional<ReadStallDetector::Stall> ReadStallDetector::poll() {
   // This runs once per second. A pending call to the storage counts as stalled while it uses almost
   // no CPU time.
   const auto earlier = std::exchange(calls_, {});

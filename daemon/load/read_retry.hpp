@@ -83,7 +83,7 @@ class ReadRetry {
 ///
 /// It counts polls instead of reading a clock, so a process that was frozen does not blame its
 /// storage. Thread safety: calls must not overlap.
-class StallDetector {
+class ReadStallDetector {
  public:
   /// A call without progress.
   struct Stall {

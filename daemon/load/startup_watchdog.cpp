@@ -16,7 +16,7 @@ namespace {
 
 /// Polls once per second until `stop`. Ends the process if a read hangs, unless it `may_wait`.
 void watch_startup_reads(const std::stop_token& stop, bool may_wait) {
-  StallDetector stalls;
+  ReadStallDetector stalls;
   std::mutex mutex;
   std::unique_lock lock(mutex);
   std::condition_variable_any sleeper;

@@ -37,7 +37,7 @@ Bytes SharedSnapshot::encode() const { return encode_snapshot(*spec, state, *sum
 
 Run::Run(RunOptions options, PeerId self, std::uint64_t start_time, std::uint64_t seed, Instant now)
     : local_(std::move(options), self, start_time, seed, now),
-      last_tick_at_(now),
+      stalls_(local_, now),
       next_cleanup_at_(now) {}
 
 void Run::start_input_job(std::size_t bytes, RunJob job, Instant now, RunOutbox& out) {
@@ -90,7 +90,7 @@ const Solution* Run::solution() const {
 
 RunStatus Run::status(Instant now) const {
   RunStatus status{.waiting_since = local_.waits().since()};
-  status.has_background_work = (is_training() && !is_paused_) || input_jobs_ > 0 ||
+  status.has_background_work = (is_training() && !stalls_.is_paused()) || input_jobs_ > 0 ||
                                reduce_server_.is_computing() ||
                                (run_ && run_->evaluator().is_busy());
   if (!run_) return status;

@@ -47,6 +47,7 @@
 #include "sgd/cluster/end/termination.hpp"
 #include "sgd/cluster/member/heartbeat_sender.hpp"
 #include "sgd/cluster/member/run_context.hpp"
+#include "sgd/cluster/member/stall_detector.hpp"
 #include "sgd/cluster/reduce/server.hpp"
 #include "sgd/cluster/start/bootstrap.hpp"
 #include "sgd/cluster/train/anti_entropy.hpp"
@@ -274,6 +275,7 @@ class Run {
 
   /// Schedules the tick that follows an input.
   void on_input(Instant now) { local_.ticks().wake_at(now); }
+  [[nodiscard]] RunId run_id() const { return run_ ? spec()->id : 0; }
   void check_invariants() const;
   /// Runs `job`, which processes about `bytes` bytes, at once if it is small. Otherwise adds it to
   /// `out`. No other run is considered and nothing else is fetched until it has completed.
@@ -330,16 +332,12 @@ class Run {
   [[nodiscard]] std::optional<Wait> tick_training(Instant now, RunOutbox& out);
   [[nodiscard]] std::optional<Wait> tick_stopped(Instant now, RunOutbox& out);
   [[nodiscard]] std::optional<Wait> tick_done(Instant now);
-  void notice_stall(Instant now);
+  void discount_freeze(Instant now);
   void maintain_run(Instant now, RunOutbox& out);
   void collect_garbage(Instant now);
   [[nodiscard]] Instant find_next_timer(Instant now) const;
-  void note_progress_of(const Peer& peer, const Heartbeat& heartbeat, Instant now);
   [[nodiscard]] std::optional<Wait> find_training_wait(Instant now);
-  [[nodiscard]] std::optional<Wait> find_wait_for_updates(Instant now) const;
-  void set_wait(std::optional<Wait> wait, Instant now, RunOutbox& out);
-  void warn_if_data_missing(Instant previous_tick, Instant now, RunOutbox& out);
-  void enforce_join_timeout(Instant now, RunOutbox& out);
+  void on_wait_timed_out(Instant now, RunOutbox& out);
 
   // run_transfer.cpp: TCP transfers.
   [[nodiscard]] std::optional<FetchTarget> find_fetch_target() const;
@@ -370,13 +368,10 @@ class Run {
   std::unique_ptr<ActiveRun> run_;
   /// A run that replaces `run_` as soon as the workers have stopped.
   std::optional<PreparedRun> next_run_;
-  std::size_t input_jobs_ = 0;      ///< The number of running jobs; see start_input_job().
-  bool has_overflowed_ = false;     ///< True if the workers have failed, so the model is worthless.
-  std::uint64_t last_updates_ = 0;  ///< The run's updates, which changed at `last_update_at_`.
-  bool is_paused_ = false;          ///< True if training waited for a reader at the last tick.
+  std::size_t input_jobs_ = 0;   ///< The number of running jobs; see start_input_job().
+  bool has_overflowed_ = false;  ///< True if the workers have failed, so the model is worthless.
   bool is_overloaded_ = false;
-  Instant last_update_at_{};
-  Instant last_tick_at_;
+  StallDetector stalls_;
   Instant next_cleanup_at_;
   HeartbeatSender heartbeats_{local_};
   Fetcher fetcher_{local_};  ///< For all objects but row files.

@@ -124,7 +124,7 @@ Heartbeat Run::build_heartbeat(Instant now) const {
 void Run::on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now, RunOutbox& out) {
   const Peer* peer = peers().find(from);
   if (peer == nullptr) return;  // SWIM has not reported the sender yet. It will send again.
-  notice_stall(now);
+  discount_freeze(now);
 
   // Compare the heartbeat with the sender's previous heartbeat, before that is overwritten.
   const bool is_first = !peer->has_heartbeat;
@@ -135,7 +135,10 @@ void Run::on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now, Run
                         heartbeat.phase != peer->heartbeat.phase;
   // Schedule a tick: at once for news, and otherwise later, so that many heartbeats share it.
   on_input(has_news ? now : now + kIdleTickInterval);
-  note_progress_of(*peer, heartbeat, now);
+
+  // A new pass shows that the coordinator is working, so there is no need to take over.
+  const bool has_new_pass = stalls_.note_heartbeat(*peer, heartbeat, run_id(), now);
+  if (has_new_pass) run_->election().note_task_done(now);
 
   const bool is_newest = local_.peers().record_heartbeat(from, heartbeat, now);
   if (!is_newest) return;

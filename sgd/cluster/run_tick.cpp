@@ -10,14 +10,14 @@
 namespace hogwild::sgd {
 
 Instant Run::next_deadline() const {
-  const Instant earliest = last_tick_at_ + kMinTickIntervalPerMember * std::ssize(peers());
+  const Instant earliest = stalls_.last_tick_at() + kMinTickIntervalPerMember * std::ssize(peers());
   return std::max(earliest, local_.ticks().deadline());
 }
 
 void Run::on_tick(Instant now, RunOutbox& out) {
-  notice_stall(now);
+  discount_freeze(now);
   local_.ticks().clear_deadline();
-  is_paused_ = false;  // find_training_wait() sets it again if rows are still missing.
+  stalls_.clear_pause();
 
   complete_leave_if_due(now, out);
   if (lifecycle().presence() == Lifecycle::Presence::kGone) {
@@ -27,7 +27,9 @@ void Run::on_tick(Instant now, RunOutbox& out) {
 
   // Make the transitions of the current state, or find out what it waits for.
   if (run_) maintain_run(now, out);
-  set_wait(tick_state(now, out), now, out);
+  std::optional<Wait> wait = tick_state(now, out);
+  stalls_.record_wait(std::move(wait), run_id(), now, out);
+  if (stalls_.check_timeout(run_id(), now)) on_wait_timed_out(now, out);
   check_invariants();
 
   // Exchange missing deltas, sums, snapshots and rows with the other members.
@@ -112,20 +114,6 @@ std::optional<Wait> Run::tick_done(Instant now) {
 
 // ── The work of all states ──
 
-/// Detects from a long overdue tick that this process was frozen. The frozen time then counts
-/// neither as a network delay, nor towards --join-timeout or --max-time.
-void Run::notice_stall(Instant now) {
-  const Instant due = std::max(next_deadline(), peers().stalled_until());
-  if (now - kHeartbeatFreshness < due) return;
-
-  local_.peers().note_stall(now);
-  local_.waits().note_progress(now);
-  if (run_) {
-    run_->clock().discount_pause(now - last_tick_at_, now);
-    last_tick_at_ = now;
-  }
-}
-
 /// Does the work that all states of a run share: it stops the run's clock while rows are
 /// unavailable, and advances the evaluation, which may outlast the state in which it began.
 void Run::maintain_run(Instant now, RunOutbox& out) {
@@ -137,7 +125,7 @@ void Run::maintain_run(Instant now, RunOutbox& out) {
   };
   if (!final_record() &&
       (run_->find_wait_for_partitions() || peers().any_in_run(is_silent_owner))) {
-    run_->clock().discount_pause(now - last_tick_at_, now);
+    run_->clock().discount_pause(now - stalls_.last_tick_at(), now);
   }
 
   continue_evaluation(local_, *run_, now, out);
@@ -166,50 +154,12 @@ Instant Run::find_next_timer(Instant now) const {
 
 // ── Waits ──
 
-/// Restarts --join-timeout if the new `heartbeat` of `peer` shows progress
-/// over its previous heartbeat.
-void Run::note_progress_of(const Peer& peer, const Heartbeat& heartbeat, Instant now) {
-  // While training is paused for missing rows, ignore peers that joined over a timeout after the
-  // pause began. A node that is refused and restarted again and again would prolong it for ever.
-  const auto timeout = options().join_timeout;
-  if (is_paused_ && timeout && peer.joined_at > local_.waits().since() + *timeout) return;
-
-  const bool is_foreign = run_ && heartbeat.run != 0 && heartbeat.run != run_->spec().id;
-  if (is_foreign) return;
-
-  // Each new pass of the solver that follows SGD shows that the coordinator works, so it also
-  // restarts the timer after which this member would take over.
-  const bool has_new_pass = heartbeat.ending && peer.heartbeat.ending &&
-                            heartbeat.ending->finish_pass > peer.heartbeat.ending->finish_pass;
-  if (run_ && has_new_pass) {
-    run_->election().note_task_done(now);
-    local_.waits().note_progress(now);
-  }
-
-  // Other progress counts too, unless this member waits for a download. The peers go on training
-  // meanwhile, which brings that download no closer.
-  const bool has_progressed = peer.has_heartbeat && heartbeat.progress > peer.heartbeat.progress;
-  if (has_progressed && !local_.waits().is_waiting_for(Wait::Reason::kTransfer)) {
-    local_.waits().note_progress(now);
-  }
-}
-
 /// Returns what holds up the training, if anything: a partition without a reader, the download of
 /// the rows, the election of a coordinator, or the other trainers.
-///
-/// Also sets `is_paused_` if some rows have no reader, for enforce_join_timeout().
 std::optional<Wait> Run::find_training_wait(Instant now) {
-  // Note when the count of trained rows last changed, so that find_wait_for_updates() sees a stall.
-  if (last_updates_ != run_->updates()) {
-    last_updates_ = run_->updates();
-    last_update_at_ = now;
-  }
-
-  if (auto wait = run_->find_wait_for_partitions()) {
-    is_paused_ = true;
-    last_update_at_ = now;
-    return wait;
-  }
+  std::optional<Wait> wait = run_->find_wait_for_partitions();
+  stalls_.note_training(run_->updates(), /*is_paused=*/wait.has_value(), now);
+  if (wait) return wait;
 
   const auto has_train = [](const Peer& peer) { return peer.heartbeat.has_train(); };
   if (run_->rows.has_download(DataSplit::kTrain) && !run_->can_train()) {
@@ -219,75 +169,29 @@ std::optional<Wait> Run::find_training_wait(Instant now) {
   if (rounds() != nullptr && rounds()->lacks_coordinator(now)) {
     return Wait{Wait::Reason::kPeers, "the members of the run", /*ends_by_itself=*/true};
   }
-  return find_wait_for_updates(now);
+  if (run_->feeder.rate_limit()) return std::nullopt;  // Updates may be arbitrarily rare.
+  return stalls_.find_wait_for_updates(run_->clock().entered_at(), now);
 }
 
-/// Returns the wait for the other trainers, if the run has had no update for kStallDelay.
-std::optional<Wait> Run::find_wait_for_updates(Instant now) const {
-  if (now - std::max(last_update_at_, run_->clock().entered_at()) <
-      timeouts().extended(kStallDelay)) {
-    return std::nullopt;
-  }
-
-  // Under --rate, any time may pass between two updates.
-  const auto is_limited = [](const Peer& peer) {
-    return peer.heartbeat.running && peer.heartbeat.running->rate_limit;
-  };
-
-  const auto trainers = peers().filter_in_run(
-      [](const Peer& peer) { return peer.heartbeat.rows != RowState::kNone; });
-  if (trainers.empty() || run_->feeder.rate_limit() || peers().any_in_run(is_limited)) {
-    return std::nullopt;
-  }
-  return Wait{Wait::Reason::kPeers, "updates from " + peers().format_names(trainers)};
+/// Excludes the time for which this process was frozen, if any, from all timers.
+void Run::discount_freeze(Instant now) {
+  const auto frozen_for = stalls_.detect_freeze(next_deadline(), run_id(), now);
+  if (frozen_for && run_) run_->clock().discount_pause(*frozen_for, now);
 }
 
-/// Stores the `wait` of this tick, and acts on a wait that has lasted too long.
-void Run::set_wait(std::optional<Wait> wait, Instant now, RunOutbox& out) {
-  const Instant previous_tick = std::exchange(last_tick_at_, now);
-  local_.waits().set(lifecycle().is_staying() ? std::move(wait) : std::nullopt, now);
-
-  warn_if_data_missing(previous_tick, now, out);
-  enforce_join_timeout(now, out);
-}
-
-/// Reports DataMissing in the one tick in which the wait for training rows passes
-/// kMissingDataWarningDelay.
-void Run::warn_if_data_missing(Instant previous_tick, Instant now, RunOutbox& out) {
-  if (!local_.waits().is_waiting_for(Wait::Reason::kTrainingRows)) return;
-
-  const Instant warning_at = local_.waits().since() + kMissingDataWarningDelay;
-  if (now < warning_at) {
-    local_.ticks().wake_at(warning_at);
-  } else if (previous_tick < warning_at && (run_ || options().is_trainer)) {
-    out.events.push_back(notice::DataMissing{run_ ? run_->spec().id : 0});
-  }
-}
-
-/// Gives up the current wait if it has shown no progress for --join-timeout.
-void Run::enforce_join_timeout(Instant now, RunOutbox& out) {
-  WaitTimer& waits = local_.waits();
-  if (!run_ && options().waits_for_job) {
-    waits.note_progress(now);  // A spare node may wait for a job for any time.
-    return;
-  }
-  if (!waits.current() || waits.current()->ends_by_itself) return;
-  if (now < waits.deadline()) {
-    local_.ticks().wake_at(waits.deadline());
-    return;
-  }
-
+/// Gives up the current wait, which has shown no progress for --join-timeout.
+void Run::on_wait_timed_out(Instant now, RunOutbox& out) {
   // If a shard is missing, a member with rows ends the run as incomplete. If it left instead, the
   // others would have to wait for its rows too.
-  if (is_paused_ && run_->can_train()) {
-    waits.note_progress(now);
+  if (stalls_.is_paused() && run_->can_train()) {
+    local_.waits().note_progress(now);
     give_up_on_rows();
     run_->stop_rules.request_stop(StopReason::kDataMissing, now, out);
     return;
   }
 
   out.events.push_back(
-      command::LeaveTimedOut{"--join-timeout has passed in the wait for " + waits.current()->text});
+      command::LeaveTimedOut{"--join-timeout has passed in the wait for " + wait()->text});
   leave(now, out);
 }
 

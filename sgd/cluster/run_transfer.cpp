@@ -34,7 +34,7 @@ std::optional<FetchTarget> Run::find_fetch_target() const {
   }
 
   // A member without a run may need the job, to read its rows.
-  if (auto donors = bootstrap_.list_job_donors(last_tick_at_); !donors.empty()) {
+  if (auto donors = bootstrap_.list_job_donors(stalls_.last_tick_at()); !donors.empty()) {
     return FetchTarget{{TransferKind::kJob, 0}, std::move(donors)};
   }
   if (!run_) return std::nullopt;

@@ -43,7 +43,7 @@ class ReadMonitor {
   NodeContext& context_;
   std::size_t waiting_threads_ = 0;
   std::optional<std::string> unreadable_file_;
-  StallDetector stalls_;
+  ReadStallDetector stalls_;
   std::optional<std::string> stalled_file_;
   bool is_member_ = false;  ///< True once the node has had a peer or a run.
   std::shared_ptr<std::atomic<bool>> has_given_up_ = std::make_shared<std::atomic<bool>>(false);

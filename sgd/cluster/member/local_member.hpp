@@ -9,6 +9,7 @@
 // * Peers lists the other members with their newest heartbeats, and measures round-trip times.
 // * HeartbeatSender schedules the heartbeats of this member.
 // * WaitTimer (wait.hpp) records what this member is waiting for, and since when.
+// * StallDetector decides when a wait has lasted too long.
 // * timeouts.hpp defines every time constant of the protocol.
 
 #include <algorithm>

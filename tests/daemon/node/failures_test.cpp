@@ -85,7 +85,7 @@ BOOST_AUTO_TEST_CASE(unreadable_file_is_retried_until_it_is_back_or_the_wait_end
 }
 
 BOOST_AUTO_TEST_CASE(storage_call_stalls_until_it_computes_or_ends_whatever_other_calls_do) {
-  StallDetector detector;
+  ReadStallDetector detector;
   {
     const sgd::StorageCall stuck("stuck");
     BOOST_TEST(!detector.poll().has_value());
