@@ -203,6 +203,7 @@ sgd_control_sources = files(
   'cluster/train/stop_rules.cpp',
   'cluster/train/sync_mode.cpp',
   'cluster/transfer/row_transfers.cpp',
+  'cluster/transfer/state_transfers.cpp',
   'cluster/transfer/transfer.cpp',
   'data/dataset/row_store.cpp',
   'data/dataset/source.cpp',

@@ -185,10 +185,9 @@ std::optional<SharedSnapshot> Run::try_copy_checkpoint(Instant now) {
 void Run::set_members(const std::vector<MemberView>& members, Instant now, RunOutbox& out) {
   if (has_left()) return;
 
-  // Forget the departed members. A donor serves one kind of download, such as snapshots, to peers.
   const Peers::Changes change = local_.peers().set_members(members, now);
   for (const auto& [id, peer] : change.departed) {
-    for (auto& [kind, donor] : donors_) donor.drop(id);
+    transfers_.drop_reader(id);
     bootstrap_.on_member_departed(id, peer);
     warn_if_shard_lost(id, peer, out);
   }

@@ -54,20 +54,12 @@
 #include "sgd/cluster/train/stop_rules.hpp"
 #include "sgd/cluster/train/sync_mode.hpp"
 #include "sgd/cluster/transfer/row_transfers.hpp"
+#include "sgd/cluster/transfer/state_transfers.hpp"
 #include "sgd/cluster/transfer/transfer.hpp"
 #include "sgd/job/stages/export_model.hpp"
 #include "sgd/job/stages/outcome.hpp"
 
 namespace hogwild::sgd {
-
-/// Cumulative counters of the snapshots that this member sent and received, for metrics.
-struct SnapshotCounters {
-  std::uint64_t received_total = 0;
-  /// The number of fetches that failed, were refused or were malformed.
-  std::uint64_t failed_total = 0;
-  std::uint64_t sent_total = 0;
-  std::uint64_t bytes_total = 0;  ///< The total size of the received and sent snapshots.
-};
 
 /// The figures that a member shows of itself and its run. Without a run, most keep their defaults.
 struct RunStatus {
@@ -214,7 +206,7 @@ class Run {
   /// Returns what this member waited for at its last tick, if anything.
   [[nodiscard]] const std::optional<Wait>& wait() const { return local_.waits().current(); }
   /// Returns the counters of the snapshots that this member has sent and received.
-  [[nodiscard]] const SnapshotCounters& snapshots() const { return snapshots_; }
+  [[nodiscard]] const SnapshotCounters& snapshots() const { return transfers_.counters(); }
 
   // ── The run. Each result is null, empty or 0 if this member is in no run. ──
   [[nodiscard]] const RunContext* joined() const { return run_.get(); }
@@ -344,22 +336,14 @@ class Run {
   [[nodiscard]] std::optional<FetchTarget> find_report_to_fetch() const;
   void fetch_missing_state(Instant now, RunOutbox& out);
   [[nodiscard]] const Job& job() const { return run_ ? run_->spec().job : local_.job(); }
-  void on_job(FetchResult fetched, Instant now, RunOutbox& out);
   void on_snapshot(FetchResult fetched, Instant now, RunOutbox& out);
-  void on_snapshot_decoded(std::optional<Snapshot> snapshot, PeerId from, std::uint64_t bytes,
-                           Instant now, RunOutbox& out);
-  void on_snapshot_failed(PeerId from, Instant now);
   void catch_up(Snapshot& snapshot, PeerId from, Instant now, RunOutbox& out);
   void on_report(TransferKind kind, FetchResult fetched, Instant now, RunOutbox& out);
   void on_report_decoded(std::optional<RunReport> report, TransferKind kind, PeerId from,
                          Instant now, RunOutbox& out);
-  void serve_readers(Instant now, RunOutbox& out);
-  void encode_snapshot_for_readers(Instant now, RunOutbox& out);
-  void encode_report_for_readers(TransferKind kind, Instant now, RunOutbox& out);
-  /// Gives the Donor of `kind` the result of `encoder`, which runs in a job if it `has_model` and
-  /// the model is large.
-  void start_encoding(TransferKind kind, bool has_model, std::function<Bytes()> encoder,
-                      Instant now, RunOutbox& out);
+  [[nodiscard]] Encoder make_report_encoder(TransferKind kind) const;
+  [[nodiscard]] std::optional<SharedSnapshot> try_copy_snapshot(Instant now);
+  void respond(TransferKind kind, Instant now, RunOutbox& out);
 
   LocalMember local_;
   ReduceServer reduce_server_{local_};
@@ -374,9 +358,7 @@ class Run {
   StallDetector stalls_;
   Instant next_cleanup_at_;
   HeartbeatSender heartbeats_{local_};
-  Fetcher fetcher_{local_};  ///< For all objects but row files.
-  std::map<TransferKind, Donor> donors_;
-  SnapshotCounters snapshots_;
+  StateTransfers transfers_{local_};
 };
 
 }  // namespace hogwild::sgd

@@ -149,7 +149,7 @@ void Run::consider_run(PeerId from, const Peer& peer, Instant now, RunOutbox& ou
   if (!bootstrap_.should_join(peer, joined(), now)) return;
 
   local_.lifecycle().aim_at(heartbeat.run, now);
-  fetcher_.wait_until(now + kSnapshotRequestDelay);
+  transfers_.wait_until(now + kSnapshotRequestDelay);
 }
 
 /// Starts the job that prepares the run of the checkpoint, and then enters it.
@@ -238,8 +238,7 @@ void Run::enter_run(PreparedRun run, SnapshotSource source, Instant now, RunOutb
 
   // Drop the checkpoint and the transfers from before this run.
   bootstrap_.on_run_entered();
-  fetcher_.cancel();
-  donors_.clear();
+  transfers_.enter_run(run.spec->id);
 
   local_.lifecycle().enter_run(source, now, out);
   run_ = std::make_unique<ActiveRun>(local_, reduce_collector_, run, source, now);

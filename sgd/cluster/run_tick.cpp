@@ -37,7 +37,7 @@ void Run::on_tick(Instant now, RunOutbox& out) {
   reduce_server_.on_tick(now, out);
   fetch_missing_state(now, out);
   if (run_) run_->rows.on_tick(now, out);
-  serve_readers(now, out);
+  transfers_.serve(now, [&](TransferKind kind) { respond(kind, now, out); });
   if (now >= next_cleanup_at_) collect_garbage(now);
 
   // Heartbeats come last, so that they carry the changes of this tick.
@@ -104,7 +104,7 @@ std::optional<Wait> Run::tick_stopped(Instant now, RunOutbox& out) {
   run_->training_mode->on_tick(now, out);  // Rounds must still commit the last deltas.
   if (!final_record()) return run_->termination.await_record(now, out);
 
-  const bool is_fetching = input_jobs_ > 0 || fetcher_.is_fetching(TransferKind::kSnapshot);
+  const bool is_fetching = input_jobs_ > 0 || transfers_.is_fetching_snapshot();
   return run_->termination.await_final_state(is_fetching, now, out);
 }
 
@@ -135,7 +135,7 @@ void Run::maintain_run(Instant now, RunOutbox& out) {
 void Run::collect_garbage(Instant now) {
   next_cleanup_at_ = now + timeouts().heartbeat_interval();
   if (!run_) return;
-  const bool has_readers = donors_[TransferKind::kSnapshot].has_readers();
+  const bool has_readers = transfers_.donor(TransferKind::kSnapshot).has_readers();
   run_->anti_entropy.collect_garbage(/*should_keep_deltas=*/has_readers, now);
   run_->feeder.close_passed_epochs(now);
 }

@@ -7,14 +7,6 @@
 #include "sgd/cluster/run.hpp"
 
 namespace hogwild::sgd {
-namespace {
-
-/// Returns the size of one 32-bit number for each weight of the run `spec`.
-std::size_t count_model_bytes(const RunSpec& spec) {
-  return sizeof(std::int32_t) * spec.layout().sum_count();
-}
-
-}  // namespace
 
 // ── Fetching the state ──
 
@@ -71,89 +63,6 @@ std::optional<FetchTarget> Run::find_report_to_fetch() const {
     return FetchTarget{{TransferKind::kReport, run}, std::move(donors), /*is_for_all=*/true};
   }
   return std::nullopt;
-}
-
-/// Advances the download of the most urgent object,
-/// and handles the object once its request has ended.
-void Run::fetch_missing_state(Instant now, RunOutbox& out) {
-  const auto target = find_fetch_target();
-  if (!target || has_left()) {
-    fetcher_.cancel();
-    return;
-  }
-  // Only the snapshot of a run to join can be wanted although no member offers it.
-  if (target->donors.empty()) {
-    local_.lifecycle().drop_target(now);  // No live member holds the run to join any more.
-    return;
-  }
-
-  auto fetched = fetcher_.fetch(*target, now, out);
-  if (!fetched) return;
-
-  const TransferKind kind = target->request.kind;
-  if (kind == TransferKind::kSnapshot) {
-    on_snapshot(std::move(*fetched), now, out);
-  } else if (fetched->is_complete && is_report(kind)) {
-    on_report(kind, std::move(*fetched), now, out);
-  } else if (fetched->is_complete) {
-    on_job(std::move(*fetched), now, out);
-  }
-}
-
-/// Decodes a fetched job, and has the local rows read by its options.
-void Run::on_job(FetchResult fetched, Instant now, RunOutbox& out) {
-  auto received = decode<Job>(fetched.chunks);
-  if (!received || !received->is_stated) {
-    local_.peers().record_response(fetched.from, /*is_success=*/false, now);
-    return;
-  }
-  local_.load_rows(std::move(*received), out);
-}
-
-/// Starts the job that decodes a fetched snapshot, unless the download has failed.
-void Run::on_snapshot(FetchResult fetched, Instant now, RunOutbox& out) {
-  if (!fetched.is_complete) {
-    on_snapshot_failed(fetched.from, now);
-    return;
-  }
-
-  auto read = [chunks = std::move(fetched.chunks)]() mutable {
-    return decode<Snapshot>(std::exchange(chunks, {}));
-  };
-  const auto use = [this, from = fetched.from, bytes = fetched.bytes](
-                       std::optional<Snapshot> snapshot, Instant at, RunOutbox& later) {
-    on_snapshot_decoded(std::move(snapshot), from, bytes, at, later);
-  };
-  start_input_job(fetched.bytes, make_job(std::move(read), use), now, out);
-}
-
-/// Uses a `snapshot` of `bytes` bytes to join the target run, or else to catch up in the current
-/// run. `snapshot` is empty if it was malformed.
-void Run::on_snapshot_decoded(std::optional<Snapshot> snapshot, PeerId from, std::uint64_t bytes,
-                              Instant now, RunOutbox& out) {
-  if (!snapshot) {
-    out.events.push_back(notice::InvalidObject{from, "snapshot"});
-    on_snapshot_failed(from, now);
-    return;
-  }
-  ++snapshots_.received_total;
-  snapshots_.bytes_total += bytes;
-
-  if (snapshot->spec.id == lifecycle().target_run()) {
-    auto job = [prepare = make_preparer(SnapshotSource::kDonor),
-                run = std::move(*snapshot)]() mutable { return prepare(std::move(run)); };
-    start_input_job(bytes, std::move(job), now, out);
-  } else {
-    catch_up(*snapshot, from, now, out);
-  }
-}
-
-/// Counts a failed download, and drops the target run until the next heartbeat. Two members that
-/// each aim at the other's run refuse each other's requests, so both must decide again.
-void Run::on_snapshot_failed(PeerId from, Instant now) {
-  ++snapshots_.failed_total;
-  local_.peers().record_response(from, /*is_success=*/false, now);
-  local_.lifecycle().drop_target(now);
 }
 
 /// Repairs the local state from another member's `snapshot` of the same run.
@@ -218,8 +127,7 @@ std::weak_ptr<RpcStream> Run::on_request(PeerId from, std::span<const std::byte>
 
   // Any member may ask for the job. All other requests must name this member's run, or 0 before it.
   const auto [kind, run, offset] = *request;
-  const RunId own_run = run_ ? run_->spec().id : 0;
-  if (kind != TransferKind::kJob && run != own_run) return {};
+  if (kind != TransferKind::kJob && run != run_id()) return {};
 
   // A row file exists already, and is sent at once. A later tick answers the other requests.
   const auto rpc_stream = make_rpc_stream(local_, now);
@@ -233,53 +141,12 @@ std::weak_ptr<RpcStream> Run::on_request(PeerId from, std::span<const std::byte>
   if (kind == TransferKind::kReduction) {
     reduce_server_.accept(from, rpc_stream, now);
   } else {
-    donors_[kind].add(from, rpc_stream);
+    transfers_.donor(kind).add(from, rpc_stream);
   }
   return rpc_stream;
 }
 
-/// Encodes the jobs, reports and snapshots that other members have requested.
-void Run::serve_readers(Instant now, RunOutbox& out) {
-  for (auto& [kind, donor] : donors_) {
-    donor.on_tick(now);
-    // A finished member stays while others download from it.
-    if (phase() == Phase::kDone && donor.has_readers()) local_.waits().note_progress(now);
-    if (!donor.needs_copy()) continue;
-
-    if (kind == TransferKind::kJob) {
-      donor.set_copy(encode(job()), now);
-    } else if (!run_ || next_run_) {
-      donor.set_copy({}, now);  // An empty copy refuses the requests.
-    } else if (is_report(kind)) {
-      encode_report_for_readers(kind, now, out);
-    } else {
-      encode_snapshot_for_readers(now, out);
-    }
-  }
-}
-
-/// Copies the run, and starts to encode it for the members that wait for a snapshot.
-void Run::encode_snapshot_for_readers(Instant now, RunOutbox& out) {
-  // Refuse if this member is about to switch to another run, or is missing the final state.
-  if (lifecycle().target_run() != 0 || (final_record() && phase() < Phase::kConfirmed)) {
-    donors_[TransferKind::kSnapshot].set_copy({}, now);
-    return;
-  }
-
-  auto copy = try_copy_run(now);
-  if (!copy) {
-    local_.ticks().wake_at(now);  // The next tick copies another slice.
-    return;
-  }
-
-  copy->state.final_record = final_record();
-  copy->state.members.push_back({local_.id(), options().name});
-  auto encoder = [snapshot = std::move(*copy)] { return snapshot.encode(); };
-  start_encoding(TransferKind::kSnapshot, /*has_model=*/true, std::move(encoder), now, out);
-}
-
-/// Starts to encode the run report for the members that wait for it.
-void Run::encode_report_for_readers(TransferKind kind, Instant now, RunOutbox& out) {
+Encoder Run::make_report_encoder(TransferKind kind) const {
   const auto& record = final_record();
   const RunReport report{history(), record, record ? nullptr : run_->finish().saved()};
   const bool has_model = report.finish || (record && record->result.solution);
@@ -290,32 +157,68 @@ void Run::encode_report_for_readers(TransferKind kind, Instant now, RunOutbox& o
   auto encoder = [report, known, spec = run_->shared_spec()] {
     return encode(report, *spec, known);
   };
-  start_encoding(kind, has_model, std::move(encoder), now, out);
+  return {std::move(encoder), has_model ? count_model_bytes(run_->spec()) : 0};
 }
 
-// Runs `encoder`, and gives the bytes to `donors_[kind]`, which sends them to the members that have
-// asked for them. An object that contains a large model is encoded on another thread.
-void Run::start_encoding(TransferKind kind, bool has_model, std::function<Bytes()> encoder,
-                         Instant now, RunOutbox& out) {
-  const auto send = [this, kind, run = run_->spec().id](Bytes bytes, Instant at, RunOutbox& later) {
-    // An encoder returns no bytes for an object that the receiver would reject.
-    if (bytes.empty()) later.events.push_back(notice::InvalidObject{local_.id(), "transfer"});
-    if (kind == TransferKind::kSnapshot) {
-      ++snapshots_.sent_total;
-      snapshots_.bytes_total += bytes.size();
-    }
-    // This member may have entered another run during the encoding.
-    if (run == run_->spec().id) donors_[kind].set_copy(std::move(bytes), at);
-  };
+/// Advances the download of the most urgent object, and handles the object once it is complete.
+void Run::fetch_missing_state(Instant now, RunOutbox& out) {
+  const auto target = find_fetch_target();
+  auto fetched = transfers_.fetch(target, now, out);
+  if (!fetched) return;
 
-  const std::size_t model_bytes = count_model_bytes(run_->spec());
-  if (!has_model || model_bytes <= options().max_inline_bytes) {
-    send(encoder(), now, out);
-    return;
+  const TransferKind kind = target->request.kind;
+  if (kind == TransferKind::kSnapshot) {
+    on_snapshot(std::move(*fetched), now, out);
+  } else if (is_report(kind)) {
+    on_report(kind, std::move(*fetched), now, out);
+  } else if (auto job = transfers_.decode_job(std::move(*fetched), now)) {
+    local_.load_rows(std::move(*job), out);
   }
+}
 
-  donors_[kind].expect_copy();
-  local_.start_job(make_job(std::move(encoder), send), out);
+/// Decodes a downloaded snapshot, and uses it to join the target run or to catch up in this run.
+void Run::on_snapshot(FetchResult fetched, Instant now, RunOutbox& out) {
+  const std::size_t bytes = fetched.bytes;
+  const auto use = [this, bytes, from = fetched.from](Snapshot& snapshot, Instant at,
+                                                      RunOutbox& later) {
+    if (snapshot.spec.id == lifecycle().target_run()) {
+      auto job = [prepare = make_preparer(SnapshotSource::kDonor),
+                  run = std::move(snapshot)]() mutable { return prepare(std::move(run)); };
+      start_input_job(bytes, std::move(job), at, later);
+    } else {
+      catch_up(snapshot, from, at, later);
+    }
+  };
+  start_input_job(bytes, transfers_.make_snapshot_decoder(std::move(fetched), use), now, out);
+}
+
+/// Responds to the members that have requested the job, a run report or a snapshot.
+void Run::respond(TransferKind kind, Instant now, RunOutbox& out) {
+  // A snapshot is useless if this member is about to switch runs, or is missing the final state.
+  const bool is_outdated =
+      lifecycle().target_run() != 0 || (final_record() && phase() < Phase::kConfirmed);
+
+  if (kind == TransferKind::kJob) {
+    transfers_.donor(kind).set_copy(encode(run_ ? spec()->job : local_.job()), now);
+  } else if (!run_ || next_run_ || (is_outdated && !is_report(kind))) {
+    transfers_.donor(kind).set_copy({}, now);  // An empty copy refuses the requests.
+  } else if (is_report(kind)) {
+    transfers_.send(kind, make_report_encoder(kind), now, out);
+  } else if (auto copy = try_copy_snapshot(now)) {
+    auto encoder = [snapshot = std::move(*copy)] { return snapshot.encode(); };
+    transfers_.send(kind, {std::move(encoder), count_model_bytes(*spec())}, now, out);
+  } else {
+    local_.ticks().wake_at(now);  // The next tick copies another slice.
+  }
+}
+
+std::optional<SharedSnapshot> Run::try_copy_snapshot(Instant now) {
+  auto copy = try_copy_run(now);
+  if (!copy) return std::nullopt;
+
+  copy->state.final_record = final_record();
+  copy->state.members.push_back({local_.id(), options().name});
+  return copy;
 }
 
 }  // namespace hogwild::sgd
