@@ -162,6 +162,7 @@ sgd_control_sources = files(
   'base/strings.cpp',
   'cluster/end/departure.cpp',
   'cluster/end/final_reductions.cpp',
+  'cluster/end/report_exchange.cpp',
   'cluster/end/termination.cpp',
   'cluster/member/heartbeat_sender.cpp',
   'cluster/member/lifecycle.cpp',

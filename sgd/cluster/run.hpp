@@ -44,6 +44,7 @@
 #include <string>
 #include <vector>
 
+#include "sgd/cluster/end/report_exchange.hpp"
 #include "sgd/cluster/end/termination.hpp"
 #include "sgd/cluster/member/heartbeat_sender.hpp"
 #include "sgd/cluster/member/run_context.hpp"
@@ -257,10 +258,7 @@ class Run {
     FinalReductions final_reductions;
     Termination termination{local(), *this, *this, election(), commits(), feeder, final_reductions};
     std::unique_ptr<TrainingMode> training_mode;
-    /// True if a peer has history rows or a final record to fetch.
-    bool needs_report = false;
-    /// True once a brief report has referred to a model that this member does not have.
-    bool needs_full_report = false;
+    ReportExchange reports{local(), *this, stop_rules, termination};
     RowTransfers rows{local(), spec().id};
     std::set<RunId> ignored_runs;  ///< The runs that `run_ignored` has reported.
   };
@@ -288,7 +286,6 @@ class Run {
 
   // run_heartbeat.cpp: heartbeats.
   void on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now, RunOutbox& out);
-  void on_heartbeat_in_run(PeerId from, const Heartbeat& heartbeat, Instant now, RunOutbox& out);
   [[nodiscard]] RowState row_state() const;
   [[nodiscard]] RunningSection build_running_section(Instant now) const;
   [[nodiscard]] EndingSection build_ending_section() const;
@@ -333,15 +330,10 @@ class Run {
 
   // run_transfer.cpp: TCP transfers.
   [[nodiscard]] std::optional<FetchTarget> find_fetch_target() const;
-  [[nodiscard]] std::optional<FetchTarget> find_report_to_fetch() const;
   void fetch_missing_state(Instant now, RunOutbox& out);
   [[nodiscard]] const Job& job() const { return run_ ? run_->spec().job : local_.job(); }
   void on_snapshot(FetchResult fetched, Instant now, RunOutbox& out);
   void catch_up(Snapshot& snapshot, PeerId from, Instant now, RunOutbox& out);
-  void on_report(TransferKind kind, FetchResult fetched, Instant now, RunOutbox& out);
-  void on_report_decoded(std::optional<RunReport> report, TransferKind kind, PeerId from,
-                         Instant now, RunOutbox& out);
-  [[nodiscard]] Encoder make_report_encoder(TransferKind kind) const;
   [[nodiscard]] std::optional<SharedSnapshot> try_copy_snapshot(Instant now);
   void respond(TransferKind kind, Instant now, RunOutbox& out);
 

@@ -151,25 +151,10 @@ void Run::on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now, Run
   if (heartbeat.run == 0) return;
   if (run_ && run_->spec().id == heartbeat.run) {
     run_->attendance().note_member(from, *peer);
-    on_heartbeat_in_run(from, heartbeat, now, out);
+    if (heartbeat.running) run_->anti_entropy.on_heartbeat(from, *heartbeat.running, now, out);
+    run_->reports.on_heartbeat(from, heartbeat, now, out);
   } else {
     consider_run(from, *peer, now, out);
-  }
-}
-
-/// Passes a heartbeat from this member's own run to the steps of that run. Notes whether the sender
-/// has history rows or a final record that must be fetched.
-void Run::on_heartbeat_in_run(PeerId from, const Heartbeat& heartbeat, Instant now,
-                              RunOutbox& out) {
-  if (const auto& running = heartbeat.running) {
-    run_->anti_entropy.on_heartbeat(from, *running, now, out);
-    const bool has_whole_history = run_->stop_rules.on_heartbeat(from, *running, now, out);
-    if (!has_whole_history) run_->needs_report = true;
-  }
-
-  if (heartbeat.ending) {
-    run_->termination.on_heartbeat(heartbeat, now, out);
-    if (run_->termination.needs_report_from(heartbeat)) run_->needs_report = true;
   }
 }
 

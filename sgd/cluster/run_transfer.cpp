@@ -37,32 +37,7 @@ std::optional<FetchTarget> Run::find_fetch_target() const {
     return FetchTarget{{TransferKind::kSnapshot, run}, std::move(donors)};
   }
 
-  return find_report_to_fetch();
-}
-
-/// Returns the run report to download, and the members that can send it (the donors). A report is
-/// needed if it has something that this member lacks: the run's result (the final record),
-/// evaluations for the history, or a later pass of the solver that follows SGD.
-std::optional<FetchTarget> Run::find_report_to_fetch() const {
-  const RunId run = run_->spec().id;
-  if (run_->needs_report && phase() != Phase::kDone) {
-    auto donors = peers().filter_in_run([&](const Peer& peer) {
-      const auto& running = peer.heartbeat.running;
-      const bool has_more_history =
-          !final_record() && running && running->history_size > history().size();
-      return run_->termination.needs_report_from(peer.heartbeat) || has_more_history;
-    });
-
-    // A member that has helped to measure the finished model need not download it again.
-    const bool has_model = run_->finish().finished_model() && !run_->needs_full_report;
-    const TransferKind kind = has_model ? TransferKind::kBriefReport : TransferKind::kReport;
-    if (!donors.empty()) return FetchTarget{{kind, run}, std::move(donors), /*is_for_all=*/true};
-  }
-
-  if (auto donors = run_->find_members_ahead_in_finish(); !donors.empty()) {
-    return FetchTarget{{TransferKind::kReport, run}, std::move(donors), /*is_for_all=*/true};
-  }
-  return std::nullopt;
+  return run_->reports.find_target();
 }
 
 /// Repairs the local state from another member's `snapshot` of the same run.
@@ -72,47 +47,6 @@ void Run::catch_up(Snapshot& snapshot, PeerId from, Instant now, RunOutbox& out)
 
   adopt_termination(snapshot.state, now, out);
   run_->termination.confirm_if_equal(now, out);
-}
-
-/// Starts the job that decodes a fetched run report. `run_` stays valid for its completion, because
-/// no other run is entered while an input job runs.
-void Run::on_report(TransferKind kind, FetchResult fetched, Instant now, RunOutbox& out) {
-  auto read = [chunks = std::move(fetched.chunks), spec = run_->shared_spec(),
-               known = run_->finish().finished_model()]() mutable {
-    return decode<RunReport>(std::exchange(chunks, {}), *spec, known);
-  };
-  const auto use = [this, kind, from = fetched.from](std::optional<RunReport> report, Instant at,
-                                                     RunOutbox& later) {
-    on_report_decoded(std::move(report), kind, from, at, later);
-  };
-
-  // Even a short report takes time in proportion to the size of the model: the model that it names
-  // must be hashed, or its omitted zeros restored.
-  const std::size_t bytes = std::max<std::size_t>(fetched.bytes, count_model_bytes(run_->spec()));
-  start_input_job(bytes, make_job(std::move(read), use), now, out);
-}
-
-/// Adopts the final record of `report`, or else its history and its saved pass. `report` is empty
-/// if it did not decode.
-void Run::on_report_decoded(std::optional<RunReport> report, TransferKind kind, PeerId from,
-                            Instant now, RunOutbox& out) {
-  if (!report && kind == TransferKind::kBriefReport) {
-    run_->needs_full_report = true;  // The report may name another model than this member has.
-    return;
-  }
-  if (!report) {
-    out.events.push_back(notice::InvalidObject{from, "result"});
-    local_.peers().record_response(from, /*is_success=*/false, now);
-    return;
-  }
-
-  run_->needs_report = false;
-  if (report->final_record) {
-    run_->termination.adopt(*report->final_record, now, out);
-  } else if (!final_record()) {
-    run_->stop_rules.copy_rows(/*first=*/0, report->history, now, out);
-    run_->finish().save(std::move(report->finish));
-  }
 }
 
 // ── Serving ──
@@ -146,20 +80,6 @@ std::weak_ptr<RpcStream> Run::on_request(PeerId from, std::span<const std::byte>
   return rpc_stream;
 }
 
-Encoder Run::make_report_encoder(TransferKind kind) const {
-  const auto& record = final_record();
-  const RunReport report{history(), record, record ? nullptr : run_->finish().saved()};
-  const bool has_model = report.finish || (record && record->result.solution);
-
-  // A brief report has only the hash of the model, which its readers know already.
-  const auto known =
-      record && kind == TransferKind::kBriefReport ? record->result.solution : nullptr;
-  auto encoder = [report, known, spec = run_->shared_spec()] {
-    return encode(report, *spec, known);
-  };
-  return {std::move(encoder), has_model ? count_model_bytes(run_->spec()) : 0};
-}
-
 /// Advances the download of the most urgent object, and handles the object once it is complete.
 void Run::fetch_missing_state(Instant now, RunOutbox& out) {
   const auto target = find_fetch_target();
@@ -170,7 +90,9 @@ void Run::fetch_missing_state(Instant now, RunOutbox& out) {
   if (kind == TransferKind::kSnapshot) {
     on_snapshot(std::move(*fetched), now, out);
   } else if (is_report(kind)) {
-    on_report(kind, std::move(*fetched), now, out);
+    // Even a short report takes O(model) time: its model must be hashed, or its zeros restored.
+    const auto bytes = std::max<std::size_t>(fetched->bytes, count_model_bytes(*spec()));
+    start_input_job(bytes, run_->reports.make_decoder(kind, std::move(*fetched)), now, out);
   } else if (auto job = transfers_.decode_job(std::move(*fetched), now)) {
     local_.load_rows(std::move(*job), out);
   }
@@ -203,7 +125,7 @@ void Run::respond(TransferKind kind, Instant now, RunOutbox& out) {
   } else if (!run_ || next_run_ || (is_outdated && !is_report(kind))) {
     transfers_.donor(kind).set_copy({}, now);  // An empty copy refuses the requests.
   } else if (is_report(kind)) {
-    transfers_.send(kind, make_report_encoder(kind), now, out);
+    transfers_.send(kind, run_->reports.make_encoder(kind), now, out);
   } else if (auto copy = try_copy_snapshot(now)) {
     auto encoder = [snapshot = std::move(*copy)] { return snapshot.encode(); };
     transfers_.send(kind, {std::move(encoder), count_model_bytes(*spec())}, now, out);

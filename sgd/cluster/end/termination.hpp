@@ -4,6 +4,8 @@
 //
 // * Termination agrees on the final state, and decides when this member may exit.
 // * FinalReductions decides how long the reductions of the final evaluation may take.
+// * ReportExchange fetches the results that other members have, and merges them into the local
+// state.
 // * decide_departure() decides when a leaving member may go, and whether it is the last one.
 
 #include <cstdint>

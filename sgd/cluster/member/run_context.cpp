@@ -13,18 +13,6 @@
 
 namespace hogwild::sgd {
 
-// ── Copies and evaluations ──
-
-std::vector<PeerId> RunContext::find_members_ahead_in_finish() const {
-  if (final_record()) return {};
-  // The last pass counts as known too. A member that takes part in the passes needs no transfer,
-  // because its next task tells it which request to save.
-  const std::uint64_t known = std::max(finish().saved_pass(), finish().last_pass());
-  return peers().filter_in_run([&](const Peer& peer) {
-    return peer.heartbeat.saved_pass() >= known + FinishProgress::kMaxLag;
-  });
-}
-
 // ── Queries ──
 
 std::unique_ptr<CommitPolicy> make_commit_policy(const LocalMember& local, RunState& state,

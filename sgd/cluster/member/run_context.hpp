@@ -50,10 +50,6 @@ class RunContext : public RunState, public Coverage {
   [[nodiscard]] Peers& peers() const { return local_.peers(); }
   [[nodiscard]] const Timeouts& timeouts() const { return local_.timeouts(); }
 
-  // ── Copies and evaluations ──
-  /// Returns the members whose saved request is FinishProgress::kMaxLag passes ahead, or more.
-  [[nodiscard]] std::vector<PeerId> find_members_ahead_in_finish() const;
-
   // ── Queries ──
   [[nodiscard]] Phase phase() const { return lifecycle().phase(); }
   [[nodiscard]] const std::optional<StopOrder>& stop_order() const {

@@ -1,8 +1,11 @@
 #pragma once
 
-// Everything that is too large for a datagram travels as one TCP request and its response; see
-// messages/rpc_stream.hpp. TCP orders, repeats and paces the bytes. The classes here only choose
-// whom to ask, and when to give up. All of them belong to the network thread.
+// sgd/cluster/transfer/ moves the objects that are too large for a datagram. Each object is the
+// response to one TCP request; see messages/rpc_stream.hpp. TCP orders, repeats and paces the
+// bytes, so this code only chooses whom to ask and when to give up. It runs on the network thread.
+//
+// * Fetcher and Donor (this file) are the two ends of a download.
+// * RowTransfers uses them for row files, and StateTransfers for jobs, snapshots and run reports.
 
 #include <map>
 

@@ -1,0 +1,45 @@
+#pragma once
+
+#include <optional>
+
+#include "sgd/cluster/end/termination.hpp"
+#include "sgd/cluster/train/stop_rules.hpp"
+#include "sgd/cluster/transfer/state_transfers.hpp"
+
+namespace hogwild::sgd {
+
+/// Keeps the run's results in step between members: the learning curve, the solver's saved pass and
+/// the final record. Heartbeats carry only recent points of the curve and the id of the record. If
+/// they show that this member is missing more, it downloads a RunReport.
+///
+/// Invariant: once this member has a final record, only a better record can change its results.
+class ReportExchange {
+ public:
+  /// All arguments must outlive this object.
+  ReportExchange(LocalMember& local, RunState& state, StopRules& stop_rules,
+                 Termination& termination)
+      : local_(local), state_(state), stop_rules_(stop_rules), termination_(termination) {}
+
+  /// Adopts the results in a `heartbeat` of this run, and records whether a report is needed.
+  void on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now, RunOutbox& out);
+  /// Returns the report to download and the members that have it, or nullopt if none is needed.
+  [[nodiscard]] std::optional<FetchTarget> find_target() const;
+  /// Returns a job that decodes and adopts a downloaded report. This object must outlive the job.
+  [[nodiscard]] RunJob make_decoder(TransferKind kind, FetchResult fetched);
+  /// Returns the encoder of this member's own report.
+  [[nodiscard]] Encoder make_encoder(TransferKind kind) const;
+
+ private:
+  [[nodiscard]] std::vector<PeerId> find_members_ahead_in_finish() const;
+  void adopt(std::optional<RunReport> report, TransferKind kind, PeerId from, Instant now,
+             RunOutbox& out);
+
+  LocalMember& local_;
+  RunState& state_;
+  StopRules& stop_rules_;
+  Termination& termination_;
+  bool needs_report_ = false;  ///< True if a peer has more history, or a final record to adopt.
+  bool needs_full_report_ = false;  ///< True once a brief report has referred to an unknown model.
+};
+
+}  // namespace hogwild::sgd
