@@ -636,7 +636,7 @@ void NodeCore::trace(Direction direction, std::uint64_t peer, Channel channel, C
 bool NodeCore::can_send(Instant now) {
   // Estimate the bytes in flight as unacknowledged deltas × bytes per full delta × recipients.
   const double others = std::max(1.0, static_cast<double>(swim_.members().counts().live()) - 1);
-  const std::uint64_t lag = run_.joined() == nullptr ? 0 : run_.anti_entropy().lag();
+  const std::uint64_t lag = run_.joined() == nullptr ? 0 : run_.joined()->anti_entropy().lag();
   const double unacked_bytes = static_cast<double>(lag * sgd::kMaxPayloadBytes) * others;
 
   // Acks travel in heartbeats, so allow for two to three heartbeat intervals.

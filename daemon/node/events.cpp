@@ -212,7 +212,8 @@ class EventHandler {
 
   /// Returns this node's rows if they are encoded for the current run, and otherwise null.
   std::shared_ptr<const TrainingData> encoded_data() const {
-    return context_.run().joined()->has_encoded_rows() ? services_.loader.loaded() : nullptr;
+    return context_.run().joined()->coverage().has_encoded_rows() ? services_.loader.loaded()
+                                                                  : nullptr;
   }
 
   /// Returns the threads and the buffers that a pass over the rows may use.
@@ -222,7 +223,7 @@ class EventHandler {
     return {.threads = data ? data->limit_threads(learn.threads) : learn.threads,
             .instruction_set = learn.instructions,
             .is_cancelled = [&flag = context_.cancels_finish] { return flag.load(); },
-            .pool = context_.run().joined()->pass_vectors(),
+            .pool = context_.run().state()->pass_vectors(),
             .progress = &context_.reduce_progress};
   }
 
@@ -231,7 +232,7 @@ class EventHandler {
   /// final evaluation also finishes the training, and calls `sum` for each sum over the rows of
   /// all nodes.
   void handle(const sgd::command::Evaluate& command) {
-    const sgd::RunContext& run = *context_.run().joined();
+    const sgd::RunState& run = *context_.run().state();
     sgd::PassResources resources = finish_resources();
     if (!command.request.is_final) resources.threads = 1;
     const auto evaluate = [command, resources, spec = run.shared_spec(), rule = run.rule(),

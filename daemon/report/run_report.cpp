@@ -93,7 +93,7 @@ NodeReport make_node_report(const sgd::Run& run) {
                                     record->stop.reason)
                   : make_job_report(*run.spec(), updates);
 
-  if (const auto& resumed = run.joined()->resumed()) {
+  if (const auto& resumed = run.state()->resumed()) {
     report.run->resumed_from = report.run->id;
     report.run->resumed_updates = resumed->updates;
   }

@@ -1,8 +1,8 @@
 #include "sgd/cluster/run.hpp"
 
 #include <algorithm>
+#include <array>
 #include <cassert>
-#include <cmath>
 #include <utility>
 
 #include "sgd/cluster/end/departure.hpp"
@@ -14,26 +14,13 @@ namespace {
 template <typename T>
 const T kNone{};
 
-/// Returns the seconds until SGD reaches its limit on time or on updates, whichever comes first, at
-/// `cluster_rate` updates per second. Returns kUnknown if neither can be estimated.
-double estimate_remaining_sgd_s(const RunContext& run, double elapsed_s, double cluster_rate) {
-  double remaining_s = kUnknown;
-  const double max_time_s = run.spec().settings.max_time_s;
-  if (max_time_s > 0) remaining_s = std::max(0.0, max_time_s - elapsed_s);
-
-  const double max_updates = run.spec().max_updates();
-  if (max_updates > 0 && cluster_rate > 0) {
-    const double updates_left =
-        max_updates - static_cast<double>(run.updates() - run.repeated_updates());
-    // fmin() ignores kUnknown, which is NaN.
-    remaining_s = std::fmin(remaining_s, std::max(0.0, updates_left) / cluster_rate);
-  }
-  return remaining_s;
+RowState find_row_state(const LocalMember& local) {
+  if (local.will_train()) return RowState::kReady;
+  if (!local.options().brings_rows()) return RowState::kNone;
+  return local.data() ? RowState::kEmpty : RowState::kLoading;
 }
 
 }  // namespace
-
-Bytes SharedSnapshot::encode() const { return encode_snapshot(*spec, state, *sums); }
 
 Run::Run(RunOptions options, PeerId self, std::uint64_t start_time, std::uint64_t seed, Instant now)
     : local_(std::move(options), self, start_time, seed, now),
@@ -58,125 +45,113 @@ void Run::start_input_job(std::size_t bytes, RunJob job, Instant now, RunOutbox&
 void Run::check_invariants() const {
   lifecycle().check_invariants();
   assert((run_ != nullptr) == (phase() >= Phase::kTraining));
-  if (is_training()) assert(!run_->replica().is_frozen());
-  if (phase() >= Phase::kConfirmed) {
-    assert(run_->replica().is_frozen() && run_->matches(final_record().value()));
-  }
+  if (run_) run_->check_invariants();
 }
 
 // ── Accessors ──
 
 const std::vector<HistoryPoint>& Run::history() const {
-  return run_ ? run_->evaluator().history() : kNone<std::vector<HistoryPoint>>;
+  return run_ ? run_->state().evaluator().history() : kNone<std::vector<HistoryPoint>>;
 }
 
 const Confirmation& Run::confirmation() const {
-  return run_ ? run_->termination.confirmation() : kNone<Confirmation>;
+  return run_ ? run_->termination().confirmation() : kNone<Confirmation>;
 }
 
 std::optional<Outcome> Run::outcome() const {
   if (phase() != Phase::kDone) return std::nullopt;
-  return judge_record();
-}
-
-Outcome Run::judge_record() const {
-  const FinalRecord& record = final_record().value();
-  return derive_outcome(run_->spec(), record.result, {record.stop.reason, record.rows_missing()});
+  return run_->outcome();
 }
 
 const Solution* Run::solution() const {
   return phase() >= Phase::kConfirmed ? final_record()->result.solution.get() : nullptr;
 }
 
+// ── Status ──
+
 RunStatus Run::status(Instant now) const {
-  RunStatus status{.waiting_since = local_.waits().since()};
-  status.has_background_work = (is_training() && !stalls_.is_paused()) || input_jobs_ > 0 ||
-                               reduce_server_.is_computing() ||
-                               (run_ && run_->evaluator().is_busy());
-  if (!run_) return status;
-
-  const bool is_sync = rounds() != nullptr;
-  status.lacks_coordinator =
-      is_sync && phase() <= Phase::kStopped && rounds()->lacks_coordinator(now);
-  if (!status.lacks_coordinator) {
-    status.coordinator = is_sync ? rounds()->coordinator() : coordinator();
-  }
-
-  status.lacks_memory = lacks_memory(local_, *run_);
-  status.rate_limit = run_->feeder.rate_limit();
-  status.elapsed_s = run_->clock().elapsed_s(now);
-  status.rows_missing = run_->rows_missing();
-  status.is_progressing = phase() == Phase::kTraining && !status.lacks_coordinator;
-  if (!status.is_progressing) return status;
-
-  status.local_rate = run_->feeder.is_stalled(now) ? 0 : run_->feeder.rate();
-  status.cluster_rate = status.local_rate;
-  for (const auto& [id, peer] : peers().in_run()) {
-    status.cluster_rate += peers().find_current_rate(id, now);
-  }
-  status.remaining_s = estimate_remaining_sgd_s(*run_, status.elapsed_s, status.cluster_rate);
+  RunStatus status = run_ ? run_->status(now) : RunStatus();
+  status.waiting_since = local_.waits().since();
+  status.has_background_work |= input_jobs_ > 0 || reduce_server_.is_computing();
   return status;
 }
 
-// ── Copies ──
+// ── Timers ──
 
-std::optional<ModelState> Run::try_copy_model() {
-  assert(joined());
-  ModelState model;
-  if (phase() >= Phase::kConfirmed) {
-    model.solution = final_record()->result.solution;
-    model.terms = final_record()->result.terms;
-  }
-  if (model.solution) return model;
-
-  // Without a result of the exact finish, the weights follow from the sums of SGD.
-  model.sums = run_->try_copy_sums();
-  if (!model.sums) return std::nullopt;
-  return model;
+Instant Run::next_deadline() const {
+  const Instant earliest = stalls_.last_tick_at() + kMinTickIntervalPerMember * std::ssize(peers());
+  return std::max(earliest, local_.ticks().deadline());
 }
 
-/// Returns the parts of the run that checkpoints and the snapshots for other members have in
-/// common, or nothing while the sums are still being copied.
-std::optional<SharedSnapshot> Run::try_copy_run(Instant now) {
-  auto sums = run_->try_copy_sums();
-  if (!sums) return std::nullopt;
+void Run::on_tick(Instant now, RunOutbox& out) {
+  discount_freeze(now);
+  local_.ticks().clear_deadline();
+  stalls_.clear_pause();
 
-  SharedSnapshot copy{run_->shared_spec(), {}, std::move(sums)};
-  copy.state.elapsed_s = run_->clock().elapsed_s(now);
-  copy.state.replica = run_->replica().snapshot_without_sums();
-  copy.state.history = history();
-  copy.state.stop = stop_order();
-  copy.state.finish = run_->finish().saved();
-  copy.state.members = run_->attendance().others();
-  run_->commits().save(copy.state);
-  return copy;
+  complete_leave_if_due(now, out);
+  if (lifecycle().presence() == Lifecycle::Presence::kGone) {
+    reduce_server_.drop_all();
+    return;
+  }
+
+  // Make the transitions of the current state, or find out what it waits for.
+  const bool is_fetching = input_jobs_ > 0 || transfers_.is_fetching_snapshot();
+  std::optional<Wait> wait = run_ ? run_->tick(is_fetching, now, out) : tick_without_run(now, out);
+  stalls_.record_wait(std::move(wait), run_id(), now, out);
+  if (stalls_.check_timeout(run_id(), now)) on_wait_timed_out(now, out);
+  check_invariants();
+
+  // Exchange missing deltas, sums, snapshots and rows with the other members.
+  if (run_) run_->anti_entropy().send_nacks(now, out);
+  reduce_server_.on_tick(now, out);
+  fetch_missing_state(now, out);
+  if (run_) run_->rows().on_tick(now, out);
+  transfers_.serve(now, [&](TransferKind kind) { respond(kind, now, out); });
+
+  if (now >= next_cleanup_at_) {
+    next_cleanup_at_ = now + timeouts().heartbeat_interval();
+    const bool has_readers = transfers_.donor(TransferKind::kSnapshot).has_readers();
+    if (run_) run_->collect_garbage(/*should_keep_deltas=*/has_readers, now);
+  }
+
+  // Heartbeats come last, so that they carry the changes of this tick.
+  const Instant next_sweep = send_heartbeats_if_due(now, out);
+  local_.ticks().wake_at(std::min(next_sweep, find_next_timer(now)));
 }
 
-std::optional<SharedSnapshot> Run::try_copy_checkpoint(Instant now) {
-  assert(joined());
-  auto copy = try_copy_run(now);
-  if (!copy) return std::nullopt;
+/// Returns the time of the next tick if no input arrives, apart from the ticks for heartbeats.
+Instant Run::find_next_timer(Instant now) const {
+  // A member may wait for a run for months, so it then ticks only when its wait says so.
+  if (phase() == Phase::kNoRun && wait() && !local_.ticks().has_change()) return wait()->until;
 
-  // A checkpoint with the final record (the run's result) is never trained further. So add the
-  // record only if the run was complete, or failed in a way that resuming cannot repair. Resuming
-  // can make up for an interruption, missing rows or a skipped step.
-  if (phase() >= Phase::kConfirmed) {
-    const std::optional<Shortfall> shortfall = judge_record().shortfall;
-    if (!shortfall || shortfall == Shortfall::kDiverged || shortfall == Shortfall::kOverflowed) {
-      copy->state.final_record = final_record();
-    }
+  const bool is_ending = run_ ? run_->is_ending() : !lifecycle().is_staying();
+  const bool is_busy = is_training() || (is_ending && phase() != Phase::kDone);
+  auto interval = timeouts().tick_interval();
+  if (!is_busy) interval = std::max<std::chrono::nanoseconds>(interval, kIdleTickInterval);
+  return std::min<Instant>(now + interval,
+                           run_ ? run_->state().replica().next_repair_deadline() : Instant::max());
+}
+
+/// Excludes the time for which this process was frozen, if any, from all timers.
+void Run::discount_freeze(Instant now) {
+  const auto frozen_for = stalls_.detect_freeze(next_deadline(), run_id(), now);
+  if (frozen_for && run_) run_->state().clock().discount_pause(*frozen_for, now);
+}
+
+/// Gives up the current wait, which has shown no progress for --join-timeout.
+void Run::on_wait_timed_out(Instant now, RunOutbox& out) {
+  // If a shard is missing, a member with rows ends the run as incomplete. If it left instead, the
+  // others would have to wait for its rows too.
+  if (stalls_.is_paused() && run_->coverage().can_train()) {
+    local_.waits().note_progress(now);
+    give_up_on_rows();
+    run_->stop_rules().request_stop(StopReason::kDataMissing, now, out);
+    return;
   }
 
-  // Likewise, leave out a stop order after which a restart should go on training.
-  if (stop_order() && (stop_order()->reason == StopReason::kInterrupted ||
-                       stop_order()->reason == StopReason::kDataMissing)) {
-    copy->state.stop.reset();
-  }
-
-  // The progress of the solver that follows SGD matters only between the stop and the result.
-  const bool will_resume_finish = copy->state.stop && !copy->state.final_record;
-  if (!will_resume_finish) copy->state.finish.reset();
-  return copy;
+  out.events.push_back(
+      command::LeaveTimedOut{"--join-timeout has passed in the wait for " + wait()->text});
+  leave(now, out);
 }
 
 // ── Members ──
@@ -189,7 +164,6 @@ void Run::set_members(const std::vector<MemberView>& members, Instant now, RunOu
   for (const auto& [id, peer] : change.departed) {
     transfers_.drop_reader(id);
     bootstrap_.on_member_departed(id, peer);
-    warn_if_shard_lost(id, peer, out);
   }
 
   // A member with --join must not start a run alone, and meeting any peer normally lifts that ban.
@@ -198,11 +172,7 @@ void Run::set_members(const std::vector<MemberView>& members, Instant now, RunOu
   const bool must_wait_for_seed = options().states_job() && !bootstrap_.will_resume();
   if (!peers().empty() && !must_wait_for_seed) bootstrap_.allow_start(now);
 
-  // If this member is in a run, tell its list of participants and its (a)synchronous training mode.
-  if (run_) {
-    run_->attendance().drop_departed(peers());
-    run_->training_mode->on_members_changed(now);
-  }
+  if (run_) run_->on_members_changed(change, now, out);
 
   // Greet new members at once. That heartbeat may be lost, so keep the period short for a while.
   if (!change.joined.empty()) {
@@ -210,18 +180,6 @@ void Run::set_members(const std::vector<MemberView>& members, Instant now, RunOu
     heartbeats_.reset_idle_period(now);
   }
   on_input(now);  // Schedules a tick, which acts on these changes.
-}
-
-/// Warns if the departed member `id`, described by `peer`, has left its shard without a reader
-/// during training.
-void Run::warn_if_shard_lost(PeerId id, const Peer& peer, RunOutbox& out) const {
-  if (phase() != Phase::kTraining || !lifecycle().is_staying()) return;
-  const std::optional<ShardKey>& shard = peer.heartbeat.shard;
-  if (!shard || !peers().is_in_run(peer)) return;
-
-  if (std::ranges::count(run_->find_missing_shards(), *shard) > 0) {
-    out.warn("shard_lost", {{"name", id}, {"rows", shard->rows}});
-  }
 }
 
 // ── Workers and evaluations ──
@@ -240,14 +198,14 @@ Instant Run::drive_workers(WorkerChannel& workers, const LinkState& link, Instan
   assert(is_training());
   check_invariants();
   check_workers(workers, now, out);
-  return has_overflowed_ ? Instant::max() : run_->training_mode->drive(workers, link, now, out);
+  return has_overflowed_ ? Instant::max() : run_->mode().drive(workers, link, now, out);
 }
 
 void Run::on_workers_stopped(WorkerChannel& workers, Instant now, RunOutbox& out) {
   assert(is_training());
   check_workers(workers, now, out);
   if (lifecycle().state() == Lifecycle::State::kTraining) local_.lifecycle().stop_workers(now, out);
-  if (!has_overflowed_) run_->training_mode->publish_rest(workers.pending, now, out);
+  if (!has_overflowed_) run_->mode().publish_rest(workers.pending, now, out);
   local_.lifecycle().on_workers_stopped(now);
 
   // The workers may have been stopped so that this member can switch to another run.
@@ -258,20 +216,12 @@ void Run::on_workers_stopped(WorkerChannel& workers, Instant now, RunOutbox& out
 }
 
 void Run::on_evaluated(const EvaluationReport& report, Instant now, RunOutbox& out) {
-  auto outcome = run_ ? run_->evaluator().complete(report) : std::nullopt;
-  if (!outcome) return;
-
-  on_input(now);
-  if (outcome->kind == EvaluationKind::kPeriodic) {
-    run_->stop_rules.on_evaluated(std::move(*outcome), now, out);
-  } else {
-    run_->termination.on_evaluated(report, std::move(*outcome), now, out);
-  }
+  if (run_) run_->on_evaluated(report, now, out);
 }
 
 void Run::start_reduction(std::uint64_t evaluation, ReduceRequest request, Instant now) {
-  if (run_->evaluator().is_busy_with(evaluation)) {
-    run_->final_reductions.start(std::move(request), now);
+  if (run_->state().evaluator().is_busy_with(evaluation)) {
+    run_->final_reductions().start(std::move(request), now);
   }
   on_input(now);
 }
@@ -298,7 +248,8 @@ bool Run::dispatch_datagram(PeerId from, std::span<const std::byte> payload, Ins
 
   switch (static_cast<MessageType>(payload.front())) {
     case MessageType::kDelta:
-      on_delta(payload, now, out);
+      // Without a run, the delta is dropped. A snapshot or a retransmission will deliver it later.
+      if (run_) run_->on_delta(payload, now, out);
       return true;
     case MessageType::kHeartbeat: {
       const auto heartbeat = decode<Heartbeat>(payload);
@@ -307,53 +258,193 @@ bool Run::dispatch_datagram(PeerId from, std::span<const std::byte> payload, Ins
     }
     case MessageType::kNack: {
       const auto nack = decode<Nack>(payload);
-      if (nack && run_) run_->anti_entropy.on_nack(from, *nack, now, out);
+      if (nack && run_) run_->anti_entropy().on_nack(from, *nack, now, out);
       return nack.has_value();
     }
     case MessageType::kAck: {
       const auto ack = decode<Ack>(payload);
-      if (ack && run_) run_->anti_entropy.on_ack(from, *ack, now, out);
+      if (ack && run_) run_->anti_entropy().on_ack(from, *ack, now, out);
       return ack.has_value();
     }
     case MessageType::kRound:
       if (run_ && peers().contains(from)) {
-        run_->training_mode->on_round_message(from, payload, now, out);
+        run_->mode().on_round_message(from, payload, now, out);
       }
       return true;
   }
   return false;
 }
 
-/// Receives a broadcast or retransmitted delta. The replica adds it to the sums at once in an
-/// asynchronous run, and keeps it for a commit in a synchronous run.
-void Run::on_delta(std::span<const std::byte> payload, Instant now, RunOutbox& out) {
-  if (!run_) return;  // A snapshot or a retransmission will deliver the delta later.
+// ── Heartbeats ──
 
-  const auto origin = run_->replica().apply(payload, now);
-  if (!origin) {
-    local_.peers().record_rejection(origin.error());
-    return;
+/// Stores the `heartbeat` of the member `from`, and reacts to the changes that it shows.
+void Run::on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now, RunOutbox& out) {
+  const Peer* peer = peers().find(from);
+  if (peer == nullptr) return;  // SWIM has not reported the sender yet. It will send again.
+  discount_freeze(now);
+
+  // Compare the heartbeat with the sender's previous heartbeat, before that is overwritten.
+  const bool is_first = !peer->has_heartbeat;
+  const bool begins_leave = heartbeat.is_leaving && !peer->heartbeat.is_leaving;
+  // An origin is the id under which a member publishes its deltas.
+  const bool is_another_origin = peer->heartbeat.origin() != heartbeat.origin();
+  const bool has_news = is_first || heartbeat.job_key != peer->heartbeat.job_key ||
+                        heartbeat.phase != peer->heartbeat.phase;
+  // Schedule a tick: at once for news, and otherwise later, so that many heartbeats share it.
+  on_input(has_news ? now : now + kIdleTickInterval);
+
+  // A new pass shows that the coordinator is working, so there is no need to take over.
+  const bool has_new_pass = stalls_.note_heartbeat(*peer, heartbeat, run_id(), now);
+  if (has_new_pass) run_->election().note_task_done(now);
+
+  const bool is_newest = local_.peers().record_heartbeat(from, heartbeat, now);
+  if (!is_newest) return;
+
+  if (is_another_origin && run_) run_->mode().on_members_changed(now);
+  check_shard(from, *peer, now, out);
+  // A new member and a leaving member both wait for an answer.
+  if (is_first || begins_leave) send_heartbeat_to(std::array{from}, now, out);
+
+  if (heartbeat.run == 0) return;
+  if (heartbeat.run == run_id()) {
+    run_->on_heartbeat(from, heartbeat, now, out);
+  } else {
+    consider_run(from, *peer, now, out);
   }
-
-  const bool is_new = *origin != 0;
-  if (is_new) run_->training_mode->on_delta(*origin, now, out);
 }
 
-// ── Stopping and leaving ──
+std::chrono::nanoseconds Run::heartbeat_period(Instant now) const {
+  if (run_) return run_->heartbeat_period(now);
+  return bootstrap_.has_coordinator_task() ? coordinator_period(timeouts())
+                                           : heartbeats_.idle_period(now);
+}
 
-void Run::request_stop(std::string note, Instant now, RunOutbox& out) {
-  assert(joined());
+/// Sends a heartbeat to every peer if a sweep is due. Returns the time of the next sweep.
+Instant Run::send_heartbeats_if_due(Instant now, RunOutbox& out) {
+  const auto period = heartbeat_period(now);
+  if (const Instant due = heartbeats_.next_sweep_at(period, now); now < due) return due;
+
+  send_heartbeat_to(heartbeats_.begin_sweep(period, now), now, out);
+  return now + heartbeat_period(now);
+}
+
+void Run::send_heartbeat_to(std::span<const PeerId> to, Instant now, RunOutbox& out) {
+  check_invariants();
+  Heartbeat heartbeat{.progress = local_.progress(),
+                      .phase = phase(),
+                      .rows = find_row_state(local_),
+                      .shard = local_.data() ? local_.data()->shard : std::nullopt,
+                      .is_summing = reduce_server_.is_computing(),
+                      .is_overloaded = is_overloaded_,
+                      .is_leaving = !lifecycle().is_staying()};
+  if (run_) {
+    run_->fill_heartbeat(heartbeat, now);
+  } else {
+    bootstrap_.fill_heartbeat(heartbeat);
+  }
+  heartbeats_.send(std::move(heartbeat), to, run_ ? &run_->state().replica() : nullptr, now, out);
+}
+
+// ── Transfers ──
+
+// Accepts a TCP request for a download or for a sum over rows. Returns the stream for the response,
+// which the ReduceServer or a Donor owns, or an empty pointer to refuse the request.
+std::weak_ptr<RpcStream> Run::on_request(PeerId from, std::span<const std::byte> head,
+                                         Instant now) {
+  const auto request = decode<TransferRequest>(head);
+  if (!request || has_left()) return {};
   on_input(now);
-  if (stop_order()) {
-    run_->final_reductions.cancel(now);
-    return;
+
+  // Any member may ask for the job. All other requests must name this member's run, or 0 before it.
+  const auto [kind, run, offset] = *request;
+  if (kind != TransferKind::kJob && run != run_id()) return {};
+
+  // A row file exists already, and is sent at once. A later tick answers the other requests.
+  const auto rpc_stream = make_rpc_stream(local_, now);
+  const bool is_row_file = kind >= TransferKind::kTrain;
+  if (is_row_file) {
+    const Body* file = run_ ? run_->rows().find_file(kind) : nullptr;
+    if (file == nullptr) return {};
+    rpc_stream->send(*file, offset);
   }
 
-  const bool has_all_shards = run_->find_missing_shards().empty();
-  if (run_->find_wait_for_partitions()) give_up_on_rows();
-  run_->stop_rules.request_stop(has_all_shards ? StopReason::kRequested : StopReason::kDataMissing,
-                                now, out, std::move(note));
+  if (kind == TransferKind::kReduction) {
+    reduce_server_.accept(from, rpc_stream, now);
+  } else {
+    transfers_.donor(kind).add(from, rpc_stream);
+  }
+  return rpc_stream;
 }
+
+/// Responds to the members that have requested the job, a run report or a snapshot.
+void Run::respond(TransferKind kind, Instant now, RunOutbox& out) {
+  // A snapshot is useless if this member is about to switch runs, or is missing the final state.
+  const bool is_outdated =
+      lifecycle().target_run() != 0 || (final_record() && phase() < Phase::kConfirmed);
+
+  if (kind == TransferKind::kJob) {
+    transfers_.donor(kind).set_copy(encode(run_ ? spec()->job : local_.job()), now);
+  } else if (!run_ || next_run_ || (is_outdated && !is_report(kind))) {
+    transfers_.donor(kind).set_copy({}, now);  // An empty copy refuses the requests.
+  } else if (is_report(kind)) {
+    transfers_.send(kind, run_->reports().make_encoder(kind), now, out);
+  } else if (auto copy = run_->try_copy_snapshot(now)) {
+    auto encoder = [snapshot = std::move(*copy)] { return snapshot.encode(); };
+    transfers_.send(kind, {std::move(encoder), count_model_bytes(*spec())}, now, out);
+  } else {
+    local_.ticks().wake_at(now);  // The next tick copies another slice.
+  }
+}
+
+/// Returns the most urgent object to fetch. Apart from data sets, only one is fetched at a time.
+///
+/// The donors of an object are the members from which it can be downloaded.
+std::optional<FetchTarget> Run::find_fetch_target() const {
+  const bool is_busy_with_previous_object = input_jobs_ > 0 || next_run_;
+  if (is_busy_with_previous_object) return std::nullopt;
+
+  // A joining member needs the snapshot of its target run.
+  if (const RunId target = lifecycle().target_run(); target != 0) {
+    auto donors = peers().filter([&](const Peer& peer) {
+      return peer.heartbeat.run == target && peer.heartbeat.phase >= Phase::kTraining;
+    });
+    return FetchTarget{{TransferKind::kSnapshot, target}, std::move(donors), /*is_for_all=*/true};
+  }
+
+  // A member without a run may need the job, to read its rows.
+  if (auto donors = bootstrap_.list_job_donors(stalls_.last_tick_at()); !donors.empty()) {
+    return FetchTarget{{TransferKind::kJob, 0}, std::move(donors)};
+  }
+  if (!run_) return std::nullopt;
+
+  // A member that has fallen behind needs a snapshot of its own run.
+  const RunId run = run_->state().spec().id;
+  if (auto donors = run_->anti_entropy().donors(); !donors.empty()) {
+    return FetchTarget{{TransferKind::kSnapshot, run}, std::move(donors)};
+  }
+
+  return run_->reports().find_target();
+}
+
+/// Advances the download of the most urgent object, and handles the object once it is complete.
+void Run::fetch_missing_state(Instant now, RunOutbox& out) {
+  const auto target = find_fetch_target();
+  auto fetched = transfers_.fetch(target, now, out);
+  if (!fetched) return;
+
+  const TransferKind kind = target->request.kind;
+  if (kind == TransferKind::kSnapshot) {
+    on_snapshot(std::move(*fetched), now, out);
+  } else if (is_report(kind)) {
+    // Even a short report takes O(model) time: its model must be hashed, or its zeros restored.
+    const auto bytes = std::max<std::size_t>(fetched->bytes, count_model_bytes(*spec()));
+    start_input_job(bytes, run_->reports().make_decoder(kind, std::move(*fetched)), now, out);
+  } else if (auto job = transfers_.decode_job(std::move(*fetched), now)) {
+    local_.load_rows(std::move(*job), out);
+  }
+}
+
+// ── Leaving ──
 
 void Run::leave(Instant now, RunOutbox& out) {
   if (!lifecycle().is_staying()) return;
@@ -369,16 +460,16 @@ void Run::complete_leave_if_due(Instant now, RunOutbox& out) {
     return;
   }
 
-  const DepartureOutcome outcome = decide_departure(local_, *run_, run_->commits(), now);
+  const DepartureOutcome outcome = decide_departure(local_, run_->state(), run_->commits(), now);
   if (outcome == DepartureOutcome::kPending) return;
 
   // Members that leave together wait for each other's acknowledgements, so send a last heartbeat.
   send_heartbeat_to(
       peers().filter_in_run([](const Peer& peer) { return peer.heartbeat.is_leaving; }), now, out);
 
-  const bool has_model = run_->updates() > 0 && !has_overflowed_;
+  const bool has_model = run_->state().updates() > 0 && !has_overflowed_;
   if (outcome == DepartureOutcome::kLastOut && has_model) {
-    run_->termination.end_alone(now, out);
+    run_->termination().end_alone(now, out);
   } else {
     local_.lifecycle().complete_leave();
   }

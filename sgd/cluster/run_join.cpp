@@ -8,7 +8,6 @@
 
 #include "sgd/cluster/run.hpp"
 #include "sgd/cluster/start/compatibility.hpp"
-#include "sgd/cluster/train/async_mode.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -34,22 +33,6 @@ std::array<bool, 3> rank_shard_claim(bool has_run, bool states_job, bool has_see
 
 }  // namespace
 
-Run::ActiveRun::ActiveRun(LocalMember& local, ReduceCollector& collector, PreparedRun& run,
-                          SnapshotSource source, Instant now)
-    : RunContext(local, run, source, now),
-      feeder(local, *this, *this, commits(),
-             /*is_late_joiner=*/source == SnapshotSource::kDonor &&
-                 !std::ranges::binary_search(spec().initial_members, local.id())),
-      final_reductions(local, *this, *this, election(), collector) {
-  if (spec().settings.is_sync()) {
-    training_mode = std::make_unique<SyncMode>(local, *this, *this, election(), feeder, stop_rules,
-                                               anti_entropy, *rounds());
-  } else {
-    training_mode =
-        std::make_unique<AsyncMode>(local, *this, *this, stop_rules, feeder, anti_entropy);
-  }
-}
-
 // ── Data ──
 
 void Run::on_data_loaded(LocalData data, Instant now, RunOutbox& out) {
@@ -61,28 +44,7 @@ void Run::on_data_loaded(LocalData data, Instant now, RunOutbox& out) {
     return;
   }
 
-  request_rows(out);
-  start_workers_if_ready(now, out);
-}
-
-/// Asks the caller to encode the local rows in the run's feature order, if they still need that.
-void Run::request_rows(RunOutbox& out) {
-  if (local_.awaits_data() || !options().is_trainer || !lifecycle().is_staying()) return;
-  if (!run_ || run_->has_encoded_rows()) return;
-
-  // A member that downloads its rows needs no command, because they arrive encoded.
-  if (run_->will_train() || run_->spec().is_read_in_parts()) {
-    local_.request_data(command::EncodeRows{}, out);
-  }
-}
-
-void Run::start_workers_if_ready(Instant now, RunOutbox& out) {
-  if (lifecycle().state() != Lifecycle::State::kFollowing || !lifecycle().is_staying() ||
-      !run_->can_train()) {
-    return;
-  }
-  run_->feeder.start(now);
-  local_.lifecycle().start_workers(now, out);
+  if (run_) run_->on_rows_changed(now, out);
 }
 
 // ── Conflicts ──
@@ -117,36 +79,42 @@ void Run::check_shard(PeerId from, const Peer& peer, Instant now, RunOutbox& out
 
 // ── Choosing a run ──
 
+/// Takes the next step towards entering a run. Returns what this member waits for, if anything.
+std::optional<Wait> Run::tick_without_run(Instant now, RunOutbox& out) {
+  if (lifecycle().state() == Lifecycle::State::kJoining) {
+    const auto snapshot = find_fetch_target();
+    if (!snapshot) return std::nullopt;  // A job is preparing the run.
+    return peers().wait_for_transfer("the state of the run", snapshot->donors);
+  }
+  if (input_jobs_ > 0) return std::nullopt;
+
+  Bootstrap::Step step = bootstrap_.step(now, out);
+  if (auto* wait = std::get_if<Wait>(&step)) return std::move(*wait);
+
+  if (auto* refusal = std::get_if<Refusal>(&step)) {
+    refuse(std::move(refusal->reason), now, out);
+  } else if (const auto* plan = std::get_if<RunPlan>(&step)) {
+    create_run(*plan, now, out);
+  } else {
+    resume_checkpoint(now, out);
+  }
+  return std::nullopt;
+}
+
 void Run::set_checkpoint(Snapshot checkpoint) {
   bootstrap_.set_checkpoint(std::move(checkpoint));
   local_.ticks().note_change();
-}
-
-/// Warns, once per run, that the member `from` is in a `run` of another job.
-void Run::warn_of_foreign_run(PeerId from, RunId run, RunOutbox& out) {
-  constexpr std::size_t kMaxReportedRuns = 16;
-  if (run_->ignored_runs.size() >= kMaxReportedRuns) return;
-
-  const bool is_new = run_->ignored_runs.insert(run).second;
-  if (is_new) {
-    out.warn("run_ignored", {{"run", hex(run)},
-                             {"node", from},
-                             {"reason", "that run has other data or settings; both runs continue"},
-                             {"hint", "give each job its own --cluster"}});
-  }
 }
 
 /// Decides whether to join the run that `peer` announces, which is not this member's run. If so, a
 /// later tick fetches its snapshot.
 void Run::consider_run(PeerId from, const Peer& peer, Instant now, RunOutbox& out) {
   const Heartbeat& heartbeat = peer.heartbeat;
-  const bool has_other_job =
-      run_ && heartbeat.phase >= Phase::kTraining && heartbeat.job_key != run_->job_key();
-  if (has_other_job) warn_of_foreign_run(from, heartbeat.run, out);
+  if (run_) run_->warn_of_other_job(from, heartbeat, out);
 
   const bool is_busy = input_jobs_ > 0 || next_run_;
   if (is_busy || !lifecycle().is_staying()) return;
-  if (!bootstrap_.should_join(peer, joined(), now)) return;
+  if (!bootstrap_.should_join(peer, state(), now)) return;
 
   local_.lifecycle().aim_at(heartbeat.run, now);
   transfers_.wait_until(now + kSnapshotRequestDelay);
@@ -192,6 +160,22 @@ void Run::on_creation_failed(const std::string& reason, const std::vector<ShardK
 
 // ── Entering ──
 
+/// Decodes a downloaded snapshot, and uses it to join the target run or to catch up in this run.
+void Run::on_snapshot(FetchResult fetched, Instant now, RunOutbox& out) {
+  const std::size_t bytes = fetched.bytes;
+  const auto use = [this, bytes, from = fetched.from](Snapshot& snapshot, Instant at,
+                                                      RunOutbox& later) {
+    if (snapshot.spec.id == lifecycle().target_run()) {
+      auto job = [prepare = make_preparer(SnapshotSource::kDonor),
+                  run = std::move(snapshot)]() mutable { return prepare(std::move(run)); };
+      start_input_job(bytes, std::move(job), at, later);
+    } else if (run_) {
+      run_->catch_up(snapshot, from, at, later);
+    }
+  };
+  start_input_job(bytes, transfers_.make_snapshot_decoder(std::move(fetched), use), now, out);
+}
+
 std::function<JobCompletion(Snapshot)> Run::make_preparer(SnapshotSource source) {
   // The outer function may run on another thread, so it gets copies of all that it reads. The inner
   // function runs on the network thread.
@@ -233,7 +217,6 @@ void Run::on_run_prepared(PreparedRun run, SnapshotSource source, Instant now, R
 /// Makes `run` the run of this member, in place of any earlier run.
 /// REQUIRES: no workers are running.
 void Run::enter_run(PreparedRun run, SnapshotSource source, Instant now, RunOutbox& out) {
-  StateSnapshot& state = run.state;
   local_.peers().enter_run(run.spec->id, run.spec->initial_members);
 
   // Drop the checkpoint and the transfers from before this run.
@@ -241,26 +224,9 @@ void Run::enter_run(PreparedRun run, SnapshotSource source, Instant now, RunOutb
   transfers_.enter_run(run.spec->id);
 
   local_.lifecycle().enter_run(source, now, out);
-  run_ = std::make_unique<ActiveRun>(local_, reduce_collector_, run, source, now);
-  reduce_server_.enter_run(*run_, *run_);
-
-  // Take over what the heartbeats and the snapshot say about the members, the rounds and the end.
-  for (const auto& [id, peer] : peers().in_run()) run_->attendance().note_member(id, peer);
-  run_->attendance().drop_departed(peers());
-  run_->training_mode->start(state, source, now, out);
-  adopt_termination(state, now, out);
-
-  // Get the rows ready, or start training if they are.
-  if (run_->awaits_download() && !final_record()) out.events.push_back(command::ObtainRows{});
-  request_rows(out);
-  start_workers_if_ready(now, out);
-}
-
-/// Adopts the stop order, the saved pass and the final record of `state`, as far as it has them.
-void Run::adopt_termination(const StateSnapshot& state, Instant now, RunOutbox& out) {
-  if (state.stop) local_.lifecycle().adopt_stop(*state.stop, now, out);
-  run_->finish().save(state.finish);
-  if (state.final_record) run_->termination.adopt(*state.final_record, now, out);
+  run_ = std::make_unique<ActiveRun>(local_, stalls_, reduce_collector_, run, source, now);
+  reduce_server_.enter_run(run_->state(), run_->coverage());
+  run_->start(run.state, source, now, out);
 }
 
 }  // namespace hogwild::sgd

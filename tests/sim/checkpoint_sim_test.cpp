@@ -46,7 +46,7 @@ BOOST_AUTO_TEST_CASE(no_checkpointed_work_is_lost_when_all_nodes_restart) {
       require_consistent_result(cluster, 120s);
       const sgd::Run& run = cluster.run(first);
       BOOST_TEST(run.spec()->id == newest.spec.id);
-      BOOST_TEST(run.joined()->resumed()->updates == oldest.state.replica.sums.updates());
+      BOOST_TEST(run.state()->resumed()->updates == oldest.state.replica.sums.updates());
       std::uint64_t trained = newest.state.replica.sums.updates();
       for (const std::size_t node : cluster.up_nodes()) trained += cluster.trained_updates(node);
       const std::uint64_t updates = run.replica()->sums().updates();
@@ -85,7 +85,7 @@ BOOST_AUTO_TEST_CASE(a_checkpoint_is_ignored_if_its_run_is_still_active) {
   const std::size_t restarted = cluster.start({0}, true, saved);
   require_consistent_result(cluster, 60s);
   BOOST_TEST(cluster.run(restarted).spec()->id == saved.spec.id);
-  BOOST_TEST(!cluster.run(restarted).joined()->resumed().has_value());
+  BOOST_TEST(!cluster.run(restarted).state()->resumed().has_value());
 }
 
 // One host is gone for good, one has the run's checkpoint, and one has lost its disk.

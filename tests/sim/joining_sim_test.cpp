@@ -43,7 +43,7 @@ BOOST_AUTO_TEST_CASE(a_late_joiner_gets_the_state_and_takes_part) {
     const std::size_t late = cluster.start({1});
     require_within(cluster, 2s, [&] {
       return cluster.trained_updates(late) > 0 &&
-             cluster.run(late).anti_entropy().replica_lag() == 0;
+             cluster.run(late).joined()->anti_entropy().replica_lag() == 0;
     });
     require_consistent_result(cluster, 30s);
     BOOST_TEST(cluster.applied_updates(0) == cluster.total_trained_updates());
@@ -163,7 +163,7 @@ BOOST_AUTO_TEST_CASE(a_run_waits_if_the_only_node_with_data_crashes) {
     cluster.crash(0);
     cluster.run_for(60s);
     BOOST_TEST(cluster.events<notice::DataMissing>().size() == 2U);
-    BOOST_TEST(cluster.run(1).joined()->clock().elapsed_s(cluster.now()) < 10.0);
+    BOOST_TEST(cluster.run(1).state()->clock().elapsed_s(cluster.now()) < 10.0);
     cluster.start({1});
     require_consistent_result(cluster, 90s);
   });

@@ -158,8 +158,9 @@ void SimNode::start_training(const std::function<void()>& wake) {
   require(!session_, "training started twice");
   const sgd::TrainingRows* rows = data.rows().train;
   row_counts.resize(rows->row_count());
-  session_.emplace(*core.run().joined(), options_.is_learning ? rows : nullptr,
-                   options_.gradients_per_row, random_, wake);
+  session_.emplace(*core.run().state(), *core.run().local().data(),
+                   options_.is_learning ? rows : nullptr, options_.gradients_per_row, random_,
+                   wake);
   wake();
 }
 

@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "sgd/cluster/member/run_context.hpp"
+#include "sgd/cluster/active_run.hpp"
 #include "sgd/job/feature_overlap.hpp"
 #include "sgd/learn/workers/worker.hpp"
 #include "sgd/learn/workers/worker_channel.hpp"
@@ -25,13 +25,13 @@ class SimSession {
  public:
   /// `run`, `rows` and `random` must outlive the session. `rows` may be null. `wake` requests a
   /// turn of the network thread. See SimOptions for `gradients_per_row`.
-  SimSession(const sgd::RunContext& run, const sgd::TrainingRows* rows, double gradients_per_row,
-             std::mt19937_64& random, const std::function<void()>& wake)
+  SimSession(const sgd::RunState& run, const sgd::LocalData& data, const sgd::TrainingRows* rows,
+             double gradients_per_row, std::mt19937_64& random, const std::function<void()>& wake)
       : channel(run.spec().layout(), /*workers=*/1, run.spec().settings.is_sync(), wake),
         gradients_per_row_(gradients_per_row),
         random_(random) {
     if (rows == nullptr) return;
-    overlap_ = sgd::measure_feature_overlap(run.spec(), *run.local().data());
+    overlap_ = sgd::measure_feature_overlap(run.spec(), data);
     // The portable kernels give the same bits on every processor.
     learner_.emplace(sgd::WorkerContext{*rows, *run.rule(), run.replica().sums(), channel.pending,
                                         channel.queue, channel.control, sgd::kPortableKernels, 1,

@@ -46,14 +46,15 @@ BOOST_AUTO_TEST_CASE(a_member_summarizes_trains_on_and_sums_the_same_segments) {
   in_both_modes(options, [&](SimCluster& cluster) {
     require_consistent_result(cluster, 20s);
     BOOST_TEST(cluster.events<command::ComputeStatistics>().size() == cluster.size());
-    const sgd::RunContext& run = *cluster.run(0).joined();
-    sgd::ReduceOwners owners(run.local(), run.spec());
-    owners.set_readers(run.find_readers());
+    const sgd::Run& run = cluster.run(0);
+    sgd::ReduceOwners owners(run.local(), *run.spec());
+    owners.set_readers(run.joined()->coverage().find_readers());
     for (const std::size_t node : cluster.up_nodes()) {
       std::vector<std::uint32_t> visits(options.rows);
       for (const auto& segment : cluster.node(node).data.description().summary->segments) {
         BOOST_TEST(owners.owner(segment.index) == cluster.peer_id(node));
-        std::fill_n(&visits[run.partitions()[segment.index].first_row], segment.rows, 2U);
+        std::fill_n(&visits[run.joined()->coverage().partitions()[segment.index].first_row],
+                    segment.rows, 2U);
       }
       BOOST_CHECK(cluster.node(node).row_counts == visits);
     }

@@ -94,7 +94,7 @@ BOOST_AUTO_TEST_CASE(several_members_reach_the_result_of_one) {
     in_both_modes(options, [&](SimCluster& cluster) {
       await_sum(cluster, 2);
       for (const std::size_t node : cluster.up_nodes()) {
-        BOOST_TEST(cluster.run(node).joined()->finish().last_pass() > 0U);
+        BOOST_TEST(cluster.run(node).state()->finish().last_pass() > 0U);
       }
       check_same_quality(require_finish(cluster), alone);
     });
@@ -233,7 +233,7 @@ BOOST_AUTO_TEST_CASE(a_member_without_tasks_continues_the_finish_after_all_other
   await_sum(cluster, 20);
   const std::size_t survivor = cluster
                                    .find([&](std::size_t node) {
-                                     return cluster.run(node).joined()->finish().last_pass() == 0;
+                                     return cluster.run(node).state()->finish().last_pass() == 0;
                                    })
                                    .value();
   for (const std::size_t node : cluster.up_nodes()) {
@@ -272,7 +272,7 @@ BOOST_AUTO_TEST_CASE(a_coordinator_with_an_old_checkpoint_continues_from_a_newer
   cluster.run_for(1s);
   cluster.start_process(cluster.node(1).process, cluster.checkpoint(1));
   require_within(cluster, 4s,
-                 [&] { return cluster.run(coordinator).joined()->finish().saved_pass() > 20; });
+                 [&] { return cluster.run(coordinator).state()->finish().saved_pass() > 20; });
   require_finish(cluster);
 }
 
@@ -293,7 +293,7 @@ BOOST_AUTO_TEST_CASE(of_two_equally_fast_coordinators_after_a_restart_only_one_g
   const std::size_t younger = cluster.start({}, /*has_data=*/true, checkpoint);
   const auto leads = [&](std::size_t node) {
     return cluster.run(node).joined() != nullptr &&
-           cluster.run(node).joined()->evaluator().is_busy();
+           cluster.run(node).state()->evaluator().is_busy();
   };
   require_within(cluster, 20s, [&] { return leads(older) && leads(younger); });
   cluster.join(younger, older);

@@ -168,7 +168,7 @@ http::ReportStatus NodeBackend::report() const {
 
 void NodeBackend::with_model(std::move_only_function<void(ModelSource)> use) {
   context_.copy_model([this, use = std::move(use)](sgd::ModelState state) mutable {
-    const sgd::RunContext& run = *context_.run().joined();
+    const sgd::RunState& run = *context_.run().state();
     use([state = std::move(state), spec = run.shared_spec(), rule = run.rule(),
          order = services_.loader.feature_order()]() mutable {
       return sgd::to_linear_model(std::move(state), *spec, *rule, order.get());
@@ -209,7 +209,7 @@ void NodeBackend::run_export_job(ModelSource source) {
   }
   waiting_exports_ = std::move(remaining);
 
-  const auto spec = context_.run().joined()->shared_spec();
+  const auto spec = context_.run().state()->shared_spec();
   auto make_bytes = [source = std::move(source), spec, format]() -> http::ApiResult<std::string> {
     try {
       return format_model(source(), *spec, format);

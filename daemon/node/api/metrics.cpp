@@ -116,7 +116,7 @@ void NodeBackend::add_training_metrics(http::MetricsWriter& out) const {
       .sample(services_.trainer.lookahead());
   out.gauge("hogwild_replica_lag_deltas",
             "Deltas that a live member has but this node has not yet applied.")
-      .sample(run.anti_entropy().replica_lag());
+      .sample(run.joined()->anti_entropy().replica_lag());
 }
 
 // Writes the results of the latest evaluation.

@@ -40,7 +40,7 @@ std::optional<http::FinishingInfo> describe_finishing(const sgd::Run& run) {
     info.pass = std::max(info.pass, pass);
     if (pass > 0) info.working_nodes.push_back(name);
   };
-  add_member(run.options().name, run.joined()->finish().last_pass());
+  add_member(run.options().name, run.state()->finish().last_pass());
   for (const auto& [id, peer] : run.peers().in_run()) {
     if (const auto& ending = peer.heartbeat.ending) add_member(peer.name, ending->finish_pass);
   }
@@ -237,13 +237,13 @@ http::RunOverview NodeBackend::run_overview() const {
   overview.seed = std::to_string(spec.settings.seed);
   overview.rows_missing = context_.run_status().rows_missing;
 
-  if (const auto& resumed = run.joined()->resumed()) {
+  if (const auto& resumed = run.state()->resumed()) {
     overview.resumed_from = overview.id;  // A run keeps its id when it resumes from a checkpoint.
     overview.resumed_updates = resumed->updates;
   }
 
   const Instant now = Clock::now();
-  const duration<double> elapsed(run.joined()->clock().elapsed_s(now));
+  const duration<double> elapsed(run.state()->clock().elapsed_s(now));
   overview.started_at = to_wall_time(now - std::chrono::duration_cast<Clock::duration>(elapsed));
   return overview;
 }
@@ -293,7 +293,7 @@ http::NodeStatus NodeBackend::status() const {
   status.run = run_overview();
   status.replica = {.state_digest = hex(run.replica()->digest()),
                     .pending_updates = services_.trainer.pending_updates(),
-                    .lag = run.anti_entropy().replica_lag(),
+                    .lag = run.joined()->anti_entropy().replica_lag(),
                     .published_seq = run.replica()->last_seq()};
   status.network.datagrams_lost_total = run.replica()->counters().lost_total;
   status.network.datagrams_repaired_total = run.replica()->counters().repaired_total;
@@ -413,7 +413,7 @@ http::ModelSummary NodeBackend::model_summary() const {
   // try_copy_model() copies one slice per call, and returns the model with the last slice.
   std::optional<sgd::ModelState> model;
   while (!model) model = context_.run().try_copy_model();
-  const sgd::Weights weights = model->weights(*run.spec(), *run.joined()->rule());
+  const sgd::Weights weights = model->weights(*run.spec(), *run.state()->rule());
 
   // Count the nonzero weights and compute their L2 norm. `weights.w` has the shape [features,
   // outputs]. Training scales the features, and total_scale() gives the weight for unscaled input.

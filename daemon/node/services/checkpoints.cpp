@@ -31,9 +31,9 @@ void Checkpointer::start() {
 }
 
 Checkpointer::Milestone Checkpointer::milestone() const {
-  const sgd::RunContext* run = context_.run().joined();
+  const sgd::RunState* run = context_.run().state();
   if (run == nullptr) return {};
-  return {run->spec().id, run->phase()};
+  return {run->spec().id, context_.run().phase()};
 }
 
 void Checkpointer::save_if_run_changed() {
@@ -46,7 +46,7 @@ bool Checkpointer::save() {
       !context_.options.state.empty() && run.replica() != nullptr && !context_.has_failed;
   if (!is_enabled || is_saving_) return false;
 
-  const StateKey key(milestone(), run.replica()->digest(), run.joined()->finish().saved_pass());
+  const StateKey key(milestone(), run.replica()->digest(), run.state()->finish().saved_pass());
   if (key == saved_) return false;
 
   // The state is copied in slices, so that the network thread stays responsive.
@@ -60,7 +60,7 @@ bool Checkpointer::save() {
 void Checkpointer::write(sgd::SharedSnapshot snapshot) {
   attempted_ = milestone();
   const std::uint64_t updates = snapshot.sums->updates();
-  const std::uint64_t pass = context_.run().joined()->finish().saved_pass();
+  const std::uint64_t pass = context_.run().state()->finish().saved_pass();
   const StateKey key(attempted_, snapshot.state.replica.digest, pass);
 
   context_.run_on(

@@ -218,7 +218,7 @@ void DataLoader::read(const std::vector<std::uint32_t>& segments) {
 }
 
 void DataLoader::encode_rows() {
-  const auto spec = context_.run().joined()->shared_spec();
+  const auto spec = context_.run().state()->shared_spec();
   const auto members =
       std::max<std::size_t>(context_.run().peers().size() + 1, spec->settings.expect);
   if (data_ && sgd::has_too_few_segments(spec->constants.segments, members)) {
@@ -254,7 +254,7 @@ bool DataLoader::is_fetching() const {
 
 // Starts or resumes the download of the run's training or test rows, unless --state has them.
 void DataLoader::start_download(sgd::DataSplit split) {
-  const sgd::RunContext& run = *context_.run().joined();
+  const sgd::RunState& run = *context_.run().state();
   const std::uint64_t id = make_download_id(run.spec().constants, run.encoding_key(), split);
   SplitDownload& download = downloads_[static_cast<std::size_t>(split)].emplace(SplitDownload{});
 
@@ -330,7 +330,7 @@ void DataLoader::load_downloads() {
 
   // A path may refer to a file descriptor, so `open_files` keeps the files open during the step.
   start_loading([files, open_files = downloads_,
-                 spec = context_.run().joined()->shared_spec()](RowLoader& rows) {
+                 spec = context_.run().state()->shared_spec()](RowLoader& rows) {
     DataResult<void> done = rows.encode(*spec);  // add_download() needs the encoding of the run.
     for (const auto& [split, path] : files) {
       if (done) done = rows.add_download(path, split, *spec);
@@ -376,7 +376,7 @@ bool DataLoader::retry_download(const DataFailure& failure) {
 
 std::shared_ptr<const sgd::FeatureIndex> DataLoader::feature_order() const {
   assert(context_.run().joined());
-  if (!context_.run().joined()->has_encoded_rows()) return nullptr;
+  if (!context_.run().joined()->coverage().has_encoded_rows()) return nullptr;
 
   // The pointer to the index shares the ownership of the whole encoding.
   return {data_->encoding, &data_->encoding->index};
@@ -384,8 +384,11 @@ std::shared_ptr<const sgd::FeatureIndex> DataLoader::feature_order() const {
 
 // No row of a run with shards ever leaves its node.
 void DataLoader::exchange_rows() {
-  const sgd::RunContext* run = context_.run().joined();
-  if (run == nullptr || !run->has_encoded_rows() || run->spec().settings.is_sharded) return;
+  const sgd::RunState* run = context_.run().state();
+  if (run == nullptr || !context_.run().joined()->coverage().has_encoded_rows() ||
+      run->spec().settings.is_sharded) {
+    return;
+  }
 
   if (data_->train && !run->spec().is_read_in_parts()) offer(sgd::DataSplit::kTrain, *data_->train);
 
@@ -393,7 +396,7 @@ void DataLoader::exchange_rows() {
   if (!has_shared_test_rows) return;
   if (data_->test) {
     offer(sgd::DataSplit::kTest, *data_->test);
-  } else if (data_->train && !run->final_record()) {
+  } else if (data_->train && !context_.run().final_record()) {
     obtain_rows();
   }
 }
@@ -401,9 +404,9 @@ void DataLoader::exchange_rows() {
 // Lets other members download `rows` as a row file. The offer is prepared on the protocol thread,
 // and dropped if the node has entered another run by then.
 void DataLoader::offer(sgd::DataSplit split, const sgd::TrainingRows& rows) {
-  const auto spec = context_.run().joined()->shared_spec();
+  const auto spec = context_.run().state()->shared_spec();
   const std::uint64_t id =
-      make_download_id(spec->constants, context_.run().joined()->encoding_key(), split);
+      make_download_id(spec->constants, context_.run().state()->encoding_key(), split);
 
   const auto make_offer = [id, rows, spec] {
     return make_row_file_body(

@@ -16,7 +16,7 @@ sgd::StageProgress ProgressMonitor::read_stage(Instant now) const {
   if (run.stop_order()) return context_.reduce_progress.read();
   return {.stage = sgd::JobStage::kTraining,
           .number = run.spec()->id.bits,
-          .done = sgd::measure_sgd_work(*run.spec(), run.joined()->progress(now)),
+          .done = sgd::measure_sgd_work(*run.spec(), run.state()->progress(now)),
           .total = sgd::count_sgd_work(*run.spec())};
 }
 

@@ -209,12 +209,13 @@ void RunResults::open() {
 // this records the modification times, which the export compares for equality, without any clock.
 // Only a node that joins late must ask the clock whether an existing file is already too new.
 void RunResults::on_run_entered() {
-  const sgd::RunContext& run = *context_.run().joined();
+  const sgd::RunState& run = *context_.run().state();
   // An observer stands in for nodes that have trained, however late it arrives.
   is_result_old_ = context_.run().final_record() && !context_.options.is_observer;
 
-  const bool is_late = run.updates() > 0 &&
-                       !std::ranges::binary_search(run.spec().initial_members, run.local().id());
+  const sgd::PeerId self(context_.members().self().short_id());
+  const bool is_late =
+      run.updates() > 0 && !std::ranges::binary_search(run.spec().initial_members, self);
   for (const auto& path : {context_.options.model, context_.options.weights}) {
     if (is_late && is_written_since(path, run.spec().creator_start_time)) continue;
     std::error_code absent;
@@ -264,14 +265,14 @@ void RunResults::write_model(sgd::ModelState state,
   const sgd::Run& run = context_.run();
   FinalModelJob job{.state = std::move(state),
                     .order = std::move(order),
-                    .spec = run.joined()->shared_spec(),
-                    .rule = run.joined()->rule(),
+                    .spec = run.state()->shared_spec(),
+                    .rule = run.state()->rule(),
                     .history = run.history(),
                     .outcome = *run.outcome(),
                     .evaluation = run.final_record()->result,
                     .options = make_writer_options(),
                     .earlier_files = earlier_files_,
-                    .pass_vectors = run.joined()->pass_vectors(),
+                    .pass_vectors = run.state()->pass_vectors(),
                     .log = context_.log,
                     .is_leaving = context_.is_leaving};
   // An idle node that has not opened --out builds the model, but writes no files.

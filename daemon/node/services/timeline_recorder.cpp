@@ -25,8 +25,8 @@ void TimelineRecorder::start() {
 }
 
 void TimelineRecorder::record_event(std::string_view change, std::string name, std::string detail) {
-  const sgd::RunContext* run = context_.run().joined();
-  if (run == nullptr || run->phase() >= sgd::Phase::kConfirmed) return;
+  const sgd::RunState* run = context_.run().state();
+  if (run == nullptr || context_.run().phase() >= sgd::Phase::kConfirmed) return;
   timeline_.add_event({run->clock().elapsed_s(Clock::now()), std::string(change), std::move(name),
                        std::move(detail)});
 }

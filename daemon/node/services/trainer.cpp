@@ -18,7 +18,7 @@ constexpr double kWaitingRatioThreshold = 0.2;
 
 }  // namespace
 
-Trainer::Session::Session(const TrainingData& data, const sgd::RunContext& run,
+Trainer::Session::Session(const TrainingData& data, const sgd::RunState& run,
                           const LearnOptions& learn, unsigned workers,
                           const std::function<void()>& wake)
     : overlap(sgd::measure_feature_overlap(run.spec(), data.description)),
@@ -62,7 +62,7 @@ void Trainer::start(std::shared_ptr<const TrainingData> data) {
   // The workers' state is as large as the model, so another thread allocates it.
   context_.run_on(
       context_.protocol_thread,
-      [this, &run = *context_.run().joined(), data = data_, learn, workers] {
+      [this, &run = *context_.run().state(), data = data_, learn, workers] {
         return std::make_unique<Session>(*data, run, learn, workers, [this] { wake_.raise(); });
       },
       [this, workers](auto session) { start_session(std::move(session), workers); },
@@ -110,7 +110,7 @@ void Trainer::step(Instant now) {
 void Trainer::update_waiting_ratio(Instant now) {
   const double seconds = sgd::seconds_between(stepped_at_, now);
   stepped_at_ = now;
-  const bool is_waiting = context_.run().mode().is_waiting_for_network();
+  const bool is_waiting = context_.run().joined()->mode().is_waiting_for_network();
 
   // An exponential moving average over uneven steps: ratio += (x − ratio) · (1 − exp(−Δt / τ)).
   const double gain = 1 - std::exp(-seconds / kWaitingTimeConstantS);

@@ -56,7 +56,7 @@ class Trainer {
   /// The worker threads for one run, and the state that they share with the network thread.
   struct Session {
     /// Creates the workers without starting them, in O(cells) time, on any thread.
-    Session(const TrainingData& data, const sgd::RunContext& run, const LearnOptions& learn,
+    Session(const TrainingData& data, const sgd::RunState& run, const LearnOptions& learn,
             unsigned workers, const std::function<void()>& wake);
 
     std::vector<float> overlap;  ///< See sgd::WorkerContext::overlap.

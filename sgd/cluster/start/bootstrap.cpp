@@ -55,6 +55,20 @@ void Bootstrap::allow_start(Instant now) {
   local_.waits().note_progress(now);
 }
 
+void Bootstrap::fill_heartbeat(Heartbeat& heartbeat) const {
+  // A joiner announces its target before it requests the snapshot, so that the other members keep
+  // all later deltas for it.
+  heartbeat.run = local_.lifecycle().target_run();
+  heartbeat.job_key = accepted_job();
+  heartbeat.reading_key = local_.job().reading_key;
+  if (local_.options().states_job()) heartbeat.job = abridge(local_.job());
+  heartbeat.has_test = local_.data() && local_.data()->has_test;
+  heartbeat.has_coordinator_task = has_coordinator_task();
+  heartbeat.waiting = {.has_checkpoint = will_resume(),
+                       .has_seeds = local_.options().must_meet_peer,
+                       .has_lost_members = has_lost_members()};
+}
+
 void Bootstrap::on_run_entered() {
   statistics_.drop_total();
   checkpoint_.reset();

@@ -49,6 +49,8 @@ class Bootstrap {
   [[nodiscard]] bool needs_seed() const { return needs_seed_; }
   /// Clears the statistics and the checkpoint, because this member has entered a run.
   void on_run_entered();
+  /// Sets the fields of `heartbeat` that describe a member without a run.
+  void fill_heartbeat(Heartbeat& heartbeat) const;
 
   // ── Creating a run ──
 

@@ -8,7 +8,7 @@
 //
 // 1. publish() drains the gradients that the workers have accumulated, adds them to the local
 //    sums, and broadcasts them as numbered deltas. Receivers add them to their sums in
-//    Run::on_delta(), and AntiEntropy requests lost deltas again.
+//    ActiveRun::on_delta(), and AntiEntropy requests lost deltas again.
 // 2. feed() refills the workers' queue of rows, as far as flow control allows. SendWindow counts
 //    the published rows that the other members have not acknowledged.
 

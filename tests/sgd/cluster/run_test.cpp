@@ -86,7 +86,7 @@ struct SingleNode {
   /// Returns a heartbeat of the faulty peer that claims to train in the node's run.
   [[nodiscard]] Heartbeat in_run() const {
     Heartbeat heartbeat = make_heartbeat(run.spec()->id, kFaultyOrigin);
-    heartbeat.job_key = run.joined()->job_key();
+    heartbeat.job_key = run.state()->job_key();
     return heartbeat;
   }
   /// Lets the faulty peer announce and serve the run of `snapshot` for a second.

@@ -9,8 +9,8 @@
 #include <variant>
 #include <vector>
 
+#include "sgd/cluster/active_run.hpp"
 #include "sgd/cluster/end/termination.hpp"
-#include "sgd/cluster/member/run_context.hpp"
 #include "sgd/cluster/start/compatibility.hpp"
 #include "sgd/cluster/train/async_mode.hpp"
 #include "sgd/cluster/train/stop_rules.hpp"

@@ -124,7 +124,7 @@ void check_steps(const SimNode& node) {
 }  // namespace
 
 std::vector<double> exported_weights(const SimNode& node) {
-  return node.model->weights(*node.core.run().spec(), *node.core.run().joined()->rule()).w;
+  return node.model->weights(*node.core.run().spec(), *node.core.run().state()->rule()).w;
 }
 
 void check_results(SimCluster& cluster) {
@@ -150,7 +150,7 @@ void check_waits(SimCluster& cluster) {
         run.phase() == sgd::Phase::kTraining &&
         run.peers().any_in_run([](const sgd::Peer& peer) { return peer.heartbeat.has_train(); });
     const bool is_busy = run.is_training() || follows_trainers ||
-                         (run.joined() && run.joined()->evaluator().is_busy());
+                         (run.joined() && run.state()->evaluator().is_busy());
     guarantee(is_busy || run.phase() == sgd::Phase::kDone ||
                   cluster.now() - since < kMaxSilentWait || run.wait(),
               node, "does not say what it waits for");
