@@ -330,7 +330,7 @@ void NodeCore::on_tick(Instant now) {
     call_run(now, &sgd::Run::on_tick);
     adapt_rate(now);
     if (run_.is_training()) latency_s_ = measure_latency_s();
-    swim_.set_queueing_delay(run_.timeouts().queueing_delay());
+    swim_.set_queueing_delay(run_.local().timeouts().queueing_delay());
   }
 
   // Leave the run first, so that peers have all deltas of this node before it leaves the cluster.
@@ -344,7 +344,7 @@ Instant NodeCore::next_deadline() const {
 /// Probes the members whose paths are in doubt. Reports a member that has become unreachable as
 /// failed, and a member that is reachable again as returned.
 void NodeCore::poll_reachability(Instant now) {
-  const auto poll = reachability_.poll(swim_, run_.peers(), run_.spec() != nullptr, now);
+  const auto poll = reachability_.poll(swim_, run_.local().peers(), run_.spec() != nullptr, now);
 
   std::vector<membership::MemberEvent> events;
   for (const std::uint64_t id : poll.changed) {
@@ -641,7 +641,7 @@ bool NodeCore::can_send(Instant now) {
 
   // Acks travel in heartbeats, so allow for two to three heartbeat intervals.
   const std::chrono::duration<double> ack_delay =
-      run_.timeouts().coordinator_heartbeat_interval() * 5 / 2;
+      run_.local().timeouts().coordinator_heartbeat_interval() * 5 / 2;
   return congestion_.can_send(now, unacked_bytes, ack_delay.count());
 }
 

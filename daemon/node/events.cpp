@@ -212,8 +212,7 @@ class EventHandler {
 
   /// Returns this node's rows if they are encoded for the current run, and otherwise null.
   std::shared_ptr<const TrainingData> encoded_data() const {
-    return context_.run().joined()->coverage().has_encoded_rows() ? services_.loader.loaded()
-                                                                  : nullptr;
+    return context_.has_encoded_rows() ? services_.loader.loaded() : nullptr;
   }
 
   /// Returns the threads and the buffers that a pass over the rows may use.
@@ -369,7 +368,7 @@ class EventHandler {
   /// Logs the origin and the size of the run that this node has entered.
   void log_run_entered(const sgd::notice::RunEntered& notice) {
     const sgd::RunSpec& spec = *context_.run().spec();
-    const sgd::Replica& replica = *context_.run().replica();
+    const sgd::ReplicaStatus replica = context_.run().replica_status();
     const std::string id = sgd::hex(spec.id);
 
     if (notice.source == sgd::SnapshotSource::kNewRun) {
@@ -379,15 +378,15 @@ class EventHandler {
       context_.log.event(LogLevel::kMinimal, "run_resumed",
                          {{"from", id},
                           {"run", id},
-                          {"updates", replica.sums().updates()},
-                          {"digest", sgd::hex(replica.digest())}});
+                          {"updates", replica.updates},
+                          {"digest", sgd::hex(replica.digest)}});
     }
 
     context_.log.event(LogLevel::kMembership, "run_joined",
                        {{"run", id},
                         {"rows", spec.constants.rows},
                         {"features", spec.constants.preconditioner.size()},
-                        {"updates", replica.sums().updates()},
+                        {"updates", replica.updates},
                         {"seed", spec.settings.seed}});
     if (context_.run_status().lacks_memory) {
       context_.log.warning("memory_low", {{"reason", sgd::describe_memory_shortage(spec)},
@@ -414,7 +413,8 @@ class EventHandler {
     }
 
     // The last node with the data found them invalid, so waiting is of no use.
-    if (last_data_failure_ && run.options().is_trainer && !run.options().keeps_serving) {
+    if (last_data_failure_ && run.local().options().is_trainer &&
+        !run.local().options().keeps_serving) {
       context_.log.error("data_load_failed",
                          {{"reason", last_data_failure_->reason},
                           {"hint", "the last node with the data found this; see its log"}});
@@ -447,7 +447,7 @@ class EventHandler {
 
   void handle(const sgd::notice::StateConfirmed& notice) {
     context_.log.event(LogLevel::kMembership, "final_state_confirmed",
-                       {{"digest", sgd::hex(context_.run().replica()->digest())},
+                       {{"digest", sgd::hex(context_.run().state()->digest())},
                         {"coordinator", name_of(notice.coordinator)}});
     if (const sgd::Solution* solution = context_.run().solution()) {
       context_.log.event(LogLevel::kEvaluations, "exact_finish",

@@ -182,7 +182,7 @@ int Node::run() {
   wait_for_signal();  // Asynchronous: it only installs the handler.
 
   // Load the data now, unless this node must first learn from the cluster how to parse them.
-  if (!context_.run().options().reads_by_job) services_.loader.load();
+  if (!context_.run().local().options().reads_by_job) services_.loader.load();
 
   notify_systemd("READY=1\nSTATUS=" + context_.options.http_url());
   feed_watchdog(context_.io);
@@ -359,7 +359,7 @@ Coroutine Node::run_to_end() {
     return context_.is_leaving && run.has_left() && context_.core->has_left(Clock::now());
   };
   const auto is_needed = [&](Instant now) {
-    return run.options().keeps_serving || !run.can_exit(now) ||
+    return run.local().options().keeps_serving || !run.can_exit(now) ||
            services_.results.must_outlast_uploader(now);
   };
   Instant earliest_exit{};

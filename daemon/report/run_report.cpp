@@ -52,8 +52,8 @@ std::vector<http::ShardInfo> list_shards(const sgd::FinalRecord& record) {
 
 /// Adds the facts that only a cluster has to `result`.
 void add_cluster_result(const sgd::Run& run, http::ResultInfo& result) {
-  const sgd::Replica& replica = *run.replica();
-  result.state_digest = sgd::hex(replica.digest());
+  const sgd::ReplicaStatus replica = run.replica_status();
+  result.state_digest = sgd::hex(replica.digest);
 
   if (const auto& record = run.final_record()) {
     if (const auto warning = describe_absent_shards(*record); warning && !result.diverged) {
@@ -75,11 +75,10 @@ void add_cluster_result(const sgd::Run& run, http::ResultInfo& result) {
 
 }  // namespace
 
-std::optional<http::SamplingInfo> to_sampling_info(const sgd::Replica& replica) {
-  const sgd::BlockCounts& counts = replica.block_counts();
-  if (counts.blocks_per_epoch() == 0) return std::nullopt;
-  return {{counts.closed_epochs(), counts.blocks_per_epoch(), counts.missed_blocks(),
-           counts.repeated_blocks()}};
+std::optional<http::SamplingInfo> to_sampling_info(const sgd::ReplicaStatus& replica) {
+  if (replica.blocks_per_epoch == 0) return std::nullopt;
+  return {{replica.closed_epochs, replica.blocks_per_epoch, replica.missed_blocks,
+           replica.repeated_blocks}};
 }
 
 NodeReport make_node_report(const sgd::Run& run) {
@@ -87,7 +86,7 @@ NodeReport make_node_report(const sgd::Run& run) {
   report.version = version();
   if (run.spec() == nullptr) return report;
 
-  const std::uint64_t updates = run.replica()->sums().updates();
+  const std::uint64_t updates = run.state()->updates();
   const auto& record = run.final_record();
   report = record ? make_job_report(*run.spec(), updates, record->result, record->history,
                                     record->stop.reason)

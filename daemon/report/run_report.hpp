@@ -26,7 +26,7 @@ namespace hogwild::daemon {
 
 /// Returns how many blocks of rows the finished epochs missed or repeated, as counted in `replica`,
 /// this node's copy of the run's state. Returns std::nullopt if the run does not count blocks.
-[[nodiscard]] std::optional<http::SamplingInfo> to_sampling_info(const sgd::Replica& replica);
+[[nodiscard]] std::optional<http::SamplingInfo> to_sampling_info(const sgd::ReplicaStatus& replica);
 
 /// Builds a report with the version, the run, its settings and its result. The caller fills in the
 /// node, the history, the members, the timeline, the links and the upload.

@@ -73,13 +73,60 @@ RunStatus Run::status(Instant now) const {
   RunStatus status = run_ ? run_->status(now) : RunStatus();
   status.waiting_since = local_.waits().since();
   status.has_background_work |= input_jobs_ > 0 || reduce_server_.is_computing();
+  status.rejections = local_.peers().rejections();
+  status.snapshots = transfers_.counters();
   return status;
+}
+
+ReplicaStatus Run::replica_status() const {
+  if (!run_) return {};
+  const Replica& replica = run_->state().replica();
+  const BlockCounts& blocks = replica.block_counts();
+  return {.digest = replica.digest(),
+          .updates = replica.sums().updates(),
+          .published_seq = replica.last_seq(),
+          .lag = run_->anti_entropy().replica_lag(),
+          .log_bytes = replica.delta_log().bytes(),
+          .counters = replica.counters(),
+          .closed_epochs = blocks.closed_epochs(),
+          .blocks_per_epoch = blocks.blocks_per_epoch(),
+          .missed_blocks = blocks.missed_blocks(),
+          .repeated_blocks = blocks.repeated_blocks()};
+}
+
+std::optional<PeerStatus> Run::peer_status(PeerId id, Instant now) const {
+  const Peers& peers = local_.peers();
+  const Peer* peer = peers.find(id);
+  if (peer == nullptr) return std::nullopt;
+
+  const Heartbeat& heartbeat = peer->heartbeat;
+  PeerStatus status{.name = peer->name,
+                    .has_run = heartbeat.run != 0,
+                    .is_in_run = peers.is_in_run(*peer),
+                    .has_rows = heartbeat.rows != RowState::kNone,
+                    .is_overloaded = heartbeat.is_overloaded};
+  if (!status.is_in_run) return status;
+
+  // A member that hangs keeps its last heartbeat until it is declared dead.
+  status.is_training = heartbeat.phase == Phase::kTraining && peers.is_fresh(*peer, now);
+  status.writes_model =
+      heartbeat.has_train() && (!heartbeat.is_leaving || heartbeat.phase == Phase::kDone);
+  if (heartbeat.running) status.rate = peers.find_current_rate(id, now);
+  if (heartbeat.ending) status.finish_pass = heartbeat.ending->finish_pass;
+  return status;
+}
+
+std::vector<PeerStatus> Run::list_peers(Instant now) const {
+  std::vector<PeerStatus> list;
+  for (const auto& [id, peer] : local_.peers()) list.push_back(*peer_status(id, now));
+  return list;
 }
 
 // ── Timers ──
 
 Instant Run::next_deadline() const {
-  const Instant earliest = stalls_.last_tick_at() + kMinTickIntervalPerMember * std::ssize(peers());
+  const Instant earliest =
+      stalls_.last_tick_at() + kMinTickIntervalPerMember * std::ssize(local_.peers());
   return std::max(earliest, local_.ticks().deadline());
 }
 
@@ -109,7 +156,7 @@ void Run::on_tick(Instant now, RunOutbox& out) {
   transfers_.serve(now, [&](TransferKind kind) { respond(kind, now, out); });
 
   if (now >= next_cleanup_at_) {
-    next_cleanup_at_ = now + timeouts().heartbeat_interval();
+    next_cleanup_at_ = now + local_.timeouts().heartbeat_interval();
     const bool has_readers = transfers_.donor(TransferKind::kSnapshot).has_readers();
     if (run_) run_->collect_garbage(/*should_keep_deltas=*/has_readers, now);
   }
@@ -126,7 +173,7 @@ Instant Run::find_next_timer(Instant now) const {
 
   const bool is_ending = run_ ? run_->is_ending() : !lifecycle().is_staying();
   const bool is_busy = is_training() || (is_ending && phase() != Phase::kDone);
-  auto interval = timeouts().tick_interval();
+  auto interval = local_.timeouts().tick_interval();
   if (!is_busy) interval = std::max<std::chrono::nanoseconds>(interval, kIdleTickInterval);
   return std::min<Instant>(now + interval,
                            run_ ? run_->state().replica().next_repair_deadline() : Instant::max());
@@ -169,8 +216,8 @@ void Run::set_members(const std::vector<MemberView>& members, Instant now, RunOu
   // A member with --join must not start a run alone, and meeting any peer normally lifts that ban.
   // But a new job from its own command line may be overruled by the job of a seed (a node that
   // --join names). Such a member waits until the caller has met a seed and calls allow_start().
-  const bool must_wait_for_seed = options().states_job() && !bootstrap_.will_resume();
-  if (!peers().empty() && !must_wait_for_seed) bootstrap_.allow_start(now);
+  const bool must_wait_for_seed = local_.options().states_job() && !bootstrap_.will_resume();
+  if (!local_.peers().empty() && !must_wait_for_seed) bootstrap_.allow_start(now);
 
   if (run_) run_->on_members_changed(change, now, out);
 
@@ -267,7 +314,7 @@ bool Run::dispatch_datagram(PeerId from, std::span<const std::byte> payload, Ins
       return ack.has_value();
     }
     case MessageType::kRound:
-      if (run_ && peers().contains(from)) {
+      if (run_ && local_.peers().contains(from)) {
         run_->mode().on_round_message(from, payload, now, out);
       }
       return true;
@@ -279,7 +326,7 @@ bool Run::dispatch_datagram(PeerId from, std::span<const std::byte> payload, Ins
 
 /// Stores the `heartbeat` of the member `from`, and reacts to the changes that it shows.
 void Run::on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now, RunOutbox& out) {
-  const Peer* peer = peers().find(from);
+  const Peer* peer = local_.peers().find(from);
   if (peer == nullptr) return;  // SWIM has not reported the sender yet. It will send again.
   discount_freeze(now);
 
@@ -315,7 +362,7 @@ void Run::on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now, Run
 
 std::chrono::nanoseconds Run::heartbeat_period(Instant now) const {
   if (run_) return run_->heartbeat_period(now);
-  return bootstrap_.has_coordinator_task() ? coordinator_period(timeouts())
+  return bootstrap_.has_coordinator_task() ? coordinator_period(local_.timeouts())
                                            : heartbeats_.idle_period(now);
 }
 
@@ -405,7 +452,7 @@ std::optional<FetchTarget> Run::find_fetch_target() const {
 
   // A joining member needs the snapshot of its target run.
   if (const RunId target = lifecycle().target_run(); target != 0) {
-    auto donors = peers().filter([&](const Peer& peer) {
+    auto donors = local_.peers().filter([&](const Peer& peer) {
       return peer.heartbeat.run == target && peer.heartbeat.phase >= Phase::kTraining;
     });
     return FetchTarget{{TransferKind::kSnapshot, target}, std::move(donors), /*is_for_all=*/true};
@@ -465,7 +512,8 @@ void Run::complete_leave_if_due(Instant now, RunOutbox& out) {
 
   // Members that leave together wait for each other's acknowledgements, so send a last heartbeat.
   send_heartbeat_to(
-      peers().filter_in_run([](const Peer& peer) { return peer.heartbeat.is_leaving; }), now, out);
+      local_.peers().filter_in_run([](const Peer& peer) { return peer.heartbeat.is_leaving; }), now,
+      out);
 
   const bool has_model = run_->state().updates() > 0 && !has_overflowed_;
   if (outcome == DepartureOutcome::kLastOut && has_model) {

@@ -50,7 +50,6 @@
 #include "sgd/cluster/member/heartbeat_sender.hpp"
 #include "sgd/cluster/reduce/server.hpp"
 #include "sgd/cluster/start/bootstrap.hpp"
-#include "sgd/cluster/train/sync_mode.hpp"
 
 namespace hogwild::sgd {
 
@@ -146,11 +145,20 @@ class Run {
     return active_run().try_copy_checkpoint(now);
   }
 
-  // ── This member ──
-  /// Returns the current figures. Takes O(members) time.
+  // ── Status ──
+  /// Takes O(members) time.
   [[nodiscard]] RunStatus status(Instant now) const;
+  [[nodiscard]] ReplicaStatus replica_status() const;
+  /// Returns nullopt unless this member is in a synchronous run.
+  [[nodiscard]] std::optional<RoundStatus> round_status() const {
+    return run_ ? run_->mode().round_status() : std::nullopt;
+  }
+  /// Returns nullopt unless `id` is another live member.
+  [[nodiscard]] std::optional<PeerStatus> peer_status(PeerId id, Instant now) const;
+  [[nodiscard]] std::vector<PeerStatus> list_peers(Instant now) const;
+
+  // ── This member ──
   [[nodiscard]] const LocalMember& local() const { return local_; }
-  [[nodiscard]] const RunOptions& options() const { return local_.options(); }
   [[nodiscard]] const Lifecycle& lifecycle() const { return local_.lifecycle(); }
   [[nodiscard]] Phase phase() const { return lifecycle().phase(); }
   /// Returns true from the StartWorkers command until on_workers_stopped().
@@ -165,29 +173,13 @@ class Run {
   [[nodiscard]] bool can_exit(Instant now) const {
     return run_ && run_->termination().can_exit(now);
   }
-  /// Returns the table of the other live members.
-  [[nodiscard]] const Peers& peers() const { return local_.peers(); }
-  /// Returns the protocol's intervals and timeouts, adapted to the cluster's size and delays.
-  [[nodiscard]] const Timeouts& timeouts() const { return local_.timeouts(); }
   /// Returns what this member waited for at its last tick, if anything.
   [[nodiscard]] const std::optional<Wait>& wait() const { return local_.waits().current(); }
-  /// Returns the counters of the snapshots that this member has sent and received.
-  [[nodiscard]] const SnapshotCounters& snapshots() const { return transfers_.counters(); }
 
   // ── The run. Each result is null, empty or 0 if this member is in no run. ──
   [[nodiscard]] const ActiveRun* joined() const { return run_.get(); }
   [[nodiscard]] const RunState* state() const { return run_ ? &run_->state() : nullptr; }
   [[nodiscard]] const RunSpec* spec() const { return run_ ? &run_->state().spec() : nullptr; }
-  [[nodiscard]] Replica* replica() { return run_ ? &run_->state().replica() : nullptr; }
-  [[nodiscard]] const Replica* replica() const { return run_ ? &run_->state().replica() : nullptr; }
-  /// Returns the synchronous mode with its statistics, or null in an asynchronous run.
-  [[nodiscard]] const SyncMode* sync_mode() const {
-    return run_ ? dynamic_cast<const SyncMode*>(&run_->mode()) : nullptr;
-  }
-  /// Returns the state of the synchronous rounds, or null in an asynchronous run.
-  [[nodiscard]] const Rounds* rounds() const {
-    return sync_mode() != nullptr ? &sync_mode()->rounds() : nullptr;
-  }
   /// Returns the run's evaluations so far, oldest first.
   [[nodiscard]] const std::vector<HistoryPoint>& history() const;
   /// Returns the earliest known order to stop training.
@@ -204,10 +196,6 @@ class Run {
   [[nodiscard]] const Confirmation& confirmation() const;
   /// Returns whether the job was done as stated, once the run is done.
   [[nodiscard]] std::optional<Outcome> outcome() const;
-  /// Returns the member that evaluates and finishes the run.
-  [[nodiscard]] PeerId coordinator() const {
-    return run_ ? run_->election().ranking().coordinator() : 0;
-  }
 
  private:
   [[nodiscard]] ActiveRun& active_run() {

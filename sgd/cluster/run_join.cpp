@@ -63,11 +63,11 @@ void Run::check_shard(PeerId from, const Peer& peer, Instant now, RunOutbox& out
   const bool has_same_shard =
       heartbeat.shard && local_.data() && heartbeat.shard == local_.data()->shard;
   const bool is_in_other_run = heartbeat.phase >= Phase::kConfirmed ||
-                               (run_ && heartbeat.run != 0 && !peers().is_in_run(peer));
+                               (run_ && heartbeat.run != 0 && !local_.peers().is_in_run(peer));
   if (!has_same_shard || heartbeat.is_leaving || is_in_other_run || stop_order()) return;
 
-  const auto own_claim = rank_shard_claim(/*has_run=*/run_ != nullptr, options().states_job(),
-                                          options().must_meet_peer);
+  const auto own_claim = rank_shard_claim(
+      /*has_run=*/run_ != nullptr, local_.options().states_job(), local_.options().must_meet_peer);
   const auto peer_claim =
       rank_shard_claim(/*has_run=*/heartbeat.phase >= Phase::kTraining, heartbeat.job.is_stated,
                        heartbeat.waiting && heartbeat.waiting->has_seeds);
@@ -84,7 +84,7 @@ std::optional<Wait> Run::tick_without_run(Instant now, RunOutbox& out) {
   if (lifecycle().state() == Lifecycle::State::kJoining) {
     const auto snapshot = find_fetch_target();
     if (!snapshot) return std::nullopt;  // A job is preparing the run.
-    return peers().wait_for_transfer("the state of the run", snapshot->donors);
+    return local_.peers().wait_for_transfer("the state of the run", snapshot->donors);
   }
   if (input_jobs_ > 0) return std::nullopt;
 
@@ -180,7 +180,7 @@ std::function<JobCompletion(Snapshot)> Run::make_preparer(SnapshotSource source)
   // The outer function may run on another thread, so it gets copies of all that it reads. The inner
   // function runs on the network thread.
   return [this, source, origin = OriginId(local_.generate_id()),
-          log_bytes = options().delta_log_bytes](Snapshot snapshot) -> JobCompletion {
+          log_bytes = local_.options().delta_log_bytes](Snapshot snapshot) -> JobCompletion {
     return [this, source, run = prepare_run(std::move(snapshot), origin, log_bytes)](
                Instant now, RunOutbox& out) mutable {
       on_run_prepared(std::move(run), source, now, out);

@@ -1,12 +1,13 @@
 #pragma once
 
 // Read-only values that describe a member, for status pages, metrics, logs and reports.
+// RoundStatus is defined in train/training_mode.hpp.
 
 #include <cstdint>
 #include <optional>
 #include <string>
 
-#include "sgd/cluster/train/rounds.hpp"
+#include "sgd/cluster/train/training_mode.hpp"
 #include "sgd/cluster/transfer/state_transfers.hpp"
 
 namespace hogwild::sgd {
@@ -26,6 +27,37 @@ struct RunStatus {
   double elapsed_s = kUnknown;
   double remaining_s = kUnknown;  ///< Estimated time until SGD reaches its first limit.
   std::optional<std::uint64_t> rows_missing{};  ///< Rows in the shards whose nodes are gone.
+  RejectionCounts rejections{};  ///< Invalid messages since the process started, by reason.
+  SnapshotCounters snapshots{};
+};
+
+/// Status of the local copy of the model. All fields are zero without a run.
+struct ReplicaStatus {
+  std::uint64_t digest = 0;  ///< Hash of the gradient sums.
+  std::uint64_t updates = 0;
+  std::uint64_t published_seq = 0;  ///< Sequence number of this member's last delta.
+  std::uint64_t lag = 0;            ///< Missing deltas that a live member can still retransmit.
+  std::uint64_t log_bytes = 0;      ///< Size of the deltas kept for retransmission.
+  ReplicaCounters counters{};
+
+  // How evenly the completed epochs have covered the rows; see BlockCounts.
+  std::uint64_t closed_epochs = 0;
+  std::uint64_t blocks_per_epoch = 0;
+  std::uint64_t missed_blocks = 0;
+  std::uint64_t repeated_blocks = 0;
+};
+
+/// Status of another live member, according to its newest heartbeat.
+struct PeerStatus {
+  std::string name;
+  bool has_run = false;    ///< True if it is in any run, or is joining one.
+  bool is_in_run = false;  ///< True if that run is this member's run.
+  bool has_rows = false;   ///< True if it has training data, or is loading them.
+  bool is_overloaded = false;
+  bool is_training = false;       ///< True if it takes part in this run's SGD, and is responsive.
+  bool writes_model = false;      ///< True if it can be expected to write this run's final model.
+  std::optional<double> rate{};   ///< Updates per second, if it holds the state of this run.
+  std::uint64_t finish_pass = 0;  ///< Its last pass of this run's exact finish, or 0.
 };
 
 }  // namespace hogwild::sgd

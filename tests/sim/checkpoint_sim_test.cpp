@@ -49,7 +49,7 @@ BOOST_AUTO_TEST_CASE(no_checkpointed_work_is_lost_when_all_nodes_restart) {
       BOOST_TEST(run.state()->resumed()->updates == oldest.state.replica.sums.updates());
       std::uint64_t trained = newest.state.replica.sums.updates();
       for (const std::size_t node : cluster.up_nodes()) trained += cluster.trained_updates(node);
-      const std::uint64_t updates = run.replica()->sums().updates();
+      const std::uint64_t updates = find_replica(run)->sums().updates();
       BOOST_TEST(updates <= trained);
       BOOST_TEST(updates + trained / 100 >= trained);
       BOOST_TEST(run.history().size() > oldest.state.history.size());
@@ -111,7 +111,7 @@ BOOST_AUTO_TEST_CASE(a_full_history_causes_no_coordinator_takeover) {
   require_within(cluster, 50s, [&] { return cluster.run(5).is_training(); });
   cluster.run_for(60s);
   std::set<sgd::PeerId> coordinators;
-  for (const std::size_t i : cluster.up_nodes()) coordinators.insert(cluster.run(i).coordinator());
+  for (const std::size_t i : cluster.up_nodes()) coordinators.insert(find_elected(cluster.run(i)));
   BOOST_TEST(coordinators.size() == 1U);
   BOOST_TEST(cluster.warnings("coordinator_skipped").empty());
 }

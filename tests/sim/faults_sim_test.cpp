@@ -276,13 +276,13 @@ BOOST_AUTO_TEST_CASE(after_any_faults_all_survivors_keep_training_and_their_upda
     std::map<std::size_t, std::uint64_t> rounds_done;
     for (const std::size_t node : cluster.up_nodes()) {
       if (cluster.run(node).is_training()) {
-        rounds_done[node] = cluster.run(node).rounds()->contributed_round();
+        rounds_done[node] = find_rounds(cluster.run(node))->contributed_round();
       }
     }
     // Heavy loss makes rounds last up to a second, and a late member sits out the next one.
     require_within(cluster, 20s, [&] {
       return std::ranges::all_of(rounds_done, [&](const auto& entry) {
-        return cluster.run(entry.first).rounds()->contributed_round() > entry.second + 2;
+        return find_rounds(cluster.run(entry.first))->contributed_round() > entry.second + 2;
       });
     });
     BOOST_TEST_REQUIRE(!rounds_done.empty());
@@ -292,8 +292,8 @@ BOOST_AUTO_TEST_CASE(after_any_faults_all_survivors_keep_training_and_their_upda
     // Reproducible runs discard the work that was started after the stop order.
     if (cluster.options().round_updates > 0) return;
     for (const auto& [node, before] : rounds_done) {
-      const sgd::Replica& replica = *cluster.run(node).replica();
-      BOOST_TEST(cluster.run(first).replica()->last_committed_seq(replica.self()) ==
+      const sgd::Replica& replica = *find_replica(cluster.run(node));
+      BOOST_TEST(find_replica(cluster.run(first))->last_committed_seq(replica.self()) ==
                  replica.last_seq());
     }
   });

@@ -59,7 +59,7 @@ SimOptions row_counting_options() {
 /// Returns the number of rows that have less weight in the model of `node` than one visit gives.
 std::ptrdiff_t count_neglected_rows(SimCluster& cluster, std::size_t node) {
   constexpr auto kSumPerVisit = static_cast<std::int32_t>(double{SimFile::kValue} / sgd::kSumUnit);
-  return std::ranges::count_if(cluster.run(node).replica()->sums().snapshot().sums,
+  return std::ranges::count_if(find_replica(cluster.run(node))->sums().snapshot().sums,
                                [](std::int32_t sum) { return sum < kSumPerVisit; });
 }
 

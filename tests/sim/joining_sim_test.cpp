@@ -32,7 +32,7 @@ BOOST_AUTO_TEST_CASE(a_member_that_could_never_be_reached_does_not_meet_expect) 
   cluster.intercept = [](std::size_t to, Bytes& message) {
     if (to == 1) message.clear();
   };
-  require_within(cluster, 30s, [&] { return !cluster.run(0).peers().gone().empty(); });
+  require_within(cluster, 30s, [&] { return !cluster.run(0).local().peers().gone().empty(); });
   cluster.run_for(2s);
   BOOST_TEST(!cluster.run(0).spec());
 }
@@ -42,8 +42,7 @@ BOOST_AUTO_TEST_CASE(a_late_joiner_gets_the_state_and_takes_part) {
     cluster.run_for(500ms);
     const std::size_t late = cluster.start({1});
     require_within(cluster, 2s, [&] {
-      return cluster.trained_updates(late) > 0 &&
-             cluster.run(late).joined()->anti_entropy().replica_lag() == 0;
+      return cluster.trained_updates(late) > 0 && cluster.run(late).replica_status().lag == 0;
     });
     require_consistent_result(cluster, 30s);
     BOOST_TEST(cluster.applied_updates(0) == cluster.total_trained_updates());
@@ -114,7 +113,7 @@ BOOST_AUTO_TEST_CASE(a_large_state_is_transferred_despite_a_link_failure) {
   cluster.run_for(500ms);
   cluster.heal();
   require_within(cluster, 60s, [&] { return cluster.run(1).spec() != nullptr; });
-  BOOST_TEST(cluster.run(1).replica()->digest() == digest);
+  BOOST_TEST(find_replica(cluster.run(1))->digest() == digest);
   BOOST_TEST(chunks == 4 * (mebibytes + 4));  // The feature ids add 4. No chunk is sent twice.
 }
 

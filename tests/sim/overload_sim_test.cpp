@@ -272,9 +272,9 @@ BOOST_AUTO_TEST_CASE(deltas_become_rarer_as_a_run_ages_down_to_one_per_second) {
                           .expect = 2,
                           .loss_interval = 1h});
   const auto count_deltas = [&](milliseconds time) {
-    const std::uint64_t before = cluster.run(1).replica()->last_seq();
+    const std::uint64_t before = find_replica(cluster.run(1))->last_seq();
     cluster.run_for(time);
-    return static_cast<double>(cluster.run(1).replica()->last_seq() - before);
+    return static_cast<double>(find_replica(cluster.run(1))->last_seq() - before);
   };
   cluster.run_for(20s);
   BOOST_TEST(std::abs(count_deltas(2s) - 10) <= 1);
@@ -318,12 +318,12 @@ BOOST_AUTO_TEST_CASE(equally_slow_members_keep_their_coordinator) {
   with_some_seeds(delayed, [](const SimOptions& options) {
     StartedCluster cluster(options);
     require_within(cluster, kMaxRunTime, [&] { return cluster.applied_updates(0) > 0; });
-    const std::uint64_t term = cluster.run(0).rounds()->last_commit().term;
+    const std::uint64_t term = find_rounds(cluster.run(0))->last_commit().term;
     require_within(cluster, 30s, [&] {
-      return cluster.run(0).timeouts().queueing_delay() > sgd::kMaxCoordinatorDelay;
+      return cluster.run(0).local().timeouts().queueing_delay() > sgd::kMaxCoordinatorDelay;
     });
     cluster.run_for(30s);
-    BOOST_TEST(cluster.run(0).rounds()->last_commit().term == term);
+    BOOST_TEST(find_rounds(cluster.run(0))->last_commit().term == term);
   });
 }
 
@@ -345,9 +345,9 @@ BOOST_AUTO_TEST_CASE(a_cluster_slows_down_under_overload_and_recovers_afterwards
   const SimOptions options{.epochs = 100'000, .expect = 8};
   in_both_modes(options, [](SimCluster& cluster) {
     const auto deltas_in_a_second = [&] {
-      const std::uint64_t before = cluster.run(1).replica()->last_seq();
+      const std::uint64_t before = find_replica(cluster.run(1))->last_seq();
       cluster.run_for(1s);
-      return cluster.run(1).replica()->last_seq() - before;
+      return find_replica(cluster.run(1))->last_seq() - before;
     };
     cluster.run_for(2s);
     const std::uint64_t healthy = deltas_in_a_second();
@@ -355,12 +355,12 @@ BOOST_AUTO_TEST_CASE(a_cluster_slows_down_under_overload_and_recovers_afterwards
     cluster.options().limits = {.cpu = {.receive = 500us, .send = 500us}, .cores = 1};
     cluster.run_for(10s);
     BOOST_TEST(deltas_in_a_second() < healthy / 3);
-    BOOST_CHECK(cluster.run(1).timeouts().broadcast_interval(5ms) > 5ms);
+    BOOST_CHECK(cluster.run(1).local().timeouts().broadcast_interval(5ms) > 5ms);
 
     cluster.options().limits = {};
     cluster.run_for(10s);
     BOOST_TEST(deltas_in_a_second() > healthy * 3 / 4);
-    BOOST_CHECK(cluster.run(1).timeouts().broadcast_interval(5ms) == 5ms);
+    BOOST_CHECK(cluster.run(1).local().timeouts().broadcast_interval(5ms) == 5ms);
     BOOST_TEST(cluster.false_deaths() == 0U);
     cluster.request_stop(0);
     require_consistent_result(cluster, 10s);

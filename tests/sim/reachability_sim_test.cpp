@@ -148,7 +148,7 @@ BOOST_AUTO_TEST_CASE(a_node_rejoins_when_its_links_recover) {
         fault.apply(cluster, victim);
         cluster.run_for(10s);
         const std::size_t other = (victim + 1) % options.expect;
-        BOOST_TEST(!cluster.run(other).peers().contains(cluster.peer_id(victim)));
+        BOOST_TEST(!cluster.run(other).local().peers().contains(cluster.peer_id(victim)));
 
         cluster.heal();
         cluster.finish();

@@ -15,8 +15,8 @@ namespace {
 std::size_t start_and_train(SimCluster& cluster) {
   const std::size_t node = cluster.start({0});
   require_within(cluster, 20s, [&] {
-    const sgd::Replica* replica = cluster.run(node).replica();
-    return replica != nullptr && cluster.run(0).replica()->cumulative_ack(replica->self()) > 0;
+    const sgd::Replica* replica = find_replica(cluster.run(node));
+    return replica != nullptr && find_replica(cluster.run(0))->cumulative_ack(replica->self()) > 0;
   });
   return node;
 }
@@ -51,9 +51,9 @@ BOOST_AUTO_TEST_CASE(a_new_node_trains_after_five_thousand_origins) {
     add_ended_origins(cluster, 5'000, {0, 1});
     check_that_a_new_node_trains(cluster);
     for (const std::size_t node : cluster.up_nodes()) {
-      BOOST_TEST(cluster.run(node).replica()->cumulative_ack(1) == 1U);
-      BOOST_TEST(cluster.run(node).replica()->cumulative_ack(5'000) == 1U);
-      BOOST_TEST(cluster.run(node).replica()->active_origin_count() <= 512U + 3);
+      BOOST_TEST(find_replica(cluster.run(node))->cumulative_ack(1) == 1U);
+      BOOST_TEST(find_replica(cluster.run(node))->cumulative_ack(5'000) == 1U);
+      BOOST_TEST(find_replica(cluster.run(node))->active_origin_count() <= 512U + 3);
     }
   });
 }
@@ -86,7 +86,7 @@ BOOST_AUTO_TEST_CASE(processes_that_crash_or_leave_on_a_lossy_network_are_retire
         require_within(cluster, 60s, [&] { return cluster.live_members(0) <= 4; });
       }
       require_within(cluster, 60s, [&] {
-        return cluster.run(0).replica()->active_origin_count() <= 2 + options.max_ended_origins;
+        return find_replica(cluster.run(0))->active_origin_count() <= 2 + options.max_ended_origins;
       });
       check_that_a_new_node_trains(cluster);
     });
@@ -98,9 +98,10 @@ BOOST_AUTO_TEST_CASE(a_node_catches_up_with_an_origin_that_was_retired_while_it_
   require_within(cluster, 5s, [&] { return cluster.all_training(); });
   cluster.partition(0b01);
   add_ended_origins(cluster, 1, {0});
-  require_within(cluster, 1s, [&] { return !cluster.run(0).replica()->is_active(1); });
+  require_within(cluster, 1s, [&] { return !find_replica(cluster.run(0))->is_active(1); });
   cluster.heal();
-  require_within(cluster, 10s, [&] { return cluster.run(1).replica()->cumulative_ack(1) == 1; });
+  require_within(cluster, 10s,
+                 [&] { return find_replica(cluster.run(1))->cumulative_ack(1) == 1; });
 }
 
 BOOST_AUTO_TEST_CASE(a_node_joins_instead_of_resuming_a_checkpoint_with_since_retired_origins) {

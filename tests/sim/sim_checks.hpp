@@ -51,8 +51,9 @@ inline void check_equal(const SimNode& node, const SimNode& other_node) {
   };
   const sgd::Run& run = node.core.run();
   const sgd::Run& other = other_node.core.run();
-  BOOST_TEST(run.replica()->applied_hash() == other.replica()->applied_hash());
-  BOOST_TEST(is_equal(run.replica()->sums().snapshot(), other.replica()->sums().snapshot()));
+  BOOST_TEST(find_replica(run)->applied_hash() == find_replica(other)->applied_hash());
+  BOOST_TEST(
+      is_equal(find_replica(run)->sums().snapshot(), find_replica(other)->sums().snapshot()));
   const sgd::ModelState& model = node.model.value();
   const sgd::ModelState& other_model = other_node.model.value();
   BOOST_TEST((model.sums ? other_model.sums && is_equal(*model.sums, *other_model.sums)
@@ -74,7 +75,7 @@ inline void require_consistent_result(SimCluster& cluster, milliseconds timeout,
       const sgd::FinalRecord& record = *run.final_record();
       check_equal(cluster.node(node),
                   cluster.node(first_with_record.try_emplace(record.id(), node).first->second));
-      BOOST_TEST(run.replica()->digest() == record.digest);
+      BOOST_TEST(find_replica(run)->digest() == record.digest);
       BOOST_TEST(cluster.applied_updates(node) == record.updates);
       // The loss of a shard pauses a run, even before its first update.
       BOOST_TEST((record.updates > 0U || record.rows_missing() > 0U));

@@ -209,11 +209,11 @@ bool SimNode::check_progress() {
   const sgd::Phase before = std::exchange(progress_.phase, run.phase());
   const bool is_replaced = before == sgd::Phase::kConfirmed && run.phase() == sgd::Phase::kStopped;
   require(run.phase() >= before || is_replaced, "the phase fell");
-  if (run.rounds() == nullptr) return false;
+  if (find_rounds(run) == nullptr) return false;
 
   // This bounds the work in flight: each member has at most one uncommitted contribution. Only a
   // snapshot from the other side of a partition can undo a commit during a round.
-  const sgd::Replica& replica = *run.replica();
+  const sgd::Replica& replica = *find_replica(run);
   const bool is_committed = replica.last_committed_seq(replica.self()) >= replica.last_seq();
   const bool is_in_round = session_ && session_->channel.barrier->is_running();
   const bool was_in_round = std::exchange(progress_.is_in_round, is_in_round);
@@ -222,10 +222,10 @@ bool SimNode::check_progress() {
 
   // Deltas that are retransmitted after the stop may arrive too late for the final state.
   if (run.phase() == sgd::Phase::kTraining) {
-    max_applied_updates = std::max(max_applied_updates, run.replica()->sums().updates());
+    max_applied_updates = std::max(max_applied_updates, find_replica(run)->sums().updates());
   }
 
-  const sgd::RoundCommit& commit = run.rounds()->last_commit();
+  const sgd::RoundCommit& commit = find_rounds(run)->last_commit();
   require(commit.round >= progress_.round, "the round fell");
   require(commit.number >= progress_.commit, "the commit number decreased");
   const bool is_new_round = commit.round != progress_.round;

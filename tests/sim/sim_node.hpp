@@ -16,6 +16,17 @@
 
 namespace hogwild::sim {
 
+// Simulations check more of a run than its status shows. Each result is null or 0 without a run.
+inline const sgd::Replica* find_replica(const sgd::Run& run) {
+  return run.joined() ? &run.state()->replica() : nullptr;
+}
+inline const sgd::Rounds* find_rounds(const sgd::Run& run) {
+  return run.joined() ? run.joined()->rounds() : nullptr;
+}
+inline sgd::PeerId find_elected(const sgd::Run& run) {
+  return run.joined() ? run.joined()->election().ranking().coordinator() : 0;
+}
+
 using daemon::Bytes;
 using daemon::Endpoint;
 using daemon::NodeCore;

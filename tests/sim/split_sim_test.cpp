@@ -66,7 +66,7 @@ BOOST_AUTO_TEST_CASE(only_the_segments_of_a_dead_member_are_summarized_again) {
   require_within(cluster, 10s,
                  [&] { return cluster.events<command::ComputeStatistics>().size() == 4; });
   const std::size_t victim = *cluster.find([&](std::size_t node) {
-    return cluster.peer_id(node) > cluster.run(node).peers().begin()->first;
+    return cluster.peer_id(node) > cluster.run(node).local().peers().begin()->first;
   });
   const std::size_t lost = cluster.node(victim).data.description().summary->segments.size();
   cluster.crash(victim);  // The member with the lowest id creates the run, and survives.

@@ -123,7 +123,7 @@ BOOST_AUTO_TEST_CASE(a_member_that_wakes_up_during_the_final_evaluation_waits_fo
   for (std::uint64_t seed = 1; seed <= 3; ++seed) {
     StartedCluster cluster({.seed = seed, .epochs = 4, .expect = 4, .final_evaluation_time = 70s});
     const auto is_evaluating = [&](std::size_t i) {
-      return cluster.run(i).spec() && cluster.run(i).replica()->is_frozen();
+      return cluster.run(i).spec() && find_replica(cluster.run(i))->is_frozen();
     };
     require_within(cluster, 60s, [&] { return cluster.find(is_evaluating).has_value(); });
     const std::size_t next = *cluster.find([&](std::size_t i) {
@@ -143,7 +143,7 @@ BOOST_AUTO_TEST_CASE(the_coordinator_may_crash_in_any_phase_of_termination) {
         StartedCluster cluster({.seed = 16, .drop = 0.1, .epochs = 2, .expect = 5});
         const auto is_coordinator_in_phase = [&](std::size_t i) {
           return cluster.run(i).phase() >= phase &&
-                 cluster.run(i).coordinator() == cluster.peer_id(i);
+                 find_elected(cluster.run(i)) == cluster.peer_id(i);
         };
         require_within(cluster, 20s,
                        [&] { return cluster.find(is_coordinator_in_phase).has_value(); });
@@ -161,7 +161,8 @@ BOOST_AUTO_TEST_CASE(the_coordinator_may_crash_in_any_phase_of_termination) {
 BOOST_AUTO_TEST_CASE(a_final_record_is_recreated_if_its_state_is_lost_with_the_coordinator) {
   StartedCluster cluster({.seed = 16, .epochs = 2, .expect = 3});
   require_within(cluster, 20s, [&] {
-    return cluster.run(0).phase() == sgd::Phase::kStopped && cluster.run(0).replica()->is_frozen();
+    return cluster.run(0).phase() == sgd::Phase::kStopped &&
+           find_replica(cluster.run(0))->is_frozen();
   });
   const Bytes stray = sgd::make_updates_delta({cluster.run(0).spec()->id, 1234, 1}, 1);
   for (const std::size_t to : {1, 2}) cluster.inject_message(to, 0, stray);
@@ -199,7 +200,7 @@ BOOST_AUTO_TEST_CASE(a_joiner_lists_a_member_that_was_lost_before_it_joined) {
   in_both_modes({.seed = 4, .epochs = 100, .expect = 2}, [](SimCluster& cluster) {
     cluster.run_for(1s);
     cluster.partition(0b10);
-    require_within(cluster, 20s, [&] { return !cluster.run(0).peers().gone().empty(); });
+    require_within(cluster, 20s, [&] { return !cluster.run(0).local().peers().gone().empty(); });
     cluster.crash(1);
     const std::size_t joiner = cluster.start({0});
     require_consistent_result(cluster, 60s);

@@ -45,7 +45,7 @@ BOOST_AUTO_TEST_CASE(the_gradient_of_every_row_reaches_the_final_state) {
     require_consistent_result(cluster, 60s);
 
     // The sums count the rows, because no row has had a second epoch.
-    const std::vector<std::int32_t> sums = cluster.run(0).replica()->sums().snapshot().sums;
+    const std::vector<std::int32_t> sums = find_replica(cluster.run(0))->sums().snapshot().sums;
     const auto untouched = static_cast<std::uint64_t>(std::ranges::count(sums, 0));
     BOOST_TEST(sums.size() - untouched == cluster.applied_updates(0));
   });
@@ -60,7 +60,7 @@ BOOST_AUTO_TEST_CASE(reproducible_rounds_do_not_depend_on_the_network) {
     options.round_updates = 200;
     StartedCluster cluster(options);
     require_consistent_result(cluster, 60s);
-    return cluster.run(0).replica()->digest();
+    return find_replica(cluster.run(0))->digest();
   };
   BOOST_TEST(find_digest(1, 0.0) == find_digest(2, 0.05));
 }

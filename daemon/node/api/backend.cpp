@@ -246,7 +246,7 @@ void NodeBackend::finish_export(std::span<ExportRequest> requests,
 std::string NodeBackend::model_tag() const {
   const sgd::Run& run = context_.run();
   if (run.spec() == nullptr) return "";
-  if (run.phase() < sgd::Phase::kConfirmed) return hex(run.replica()->digest());
+  if (run.phase() < sgd::Phase::kConfirmed) return hex(run.state()->digest());
 
   // The exact finish changes the model but not the digest of the sums, so the tag gets a suffix.
   const sgd::FinalRecord& record = *run.final_record();

@@ -52,30 +52,27 @@ void NodeBackend::add_membership_metrics(http::MetricsWriter& out) const {
 
 // An asynchronous run reports these metrics as 0, so that queries work in both modes.
 void NodeBackend::add_round_metrics(http::MetricsWriter& out) const {
-  const sgd::Run& run = context_.run();
-  const sgd::Rounds* rounds = run.rounds();
-  const auto counters = rounds ? rounds->counters() : sgd::RoundCounters();
+  const sgd::RoundStatus rounds = context_.run().round_status().value_or(sgd::RoundStatus());
 
   out.gauge("hogwild_coordinator", "1 if this node is the coordinator.")
-      .sample(rounds && rounds->is_coordinator() && !context_.run_status().lacks_coordinator);
+      .sample(rounds.is_coordinator && !context_.run_status().lacks_coordinator);
   out.gauge("hogwild_coordinator_term", "Term number of the latest coordinator.")
-      .sample(rounds ? rounds->last_commit().term : 0);
+      .sample(rounds.term);
   out.counter("hogwild_elections_total", "Coordinator elections that this node has seen.")
-      .sample(counters.elections_total);
+      .sample(rounds.counters.elections_total);
 
   out.counter("hogwild_sync_rounds_total", "Synchronous rounds, by outcome.")
-      .samples("outcome", {{"complete", rounds ? run.sync_mode()->complete_total() : 0},
-                           {"partial", rounds ? run.sync_mode()->partial_total() : 0}});
+      .samples("outcome", {{"complete", rounds.complete_total}, {"partial", rounds.partial_total}});
   out.histogram("hogwild_sync_round_duration_seconds", "Durations of synchronous rounds.",
                 round_duration_);
   out.counter("hogwild_sync_stragglers_total", "Contributions that arrived after their round.")
-      .sample(counters.stragglers_total);
+      .sample(rounds.counters.stragglers_total);
 }
 
 // Writes the state of the node, the progress of the run, and the quality of its model.
 void NodeBackend::add_training_metrics(http::MetricsWriter& out) const {
   const sgd::Run& run = context_.run();
-  const sgd::Replica* replica = run.replica();
+  const sgd::ReplicaStatus replica = run.replica_status();
   const http::TrainingInfo info = training();
 
   out.gauge("hogwild_training_state", "1 for the current state of the node, 0 for the others.");
@@ -91,8 +88,8 @@ void NodeBackend::add_training_metrics(http::MetricsWriter& out) const {
   out.counter("hogwild_updates_total",
               "Rows processed by this node (local) and by others (remote).")
       .sample(info.node_updates_total, {{"source", "local"}});
-  if (replica != nullptr) {
-    out.sample(replica->counters().remote_updates_total, {{"source", "remote"}});
+  if (context_.has_joined_run()) {
+    out.sample(replica.counters.remote_updates_total, {{"source", "remote"}});
   }
   out.counter("hogwild_nonzeros_total", "Feature values processed by this node.")
       .sample(services_.trainer.nonzeros());
@@ -109,14 +106,14 @@ void NodeBackend::add_training_metrics(http::MetricsWriter& out) const {
 
   add_quality_metrics(info, out);
 
-  if (replica == nullptr) return;
+  if (!context_.has_joined_run()) return;
   out.gauge("hogwild_pending_updates", "Rows that this node has processed and not yet published.")
       .sample(services_.trainer.pending_updates());
   out.gauge("hogwild_lookahead_ratio", "Updates of the cluster per update of this node.")
       .sample(services_.trainer.lookahead());
   out.gauge("hogwild_replica_lag_deltas",
             "Deltas that a live member has but this node has not yet applied.")
-      .sample(run.joined()->anti_entropy().replica_lag());
+      .sample(replica.lag);
 }
 
 // Writes the results of the latest evaluation.
@@ -152,8 +149,8 @@ void NodeBackend::add_delta_metrics(http::MetricsWriter& out) const {
       .samples("direction", {{"sent", traffic.delta_bytes_sent_total},
                              {"received", traffic.delta_bytes_received_total}});
 
-  const sgd::Replica* replica = run.replica();
-  const auto counters = replica ? replica->counters() : sgd::ReplicaCounters();
+  const sgd::ReplicaStatus replica = run.replica_status();
+  const sgd::ReplicaCounters& counters = replica.counters;
   out.counter("hogwild_delta_lost_total", "Delta datagrams detected as lost.")
       .sample(counters.lost_total);
   out.counter("hogwild_delta_repaired_total", "Missing delta datagrams that were received later.")
@@ -161,10 +158,10 @@ void NodeBackend::add_delta_metrics(http::MetricsWriter& out) const {
   out.counter("hogwild_delta_duplicate_total", "Delta datagrams dropped as already applied.")
       .sample(counters.duplicate_total);
   out.gauge("hogwild_retained_bytes", "Bytes of deltas from all origins kept for retransmission.")
-      .sample(replica ? replica->delta_log().bytes() : 0);
+      .sample(replica.log_bytes);
 
   out.counter("hogwild_delta_rejected_total", "Delta datagrams rejected as invalid, by reason.")
-      .samples("reason", label_by_reason<sgd::Rejection>(run.peers().rejections()));
+      .samples("reason", label_by_reason<sgd::Rejection>(context_.run_status().rejections));
   if (run.phase() == sgd::Phase::kTraining) {
     out.gauge("hogwild_delta_staleness_seconds",
               "Longest time since the last datagram from a live member.")
@@ -187,7 +184,7 @@ void NodeBackend::add_socket_metrics(http::MetricsWriter& out) const {
 
 // Writes the metrics of the snapshots that go to other members, or to disk as checkpoints.
 void NodeBackend::add_snapshot_metrics(http::MetricsWriter& out) const {
-  const sgd::SnapshotCounters& snapshots = context_.run().snapshots();
+  const sgd::SnapshotCounters snapshots = context_.run_status().snapshots;
   out.counter("hogwild_snapshot_transfers_total", "Snapshots transferred, by direction and result.")
       .sample(snapshots.received_total, {{"direction", "in"}, {"result", "success"}})
       .sample(snapshots.failed_total, {{"direction", "in"}, {"result", "failure"}})

@@ -40,10 +40,8 @@ std::optional<http::FinishingInfo> describe_finishing(const sgd::Run& run) {
     info.pass = std::max(info.pass, pass);
     if (pass > 0) info.working_nodes.push_back(name);
   };
-  add_member(run.options().name, run.state()->finish().last_pass());
-  for (const auto& [id, peer] : run.peers().in_run()) {
-    if (const auto& ending = peer.heartbeat.ending) add_member(peer.name, ending->finish_pass);
-  }
+  add_member(run.local().options().name, run.state()->finish().last_pass());
+  for (const auto& peer : run.list_peers(Clock::now())) add_member(peer.name, peer.finish_pass);
 
   if (info.pass == 0 || run.final_record()) return std::nullopt;
   std::ranges::sort(info.working_nodes, node_name_less);
@@ -109,8 +107,8 @@ const char* describe_pending_join(const NodeContext& context) {
   if (run.spec() != nullptr) return "";
   if (!context.options.join.empty() && context.is_alone()) return "no other member was found";
 
-  const bool has_peer_in_run = std::ranges::any_of(
-      run.peers(), [](const auto& peer) { return peer.second.heartbeat.run != 0; });
+  const bool has_peer_in_run =
+      std::ranges::any_of(run.list_peers(Clock::now()), &sgd::PeerStatus::has_run);
   return has_peer_in_run ? "the state of the run has not arrived yet" : "";
 }
 
@@ -151,18 +149,18 @@ http::TrainingInfo NodeBackend::training() const {
   training.node_updates_total = services_.trainer.updates();
   if (!context_.has_joined_run()) return training;
 
-  const bool is_synchronous = run.rounds() != nullptr;
-  if (is_synchronous) training.round = run.rounds()->last_commit().round;
-  const std::uint64_t updates = run.replica()->sums().updates();
+  const auto rounds = run.round_status();
+  if (rounds) training.round = rounds->round;
+  const sgd::ReplicaStatus replica = run.replica_status();
   const sgd::RunStatus figures = context_.run_status();
-  training.updates_total = updates;
-  training.epoch = run.spec()->to_epochs(updates);
+  training.updates_total = replica.updates;
+  training.epoch = run.spec()->to_epochs(replica.updates);
   training.updates_per_second = figures.cluster_rate;
   training.nonzeros_per_second = estimate_nonzeros(*training.updates_per_second, services_.loader);
-  if (run.is_training() && !is_synchronous) {
+  if (run.is_training() && !rounds) {
     training.waiting_ratio = services_.trainer.waiting_ratio();
   }
-  training.sampling = to_sampling_info(*run.replica());
+  training.sampling = to_sampling_info(replica);
 
   if (const auto& data = services_.loader.loaded()) {
     training.majority_accuracy = data->majority_accuracy;
@@ -189,31 +187,30 @@ http::ClusterInfo NodeBackend::cluster() const {
       context_.members().find(context_.run_status().coordinator.bits);
   if (member == nullptr) return cluster;
   cluster.coordinator = {membership::to_string(member->profile.id), member->profile.name};
-  if (const sgd::Rounds* rounds = run.rounds()) {
-    cluster.coordinator->term = rounds->last_commit().term;
-    cluster.coordinator->since = to_wall_time(rounds->coordinator_since());
-    cluster.coordinator->reason = rounds->coordinator_reason();
+  if (const auto rounds = run.round_status()) {
+    cluster.coordinator->term = rounds->term;
+    cluster.coordinator->since = to_wall_time(rounds->coordinator_since);
+    cluster.coordinator->reason = rounds->coordinator_reason;
   }
   return cluster;
 }
 
 // Returns std::nullopt unless the run is synchronous.
 std::optional<http::RoundsInfo> NodeBackend::rounds_info() const {
-  const NodeCore& core = *context_.core;
-  const sgd::Rounds* rounds = core.run().rounds();
-  if (rounds == nullptr) return std::nullopt;
+  const auto rounds = context_.run().round_status();
+  if (!rounds) return std::nullopt;
 
   http::RoundsInfo info;
-  info.members = rounds->last_commit().roster.size();
-  info.member = rounds->is_member();
-  info.contributors = core.run().sync_mode()->last_round().contributors;
-  info.round_seconds = duration<double>(rounds->round_time()).count();
-  info.elections_total = rounds->counters().elections_total;
-  info.stragglers_total = rounds->counters().stragglers_total;
+  info.members = rounds->members;
+  info.member = rounds->is_member;
+  info.contributors = rounds->contributors;
+  info.round_seconds = duration<double>(rounds->round_time).count();
+  info.elections_total = rounds->counters.elections_total;
+  info.stragglers_total = rounds->counters.stragglers_total;
 
   if (context_.run_status().lacks_coordinator) {
     info.waiting = "coordinator";
-  } else if (!rounds->last_commit().has_started) {
+  } else if (!rounds->has_started) {
     info.waiting = "members";
   }
   return info;
@@ -283,7 +280,7 @@ http::NodeStatus NodeBackend::status() const {
   const NodeTraffic& traffic = core.traffic();
   status.network.sent_bytes_total = traffic.sent_bytes_total;
   status.network.received_bytes_total = traffic.received_bytes_total;
-  const sgd::RejectionCounts& rejected = run.peers().rejections();
+  const sgd::RejectionCounts rejected = context_.run_status().rejections;
   status.network.datagrams_rejected_total =
       std::reduce(rejected.begin(), rejected.end()) +
       std::reduce(traffic.refused_total.begin(), traffic.refused_total.end());
@@ -291,12 +288,13 @@ http::NodeStatus NodeBackend::status() const {
   if (!context_.has_joined_run()) return status;
 
   status.run = run_overview();
-  status.replica = {.state_digest = hex(run.replica()->digest()),
+  const sgd::ReplicaStatus replica = run.replica_status();
+  status.replica = {.state_digest = hex(replica.digest),
                     .pending_updates = services_.trainer.pending_updates(),
-                    .lag = run.joined()->anti_entropy().replica_lag(),
-                    .published_seq = run.replica()->last_seq()};
-  status.network.datagrams_lost_total = run.replica()->counters().lost_total;
-  status.network.datagrams_repaired_total = run.replica()->counters().repaired_total;
+                    .lag = replica.lag,
+                    .published_seq = replica.published_seq};
+  status.network.datagrams_lost_total = replica.counters.lost_total;
+  status.network.datagrams_repaired_total = replica.counters.repaired_total;
   if (!run.outcome()) return status;
 
   // The run has ended. The status is polled often, so it omits the large tables of the result.
@@ -352,8 +350,8 @@ http::MemberStatus NodeBackend::to_member_status(const membership::Member& membe
   if (!figures.is_progressing) return row;
   if (member.is_self) {
     row.updates_per_second = figures.local_rate;
-  } else if (run.peers().find_running(id) != nullptr) {
-    row.updates_per_second = run.peers().find_current_rate(id, Clock::now());
+  } else if (const auto peer = run.peer_status(id, Clock::now())) {
+    row.updates_per_second = peer->rate;
   }
   return row;
 }
@@ -402,9 +400,9 @@ http::ModelSummary NodeBackend::model_summary() const {
   if (!context_.has_joined_run()) return {};
 
   http::ModelSummary summary = describe_model_interface();
-  const sgd::Replica& replica = *run.replica();
-  summary.state_digest = hex(replica.digest());
-  summary.updates = replica.sums().updates();
+  const sgd::ReplicaStatus replica = run.replica_status();
+  summary.state_digest = hex(replica.digest);
+  summary.updates = replica.updates;
   summary.features = run.spec()->constants.preconditioner.size();  // One entry per feature.
 
   // The rest visits every weight, which for a large model would block the network thread.

@@ -134,17 +134,17 @@ void AddressMonitor::measure_losses() {
   std::vector<LinkLoss*> inbound;
   for (const auto& [id, traffic] : context_.core->peer_traffic()) {
     const auto found = paths_.find(id);
-    const sgd::Peer* const peer = context_.run().peers().find(sgd::PeerId(id));
+    const auto peer = context_.run().peer_status(sgd::PeerId(id), Clock::now());
     if (found == paths_.end()) continue;
 
     // No link leads to a member on this machine, and a dead member is not listened to.
     Path& path = found->second;
-    if (peer == nullptr || path.address.address == transport_.address().address) {
+    if (!peer || path.address.address == transport_.address().address) {
       path.outbound = path.inbound = {};
       continue;
     }
 
-    path.outbound.end_period(traffic.delivery.total(), peer->heartbeat.is_overloaded);
+    path.outbound.end_period(traffic.delivery.total(), peer->is_overloaded);
     path.inbound.end_period(traffic.receipt, /*was_busy=*/Clock::now() < busy_until_);
     outbound.push_back(&path.outbound);
     inbound.push_back(&path.inbound);

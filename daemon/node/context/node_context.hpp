@@ -85,6 +85,15 @@ struct NodeContext {
   [[nodiscard]] sgd::Run& run() const { return core->run(); }
   /// Returns true once this node has created or joined a run, even if that run has ended since.
   [[nodiscard]] bool has_joined_run() const { return run().joined() != nullptr; }
+  /// Returns true if the node has joined a run, and its rows use the feature order of that run.
+  [[nodiscard]] bool has_encoded_rows() const {
+    return has_joined_run() && run().joined()->coverage().has_encoded_rows();
+  }
+  /// Counts the other live members that have training data or are loading them.
+  [[nodiscard]] std::size_t count_peers_with_rows() const {
+    return static_cast<std::size_t>(
+        std::ranges::count_if(run().list_peers(Clock::now()), &sgd::PeerStatus::has_rows));
+  }
   /// Returns this node's view of the cluster's members, including itself.
   [[nodiscard]] const membership::MemberTable& members() const { return core->swim().members(); }
   /// Returns true if this node knows no other alive or suspect member.

@@ -43,10 +43,10 @@ void Checkpointer::save_if_run_changed() {
 bool Checkpointer::save() {
   const sgd::Run& run = context_.run();
   const bool is_enabled =
-      !context_.options.state.empty() && run.replica() != nullptr && !context_.has_failed;
+      !context_.options.state.empty() && context_.has_joined_run() && !context_.has_failed;
   if (!is_enabled || is_saving_) return false;
 
-  const StateKey key(milestone(), run.replica()->digest(), run.state()->finish().saved_pass());
+  const StateKey key(milestone(), run.state()->digest(), run.state()->finish().saved_pass());
   if (key == saved_) return false;
 
   // The state is copied in slices, so that the network thread stays responsive.

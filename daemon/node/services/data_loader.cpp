@@ -208,10 +208,7 @@ void DataLoader::run_statistics_pass(const sgd::command::ComputeStatistics& comm
 
 void DataLoader::read(const std::vector<std::uint32_t>& segments) {
   context_.log.event(LogLevel::kMembership, "segments_taken", {{"count", segments.size()}});
-  const auto has_rows = [](const sgd::Peer& peer) {
-    return peer.heartbeat.rows != sgd::RowState::kNone;
-  };
-  const std::size_t readers = 1 + context_.run().peers().filter(has_rows).size();
+  const std::size_t readers = 1 + context_.count_peers_with_rows();
   start_loading([segments, readers](RowLoader& rows) {
     return rows.split_input().read_ahead(segments, readers);
   });
@@ -219,8 +216,8 @@ void DataLoader::read(const std::vector<std::uint32_t>& segments) {
 
 void DataLoader::encode_rows() {
   const auto spec = context_.run().state()->shared_spec();
-  const auto members =
-      std::max<std::size_t>(context_.run().peers().size() + 1, spec->settings.expect);
+  const auto members = std::max<std::size_t>(context_.run().list_peers(Clock::now()).size() + 1,
+                                             spec->settings.expect);
   if (data_ && sgd::has_too_few_segments(spec->constants.segments, members)) {
     context_.log.warning("split_unbalanced",
                          {{"reason", "there are too few files to give all nodes equal shares"},
@@ -376,7 +373,7 @@ bool DataLoader::retry_download(const DataFailure& failure) {
 
 std::shared_ptr<const sgd::FeatureIndex> DataLoader::feature_order() const {
   assert(context_.run().joined());
-  if (!context_.run().joined()->coverage().has_encoded_rows()) return nullptr;
+  if (!context_.has_encoded_rows()) return nullptr;
 
   // The pointer to the index shares the ownership of the whole encoding.
   return {data_->encoding, &data_->encoding->index};
@@ -385,8 +382,7 @@ std::shared_ptr<const sgd::FeatureIndex> DataLoader::feature_order() const {
 // No row of a run with shards ever leaves its node.
 void DataLoader::exchange_rows() {
   const sgd::RunState* run = context_.run().state();
-  if (run == nullptr || !context_.run().joined()->coverage().has_encoded_rows() ||
-      run->spec().settings.is_sharded) {
+  if (!context_.has_encoded_rows() || run->spec().settings.is_sharded) {
     return;
   }
 

@@ -197,8 +197,8 @@ void RunResults::open() {
   // If this process only restarts a finished run, it keeps the logs and reports of the process that
   // trained, which say more than its own.
   const sgd::Run& run = context_.run();
-  keeps_records_ = is_result_old_ && has_report_of(*out_, sgd::hex(run.replica()->digest()),
-                                                   sgd::hex(run.spec()->id));
+  keeps_records_ = is_result_old_ &&
+                   has_report_of(*out_, sgd::hex(run.state()->digest()), sgd::hex(run.spec()->id));
   if (keeps_records_) return;
 
   context_.log.warn_if_failed("archive_failed", archive_earlier_files(*out_));
@@ -233,20 +233,18 @@ void RunResults::record_member_change(MemberChange change) {
 // not built yet.
 void RunResults::export_model(std::shared_ptr<const sgd::FeatureIndex> order) {
   const sgd::Run& run = context_.run();
-  context_.log.event(LogLevel::kMembership, "run_finished",
-                     {{"digest", sgd::hex(run.replica()->digest())},
-                      {"updates", run.replica()->sums().updates()}});
+  context_.log.event(
+      LogLevel::kMembership, "run_finished",
+      {{"digest", sgd::hex(run.state()->digest())}, {"updates", run.state()->updates()}});
   context_.exit_code = choose_exit_code(*run.outcome(), context_.exit_code);
   is_cut_off_ = context_.hooks.is_cut_off && context_.hooks.is_cut_off();
   if (!is_cut_off_) choose_uploader();
 
   // A node with --mode idle has not opened --out. It does so now only if no member that trains is
   // left to write the model.
-  const auto writes_model = [](const sgd::Peer& peer) {
-    const sgd::Heartbeat& heartbeat = peer.heartbeat;
-    return heartbeat.has_train() && (!heartbeat.is_leaving || heartbeat.phase == sgd::Phase::kDone);
-  };
-  if (!has_opened_directory() && !run.peers().any_in_run(writes_model)) {
+  const bool has_other_writer =
+      std::ranges::any_of(run.list_peers(Clock::now()), &sgd::PeerStatus::writes_model);
+  if (!has_opened_directory() && !has_other_writer) {
     if (const auto locked = lock_directory()) {
       open();
     } else {
@@ -323,8 +321,8 @@ void RunResults::choose_uploader() {
     const auto meta = decode_meta(member.profile.meta);
     if (!meta || !meta->has_upload_url) return false;
     if (member.is_self) return true;
-    const sgd::Peer* peer = run.peers().find(sgd::PeerId(member.short_id()));
-    return peer != nullptr && run.peers().is_in_run(*peer);
+    const auto peer = run.peer_status(sgd::PeerId(member.short_id()), Clock::now());
+    return peer && peer->is_in_run;
   };
 
   // The lowest rank wins.

@@ -52,13 +52,9 @@ void TimelineRecorder::sample() {
 std::vector<NodeRate> TimelineRecorder::current_rates(Instant now) const {
   if (context_.run_status().lacks_coordinator) return {};
 
-  const sgd::Run& run = context_.run();
   std::vector<NodeRate> rates{{context_.options.name, context_.run_status().local_rate}};
-  for (const auto& [id, peer] : run.peers().in_run()) {
-    // A member that hangs keeps its last heartbeat until it is declared dead.
-    if (peer.heartbeat.phase == sgd::Phase::kTraining && run.peers().is_fresh(peer, now)) {
-      rates.push_back({peer.name, run.peers().find_current_rate(id, now)});
-    }
+  for (const sgd::PeerStatus& peer : context_.run().list_peers(now)) {
+    if (peer.is_training) rates.push_back({peer.name, peer.rate.value_or(0)});
   }
   std::ranges::sort(rates, node_name_less, &NodeRate::name);
   return rates;

@@ -52,10 +52,9 @@ void Trainer::start(std::shared_ptr<const TrainingData> data) {
   // The number of workers depends on how many nodes train.
   const LearnOptions& learn = context_.options.learn;
   const sgd::RunSpec& spec = *context_.run().spec();
-  const auto peers_with_rows = context_.run().peers().filter(
-      [](const sgd::Peer& peer) { return peer.heartbeat.rows != sgd::RowState::kNone; });
   // Some initial members may still be unknown, and other members may have joined since.
-  const std::size_t nodes = std::max(spec.initial_members.size(), peers_with_rows.size() + 1);
+  const std::size_t nodes =
+      std::max(spec.initial_members.size(), context_.count_peers_with_rows() + 1);
   const unsigned threads = data_->limit_threads(learn.threads);
   const unsigned workers = sgd::choose_worker_count(*data_->train, spec, nodes, threads);
 

@@ -87,6 +87,8 @@ class RunState {
   [[nodiscard]] std::shared_ptr<const SumsSnapshot> try_copy_sums() {
     return copier_.try_copy(replica_->sums());
   }
+  /// Returns the hash of the sums, which identifies the current model of SGD.
+  [[nodiscard]] std::uint64_t digest() const { return replica_->digest(); }
   /// Returns true if the replica has exactly the final state that `record` describes.
   [[nodiscard]] bool matches(const FinalRecord& record) const;
 

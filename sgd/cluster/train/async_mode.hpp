@@ -81,6 +81,7 @@ class AsyncMode final : public TrainingMode {
   void publish_rest(PendingDelta& pending, Instant now, RunOutbox& out) override;
 
   [[nodiscard]] bool is_waiting_for_network() const override { return is_waiting_; }
+  [[nodiscard]] std::optional<RoundStatus> round_status() const override { return std::nullopt; }
 
  private:
   /// The state in which fill_queue() leaves the workers' queue.

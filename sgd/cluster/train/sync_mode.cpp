@@ -416,4 +416,21 @@ void SyncMode::on_round_committed(Instant now, RunOutbox& out) {
   }
 }
 
+std::optional<RoundStatus> SyncMode::round_status() const {
+  const RoundCommit& commit = rounds_.last_commit();
+  return RoundStatus{.round = commit.round,
+                     .has_started = commit.has_started,
+                     .members = commit.roster.size(),
+                     .is_member = rounds_.is_member(),
+                     .contributors = last_.contributors,
+                     .round_time = rounds_.round_time(),
+                     .term = commit.term,
+                     .is_coordinator = rounds_.is_coordinator(),
+                     .coordinator_since = rounds_.coordinator_since(),
+                     .coordinator_reason = rounds_.coordinator_reason(),
+                     .complete_total = complete_total_,
+                     .partial_total = partial_total_,
+                     .counters = rounds_.counters()};
+}
+
 }  // namespace hogwild::sgd

@@ -75,15 +75,7 @@ class SyncMode final : public TrainingMode {
   void publish_rest(PendingDelta& pending, Instant now, RunOutbox& out) override;
 
   [[nodiscard]] bool is_waiting_for_network() const override { return false; }
-
-  /// Returns the state machine of the rounds.
-  [[nodiscard]] const Rounds& rounds() const { return rounds_; }
-  /// Returns the statistics of the last round that committed any deltas.
-  [[nodiscard]] const RoundSummary& last_round() const { return last_; }
-  /// Returns the number of rounds that committed deltas from every trainer.
-  [[nodiscard]] std::uint64_t complete_total() const { return complete_total_; }
-  /// Returns the number of rounds that committed deltas from only some of the trainers.
-  [[nodiscard]] std::uint64_t partial_total() const { return partial_total_; }
+  [[nodiscard]] std::optional<RoundStatus> round_status() const override;
 
  private:
   /// The maximum size of this member's batch in one round.
@@ -133,7 +125,7 @@ class SyncMode final : public TrainingMode {
   /// The last committed sequence number of each origin in the last roster.
   std::map<OriginId, std::uint64_t> committed_seqs_;
   std::uint64_t updates_ = 0;  ///< The update count after the last commit.
-  RoundSummary last_;
+  RoundSummary last_;          ///< The last round that committed any deltas.
   Instant last_at_{};
   std::uint64_t complete_total_ = 0;
   std::uint64_t partial_total_ = 0;

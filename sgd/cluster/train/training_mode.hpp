@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "sgd/cluster/messages/snapshot.hpp"
+#include "sgd/cluster/train/rounds.hpp"
 #include "sgd/learn/workers/worker_channel.hpp"
 
 namespace hogwild::sgd {
@@ -16,6 +17,25 @@ struct LinkState {
   /// Returns true if neither the socket nor congestion control is holding back deltas.
   std::function<bool()> can_send;
   double latency_s = 0;  ///< The typical one-way delay to other members; 0 if unknown.
+};
+
+/// Status of the rounds of a synchronous run.
+struct RoundStatus {
+  std::uint64_t round = 0;
+  bool has_started = false;  ///< False while the first round waits for the initial members.
+  std::size_t members = 0;
+  bool is_member = false;
+  std::size_t contributors = 0;  ///< Members with deltas in the last round that had any.
+  std::chrono::nanoseconds round_time{};
+
+  std::uint64_t term = 0;
+  bool is_coordinator = false;
+  Instant coordinator_since{};
+  std::string coordinator_reason{};  ///< Why the coordinator last changed.
+
+  std::uint64_t complete_total = 0;  ///< Rounds with deltas from every trainer.
+  std::uint64_t partial_total = 0;   ///< Rounds with deltas from only some trainers.
+  RoundCounters counters{};
 };
 
 /// Decides when the workers may train, and when their updates are published. It is implemented by
@@ -51,6 +71,8 @@ class TrainingMode {
 
   /// Returns true if the workers are idle because the network does not keep up.
   [[nodiscard]] virtual bool is_waiting_for_network() const = 0;
+  /// Returns nullopt if the mode has no rounds.
+  [[nodiscard]] virtual std::optional<RoundStatus> round_status() const = 0;
 };
 
 }  // namespace hogwild::sgd

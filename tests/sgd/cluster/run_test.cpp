@@ -152,9 +152,11 @@ struct SingleNode {
     out = {};
   }
   [[nodiscard]] std::uint64_t rejected(Rejection reason) const {
-    return run.peers().rejections()[static_cast<std::size_t>(reason)];
+    return run.local().peers().rejections()[static_cast<std::size_t>(reason)];
   }
-  [[nodiscard]] std::size_t origins() const { return run.replica()->version_vector().size(); }
+  [[nodiscard]] std::size_t origins() const {
+    return run.state()->replica().version_vector().size();
+  }
 
   Instant now = Instant(1'000s);
   RunOutbox out;
@@ -231,7 +233,7 @@ BOOST_FIXTURE_TEST_CASE(malformed_messages_change_nothing_and_are_counted, Creat
   BOOST_TEST(rejected(Rejection::kBadHeader) == 1U);
   BOOST_TEST(rejected(Rejection::kValueOutOfRange) == 1U);
   BOOST_TEST(rejected(Rejection::kBadMessage) == 4U);
-  BOOST_TEST(run.replica()->digest() == 0U);
+  BOOST_TEST(run.state()->replica().digest() == 0U);
   BOOST_TEST(run.history().empty());
 }
 
@@ -251,7 +253,7 @@ BOOST_AUTO_TEST_CASE(no_run_starts_without_a_shard_whose_summary_is_unavailable_
     LocalData data = local_data();
     data.shard = ShardKey{local.fingerprint, local.rows()};
     data.summary = std::make_shared<const DataSummary>(local);
-    LocalMember twin(node.run.options(), kFaulty, 5, 1, node.now);
+    LocalMember twin(node.run.local().options(), kFaulty, 5, 1, node.now);
     twin.set_data(data);
     node.repeated_heartbeat = make_stating_heartbeat(twin);
     node.repeated_heartbeat->shard = ShardKey{forged.fingerprint, forged.columns.rows};
@@ -269,7 +271,7 @@ BOOST_AUTO_TEST_CASE(the_next_member_stops_and_finishes_a_run_whose_coordinator_
   node.repeated_heartbeat = node.in_run();
   node.repeated_heartbeat->has_test = false;
   node.step(200ms);
-  BOOST_TEST(node.run.coordinator() == kFaulty);
+  BOOST_TEST(node.run.status(node.now).coordinator == kFaulty);
   node.publish(1, 600);
   // History rows do not count as activity on the termination.
   const auto add_row_until_done = [&] {
@@ -363,7 +365,7 @@ BOOST_AUTO_TEST_CASE(a_large_snapshot_is_encoded_and_decoded_in_jobs) {
     return joiner.run.is_training();
   });
   BOOST_TEST_REQUIRE(joiner.run.is_training());
-  BOOST_TEST(joiner.run.replica()->digest() == donor.run.replica()->digest());
+  BOOST_TEST(joiner.run.state()->replica().digest() == donor.run.state()->replica().digest());
   BOOST_TEST(donor.jobs == 2U);
   BOOST_TEST(joiner.jobs == 2U);
 }
@@ -371,7 +373,7 @@ BOOST_AUTO_TEST_CASE(a_large_snapshot_is_encoded_and_decoded_in_jobs) {
 BOOST_AUTO_TEST_CASE(an_overflow_names_its_feature) {
   Creator node;
   const SumsLayout layout = node.run.spec()->layout();
-  SharedSums& sums = node.run.replica()->sums();
+  auto& sums = const_cast<SharedSums&>(node.run.state()->replica().sums());
   while (sums.overflowed_index() < 0) sums.add({layout.cell_count() - 1, kMaxSumDelta});
   node.workers->pending.add_scalar(SumsLayout::kUpdatesCell, 1);
   node.drive_workers();
@@ -414,7 +416,7 @@ BOOST_AUTO_TEST_CASE(a_silent_member_that_claims_to_train_does_not_block_the_fee
     return node.run.stop_order().has_value();
   };
   BOOST_TEST((node.until(train) < 30s));
-  BOOST_TEST(node.run.replica()->sums().updates() >= 20'000U);
+  BOOST_TEST(node.run.state()->replica().sums().updates() >= 20'000U);
 }
 
 BOOST_FIXTURE_TEST_CASE(a_forged_heartbeat_number_hides_the_real_member_only_briefly, Creator) {
@@ -423,13 +425,13 @@ BOOST_FIXTURE_TEST_CASE(a_forged_heartbeat_number_hides_the_real_member_only_bri
   forged.number = ByteReader::kMaxCounter;
   forged.running->rate = 1;
   receive(encode_heartbeat(forged)[0]);
-  BOOST_TEST_REQUIRE(run.peers().find_running(kFaulty) != nullptr);
-  BOOST_TEST(run.peers().find_running(kFaulty)->rate == 1U);
+  BOOST_TEST_REQUIRE(run.local().peers().find_running(kFaulty) != nullptr);
+  BOOST_TEST(run.local().peers().find_running(kFaulty)->rate == 1U);
   send_heartbeat(in_run());  // looks like a reordered heartbeat
-  BOOST_TEST(run.peers().find_running(kFaulty)->rate == 1U);
+  BOOST_TEST(run.local().peers().find_running(kFaulty)->rate == 1U);
   repeated_heartbeat = in_run();
   step(3s);
-  BOOST_TEST(run.peers().find_running(kFaulty)->rate == 0U);
+  BOOST_TEST(run.local().peers().find_running(kFaulty)->rate == 0U);
 }
 
 BOOST_FIXTURE_TEST_CASE(origins_that_exist_only_in_a_forged_heartbeat_are_forgotten, Creator) {
@@ -501,10 +503,10 @@ BOOST_AUTO_TEST_CASE(claims_about_an_origin_are_ignored_while_its_owner_sends_he
   Heartbeat forged = node.in_run();
   forged.running->version_vector = {{33, std::uint64_t{1} << 47U, {}}};
   node.send_heartbeat(forged);
-  BOOST_TEST(node.run.replica()->highest_known(33) == 0U);
+  BOOST_TEST(node.run.state()->replica().highest_known(33) == 0U);
   node.now += 3s;  // the owner is silent now, so other members are believed
   node.send_heartbeat(forged);
-  BOOST_TEST(node.run.replica()->highest_known(33) == std::uint64_t{1} << 47U);
+  BOOST_TEST(node.run.state()->replica().highest_known(33) == std::uint64_t{1} << 47U);
 }
 
 BOOST_AUTO_TEST_CASE(retransmissions_are_rate_limited) {

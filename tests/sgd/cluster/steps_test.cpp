@@ -209,10 +209,9 @@ BOOST_AUTO_TEST_CASE(rounds_have_the_configured_number_of_updates_and_the_last_r
     barrier.finish();
   });
   BOOST_TEST(lengths == (std::vector<std::uint64_t>{200, 200, 50}));
-  const auto& sync_mode = dynamic_cast<const SyncMode&>(*alone.mode);
-  BOOST_TEST(sync_mode.last_round().updates == 50U);
-  BOOST_TEST(sync_mode.last_round().contributors == 1U);
-  BOOST_TEST(sync_mode.complete_total() == 3U);
+  BOOST_TEST(last_event<notice::RoundCommitted>(alone.out.events).summary.updates == 50U);
+  BOOST_TEST(alone.mode->round_status()->contributors == 1U);
+  BOOST_TEST(alone.mode->round_status()->complete_total == 3U);
 }
 
 BOOST_FIXTURE_TEST_CASE(a_snapshot_is_installed_if_no_work_is_lost, Cluster) {

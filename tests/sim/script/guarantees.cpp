@@ -71,7 +71,7 @@ std::map<SimFile, std::vector<std::uint32_t>> count_visits(SimCluster& cluster, 
 }
 
 bool is_at_limit(const sgd::Run& run, double lost_updates = 0) {
-  return static_cast<double>(run.replica()->sums().updates()) + lost_updates >=
+  return static_cast<double>(find_replica(run)->sums().updates()) + lost_updates >=
          run.spec()->max_updates();
 }
 
@@ -146,9 +146,10 @@ void check_waits(SimCluster& cluster) {
     const SimNode& node = cluster.node(i);
     const Instant since = std::max({run.lifecycle().state_since(), node.stalled_until,
                                     node.started_at + node.process.load_time});
-    const bool follows_trainers =
-        run.phase() == sgd::Phase::kTraining &&
-        run.peers().any_in_run([](const sgd::Peer& peer) { return peer.heartbeat.has_train(); });
+    const bool follows_trainers = run.phase() == sgd::Phase::kTraining &&
+                                  run.local().peers().any_in_run([](const sgd::Peer& peer) {
+                                    return peer.heartbeat.has_train();
+                                  });
     const bool is_busy = run.is_training() || follows_trainers ||
                          (run.joined() && run.state()->evaluator().is_busy());
     guarantee(is_busy || run.phase() == sgd::Phase::kDone ||

@@ -71,7 +71,7 @@ int find_exit_code(const SimNode& node) {
   if (node.leave_cause == LeaveCause::kTimedOut) {
     cause = run.joined() ? daemon::kIncomplete : daemon::kRefused;
   }
-  if (node.leave_cause == LeaveCause::kSignal && run.options().is_trainer) {
+  if (node.leave_cause == LeaveCause::kSignal && run.local().options().is_trainer) {
     cause = daemon::kTerminated;
   }
   return run.outcome() ? daemon::choose_exit_code(*run.outcome(), cause) : cause;
@@ -303,7 +303,7 @@ void ScriptRunner::supervise(const std::string& name, Machine& machine) {
   if (machine.is_killed) return;
   const bool is_final = !node.is_up || run.phase() == sgd::Phase::kDone;
   if (machine.checkpoint_interval) save_state_if_due(machine, has_changed);
-  if (is_final && node.leave_cause == LeaveCause::kNone && !run.options().keeps_serving &&
+  if (is_final && node.leave_cause == LeaveCause::kNone && !run.local().options().keeps_serving &&
       run.can_exit(cluster_.now())) {
     cluster_.leave(*machine.process, LeaveCause::kFinished);
   }
@@ -314,9 +314,9 @@ void ScriptRunner::save_state_if_due(Machine& machine, bool has_new_state) {
   if (!has_new_state && cluster_.now() < machine.next_checkpoint_at) return;
   machine.next_checkpoint_at = cluster_.now() + *machine.checkpoint_interval;
   if (run.joined()) machine.checkpoint = cluster_.checkpoint(*machine.process);
-  if (run.peers().empty()) return;
+  if (run.local().peers().empty()) return;
   machine.saved_peers.clear();
-  for (const auto& [id, peer] : run.peers()) {
+  for (const auto& [id, peer] : run.local().peers()) {
     machine.saved_peers.push_back(machines_.at(peer.name).address);
   }
 }
