@@ -2,7 +2,7 @@
 
 #include <boost/test/unit_test.hpp>
 
-#include "sgd/cluster/member/timeouts.hpp"
+#include "tests/sgd/cluster/toy_cluster.hpp"
 
 namespace hogwild::sgd {
 
@@ -80,6 +80,49 @@ BOOST_AUTO_TEST_CASE(the_coordinator_is_chosen_by_its_data_and_then_by_its_start
     BOOST_TEST(ranking.coordinator().bits == 200U);
     BOOST_TEST(!ranking.has_equal_data());
   }
+}
+
+BOOST_FIXTURE_TEST_CASE(the_coordinator_is_the_oldest_member_with_data_and_state, ToyCluster) {
+  add_members({3, 7, 12});
+  BOOST_TEST(election.ranking().coordinator() == 3);
+  BOOST_TEST(election.ranking().members_ahead() == 2);
+  send_heartbeat(3, [](Heartbeat& heartbeat) { heartbeat.has_test = false; });
+  BOOST_TEST(election.ranking().coordinator() == 7);
+  send_heartbeat(7, [](Heartbeat& heartbeat) { set_phase(heartbeat, Phase::kJoining); });
+  BOOST_TEST(election.ranking().coordinator() == kSelf);
+  BOOST_TEST(election.ranking().members_ahead() == 0);
+}
+
+BOOST_FIXTURE_TEST_CASE(a_member_that_is_far_behind_does_not_lead_the_termination, ToyCluster) {
+  add_members({3, 12});
+  send_heartbeat(12, [](Heartbeat& heartbeat) { heartbeat.running->updates = 100'000; });
+  BOOST_TEST(election.ranking().coordinator() == 3);
+  stop_rules.request_stop(StopReason::kRequested, now, out);
+  BOOST_TEST(election.ranking().coordinator() == 12);
+}
+
+BOOST_FIXTURE_TEST_CASE(the_next_member_is_elected_as_soon_as_the_coordinator_is_dead, ToyCluster) {
+  add_members({3, 12});
+  BOOST_TEST(!election.try_take_task(now, out));
+  add_members({12});
+  BOOST_TEST(election.try_take_task(now, out));
+  BOOST_TEST(out.events.empty());
+}
+
+BOOST_FIXTURE_TEST_CASE(a_takeover_from_an_inactive_coordinator_is_reported_once, ToyCluster) {
+  add_members({3});
+  const auto poll = [&] { static_cast<void>(election.try_take_task(now, out)); };
+  BOOST_CHECK(time_until<notice::Warning>(poll) == kMinCoordinatorTimeout);
+  BOOST_TEST(election.has_bypassed(3));
+  BOOST_CHECK(time_until<notice::Warning>(poll) == 1min);
+}
+
+BOOST_FIXTURE_TEST_CASE(a_slow_member_loses_its_rank_only_after_training_has_stopped, ToyCluster) {
+  add_members({12});
+  election.note_slow();
+  BOOST_TEST(election.ranking().coordinator() == kSelf);
+  stop_rules.request_stop(StopReason::kRequested, now, out);
+  BOOST_TEST(election.ranking().coordinator() == 12);
 }
 
 BOOST_AUTO_TEST_SUITE_END()

@@ -50,8 +50,8 @@ struct Member {
 };
 
 /// The members of one run, driven by the test. Member 1 creates the run.
-struct Cluster {
-  explicit Cluster(std::size_t size, RoundOptions options = {}) {
+struct ToyCluster {
+  explicit ToyCluster(std::size_t size, RoundOptions options = {}) {
     for (std::size_t i = 0; i < size; ++i) {
       members.push_back(std::make_unique<Member>(PeerId(i + 1), options));
       members.back()->set_inputs({.is_trainer = true, .initial_members = size});
@@ -184,7 +184,7 @@ BOOST_AUTO_TEST_CASE(a_large_roster_is_split_into_fragments_that_fit_into_datagr
 
 // The numbers after it would exceed the limit of every decoder.
 BOOST_AUTO_TEST_CASE(an_implausibly_large_commit_number_is_rejected) {
-  Cluster cluster(2);
+  ToyCluster cluster(2);
   RoundCommit commit = cluster.at(2).rounds.last_commit();
   commit.number = ByteReader::kMaxCounter;
   Member& member = cluster.at(2);
@@ -193,7 +193,7 @@ BOOST_AUTO_TEST_CASE(an_implausibly_large_commit_number_is_rejected) {
 }
 
 BOOST_AUTO_TEST_CASE(a_forwarded_report_is_ignored_if_the_member_reports_directly) {
-  Cluster cluster(3);
+  ToyCluster cluster(3);
   const std::uint64_t round = cluster.committed_round(1);
   const Bytes forged = encode_round_report(kRun, {.peer = 2,
                                                   .origin = 20,
@@ -209,7 +209,7 @@ BOOST_AUTO_TEST_CASE(a_forwarded_report_is_ignored_if_the_member_reports_directl
 }
 
 BOOST_AUTO_TEST_CASE(a_round_commits_only_complete_contributions_and_defers_late_contributions) {
-  Cluster cluster(2);
+  ToyCluster cluster(2);
   const std::uint64_t round = cluster.committed_round(1);
   cluster.publish(1, 5);
   cluster.contribute(1);
@@ -230,7 +230,7 @@ BOOST_AUTO_TEST_CASE(a_round_commits_only_complete_contributions_and_defers_late
 }
 
 BOOST_AUTO_TEST_CASE(a_round_outlasts_its_deadline_until_half_of_the_contributions_have_arrived) {
-  Cluster cluster(5);
+  ToyCluster cluster(5);
   const std::uint64_t round = cluster.at(1).rounds.last_commit().round;
   for (const PeerId id : {1, 2}) cluster.contribute(id);
   cluster.run(500ms, /*works=*/false);
@@ -242,7 +242,7 @@ BOOST_AUTO_TEST_CASE(a_round_outlasts_its_deadline_until_half_of_the_contributio
 }
 
 BOOST_AUTO_TEST_CASE(a_commit_is_applied_when_all_of_its_deltas_have_arrived) {
-  Cluster cluster(2);
+  ToyCluster cluster(2);
   const std::uint64_t round = cluster.committed_round(2);
   const Bytes lost = cluster.publish(1, 5, {2});
   cluster.contribute(1);
@@ -258,7 +258,7 @@ BOOST_AUTO_TEST_CASE(a_commit_is_applied_when_all_of_its_deltas_have_arrived) {
 
 // On a slow path, each delta arrives after the next round has begun.
 BOOST_AUTO_TEST_CASE(a_member_that_always_misses_the_newest_deltas_keeps_up) {
-  Cluster cluster(2);
+  ToyCluster cluster(2);
   Bytes late;
   for (int i = 0; i < 20; ++i) {
     const Bytes next = cluster.publish(1, 1, {2});
@@ -273,7 +273,7 @@ BOOST_AUTO_TEST_CASE(a_member_that_always_misses_the_newest_deltas_keeps_up) {
 
 // No live member has the deltas of the pending commit, so the next commit replaces it.
 BOOST_AUTO_TEST_CASE(deltas_that_only_dead_members_had_are_dropped) {
-  Cluster cluster(3);
+  ToyCluster cluster(3);
   cluster.publish(1, 5, {2, 3});
   cluster.contribute(1);
   for (const PeerId id : {2, 3}) cluster.contribute(id);
@@ -288,7 +288,7 @@ BOOST_AUTO_TEST_CASE(deltas_that_only_dead_members_had_are_dropped) {
 }
 
 BOOST_AUTO_TEST_CASE(the_next_member_takes_over_and_the_old_coordinator_follows_it) {
-  Cluster cluster(3);
+  ToyCluster cluster(3);
   cluster.run(200ms);
   const std::uint64_t round = cluster.committed_round(2);
   cluster.at(1).is_up = false;  // silent, but not yet declared dead
@@ -304,7 +304,7 @@ BOOST_AUTO_TEST_CASE(the_next_member_takes_over_and_the_old_coordinator_follows_
 }
 
 BOOST_AUTO_TEST_CASE(a_coordinator_that_wakes_just_after_a_takeover_follows_its_successor) {
-  Cluster cluster(3);
+  ToyCluster cluster(3);
   cluster.run(200ms);
   cluster.at(1).is_up = false;
   while (cluster.at(2).rounds.coordinator() != 2) cluster.run(5ms);
@@ -321,7 +321,7 @@ BOOST_AUTO_TEST_CASE(a_coordinator_that_wakes_just_after_a_takeover_follows_its_
 // relays their messages.
 BOOST_AUTO_TEST_CASE(a_broken_link_excludes_no_member) {
   for (const int directions : {1, 2, 3}) {
-    Cluster cluster(4);
+    ToyCluster cluster(4);
     if ((directions & 1) != 0) cluster.cuts.emplace(1, 3);
     if ((directions & 2) != 0) cluster.cuts.emplace(3, 1);
     cluster.run(1s);
@@ -336,7 +336,7 @@ BOOST_AUTO_TEST_CASE(a_broken_link_excludes_no_member) {
 // The sender still receives commits, and they include all of its deltas, so only the round number
 // shows that its report was lost.
 BOOST_AUTO_TEST_CASE(an_empty_contribution_is_relayed_around_a_broken_link) {
-  Cluster cluster(3, {.is_reproducible = true});
+  ToyCluster cluster(3, {.is_reproducible = true});
   const std::uint64_t round = cluster.committed_round(1);
   cluster.cuts.emplace(3, 1);
   for (const PeerId id : {1, 2, 3}) cluster.contribute(id);
@@ -345,7 +345,7 @@ BOOST_AUTO_TEST_CASE(an_empty_contribution_is_relayed_around_a_broken_link) {
 }
 
 BOOST_AUTO_TEST_CASE(rounds_stay_short_while_a_new_coordinator_has_no_report_from_a_member) {
-  Cluster cluster(4);
+  ToyCluster cluster(4);
   cluster.run(100ms);
   cluster.cuts = {{4, 2}, {4, 3}};
   cluster.kill(1);
@@ -356,7 +356,7 @@ BOOST_AUTO_TEST_CASE(rounds_stay_short_while_a_new_coordinator_has_no_report_fro
 }
 
 BOOST_AUTO_TEST_CASE(a_member_that_receives_nothing_does_not_take_over) {
-  Cluster cluster(4);
+  ToyCluster cluster(4);
   for (const PeerId id : {1, 3, 4}) cluster.cuts.emplace(id, 2);
   cluster.run(10s);
   for (const PeerId id : {1, 3, 4}) BOOST_TEST(cluster.at(id).rounds.coordinator() == 1);
@@ -364,7 +364,7 @@ BOOST_AUTO_TEST_CASE(a_member_that_receives_nothing_does_not_take_over) {
 }
 
 BOOST_AUTO_TEST_CASE(healed_partitions_keep_the_work_of_both_sides) {
-  Cluster cluster(4);
+  ToyCluster cluster(4);
   const std::set<std::pair<PeerId, PeerId>> partition = {{1, 3}, {1, 4}, {2, 3}, {2, 4},
                                                          {3, 1}, {3, 2}, {4, 1}, {4, 2}};
   cluster.cuts = partition;
@@ -387,7 +387,7 @@ BOOST_AUTO_TEST_CASE(healed_partitions_keep_the_work_of_both_sides) {
 }
 
 BOOST_AUTO_TEST_CASE(a_survivor_continues_alone) {
-  Cluster cluster(2);
+  ToyCluster cluster(2);
   cluster.run(100ms);
   cluster.kill(1);
   const std::uint64_t round = cluster.committed_round(2);
@@ -398,7 +398,7 @@ BOOST_AUTO_TEST_CASE(a_survivor_continues_alone) {
 
 // A regression test for simulator seed 417, in which the coordinator committed one round forever.
 BOOST_AUTO_TEST_CASE(a_coordinator_with_a_frozen_replica_commits_no_round) {
-  Cluster cluster(2);
+  ToyCluster cluster(2);
   const std::uint64_t round = cluster.committed_round(1);
   cluster.publish(2, 1);
   cluster.at(1).replica.freeze();
@@ -412,7 +412,7 @@ BOOST_AUTO_TEST_CASE(a_coordinator_with_a_frozen_replica_commits_no_round) {
 // Another member may have trained up to the stop order before this member has reached that state.
 BOOST_AUTO_TEST_CASE(contributions_are_committed_until_the_state_is_final) {
   for (const bool is_final : {false, true}) {
-    Cluster cluster(2, {.is_reproducible = true});
+    ToyCluster cluster(2, {.is_reproducible = true});
     const std::uint64_t before = cluster.at(1).replica.last_committed_seq(20);
     for (auto& member : cluster.members) {
       member->set_inputs({.is_stopping = true, .is_final = is_final});
@@ -427,7 +427,7 @@ BOOST_AUTO_TEST_CASE(contributions_are_committed_until_the_state_is_final) {
 }
 
 BOOST_AUTO_TEST_CASE(a_coordinator_that_gets_no_deltas_hands_over) {
-  Cluster cluster(3);
+  ToyCluster cluster(3);
   cluster.run(200ms);
   cluster.drops_deltas = {1};
   cluster.run(2s);
@@ -480,7 +480,7 @@ BOOST_AUTO_TEST_CASE(a_thousand_members_join_at_once_and_complete_rounds) {
 }
 
 BOOST_AUTO_TEST_CASE(a_coordinator_that_leaves_hands_over) {
-  Cluster cluster(3);
+  ToyCluster cluster(3);
   cluster.run(100ms);
   cluster.at(1).set_inputs({.is_leaving = true});
   cluster.run(100ms);

@@ -7,111 +7,16 @@
 #include <utility>
 #include <vector>
 
-#include "tests/sgd/cluster/toy_member.hpp"
-#include "tests/support/function_ref.hpp"
+#include "tests/sgd/cluster/toy_cluster.hpp"
 
 namespace hogwild::sgd {
 
 BOOST_AUTO_TEST_SUITE(steps)
 
-namespace {
-
 using namespace std::chrono_literals;
 
-constexpr PeerId kSelf = 10;
-constexpr RunId kRun = ToyMember::kRun;
-const LinkState kIdleLink{.can_send = [] { return true; }};
-
-/// A cluster as the member kSelf sees it, at the start of a run on 1,000 rows by default.
-///
-/// Only this member is real. ToyMember supplies its state (`local` and `run`) and its steps
-/// (`feeder`, `mode`, `stop_rules`, `anti_entropy` and `termination`). There is no network, clock
-/// or worker thread: a test advances `now`, and finds the steps' commands and messages in `out`.
-///
-/// A peer exists only through the heartbeats that the test makes up. A member's start time equals
-/// its id, so peers with ids below 10 are older than kSelf. The origin of a peer's deltas is ten
-/// times its id. For example:
-///
-///     add_members({3, 12});  // Member 3 is the oldest, and so is the coordinator.
-///     train(30, 1, 50);      // The first delta of member 3 arrives, with 50 updates.
-struct Cluster : ToyMember {
-  explicit Cluster(const RunSettings& settings = {}, RunOptions options = {},
-                   RunConstants constants = toy_constants())
-      : ToyMember(kSelf, settings, std::move(options), std::move(constants)),
-        workers(run.spec().layout(), 1, settings.is_sync(), [] {}) {}
-  /// Makes `others` the peers of this member, and delivers a first heartbeat from each.
-  void add_members(const std::vector<PeerId>& others) {
-    std::vector<MemberView> members;
-    for (const PeerId id : others) {
-      members.push_back(
-          {.id = id, .start_time = id.bits, .name = "node" + std::to_string(id.bits)});
-    }
-    local.peers().set_members(members, now);
-    for (const PeerId id : others) send_heartbeat(id);
-  }
-  /// Delivers a heartbeat of a training member with all data, after `change` has modified it.
-  void send_heartbeat(
-      PeerId from, FunctionRef<void(Heartbeat&)> change = [](Heartbeat&) {}) {
-    Heartbeat heartbeat = make_heartbeat(kRun, OriginId(10 * from.bits));
-    heartbeat.number = ++heartbeat_number;
-    change(heartbeat);
-    local.peers().record_heartbeat(from, heartbeat, now);
-    run.attendance().note_member(from, *local.peers().find(from));
-  }
-  /// Applies the delta number `seq` of `origin`, which only counts `updates` updates.
-  void train(OriginId origin, std::uint64_t seq, std::int64_t updates) {
-    BOOST_TEST_REQUIRE(
-        run.replica().apply(make_updates_delta({kRun, origin, seq}, updates), now).value() ==
-        origin);
-  }
-  /// Calls `tick` every 100 ms until an `Event` occurs, for at most a minute. Returns the
-  /// elapsed time, so a result of one minute means that the event has not occurred.
-  template <typename Event>
-  std::chrono::nanoseconds time_until(auto&& tick) {
-    out.events.clear();
-    const Instant begin = now;
-    for (tick(); count_events<Event>(out.events) == 0; tick()) {
-      if ((now += 100ms) - begin == 1min) break;
-    }
-    return now - begin;
-  }
-  void set_has_test(bool has_test) {
-    LocalData data = toy_data();
-    data.has_test = has_test;
-    local.set_data(std::move(data));
-  }
-  /// Tells the steps that the workers have started. The test itself plays the worker.
-  void start_workers() {
-    feeder.start(now);
-    local.lifecycle().start_workers(now, out);
-  }
-  /// Lets the training mode release rows to `workers`, and publish their pending updates.
-  void drive_workers() { static_cast<void>(mode->drive(workers, kIdleLink, now, out)); }
-  /// Stops the run, and confirms a final record that `coordinator` has created.
-  void confirm(PeerId coordinator) {
-    stop_rules.request_stop(StopReason::kRequested, now, out);
-    local.lifecycle().adopt_record({.coordinator = coordinator, .stop = {}, .result = {}}, now);
-    local.lifecycle().confirm(now, out);
-  }
-  /// Ends the run with a final record that `coordinator` has created.
-  void finish(PeerId coordinator) {
-    confirm(coordinator);
-    local.lifecycle().finish(now, out);
-  }
-  /// Returns the number of the last evaluation that was requested.
-  [[nodiscard]] std::uint64_t evaluation_number() const {
-    return last_event<command::Evaluate>(out.events).request.number;
-  }
-
-  /// A test takes rows from its queue or barrier, and adds their count to its pending delta.
-  WorkerChannel workers;
-  std::uint64_t heartbeat_number = 0;
-};
-
-}  // namespace
-
 BOOST_FIXTURE_TEST_CASE(responsive_members_with_recent_heartbeats_are_preferred_as_sources,
-                        Cluster) {
+                        ToyCluster) {
   add_members({1, 2, 3});
   std::mt19937_64 random(1);
   now += 10s;
@@ -124,26 +29,7 @@ BOOST_FIXTURE_TEST_CASE(responsive_members_with_recent_heartbeats_are_preferred_
   BOOST_TEST(local.peers().choose_source({}, random) == 0);
 }
 
-BOOST_FIXTURE_TEST_CASE(the_coordinator_is_the_oldest_member_with_data_and_state, Cluster) {
-  add_members({3, 7, 12});
-  BOOST_TEST(election.ranking().coordinator() == 3);
-  BOOST_TEST(election.ranking().members_ahead() == 2);
-  send_heartbeat(3, [](Heartbeat& heartbeat) { heartbeat.has_test = false; });
-  BOOST_TEST(election.ranking().coordinator() == 7);
-  send_heartbeat(7, [](Heartbeat& heartbeat) { set_phase(heartbeat, Phase::kJoining); });
-  BOOST_TEST(election.ranking().coordinator() == kSelf);
-  BOOST_TEST(election.ranking().members_ahead() == 0);
-}
-
-BOOST_FIXTURE_TEST_CASE(a_member_that_is_far_behind_does_not_lead_the_termination, Cluster) {
-  add_members({3, 12});
-  send_heartbeat(12, [](Heartbeat& heartbeat) { heartbeat.running->updates = 100'000; });
-  BOOST_TEST(election.ranking().coordinator() == 3);
-  stop_rules.request_stop(StopReason::kRequested, now, out);
-  BOOST_TEST(election.ranking().coordinator() == 12);
-}
-
-BOOST_FIXTURE_TEST_CASE(a_member_evaluates_only_if_the_coordinator_does_not, Cluster) {
+BOOST_FIXTURE_TEST_CASE(a_member_evaluates_only_if_the_coordinator_does_not, ToyCluster) {
   add_members({3});
   const auto tick = [&] { stop_rules.on_tick(now, out); };
   BOOST_CHECK(time_until<command::Evaluate>(tick) == 1min);  // nothing is trained yet
@@ -167,7 +53,7 @@ BOOST_FIXTURE_TEST_CASE(a_member_evaluates_only_if_the_coordinator_does_not, Clu
 
 // The local evaluation may be of an older state than the row that arrived.
 BOOST_FIXTURE_TEST_CASE(an_evaluation_is_dropped_if_another_history_row_arrived_meanwhile,
-                        Cluster) {
+                        ToyCluster) {
   train(30, 1, 500);
   stop_rules.on_tick(now, out);
   const std::uint64_t number = evaluation_number();
@@ -178,7 +64,7 @@ BOOST_FIXTURE_TEST_CASE(an_evaluation_is_dropped_if_another_history_row_arrived_
 
 BOOST_AUTO_TEST_CASE(reaching_min_loss_stops_the_run) {
   for (const double loss : {0.31, 0.3}) {
-    Cluster alone({.min_loss = 0.3});
+    ToyCluster alone({.min_loss = 0.3});
     alone.train(30, 1, 500);
     alone.stop_rules.on_tick(alone.now, alone.out);
     const EvaluationReport report{.number = alone.evaluation_number(), .test_loss = loss};
@@ -190,7 +76,7 @@ BOOST_AUTO_TEST_CASE(reaching_min_loss_stops_the_run) {
 }
 
 BOOST_AUTO_TEST_CASE(rounds_have_the_configured_number_of_updates_and_the_last_round_has_the_rest) {
-  Cluster alone({.mode = Mode::kSync, .updates = 450, .broadcast_interval = {true, 200}});
+  ToyCluster alone({.mode = Mode::kSync, .updates = 450, .broadcast_interval = {true, 200}});
   PendingDelta& pending = alone.workers.pending;
   RoundBarrier& barrier = *alone.workers.barrier;
   alone.start_workers();
@@ -214,7 +100,7 @@ BOOST_AUTO_TEST_CASE(rounds_have_the_configured_number_of_updates_and_the_last_r
   BOOST_TEST(alone.mode->round_status()->complete_total == 3U);
 }
 
-BOOST_FIXTURE_TEST_CASE(a_snapshot_is_installed_if_no_work_is_lost, Cluster) {
+BOOST_FIXTURE_TEST_CASE(a_snapshot_is_installed_if_no_work_is_lost, ToyCluster) {
   add_members({3});
   train(30, 1, 5);
   StateSnapshot state;
@@ -236,7 +122,7 @@ BOOST_FIXTURE_TEST_CASE(a_snapshot_is_installed_if_no_work_is_lost, Cluster) {
   BOOST_TEST(anti_entropy.try_install(state, 3, now + 5s, out));
 }
 
-BOOST_FIXTURE_TEST_CASE(termination_waits_for_training_members_and_lists_lost_members, Cluster) {
+BOOST_FIXTURE_TEST_CASE(termination_waits_for_training_members_and_lists_lost_members, ToyCluster) {
   add_members({12, 17});
   stop_rules.request_stop(StopReason::kRequested, now, out);
   run.clock().note_stopped(now);
@@ -267,7 +153,7 @@ BOOST_FIXTURE_TEST_CASE(termination_waits_for_training_members_and_lists_lost_me
 
 BOOST_AUTO_TEST_CASE(a_finished_member_vouches_for_a_silent_member_only_if_it_has_counted_it) {
   for (const unsigned counted : {3U, 2U}) {
-    Cluster cluster;
+    ToyCluster cluster;
     cluster.add_members({12, 17});
     cluster.confirm(/*coordinator=*/12);
     const auto finish = [&](Heartbeat& heartbeat) {
@@ -291,7 +177,7 @@ BOOST_AUTO_TEST_CASE(a_finished_member_vouches_for_a_silent_member_only_if_it_ha
 }
 
 BOOST_FIXTURE_TEST_CASE(a_member_with_different_deltas_delays_termination_for_ten_seconds,
-                        Cluster) {
+                        ToyCluster) {
   add_members({12});
   stop_rules.request_stop(StopReason::kRequested, now, out);
   run.clock().note_stopped(now);
@@ -303,12 +189,12 @@ BOOST_FIXTURE_TEST_CASE(a_member_with_different_deltas_delays_termination_for_te
               10'100ms);
 }
 
-BOOST_FIXTURE_TEST_CASE(a_finished_member_without_peers_exits_at_once, Cluster) {
+BOOST_FIXTURE_TEST_CASE(a_finished_member_without_peers_exits_at_once, ToyCluster) {
   finish(kSelf);
   BOOST_TEST(termination.can_exit(now));
 }
 
-BOOST_FIXTURE_TEST_CASE(a_final_record_with_far_fewer_updates_is_rejected, Cluster) {
+BOOST_FIXTURE_TEST_CASE(a_final_record_with_far_fewer_updates_is_rejected, ToyCluster) {
   add_members({3});
   train(30, 1, 100'000);
   FinalRecord record{.run = kRun, .coordinator = 3, .updates = 50'000, .stop = {}, .result = {}};
@@ -324,7 +210,7 @@ BOOST_FIXTURE_TEST_CASE(a_final_record_with_far_fewer_updates_is_rejected, Clust
   BOOST_TEST(local.lifecycle().final_record().has_value());
 }
 
-BOOST_FIXTURE_TEST_CASE(the_lookahead_weights_other_members_by_their_rates, Cluster) {
+BOOST_FIXTURE_TEST_CASE(the_lookahead_weights_other_members_by_their_rates, ToyCluster) {
   add_members({3, 7, 12});
   feeder.start(now);
   BOOST_TEST(feeder.lookahead(now) == 4.0);  // all members count equally until rates are known
@@ -342,7 +228,7 @@ BOOST_FIXTURE_TEST_CASE(the_lookahead_weights_other_members_by_their_rates, Clus
   BOOST_TEST(feeder.lookahead(now) == 1 + 0.5 + 2);
 }
 
-BOOST_FIXTURE_TEST_CASE(the_applied_updates_correct_a_lookahead_from_old_heartbeats, Cluster) {
+BOOST_FIXTURE_TEST_CASE(the_applied_updates_correct_a_lookahead_from_old_heartbeats, ToyCluster) {
   add_members({3, 7, 12});
   feeder.start(now);
   for (const PeerId id : std::vector<PeerId>{3, 7, 12}) {
@@ -361,9 +247,9 @@ BOOST_FIXTURE_TEST_CASE(the_applied_updates_correct_a_lookahead_from_old_heartbe
   BOOST_TEST(feeder.lookahead(now) == 3.0);
 }
 
-/// A Cluster whose epochs are too long to limit the rows in flight.
-struct ClusterWithManyRows : Cluster {
-  ClusterWithManyRows() : Cluster({}, {}, toy_constants(/*rows=*/4'000)) {}
+/// A ToyCluster whose epochs are too long to limit the rows in flight.
+struct ClusterWithManyRows : ToyCluster {
+  ClusterWithManyRows() : ToyCluster({}, {}, toy_constants(/*rows=*/4'000)) {}
 };
 
 BOOST_FIXTURE_TEST_CASE(a_member_has_at_most_its_share_of_rows_in_flight, ClusterWithManyRows) {
@@ -407,7 +293,7 @@ BOOST_FIXTURE_TEST_CASE(a_member_has_at_most_its_share_of_rows_in_flight, Cluste
 }
 
 BOOST_AUTO_TEST_CASE(the_rate_limit_releases_rows_in_proportion_to_time) {
-  Cluster alone({}, {.rate_limit = 1'000});
+  ToyCluster alone({}, {.rate_limit = 1'000});
   alone.start_workers();
   const auto tokens_after = [&](std::chrono::milliseconds time) {
     alone.feeder.refill_tokens(64, alone.now + time);
@@ -423,7 +309,7 @@ BOOST_AUTO_TEST_CASE(the_rate_limit_releases_rows_in_proportion_to_time) {
   BOOST_TEST(tokens_after(10s) == 264.0);  // a pause causes no burst
 }
 
-BOOST_FIXTURE_TEST_CASE(a_late_joiner_is_limited_only_while_all_other_trainers_are, Cluster) {
+BOOST_FIXTURE_TEST_CASE(a_late_joiner_is_limited_only_while_all_other_trainers_are, ToyCluster) {
   add_members({7, 8, 9});
   send_heartbeat(7, [](Heartbeat& heartbeat) { heartbeat.running->rate_limit = 100; });
   send_heartbeat(8, [](Heartbeat& heartbeat) { heartbeat.running->rate_limit = 300; });
@@ -442,7 +328,7 @@ BOOST_FIXTURE_TEST_CASE(a_late_joiner_is_limited_only_while_all_other_trainers_a
 }
 
 BOOST_AUTO_TEST_CASE(a_late_joiner_keeps_its_own_rate_limit) {
-  Cluster cluster({}, {.rate_limit = 50});
+  ToyCluster cluster({}, {.rate_limit = 50});
   cluster.add_members({7});
   RowFeeder joiner(cluster.local, cluster.run, cluster.coverage, *cluster.commits,
                    /*is_late_joiner=*/true);

@@ -1,0 +1,56 @@
+#include "sgd/cluster/member/heartbeat_sender.hpp"
+
+#include <boost/test/unit_test.hpp>
+#include <set>
+
+#include "tests/sgd/cluster/toy_cluster.hpp"
+
+namespace hogwild::sgd {
+
+BOOST_AUTO_TEST_SUITE(heartbeat_sender)
+
+using namespace std::chrono_literals;
+
+BOOST_FIXTURE_TEST_CASE(changes_trigger_early_sweeps_until_the_budget_is_used_up, ToyCluster) {
+  add_members({1, 2, 3, 4, 5, 6, 7, 8});
+  HeartbeatSender sender(local);
+  BOOST_TEST(sender.begin_sweep(1s, now).size() == 8U);
+  BOOST_CHECK(sender.next_sweep_at(1s, now) == now + 1s);
+
+  local.ticks().note_change();
+  BOOST_CHECK(sender.next_sweep_at(1s, now) == now + kMinSweepInterval);
+
+  for (int i = 0; i < 200; ++i) static_cast<void>(sender.begin_sweep(1s, now));
+  local.ticks().note_change();
+  BOOST_CHECK(sender.next_sweep_at(1s, now) == now + 1s);
+}
+
+BOOST_FIXTURE_TEST_CASE(an_idle_member_slows_down_in_two_steps, ToyCluster) {
+  HeartbeatSender sender(local);
+  sender.reset_idle_period(now);
+  BOOST_CHECK(sender.idle_period(now) == local.timeouts().heartbeat_interval());
+  BOOST_CHECK(sender.idle_period(now + 4s) == 1s);
+  BOOST_CHECK(sender.idle_period(now + 5s) == 15s);
+}
+
+BOOST_FIXTURE_TEST_CASE(successive_sweeps_cover_a_long_version_vector, ToyCluster) {
+  add_members({3});
+  for (std::uint64_t origin = 100; origin < 190; ++origin) train(OriginId(origin), 1, 1);
+
+  HeartbeatSender sender(local);
+  std::set<OriginId> seen;
+  for (std::uint64_t number = 1; number <= 3; ++number) {
+    sender.send(make_heartbeat(kRun, kOrigin), sender.begin_sweep(1s, now), &run.replica(), now,
+                out);
+    const Heartbeat sent = decode<Heartbeat>(out.datagrams.back().bytes).value();
+    BOOST_TEST(sent.number == number);
+    BOOST_TEST(sent.running->version_vector.size() < 40U);
+    for (const auto& entry : sent.running->version_vector) seen.insert(entry.origin);
+  }
+  seen.erase(kOrigin);
+  BOOST_TEST(seen.size() == 90U);
+}
+
+BOOST_AUTO_TEST_SUITE_END()
+
+}  // namespace hogwild::sgd
