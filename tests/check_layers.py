@@ -52,7 +52,7 @@ FORBIDDEN = [
     ("use http::format_json_value(), which repairs invalid UTF-8", ("daemon/",), (), r"json::serialize"),
     (
         "the protocols and the learner do not sleep or lock",
-        ("membership/", "sgd/learn/", "sgd/finish/", "sgd/sampling/", "sgd/replica/", "sgd/cluster/"),
+        ("membership/", "sgd/learn/", "sgd/refinement/", "sgd/sampling/", "sgd/replica/", "sgd/cluster/"),
         (),
         r"sleep_for|sleep_until|std::mutex|\.detach\(\)",
     ),

@@ -57,7 +57,7 @@ NUMERIC_TABLES = "cells", "spam", "caravan", "olives", "concrete", "meats", "rid
 
 @dataclass(frozen=True)
 class Training:
-    """The facts about one run of hogwild. `passes` is 0 without an exact finish, and `gap` is NaN without a bound."""
+    """The facts about one run of hogwild. `passes` is 0 without refinement, and `gap` is NaN without a bound."""
 
     passes: int
     gap: float

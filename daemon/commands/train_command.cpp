@@ -34,7 +34,7 @@
 #include "http/api/text_views.hpp"
 #include "http/util/json.hpp"
 #include "sgd/job/advice/advice.hpp"
-#include "sgd/job/exact_finish.hpp"
+#include "sgd/job/refinement.hpp"
 #include "sgd/job/stages/export_model.hpp"
 #include "sgd/job/stages/plan.hpp"
 #include "sgd/job/update/update_check.hpp"
@@ -176,7 +176,7 @@ std::string describe_objective(const TrainJob& job) {
   const sgd::RunSettings& settings = job.spec.settings;
   std::string text =
       fmt::format("the loss is {}, and the penalty lambda is ", sgd::to_string(settings.loss));
-  text += settings.finish == sgd::Finish::kExactWithLambda
+  text += settings.refinement == sgd::Refinement::kExactWithLambda
               ? "chosen from the data"
               : fmt::format("{:.6g}{}", settings.lambda,
                             settings.is_lambda_automatic ? " (automatic)" : "");
@@ -379,7 +379,7 @@ DataResult<sgd::TrainedModel> train_job(const TrainJob& job) {
                                          .memory_bytes = available_memory_bytes(),
                                          .read_clock = std::chrono::steady_clock::now,
                                          .progress = job.display->progress()};
-  if (resources.memory_bytes < sgd::estimate_finish_bytes(job.spec) && !job.fold) {
+  if (resources.memory_bytes < sgd::estimate_refinement_bytes(job.spec) && !job.fold) {
     const auto paused = job.display->pause();
     report_data_warning(sgd::describe_memory_shortage(job.spec));
   }

@@ -84,9 +84,9 @@ std::string format_live_line(const http::NodeStatus& status,
   const http::TrainingInfo& training = status.training;
   std::string text = to_display(status.node.state);
   // The bar of a brief pass would only flicker.
-  const bool has_long_pass = training.finishing && progress && progress->seconds >= 1;
+  const bool has_long_pass = training.refinement && progress && progress->seconds >= 1;
   if (has_long_pass) return text + "  " + format_progress(*progress);
-  if (training.finishing) return text + "  " + http::format_finishing(*training.finishing);
+  if (training.refinement) return text + "  " + http::format_refinement(*training.refinement);
 
   if (training.epoch) text += "  epoch " + format_fixed(training.epoch, 2);
   if (training.updates_per_second > 0) {

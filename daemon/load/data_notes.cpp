@@ -123,7 +123,7 @@ std::vector<DataNote> list_notes_on_run(const sgd::RunSpec& spec, const sgd::Tab
   if (spec.initial && !spec.initial->model.state) {
     notes.push_back(
         {.text = "the model of --init has no summary of its rows, because it was exported or had "
-                 "no exact finish; they are assumed to resemble the new rows",
+                 "no refinement; they are assumed to resemble the new rows",
          .is_warning = true});
   }
   return notes;

@@ -17,7 +17,7 @@
 #include "http/util/format.hpp"
 #include "sgd/job/advice/advice.hpp"
 #include "sgd/job/defaults.hpp"
-#include "sgd/job/exact_finish.hpp"
+#include "sgd/job/refinement.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -168,8 +168,8 @@ void MemoryBudget::set_model(const sgd::RunSpec& spec) {
       spec.settings.expect > 1 || spec.initial_members.size() > 1 || trainers().count > 1;
   model_ = ModelMemory{
       .base_bytes = startup_bytes + learner_bytes + sgd::estimate_file_bytes(model, users_.files),
-      .finish_bytes =
-          startup_bytes + sgd::estimate_finish_bytes(spec, sgd::choose_finish(spec), is_cluster),
+      .refinement_bytes = startup_bytes + sgd::estimate_refinement_bytes(
+                                              spec, sgd::choose_refinement(spec), is_cluster),
       .thread_bytes = sgd::estimate_learner_bytes(model, /*threads=*/2) - learner_bytes};
 }
 
@@ -181,7 +181,7 @@ void MemoryBudget::set_model(const sgd::RunSpec& spec) {
 std::uint64_t MemoryBudget::measure_free_bytes() const {
   const auto [processes, threads] = trainers();
   const std::uint64_t peak_bytes =
-      std::max(model_->base_bytes, model_->finish_bytes) + threads * model_->thread_bytes;
+      std::max(model_->base_bytes, model_->refinement_bytes) + threads * model_->thread_bytes;
   const std::uint64_t available = std::min(available_memory_bytes(), UINT64_MAX / 2);
   if (users_.is_node || processes * peak_bytes <= available / 2) return available;
 
@@ -212,7 +212,7 @@ std::uint64_t MemoryBudget::find_memory_for_rows(unsigned threads,
 
   // One process leads the exact passes. If they cannot fit anyway, the rows may have their memory.
   const std::uint64_t leader_bytes =
-      std::max(model_->finish_bytes, model_->base_bytes) - model_->base_bytes;
+      std::max(model_->refinement_bytes, model_->base_bytes) - model_->base_bytes;
   if (model_bytes + leader_bytes <= available) model_bytes += leader_bytes;
 
   constexpr std::uint64_t kNegligibleBytes = 2 << 20;  // So few rows are not worth a file.

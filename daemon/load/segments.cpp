@@ -46,7 +46,7 @@ class SplitSegments::Encoder {
     if (!batches) return std::unexpected(batches.error());
 
     // With --init, measure how well that model predicts these rows, which needs them unencoded. The
-    // sums stay attached to the rows. Before the exact finish, the coordinator adds them up over
+    // sums stay attached to the rows. Before the refinement, the coordinator adds them up over
     // all segments, to decide whether the new rows contradict the model.
     std::shared_ptr<const sgd::TrainingSums> initial_sums;
     if (init_model_tester_) {

@@ -216,12 +216,12 @@ class EventHandler {
   }
 
   /// Returns the threads and the buffers that a pass over the rows may use.
-  sgd::PassResources finish_resources() const {
+  sgd::PassResources refinement_resources() const {
     const LearnOptions& learn = context_.options.learn;
     const auto data = encoded_data();
     return {.threads = data ? data->limit_threads(learn.threads) : learn.threads,
             .instruction_set = learn.instructions,
-            .is_cancelled = [&flag = context_.cancels_finish] { return flag.load(); },
+            .is_cancelled = [&flag = context_.cancels_refinement] { return flag.load(); },
             .pool = context_.run().state()->pass_vectors(),
             .progress = &context_.reduce_progress};
   }
@@ -232,7 +232,7 @@ class EventHandler {
   /// all nodes.
   void handle(const sgd::command::Evaluate& command) {
     const sgd::RunState& run = *context_.run().state();
-    sgd::PassResources resources = finish_resources();
+    sgd::PassResources resources = refinement_resources();
     if (!command.request.is_final) resources.threads = 1;
     const auto evaluate = [command, resources, spec = run.shared_spec(), rule = run.rule(),
                            data = encoded_data()](const sgd::Reducer& sum) {
@@ -297,7 +297,7 @@ class EventHandler {
     const auto on_done = [report = command.on_done] { report(Clock::now()); };
     context_.run_on(
         context_.reduce_thread,
-        [compute = command.compute, data = encoded_data(), resources = finish_resources(),
+        [compute = command.compute, data = encoded_data(), resources = refinement_resources(),
          on_done] {
           compute(data ? to_job_rows(*data) : sgd::JobRows(), resources);
           return on_done;
@@ -450,7 +450,7 @@ class EventHandler {
                        {{"digest", sgd::hex(context_.run().state()->digest())},
                         {"coordinator", name_of(notice.coordinator)}});
     if (const sgd::Solution* solution = context_.run().solution()) {
-      context_.log.event(LogLevel::kEvaluations, "exact_finish",
+      context_.log.event(LogLevel::kEvaluations, "refinement_finished",
                          {{"passes", solution->passes},
                           {"optimality_gap", solution->gap.value_or(sgd::kUnknown)},
                           {"converged", solution->has_converged},

@@ -266,7 +266,7 @@ void Node::run_turn() {
   // React to the new state of the run.
   services_.checkpointer.save_if_run_changed();
   if (context_.run().has_left() || context_.run().phase() == sgd::Phase::kDone) {
-    context_.cancels_finish = true;  // Ends any final passes over the rows on other threads.
+    context_.cancels_refinement = true;  // Ends any final passes over the rows on other threads.
   }
   end_.resume();  // Continues run_to_end().
   if (is_tick_due) {

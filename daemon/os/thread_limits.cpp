@@ -102,9 +102,9 @@ std::uint64_t read_default_stack_bytes() {
 /// `thread_bytes`.
 std::uint64_t count_training_threads(const ModelMemory& model, std::uint64_t available_bytes,
                                      std::uint64_t thread_bytes) {
-  const bool can_lead_finish = model.finish_bytes <= available_bytes;
+  const bool can_lead_refinement = model.refinement_bytes <= available_bytes;
   const std::uint64_t needed_bytes =
-      std::max(model.base_bytes, can_lead_finish ? model.finish_bytes : 0);
+      std::max(model.base_bytes, can_lead_refinement ? model.refinement_bytes : 0);
 
   // Half of the spare memory remains for rows that arrive later, and for other processes.
   const std::uint64_t spare_bytes = subtract_or_zero(available_bytes, needed_bytes);

@@ -56,9 +56,9 @@ class ThreadCount {
 
 /// The memory that a process needs for a model, beside its rows.
 struct ModelMemory {
-  std::uint64_t base_bytes = 0;    ///< For training on one thread.
-  std::uint64_t finish_bytes = 0;  ///< For leading the exact passes on one thread.
-  std::uint64_t thread_bytes = 0;  ///< For each further thread.
+  std::uint64_t base_bytes = 0;        ///< For training on one thread.
+  std::uint64_t refinement_bytes = 0;  ///< For leading the exact passes on one thread.
+  std::uint64_t thread_bytes = 0;      ///< For each further thread.
 };
 
 /// Returns how many of the `requested` threads can train `model` within `headroom`. They never take

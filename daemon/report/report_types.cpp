@@ -9,7 +9,7 @@
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/version.hpp"
 #include "sgd/job/advice/advice.hpp"
-#include "sgd/job/exact_finish.hpp"
+#include "sgd/job/refinement.hpp"
 #include "sgd/table/recipe/recipe.hpp"
 
 namespace hogwild::daemon {
@@ -105,7 +105,7 @@ http::ResultInfo to_reported_result(const sgd::RunSpec& spec, std::uint64_t upda
 
   if (evaluation.solution) {
     result.exact_passes = evaluation.solution->passes;
-    result.finish = sgd::describe_finish(spec, *evaluation.solution);
+    result.convergence = sgd::describe_convergence(spec, *evaluation.solution);
     result.optimality_gap = evaluation.solution->gap;
   }
   result.far_from_optimum = sgd::is_far_from_optimum(evaluation);
@@ -113,12 +113,12 @@ http::ResultInfo to_reported_result(const sgd::RunSpec& spec, std::uint64_t upda
   return result;
 }
 
-/// Divides the elapsed time between SGD and the exact finish. If there was a finish, the last point
-/// of `history` is its end, and the point before is the end of SGD.
+/// Divides the elapsed time between SGD and the refinement. If there was a refinement, the last
+/// point of `history` is its end, and the point before is the end of SGD.
 void add_times(std::span<const sgd::HistoryPoint> history, http::ResultInfo& result) {
   result.elapsed_seconds = history.back().t_seconds;
-  const bool has_finish = history.size() > 1 && history.back().exact_passes > 0;
-  result.sgd_seconds = history.end()[has_finish ? -2 : -1].t_seconds;
+  const bool has_refinement = history.size() > 1 && history.back().exact_passes > 0;
+  result.sgd_seconds = history.end()[has_refinement ? -2 : -1].t_seconds;
   result.exact_seconds = *result.elapsed_seconds - *result.sgd_seconds;
 }
 
@@ -243,7 +243,7 @@ std::vector<http::HistoryRow> thin_history(std::span<const http::HistoryRow> row
   assert(max_rows >= 3);
   if (rows.size() <= max_rows) return {rows.begin(), rows.end()};
 
-  // Thin out only the rows of SGD. The row of the exact finish, if there is one, comes last.
+  // Thin out only the rows of SGD. The row of the refinement, if there is one, comes last.
   const std::size_t finish_rows = rows.back().exact_passes > 0 ? 1 : 0;
   const std::size_t last_sgd_row = rows.size() - finish_rows - 1;
   const std::size_t steps = max_rows - finish_rows - 1;

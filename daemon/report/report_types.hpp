@@ -183,7 +183,7 @@ BOOST_DESCRIBE_STRUCT(NodeReport, (),
     const sgd::RunSpec& spec, std::span<const sgd::HistoryPoint> history);
 
 /// Returns at most `max_rows` evenly spaced `rows`, including the first row, the end of SGD and the
-/// finished model. REQUIRES: max_rows ≥ 3.
+/// refined model. REQUIRES: max_rows ≥ 3.
 [[nodiscard]] std::vector<http::HistoryRow> thin_history(std::span<const http::HistoryRow> rows,
                                                          std::size_t max_rows);
 

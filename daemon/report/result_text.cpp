@@ -361,7 +361,7 @@ void print_summary(std::FILE* stream, const http::Summary& summary) {
 
 std::string format_details(const NodeReport& report) {
   const http::ResultInfo& result = report.result;
-  std::string text = result.finish ? *result.finish + '\n' : "";
+  std::string text = result.convergence ? *result.convergence + '\n' : "";
   if (result.objective) {
     text += fmt::format("objective {}, train {}, {} nonzero weights\n",
                         format_rounded(result.objective),

@@ -135,7 +135,7 @@ constexpr std::pair<std::string_view, std::string_view> kFieldDescriptions[] = {
     {"has_test_data", "Whether the job has --test, even if no node has those rows any more."},
     {"upload", "The state of the upload; null except on the uploader, once it has the model."},
     {"uploader", "The id of the member that uploads its files and knows the links, or null."},
-    {"finishing", "The current pass of the exact finish and its nodes; null at other times."},
+    {"refinement", "The current pass of the refinement and its nodes; null at other times."},
     {"waiting_for", "What the node waits for, as a sentence; null if it does not wait."},
     {"wait_reason", "The machine-readable form of waiting_for; null if the node is not waiting."},
     {"join_error", "The address and the cause of the failed join, if wait_reason is join."},

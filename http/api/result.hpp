@@ -118,15 +118,15 @@ struct ResultInfo {
   std::optional<std::uint64_t> updates;  ///< The number of rows that SGD trained on, on all nodes.
   std::optional<double> epochs;
   std::uint64_t exact_passes = 0;
-  std::optional<std::string> finish;     ///< A sentence on how the exact passes ended.
-  bool far_from_optimum = false;         ///< True if the exact passes did not converge.
-  std::optional<double> optimality_gap;  ///< A proven bound on (objective − minimum)/objective.
+  std::optional<std::string> convergence;  ///< A sentence on how the exact passes ended.
+  bool far_from_optimum = false;           ///< True if the exact passes did not converge.
+  std::optional<double> optimality_gap;    ///< A proven bound on (objective − minimum)/objective.
 
   // Wall times. Except for `reading_seconds`, they are equal on all nodes, and are unset if the
   // node left before the run ended.
   std::optional<double> reading_seconds;  ///< For reading and converting rows, before training.
   std::optional<double> sgd_seconds;
-  std::optional<double> exact_seconds;    ///< From the end of SGD to the finished model.
+  std::optional<double> exact_seconds;    ///< From the end of SGD to the refined model.
   std::optional<double> elapsed_seconds;  ///< The sum of `sgd_seconds` and `exact_seconds`.
 
   // The cluster.
@@ -142,7 +142,7 @@ BOOST_DESCRIBE_STRUCT(ResultInfo, (),
                        train_rmse, train_loss, objective, init_accuracy, init_rmse, init_loss,
                        init_baseline_accuracy, init_baseline_rmse, init_baseline_loss, digest,
                        nonzero_weights, outcome, outcome_reason, stop_reason, advice, diverged,
-                       updates, epochs, exact_passes, finish, far_from_optimum, optimality_gap,
+                       updates, epochs, exact_passes, convergence, far_from_optimum, optimality_gap,
                        reading_seconds, sgd_seconds, exact_seconds, elapsed_seconds, state_digest,
                        sampling, nodes, lost, rows_missing, shards, metrics))
 

@@ -348,10 +348,10 @@ std::string format_history_csv(const History& history) {
   return out;
 }
 
-std::string format_finishing(const FinishingInfo& finishing) {
+std::string format_refinement(const RefinementInfo& refinement) {
   constexpr std::size_t kMaxNames = 4;
-  const std::vector<std::string>& names = finishing.working_nodes;
-  std::string text = "exact pass " + std::to_string(finishing.pass);
+  const std::vector<std::string>& names = refinement.working_nodes;
+  std::string text = "exact pass " + std::to_string(refinement.pass);
   if (names.size() > kMaxNames) return text + " on " + std::to_string(names.size()) + " nodes";
   for (std::size_t i = 0; i < names.size(); ++i) {
     text += (i == 0 ? " on " : ", ") + to_display(names[i]);
@@ -379,8 +379,8 @@ std::string format_status_summary(const NodeStatus& status, std::string_view sch
     }
   } else if (status.run.id) {
     add_training(summary, status.run, status.training);
-    if (const auto& finishing = status.training.finishing) {
-      add_row(summary, "finish", {format_finishing(*finishing)});
+    if (const auto& refinement = status.training.refinement) {
+      add_row(summary, "refinement", {format_refinement(*refinement)});
     }
     add_state(summary, status);
     add_row(summary, "stopped", {status.training.stop_reason.value_or("")});

@@ -48,7 +48,7 @@ inline constexpr std::string_view kNoTestData =
 [[nodiscard]] std::string format_status_summary(const NodeStatus& status,
                                                 std::string_view scheme = "http");
 
-/// Formats the progress of the exact finish, such as "exact pass 7 on node-1, node-2".
-[[nodiscard]] std::string format_finishing(const FinishingInfo& finishing);
+/// Formats the progress of the refinement, such as "exact pass 7 on node-1, node-2".
+[[nodiscard]] std::string format_refinement(const RefinementInfo& refinement);
 
 }  // namespace hogwild::http

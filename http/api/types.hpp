@@ -183,12 +183,12 @@ inline constexpr std::size_t kMaxStopReasonBytes = 200;
          std::ranges::none_of(text, is_control) && sanitize_utf8(text) == text;
 }
 
-/// The progress of the exact finish: the `training.finishing` field of `GET /v1/status`.
-struct FinishingInfo {
+/// The progress of the refinement: the `training.refinement` field of `GET /v1/status`.
+struct RefinementInfo {
   std::uint64_t pass = 0;  ///< The number of the current pass over the rows, from 1.
   std::vector<std::string> working_nodes;  ///< The names of the live nodes that share the passes.
 };
-BOOST_DESCRIBE_STRUCT(FinishingInfo, (), (pass, working_nodes))
+BOOST_DESCRIBE_STRUCT(RefinementInfo, (), (pass, working_nodes))
 
 /// The progress and the latest metrics of the run: the `training` field of `GET /v1/status`. One
 /// update is one training row processed.
@@ -213,13 +213,13 @@ struct TrainingInfo {
   std::optional<SamplingInfo> sampling;
   /// The fraction of time in which workers wait for the network. Unset in synchronous runs.
   std::optional<double> waiting_ratio;
-  std::optional<FinishingInfo> finishing;  ///< Set only during the exact finish.
+  std::optional<RefinementInfo> refinement;  ///< Set only during the refinement.
 };
 BOOST_DESCRIBE_STRUCT(TrainingInfo, (),
                       (epoch, updates_total, node_updates_total, updates_per_second,
                        nonzeros_per_second, train_loss, test_loss, test_accuracy, majority_accuracy,
                        test_rmse, test_r2, best_test_loss, round, eta_seconds, stop_reason,
-                       sampling, waiting_ratio, finishing))
+                       sampling, waiting_ratio, refinement))
 
 /// The state of this node's copy (replica) of the model: the `replica` field of `GET /v1/status`.
 /// Nodes keep their replicas in step by broadcasting deltas, which are batches of model updates.
@@ -365,7 +365,7 @@ struct HistoryRow {
   /// The mean throughput since the start, estimated from the nonzeros per row of this node's data.
   std::optional<double> nonzeros_per_second{};
   std::optional<double> train_accuracy{};
-  /// Above 0 only for the finished model. The row before it then describes the end of SGD.
+  /// Above 0 only for the refined model. The row before it then describes the end of SGD.
   std::uint64_t exact_passes = 0;
 };
 BOOST_DESCRIBE_STRUCT(HistoryRow, (),

@@ -42,8 +42,8 @@ function formatHeadline({ node, training, result }) {
     case "following":
       return `Following: the other nodes are in epoch ${epoch}`;
     case "finishing":
-      if (training.finishing) {
-        return `Finishing: exact pass ${training.finishing.pass} on ${formatNames(training.finishing.working_nodes)}`;
+      if (training.refinement) {
+        return `Refining: exact pass ${training.refinement.pass} on ${formatNames(training.refinement.working_nodes)}`;
       }
       return "Finishing: the nodes are agreeing on the final model";
     case "finished":

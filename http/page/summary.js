@@ -109,9 +109,9 @@ function makeQualityTiles(run) {
   ];
 }
 
-/// Returns a marker at the start of the exact finish, if the history shows it. It explains why no
+/// Returns a marker at the start of the refinement, if the history shows it. It explains why no
 /// rows are counted after that time.
-function markExactFinish(history) {
+function markRefinement(history) {
   const [before, last] = history.slice(-2);
   return last?.exact_passes > 0 ? [{ x: before.t_seconds, label: "exact passes", colour: "soft" }] : [];
 }
@@ -123,7 +123,7 @@ function renderCharts(run) {
   if ($("charts").hidden) return;
 
   // The throughput chart of a cluster labels the markers, so the loss chart does not repeat the labels.
-  const markers = [...toMarkers(run.timeline.events), ...markExactFinish(run.history)];
+  const markers = [...toMarkers(run.timeline.events), ...markRefinement(run.history)];
   const unlabelled = markers.map((marker) => ({ ...marker, label: "", colour: "line" }));
   $("throughput").hidden = !run.nodes;
   if (run.nodes) drawThroughputChart($("throughput"), { ...run, endSeconds, markers });

@@ -79,7 +79,7 @@ void ActiveRun::start(const StateSnapshot& snapshot, SnapshotSource source, Inst
 /// Adopts the stop order, the saved pass and the final record of `state`, as far as it has them.
 void ActiveRun::adopt_termination(const StateSnapshot& state, Instant now, RunOutbox& out) {
   if (state.stop) lifecycle_.adopt_stop(*state.stop, now, out);
-  state_.finish().save(state.finish);
+  state_.refinement().save(state.refinement);
   if (state.final_record) termination_.adopt(*state.final_record, now, out);
 }
 
@@ -265,7 +265,7 @@ std::optional<ModelState> ActiveRun::try_copy_model() {
   }
   if (model.solution) return model;
 
-  // Without a result of the exact finish, the weights follow from the sums of SGD.
+  // Without a result of the refinement, the weights follow from the sums of SGD.
   model.sums = state_.try_copy_sums();
   if (!model.sums) return std::nullopt;
   return model;
@@ -282,7 +282,7 @@ std::optional<SharedSnapshot> ActiveRun::try_copy_run(Instant now) {
   copy.state.replica = state_.replica().snapshot_without_sums();
   copy.state.history = state_.evaluator().history();
   copy.state.stop = lifecycle_.stop_order();
-  copy.state.finish = state_.finish().saved();
+  copy.state.refinement = state_.refinement().saved();
   copy.state.members = state_.attendance().others();
   commits_->save(copy.state);
   return copy;
@@ -310,8 +310,8 @@ std::optional<SharedSnapshot> ActiveRun::try_copy_checkpoint(Instant now) {
   }
 
   // The progress of the solver that follows SGD matters only between the stop and the result.
-  const bool will_resume_finish = copy->state.stop && !copy->state.final_record;
-  if (!will_resume_finish) copy->state.finish.reset();
+  const bool will_resume_refinement = copy->state.stop && !copy->state.final_record;
+  if (!will_resume_refinement) copy->state.refinement.reset();
   return copy;
 }
 
@@ -363,9 +363,9 @@ RunningSection ActiveRun::build_running_section(Instant now) const {
 EndingSection ActiveRun::build_ending_section() const {
   return {.stop = *lifecycle_.stop_order(),
           .is_barrier_complete = termination_.is_barrier_complete(),
-          .is_finish_cancelled = final_reductions_.is_cancelled(),
-          .finish_pass = state_.finish().last_pass(),
-          .saved_pass = state_.finish().saved_pass(),
+          .is_refinement_cancelled = final_reductions_.is_cancelled(),
+          .refinement_pass = state_.refinement().last_pass(),
+          .saved_pass = state_.refinement().saved_pass(),
           .led_pass = final_reductions_.led_pass(),
           .confirmed_members = termination_.confirmation().confirmed,
           .final_record_id = lifecycle_.final_record() ? lifecycle_.final_record()->id() : 0};
@@ -389,9 +389,9 @@ std::chrono::nanoseconds ActiveRun::heartbeat_period(Instant now) const {
 }
 
 bool ActiveRun::is_ending() const {
-  // The exact finish does not count. It may take long, and needs the CPU more than fast heartbeats.
+  // The refinement does not count. It may take long, and needs the CPU more than fast heartbeats.
   const bool is_at_barrier = lifecycle_.phase() == Phase::kStopped &&
-                             state_.finish().last_pass() == 0 && !state_.finish().saved();
+                             state_.refinement().last_pass() == 0 && !state_.refinement().saved();
   return is_at_barrier || lifecycle_.phase() == Phase::kConfirmed || !lifecycle_.is_staying();
 }
 

@@ -112,7 +112,7 @@ std::optional<PeerStatus> Run::peer_status(PeerId id, Instant now) const {
   status.writes_model =
       heartbeat.has_train() && (!heartbeat.is_leaving || heartbeat.phase == Phase::kDone);
   if (heartbeat.running) status.rate = peers.find_current_rate(id, now);
-  if (heartbeat.ending) status.finish_pass = heartbeat.ending->finish_pass;
+  if (heartbeat.ending) status.refinement_pass = heartbeat.ending->refinement_pass;
   return status;
 }
 

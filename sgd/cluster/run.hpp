@@ -7,8 +7,8 @@
 //   state/      the state of one run, and the election of its coordinator
 //   start/      how a member creates, joins or resumes a run
 //   train/      SGD, asynchronously or in rounds
-//   reduce/     reductions: sums over all partitions, for the statistics and the exact finish
-//   end/        the exact finish, the agreement on the result, and leaving
+//   reduce/     reductions: sums over all partitions, for the statistics and the refinement
+//   end/        the refinement, the agreement on the result, and leaving
 //   transfer/   downloads of snapshots, reports and rows over TCP
 //   messages/   the messages between members, and the events for the caller
 //
@@ -113,7 +113,7 @@ class Run {
   void start_reduction(std::uint64_t evaluation, ReduceRequest request, Instant now);
   /// Orders all members to stop training and finish the run. `note` has the words of
   /// the user. If a partition has no reader, the run then ends as incomplete. If training has
-  /// already stopped, it cancels the exact finish instead. REQUIRES: joined().
+  /// already stopped, it cancels the refinement instead. REQUIRES: joined().
   void request_stop(std::string note, Instant now, RunOutbox& out) {
     active_run().request_stop(std::move(note), now, out);
   }
@@ -190,7 +190,7 @@ class Run {
   [[nodiscard]] const std::optional<FinalRecord>& final_record() const {
     return lifecycle().final_record();
   }
-  /// Returns the result of the exact finish, once the final record is confirmed.
+  /// Returns the result of the refinement, once the final record is confirmed.
   [[nodiscard]] const Solution* solution() const;
   /// Returns which members hold the result, once the run is done.
   [[nodiscard]] const Confirmation& confirmation() const;

@@ -20,7 +20,7 @@ struct RunStatus {
   PeerId coordinator = 0;
   bool lacks_coordinator = false;  ///< True if the rounds stall because no member commits them.
   bool is_progressing = false;     ///< True during SGD, unless the coordinator is missing.
-  bool lacks_memory = false;       ///< True if this member is too small to lead the exact finish.
+  bool lacks_memory = false;       ///< True if this member is too small to lead the refinement.
   double local_rate = 0;           ///< This member's updates per second.
   double cluster_rate = 0;         ///< Updates per second of all members, while `is_progressing`.
   std::optional<double> rate_limit{};  ///< This member's own or inherited limit; see RowFeeder.
@@ -54,10 +54,10 @@ struct PeerStatus {
   bool is_in_run = false;  ///< True if that run is this member's run.
   bool has_rows = false;   ///< True if it has training data, or is loading them.
   bool is_overloaded = false;
-  bool is_training = false;       ///< True if it takes part in this run's SGD, and is responsive.
-  bool writes_model = false;      ///< True if it can be expected to write this run's final model.
-  std::optional<double> rate{};   ///< Updates per second, if it holds the state of this run.
-  std::uint64_t finish_pass = 0;  ///< Its last pass of this run's exact finish, or 0.
+  bool is_training = false;      ///< True if it takes part in this run's SGD, and is responsive.
+  bool writes_model = false;     ///< True if it can be expected to write this run's final model.
+  std::optional<double> rate{};  ///< Updates per second, if it holds the state of this run.
+  std::uint64_t refinement_pass = 0;  ///< Its last pass of this run's refinement, or 0.
 };
 
 }  // namespace hogwild::sgd

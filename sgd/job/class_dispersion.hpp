@@ -16,8 +16,8 @@
 // A table of counted clicks has the same mean weights as downsampled rows, but there the sample
 // weights are evidence. The census recognizes such a table; see MeanLoss::take_census().
 
-#include "sgd/finish/passes/problem.hpp"
 #include "sgd/job/run_spec.hpp"
+#include "sgd/refinement/passes/problem.hpp"
 
 namespace hogwild::sgd {
 

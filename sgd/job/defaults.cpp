@@ -6,10 +6,10 @@
 #include <cmath>
 
 #include "sgd/base/decimal.hpp"
-#include "sgd/finish/solver/lambda_search.hpp"
 #include "sgd/job/class_dispersion.hpp"
 #include "sgd/job/earlier_rows.hpp"
-#include "sgd/job/exact_finish.hpp"
+#include "sgd/job/refinement.hpp"
+#include "sgd/refinement/solver/lambda_search.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -30,7 +30,7 @@ double mean_squared_norm(const RunSpec& spec) {
   return sum;
 }
 
-/// Returns the minimum number of epochs of a run without a finish. Dense rows get more epochs,
+/// Returns the minimum number of epochs of a run without a refinement. Dense rows get more epochs,
 /// because these are cheap, and because SGD converges slowly on their usually correlated columns.
 double min_epochs(const ProblemSize& size) {
   constexpr double kDenseWorkBudget = 2e10;  // multiplications, which take about a second
@@ -42,8 +42,8 @@ double min_epochs(const ProblemSize& size) {
 
 /// Returns the number of epochs for a job that sets no length itself.
 double choose_epochs(const RunSpec& spec, const ProblemSize& size) {
-  if (spec.settings.finish != Finish::kNone) {
-    // On many rows, a pass of the finish costs about as much as an epoch, and achieves more.
+  if (spec.settings.refinement != Refinement::kNone) {
+    // On many rows, a pass of the refinement costs about as much as an epoch, and achieves more.
     constexpr double kWorkBudget = 1e7;  // nonzeros
     return std::clamp(std::round(kWorkBudget / static_cast<double>(size.nonzeros)), 1.0,
                       kMinDefaultEpochs);
@@ -62,7 +62,7 @@ double count_learned_rows(const RunSpec& spec) {
 /// Returns the default for λ·n, where n is the number of rows.
 /// See default_lambda() for the formula.
 double choose_prior_strength(const RunSpec& spec) {
-  const bool starts_search = spec.settings.finish == Finish::kExactWithLambda;
+  const bool starts_search = spec.settings.refinement == Refinement::kExactWithLambda;
   const LossTraits& loss = traits(spec.settings.loss);
 
   // Longer rows reach the same scores with smaller weights, so they need a larger λ.
@@ -115,18 +115,18 @@ double default_epochs(std::uint64_t nonzeros, std::uint32_t outputs) {
   return std::clamp(std::round(kWorkBudget / work_per_epoch), kMinDefaultEpochs, 1000.0);
 }
 
-Finish choose_finish(const RunSpec& spec) {
+Refinement choose_refinement(const RunSpec& spec) {
   const RunSettings& settings = spec.settings;
   if (settings.solver == SolverKind::kSgd || (spec.nonzeros == 0 && !spec.initial)) {
-    return Finish::kNone;
+    return Refinement::kNone;
   }
-  if (spec.initial && !can_revise_lambda(spec)) return Finish::kExact;
-  return settings.is_lambda_automatic ? Finish::kExactWithLambda : Finish::kExact;
+  if (spec.initial && !can_revise_lambda(spec)) return Refinement::kExact;
+  return settings.is_lambda_automatic ? Refinement::kExactWithLambda : Refinement::kExact;
 }
 
 void apply_defaults(RunSpec& spec) {
   RunSettings& settings = spec.settings;
-  settings.finish = choose_finish(spec);
+  settings.refinement = choose_refinement(spec);
   if (settings.is_lambda_automatic) settings.lambda = default_lambda(spec);
 
   // An update does not use SGD (see continuation.hpp), so make SGD as short as a run allows.

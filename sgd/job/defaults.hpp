@@ -5,7 +5,7 @@
 #include "sgd/job/run_spec.hpp"
 
 // What a run does where the user has not chosen: its loss, its λ, its length, and whether exact
-// passes finish it. See docs/reference/learning.md, "Defaults".
+// passes refine it. See docs/reference/learning.md, "Defaults".
 namespace hogwild::sgd {
 
 /// Returns the loss for labels that are numbers to predict if `is_regression`, or else classes.
@@ -13,8 +13,8 @@ namespace hogwild::sgd {
   return is_regression ? Loss::kSquared : Loss::kLogistic;
 }
 
-/// Returns the λ of SGD, from which a finish may start to search for a better λ. For n rows with
-/// the mean squared norm k, it is:
+/// Returns the λ of SGD, from which a refinement may start to search for a better λ. For n rows
+/// with the mean squared norm k, it is:
 ///
 ///   k/(10·n)        for the logistic loss, and as the start of a search
 ///   min(1, 4·k)/n   otherwise, which is usually LIBLINEAR's C = 1
@@ -30,16 +30,16 @@ namespace hogwild::sgd {
 /// Test: test_updates_do_not_drive_the_lambda_of_a_classifier_towards_zero.
 [[nodiscard]] double min_revised_lambda(const RunSpec& spec);
 
-/// The default number of epochs for large data, and the most before an exact finish.
+/// The default number of epochs for large data, and the most before refinement.
 inline constexpr double kMinDefaultEpochs = 5;
 /// Returns the number of epochs for a run of SGD alone: as many as take about 0.1 s for this many
 /// nonzeros and model outputs, but between kMinDefaultEpochs and 1,000.
 [[nodiscard]] double default_epochs(std::uint64_t nonzeros, std::uint32_t outputs);
 
-/// Decides whether an exact finish follows SGD, and whether that finish also chooses λ.
-[[nodiscard]] Finish choose_finish(const RunSpec& spec);
+/// Decides whether refinement follows SGD, and whether that refinement also chooses λ.
+[[nodiscard]] Refinement choose_refinement(const RunSpec& spec);
 
-/// Completes spec.settings: λ, the finish and the length of SGD.
+/// Completes spec.settings: λ, the refinement and the length of SGD.
 /// REQUIRES: the constants, the nonzeros and the recipe of `spec` are set.
 void apply_defaults(RunSpec& spec);
 

@@ -39,7 +39,8 @@ namespace hogwild::sgd {
 [[nodiscard]] const LossExpansion* find_expansion(const RunSpec& spec);
 /// Returns the share of the new rows in the total sample weight of the earlier and the new rows.
 [[nodiscard]] double compute_new_share(const RunSpec& spec);
-/// Returns true if the finish has the means to choose λ for the earlier and the new rows together.
+/// Returns true if the refinement has the means to choose λ for the earlier and the new rows
+/// together.
 [[nodiscard]] bool can_revise_lambda(const RunSpec& spec);
 
 }  // namespace hogwild::sgd

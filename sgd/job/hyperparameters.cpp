@@ -16,7 +16,7 @@
 #include <cmath>
 #include <utility>
 
-#include "sgd/job/exact_finish.hpp"
+#include "sgd/job/refinement.hpp"
 #include "sgd/job/run_spec.hpp"
 #include "sgd/learn/rule/validation_rows.hpp"
 #include "sgd/table/recipe/recipe.hpp"

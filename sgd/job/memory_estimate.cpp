@@ -51,7 +51,7 @@ std::uint64_t estimate_file_bytes(const ModelShape& model, OptionalFiles files) 
   const std::uint64_t weights = features * model.layout.outputs();
 
   // A checkpoint has four constants per feature. Per weight, it has the sum and up to four floats
-  // of the finished model, and is made from a copy of the sums and of the weights.
+  // of the refined model, and is made from a copy of the sums and of the weights.
   // The initial model of an update is serialized first, and then copied into it.
   const std::uint64_t checkpoint_bytes = sizeof(float) * (4 * features + 7 * weights) +
                                          2 * estimate_initial_model_bytes(model) +

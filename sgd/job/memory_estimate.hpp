@@ -1,8 +1,8 @@
 #pragma once
 
 // Estimates of the memory that a process needs for its model, from the time when it has loaded its
-// rows. A process that has less is refused before it trains. The one that leads the exact finish
-// needs more; see estimate_finish_bytes().
+// rows. A process that has less is refused before it trains. The one that leads the refinement
+// needs more; see estimate_refinement_bytes().
 
 #include <cstdint>
 
@@ -26,7 +26,7 @@ struct OptionalFiles {
 };
 
 /// Returns the peak memory in bytes to train with `threads` threads, to answer the passes of the
-/// exact finish, and to write the model.
+/// refinement, and to write the model.
 [[nodiscard]] std::uint64_t estimate_learner_bytes(const ModelShape& model, std::uint64_t threads);
 /// Returns the bytes that `files` add to that peak.
 [[nodiscard]] std::uint64_t estimate_file_bytes(const ModelShape& model, OptionalFiles files);

@@ -130,11 +130,11 @@ bool are_valid_labels(const std::vector<float>& labels) {
          std::isfinite(labels.front()) && std::isfinite(labels.back());
 }
 
-/// Returns true if `spec` meets the requirements of the solver for its finish.
-bool is_finish_possible(const RunSpec& spec) {
+/// Returns true if `spec` meets the requirements of the solver for its refinement.
+bool is_refinement_possible(const RunSpec& spec) {
   const RunSettings& settings = spec.settings;
-  if (spec.initial && settings.finish == Finish::kNone) return false;
-  return settings.finish != Finish::kExactWithLambda || settings.lambda > 0;
+  if (spec.initial && settings.refinement == Refinement::kNone) return false;
+  return settings.refinement != Refinement::kExactWithLambda || settings.lambda > 0;
 }
 
 /// Returns true if the shards, if there are any, are distinct and hold all rows.
@@ -195,7 +195,9 @@ std::expected<void, std::string> validate_settings(const RunSettings& settings,
 }
 
 std::expected<void, std::string> validate_run_spec(const RunSpec& spec) {
-  if (!is_finish_possible(spec)) return std::unexpected("the finish does not match the run");
+  if (!is_refinement_possible(spec)) {
+    return std::unexpected("the refinement does not match the run");
+  }
 
   // The division of the rows must match the settings.
   const bool is_split_and_sharded = spec.settings.is_split && spec.settings.is_sharded;

@@ -13,9 +13,9 @@
 // The creator of a run computes the constants with derive_spec() from the summaries of all
 // partitions. It then calls plan_job() (stages/plan.hpp), and sends the RunSpec to every member
 // that joins. Each member derives the same hyperparameters from it with RunSpec::rule(), so equal
-// gradient sums give equal weights everywhere. exact_finish.hpp poses the run's problem to
-// sgd/finish/. At the end, to_linear_model() converts the weights back to the feature ids and units
-// of the input data.
+// gradient sums give equal weights everywhere. refinement.hpp poses the run's problem to
+// sgd/refinement/. At the end, to_linear_model() converts the weights back to the feature ids and
+// units of the input data.
 //
 //   options/      the options, the settings and the comparison of jobs
 //   stages/       the steps of a job, from its plan to its model and its outcome
@@ -202,7 +202,7 @@ struct RunSpec {
   [[nodiscard]] DecisionRule decision_rule() const {
     return DecisionRule(settings.threshold, constants.positive);
   }
-  /// Returns the λ of the final model, given the result of the exact finish or null.
+  /// Returns the λ of the final model, given the result of the refinement or null.
   [[nodiscard]] double final_lambda(const Solution* solution) const {
     return settings.lambda * (solution != nullptr ? solution->lambda_ratio : 1.0);
   }

@@ -24,10 +24,10 @@ using MemberKeys = std::set<std::uint64_t>;
 ///
 /// A member keeps the segments that it has parsed, except for the share of a joiner. The other
 /// partitions are divided in proportion to the parsed bytes, or else equally, and most keep their
-/// owner when a member joins or leaves. The statistics, SGD and the finish all use this assignment,
-/// so a member reads only one share. Source: rendezvous hashing (Thaler and Ravishankar, 1998) with
-/// bounded loads (Mirrokni, Thorup and Zadimoghaddam, 2018).
-/// REQUIRES: `members` is not empty if there are partitions.
+/// owner when a member joins or leaves. The statistics, SGD and the refinement all use this
+/// assignment, so a member reads only one share. Source: rendezvous hashing (Thaler and
+/// Ravishankar, 1998) with bounded loads (Mirrokni, Thorup and Zadimoghaddam, 2018). REQUIRES:
+/// `members` is not empty if there are partitions.
 [[nodiscard]] std::vector<std::uint64_t> assign_owners(std::span<const Partition> partitions,
                                                        const MemberKeys& members);
 

@@ -15,7 +15,7 @@ class Training {
            TrainingObserver& observer)
       : spec_(spec), rows_(rows), resources_(resources), observer_(observer) {}
 
-  /// Runs SGD until it stops, and then the exact finish. Returns the result of train().
+  /// Runs SGD until it stops, and then the refinement. Returns the result of train().
   std::expected<TrainedModel, LocalProgress> run() && {
     const LocalProgress& progress = trained_.progress;
     while (!progress.is_done && !stop_reason_ && !is_interrupted_()) {
@@ -41,7 +41,7 @@ class Training {
     trained_.state.solution = trained_.evaluation.solution;
     trained_.state.terms = trained_.evaluation.terms;
 
-    // The result of the exact finish is the last point of the history.
+    // The result of the refinement is the last point of the history.
     if (trained_.state.solution) {
       trained_.history.push_back(
           make_history_point(trained_.evaluation, trainer_.elapsed_s(), trained_.progress.updates));
@@ -79,13 +79,13 @@ class Training {
     if (!stop_reason_ && progress.are_sums_full) stop_reason_ = StopReason::kSumLimit;
   }
 
-  /// Runs the final evaluation, which includes the exact finish.
+  /// Runs the final evaluation, which includes the refinement.
   void finalize() {
     const EvaluationRequest request{
         .is_final = true,
         .sums = trained_.state.sums,
-        .skips_finish = is_interrupted_(),
-        .lacks_memory = resources_.memory_bytes < estimate_finish_bytes(spec_)};
+        .skips_refinement = is_interrupted_(),
+        .lacks_memory = resources_.memory_bytes < estimate_refinement_bytes(spec_)};
     const EvaluationOptions options{.resources = {.threads = resources_.threads,
                                                   .instruction_set = resources_.instructions,
                                                   .is_cancelled = is_interrupted_,

@@ -2,7 +2,7 @@
 
 // sgd/train/ runs the worker threads, and trains a model on one machine without a cluster.
 //
-//   train()        takes a planned job from its rows to its model: SGD, and then the exact finish
+//   train()        takes a planned job from its rows to its model: SGD, and then the refinement
 //   LocalTrainer   the epochs of SGD
 //   WorkerPool     one thread per Worker; used both by nodes and by LocalTrainer
 //
@@ -51,7 +51,7 @@ struct TrainingResources {
   unsigned threads = 1;  ///< SGD may use fewer; see choose_worker_count().
   InstructionSet instructions = best_instruction_set();
   WorkerSetup set_up_worker{};
-  std::uint64_t memory_bytes = UINT64_MAX;  ///< The exact finish is skipped if it needs more.
+  std::uint64_t memory_bytes = UINT64_MAX;  ///< The refinement is skipped if it needs more.
   ClockReader read_clock{};                 ///< For --max-time, and for the times in the history.
   ProgressMeter* progress = nullptr;
 };

@@ -55,7 +55,7 @@ SimProcess make_process(const SimOptions& options, std::size_t index,
   run.names_training_data = has_data;
 
   sgd::JobOptions& job = run.job;
-  job = {.solver = sgd::SolverKind::kSgd,  // A finish would hide the faults of the first stage.
+  job = {.solver = sgd::SolverKind::kSgd,  // A refinement would hide the faults of the first stage.
          .loss = options.is_regression ? sgd::Loss::kSquared : sgd::Loss::kHinge,
          .lambda = sgd::LambdaOption{1e-4},
          .bias = false,

@@ -45,7 +45,7 @@ struct SimOptions {
   double epochs = 2;
   double updates_per_second = 40'000;  ///< The speed of each worker while it has a core.
   std::size_t slow_nodes = 0;   ///< This many of the first nodes run at a quarter of the speed.
-  std::size_t small_nodes = 0;  ///< The first nodes, which have no memory for an exact finish.
+  std::size_t small_nodes = 0;  ///< The first nodes, which have no memory for refinement.
   std::uint32_t expect = 1;     ///< `--expect`
   std::size_t delta_log_bytes = std::size_t{64} << 20U;
   double min_loss = 0;  ///< `--min-loss`, unless it is 0.

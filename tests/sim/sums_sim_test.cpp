@@ -15,7 +15,7 @@ namespace {
 
 enum class Division : std::uint8_t { kReplicated, kSplit, kShards };
 
-/// Returns a job with an exact finish that chooses λ. Replicated rows must be many to be shared.
+/// Returns a job with refinement that chooses λ. Replicated rows must be many to be shared.
 SimOptions make_finished_job(Division division, std::uint32_t nodes = 3) {
   return {.rows = division == Division::kReplicated ? 36'000U : 1'500U,
           .features = 40,
@@ -34,7 +34,7 @@ SimOptions make_finished_job(Division division, std::uint32_t nodes = 3) {
 }
 
 /// Runs the job to its end, and returns its result, which must have every planned step.
-sgd::EvaluationReport require_finish(SimCluster& cluster) {
+sgd::EvaluationReport require_refinement(SimCluster& cluster) {
   require_consistent_result(cluster, 200s);
   const sgd::Run& run = cluster.run(cluster.up_nodes().front());
   BOOST_TEST_REQUIRE(!run.outcome()->is_incomplete());
@@ -44,7 +44,7 @@ sgd::EvaluationReport require_finish(SimCluster& cluster) {
 
 sgd::EvaluationReport finish_undisturbed(const SimOptions& options) {
   StartedCluster cluster(options);
-  return require_finish(cluster);
+  return require_refinement(cluster);
 }
 
 void check_same_quality(const sgd::EvaluationReport& result, const sgd::EvaluationReport& expected,
@@ -74,7 +74,7 @@ void check_crash(const SimOptions& options, const sgd::EvaluationReport& expecte
       cluster.start(cluster.up_nodes());
     }
     const bool is_small = sgd::is_small_model(options.features, 1);
-    const sgd::EvaluationReport result = require_finish(cluster);
+    const sgd::EvaluationReport result = require_refinement(cluster);
     check_same_quality(result, expected, is_small ? 1e-3 : 2e-2);
     // The last sum has the metrics.
     const std::size_t lost_sums = cluster.started_sums() - (result.solution->passes + 1);
@@ -94,9 +94,9 @@ BOOST_AUTO_TEST_CASE(several_members_reach_the_result_of_one) {
     in_both_modes(options, [&](SimCluster& cluster) {
       await_sum(cluster, 2);
       for (const std::size_t node : cluster.up_nodes()) {
-        BOOST_TEST(cluster.run(node).state()->finish().last_pass() > 0U);
+        BOOST_TEST(cluster.run(node).state()->refinement().last_pass() > 0U);
       }
-      check_same_quality(require_finish(cluster), alone);
+      check_same_quality(require_refinement(cluster), alone);
     });
   }
 }
@@ -135,7 +135,7 @@ BOOST_AUTO_TEST_CASE(no_fault_at_any_place_in_the_tree_loses_a_partition_or_coun
     job.lambda = sgd::LambdaOption{1e-3};
   };
   StartedCluster undisturbed(options);
-  const sgd::EvaluationReport expected = require_finish(undisturbed);
+  const sgd::EvaluationReport expected = require_refinement(undisturbed);
   for (const std::uint64_t seed : seeds_to_run(2 * kNodes)) {
     BOOST_TEST_CONTEXT("HOGWILD_SIM_SEED=" << seed) {
       std::mt19937_64 random(seed);
@@ -147,7 +147,7 @@ BOOST_AUTO_TEST_CASE(no_fault_at_any_place_in_the_tree_loses_a_partition_or_coun
       if (fault == 0) cluster.crash(victim);
       if (fault == 1) cluster.stall(victim, 1s * (1 + random() % 10));
       cluster.node(victim).hangs_in_sums = fault == 2;
-      BOOST_TEST(require_finish(cluster).objective == expected.objective,
+      BOOST_TEST(require_refinement(cluster).objective == expected.objective,
                  boost::test_tools::tolerance(1e-5));
     }
   }
@@ -167,7 +167,7 @@ BOOST_AUTO_TEST_CASE(the_busiest_link_does_not_grow_with_the_cluster) {
   BOOST_TEST(find_max_bytes(32) < 1.3 * find_max_bytes(8));
 }
 
-BOOST_AUTO_TEST_CASE(the_finished_model_reaches_each_member_once) {
+BOOST_AUTO_TEST_CASE(the_refined_model_reaches_each_member_once) {
   SimOptions options = make_finished_job(Division::kSplit);
   options.features = 20'000;
   StartedCluster cluster(options);
@@ -176,25 +176,25 @@ BOOST_AUTO_TEST_CASE(the_finished_model_reaches_each_member_once) {
   cluster.intercept = [&](std::size_t to, Bytes& message) {
     if (!has_envelope(message)) bytes[to] += message.size();
   };
-  const auto model = require_finish(cluster).solution;
+  const auto model = require_refinement(cluster).solution;
   const std::size_t head_bytes = sizeof(double) * model->expansion->head.size();
   BOOST_TEST(std::ranges::max(bytes) <= 14 * model->weights.w.size() + head_bytes);
 }
 
-BOOST_AUTO_TEST_CASE(a_successor_continues_the_finish_of_a_hinge) {
+BOOST_AUTO_TEST_CASE(a_successor_continues_the_refinement_of_a_hinge) {
   SimOptions options = make_finished_job(Division::kSplit);
   options.configure = [configure = options.configure](sgd::JobOptions& job) {
     configure(job);
     job.loss = sgd::Loss::kHinge;
   };
   StartedCluster undisturbed(options);
-  const sgd::EvaluationReport expected = require_finish(undisturbed);
+  const sgd::EvaluationReport expected = require_refinement(undisturbed);
   const std::size_t sums = undisturbed.started_sums();
   for (std::size_t number = 2; number <= sums; number += 1 + sums / 10) {
     StartedCluster cluster(options);
     await_sum(cluster, number);
     cluster.crash(*cluster.coordinator());
-    BOOST_TEST(require_finish(cluster).objective == expected.objective,
+    BOOST_TEST(require_refinement(cluster).objective == expected.objective,
                boost::test_tools::tolerance(1e-3));
     BOOST_TEST(cluster.started_sums() <= sums + 10);
   }
@@ -218,7 +218,7 @@ BOOST_AUTO_TEST_CASE(every_seed_survives_a_death_in_a_sum) {
 }
 
 /// Returns a job with dozens of slow passes, in which only the coordinator has tasks.
-SimOptions make_long_finish(std::uint32_t nodes) {
+SimOptions make_long_refinement(std::uint32_t nodes) {
   SimOptions options = make_finished_job(Division::kReplicated, nodes);
   options.rows = 1'500;
   options.features = 2'000;
@@ -226,25 +226,26 @@ SimOptions make_long_finish(std::uint32_t nodes) {
   return options;
 }
 
-BOOST_AUTO_TEST_CASE(a_member_without_tasks_continues_the_finish_after_all_others_have_died) {
-  const SimOptions options = make_long_finish(4);
+BOOST_AUTO_TEST_CASE(a_member_without_tasks_continues_the_refinement_after_all_others_have_died) {
+  const SimOptions options = make_long_refinement(4);
   const sgd::EvaluationReport expected = finish_undisturbed(options);
   StartedCluster cluster(options);
   await_sum(cluster, 20);
-  const std::size_t survivor = cluster
-                                   .find([&](std::size_t node) {
-                                     return cluster.run(node).state()->finish().last_pass() == 0;
-                                   })
-                                   .value();
+  const std::size_t survivor =
+      cluster
+          .find([&](std::size_t node) {
+            return cluster.run(node).state()->refinement().last_pass() == 0;
+          })
+          .value();
   for (const std::size_t node : cluster.up_nodes()) {
     if (node != survivor) cluster.crash(node);
   }
-  check_same_quality(require_finish(cluster), expected, 1e-2);
+  check_same_quality(require_refinement(cluster), expected, 1e-2);
   BOOST_TEST(cluster.started_sums() <= expected.solution->passes + 11);
 }
 
-BOOST_AUTO_TEST_CASE(a_finish_that_is_stopped_again_and_again_reaches_the_same_model) {
-  const SimOptions options = make_long_finish(1);
+BOOST_AUTO_TEST_CASE(a_refinement_that_is_stopped_again_and_again_reaches_the_same_model) {
+  const SimOptions options = make_long_refinement(1);
   const sgd::EvaluationReport expected = finish_undisturbed(options);
   for (const bool is_signal : {false, true}) {
     StartedCluster cluster(options);
@@ -257,12 +258,12 @@ BOOST_AUTO_TEST_CASE(a_finish_that_is_stopped_again_and_again_reaches_the_same_m
       cluster.crash(node);
       cluster.start_process(cluster.node(node).process, cluster.checkpoint(node));
     }
-    check_same_quality(require_finish(cluster), expected, 1e-2);
+    check_same_quality(require_refinement(cluster), expected, 1e-2);
   }
 }
 
 BOOST_AUTO_TEST_CASE(a_coordinator_with_an_old_checkpoint_continues_from_a_newer_one) {
-  const SimOptions options = make_long_finish(2);
+  const SimOptions options = make_long_refinement(2);
   StartedCluster cluster(options);
   await_sum(cluster, 5);
   const sgd::Snapshot old = cluster.checkpoint(0);
@@ -272,12 +273,12 @@ BOOST_AUTO_TEST_CASE(a_coordinator_with_an_old_checkpoint_continues_from_a_newer
   cluster.run_for(1s);
   cluster.start_process(cluster.node(1).process, cluster.checkpoint(1));
   require_within(cluster, 4s,
-                 [&] { return cluster.run(coordinator).state()->finish().saved_pass() > 20; });
-  require_finish(cluster);
+                 [&] { return cluster.run(coordinator).state()->refinement().saved_pass() > 20; });
+  require_refinement(cluster);
 }
 
 BOOST_AUTO_TEST_CASE(of_two_equally_fast_coordinators_after_a_restart_only_one_goes_on) {
-  SimOptions options = make_long_finish(2);
+  SimOptions options = make_long_refinement(2);
   options.sum_time = 1s;
   StartedCluster cluster(options);
   await_sum(cluster, 5);
@@ -300,11 +301,11 @@ BOOST_AUTO_TEST_CASE(of_two_equally_fast_coordinators_after_a_restart_only_one_g
 
   cluster.run_for(5s);
   BOOST_TEST((leads(older) && !leads(younger)));
-  require_finish(cluster);
+  require_refinement(cluster);
 }
 
 BOOST_AUTO_TEST_CASE(the_model_so_far_of_a_follower_has_the_passes_of_the_coordinator) {
-  StartedCluster cluster(make_long_finish(2));
+  StartedCluster cluster(make_long_refinement(2));
   await_sum(cluster, 20);
   for (const std::size_t node : cluster.up_nodes()) cluster.leave(node);
   cluster.run_for(10s);
@@ -314,7 +315,7 @@ BOOST_AUTO_TEST_CASE(the_model_so_far_of_a_follower_has_the_passes_of_the_coordi
   }
 }
 
-BOOST_AUTO_TEST_CASE(a_finish_needs_one_member_with_enough_memory) {
+BOOST_AUTO_TEST_CASE(a_refinement_needs_one_member_with_enough_memory) {
   SimOptions options = make_finished_job(Division::kSplit);
   options.small_nodes = 2;
   finish_undisturbed(options);
@@ -331,13 +332,13 @@ BOOST_AUTO_TEST_CASE(a_finish_needs_one_member_with_enough_memory) {
 }
 
 BOOST_AUTO_TEST_CASE(a_small_member_waits_for_a_large_one_that_still_downloads_the_rows) {
-  SimOptions options = make_long_finish(2);
+  SimOptions options = make_long_refinement(2);
   options.small_nodes = 1;
   options.data_bytes = 3'000'000;
   options.donor_bytes_per_second = 1e6;
   SimCluster cluster(options);
   cluster.start({cluster.start({})}, /*has_data=*/false);
-  require_finish(cluster);
+  require_refinement(cluster);
 }
 
 BOOST_AUTO_TEST_CASE(other_readers_replace_a_member_that_hangs_is_unreachable_or_leaves) {
@@ -350,7 +351,7 @@ BOOST_AUTO_TEST_CASE(other_readers_replace_a_member_that_hangs_is_unreachable_or
     cluster.node(victim).hangs_in_sums = fault == "hangs";
     if (fault == "is unreachable") cluster.block_tcp(victim);
     if (fault == "leaves") cluster.leave(victim);
-    check_same_quality(require_finish(cluster), expected, 1e-9);
+    check_same_quality(require_refinement(cluster), expected, 1e-9);
   }
 }
 
@@ -366,7 +367,7 @@ BOOST_AUTO_TEST_CASE(a_coordinator_that_cannot_connect_to_a_shard_hands_over) {
         const std::size_t other = (coordinator + offset) % cluster.size();
         if (direction != "inbound") cluster.cut(coordinator, other);
         if (direction != "outbound") cluster.cut(other, coordinator);
-        check_same_quality(require_finish(cluster), expected, 1e-3);
+        check_same_quality(require_refinement(cluster), expected, 1e-3);
       }
     }
   }
@@ -375,7 +376,7 @@ BOOST_AUTO_TEST_CASE(a_coordinator_that_cannot_connect_to_a_shard_hands_over) {
 BOOST_AUTO_TEST_CASE(an_answer_that_is_not_finite_is_asked_for_again) {
   const SimOptions options = make_finished_job(Division::kShards, 2);
   StartedCluster undisturbed(options);
-  const sgd::EvaluationReport expected = require_finish(undisturbed);
+  const sgd::EvaluationReport expected = require_refinement(undisturbed);
   BOOST_TEST(undisturbed.events<notice::InvalidObject>().empty());
   // The last sum has the metrics. A sender that declares an overflow is believed the third time,
   // but only about the metrics or a gradient.
@@ -396,7 +397,7 @@ BOOST_AUTO_TEST_CASE(an_answer_that_is_not_finite_is_asked_for_again) {
       };
       require_consistent_result(cluster, 20s);
       BOOST_TEST(cluster.events<notice::InvalidObject>().size() == (is_believed ? 2U : faults));
-      if (!is_believed) BOOST_TEST(require_finish(cluster).objective == expected.objective);
+      if (!is_believed) BOOST_TEST(require_refinement(cluster).objective == expected.objective);
     }
   }
 }
@@ -405,11 +406,11 @@ BOOST_AUTO_TEST_CASE(other_readers_sum_the_rows_of_a_coordinator_whose_own_sums_
   StartedCluster cluster(make_finished_job(Division::kSplit));
   await_sum(cluster, 2);
   cluster.node(*cluster.coordinator()).hangs_in_sums = true;
-  require_finish(cluster);
+  require_refinement(cluster);
   BOOST_TEST(cluster.warnings("coordinator_skipped").empty());
 }
 
-BOOST_AUTO_TEST_CASE(a_joiner_takes_its_share_of_the_finish_once_it_is_fast_enough) {
+BOOST_AUTO_TEST_CASE(a_joiner_takes_its_share_of_the_refinement_once_it_is_fast_enough) {
   SimOptions options = make_finished_job(Division::kSplit);
   options.features = 2'000;
   options.sum_time = 1s;
@@ -424,7 +425,7 @@ BOOST_AUTO_TEST_CASE(a_joiner_takes_its_share_of_the_finish_once_it_is_fast_enou
   cluster.run_for(1200ms);
   BOOST_TEST(cluster.started_sums() == 14U);  // This sum waits for the joiner.
   joiner.sum_delay = cluster.options().sum_time = options.sum_time = 0s;
-  check_same_quality(require_finish(cluster), finish_undisturbed(options), 1e-6);
+  check_same_quality(require_refinement(cluster), finish_undisturbed(options), 1e-6);
 }
 
 BOOST_AUTO_TEST_CASE(a_slow_member_does_not_hold_up_the_sums_of_rows_that_all_have) {
@@ -432,12 +433,12 @@ BOOST_AUTO_TEST_CASE(a_slow_member_does_not_hold_up_the_sums_of_rows_that_all_ha
     StartedCluster cluster(make_finished_job(Division::kReplicated, 2));
     cluster.node(slow).sum_delay = 20s;
     require_consistent_result(cluster, 10s);
-    require_finish(cluster);
+    require_refinement(cluster);
   }
 }
 
 /// Returns a job on divided rows with dozens of passes of a second.
-SimOptions make_shared_finish(std::uint32_t nodes, std::uint64_t seed) {
+SimOptions make_shared_refinement(std::uint32_t nodes, std::uint64_t seed) {
   SimOptions options = make_finished_job(Division::kSplit, nodes);
   options.seed = seed;
   options.features = 2'000;
@@ -450,7 +451,7 @@ BOOST_AUTO_TEST_CASE(a_member_with_a_slow_cpu_or_link_loses_its_rows_at_any_plac
     BOOST_TEST_CONTEXT("HOGWILD_SIM_SEED=" << seed) {
       std::mt19937_64 random(seed);
       const std::uint32_t nodes = seed % 2 == 0 ? 4 : 10;
-      StartedCluster cluster(make_shared_finish(nodes, seed));
+      StartedCluster cluster(make_shared_refinement(nodes, seed));
       await_sum(cluster, 2);
       const std::size_t victim = random() % nodes;
       if (seed % 3 == 0 && victim != cluster.coordinator()) {
@@ -467,15 +468,16 @@ BOOST_AUTO_TEST_CASE(a_member_with_a_slow_cpu_or_link_loses_its_rows_at_any_plac
       BOOST_TEST(delayed_sums <= 4);
       cluster.options().sum_time = 0s;
       BOOST_TEST(cluster.warnings("slow_node").size() == 1U);
-      require_finish(cluster);
+      require_refinement(cluster);
     }
   }
 }
 
-BOOST_AUTO_TEST_CASE(a_slow_coordinator_hands_over_the_finish_and_ends_it_if_its_successors_die) {
+BOOST_AUTO_TEST_CASE(
+    a_slow_coordinator_hands_over_the_refinement_and_ends_it_if_its_successors_die) {
   for (const std::uint64_t seed : seeds_to_run(6)) {
     BOOST_TEST_CONTEXT("HOGWILD_SIM_SEED=" << seed) {
-      SimOptions options = make_shared_finish(4, seed);
+      SimOptions options = make_shared_refinement(4, seed);
       options.is_sync = seed % 2 == 0;
       StartedCluster cluster(options);
       await_sum(cluster, 2);
@@ -490,7 +492,7 @@ BOOST_AUTO_TEST_CASE(a_slow_coordinator_hands_over_the_finish_and_ends_it_if_its
         if (seed % 3 == 0 && node != slow) cluster.crash(node);
       }
       cluster.node(slow).sum_delay = cluster.options().sum_time = 0s;
-      require_finish(cluster);
+      require_refinement(cluster);
       BOOST_TEST((cluster.run(slow).final_record()->coordinator ==
                   cluster.peer_id(seed % 3 == 0 ? slow : successor)));
       BOOST_TEST(cluster.warnings("slow_node").size() == 1U);
@@ -499,7 +501,7 @@ BOOST_AUTO_TEST_CASE(a_slow_coordinator_hands_over_the_finish_and_ends_it_if_its
 }
 
 BOOST_AUTO_TEST_CASE(a_slow_member_gets_its_rows_back_if_the_others_die) {
-  StartedCluster cluster(make_shared_finish(3, 1));
+  StartedCluster cluster(make_shared_refinement(3, 1));
   await_sum(cluster, 2);
   const std::size_t coordinator = *cluster.coordinator();
   cluster.node(coordinator).sum_delay = 2s;
@@ -508,11 +510,11 @@ BOOST_AUTO_TEST_CASE(a_slow_member_gets_its_rows_back_if_the_others_die) {
     if (node != coordinator) cluster.crash(node);
   }
   cluster.node(coordinator).sum_delay = cluster.options().sum_time = 0s;
-  require_finish(cluster);
+  require_refinement(cluster);
 }
 
 BOOST_AUTO_TEST_CASE(rows_stay_with_a_slow_member_while_reading_them_would_cost_more) {
-  SimOptions options = make_shared_finish(4, 1);
+  SimOptions options = make_shared_refinement(4, 1);
   options.statistics_time = 25s;
   StartedCluster cluster(options);
   await_sum(cluster, 2);

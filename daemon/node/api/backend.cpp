@@ -248,7 +248,7 @@ std::string NodeBackend::model_tag() const {
   if (run.spec() == nullptr) return "";
   if (run.phase() < sgd::Phase::kConfirmed) return hex(run.state()->digest());
 
-  // The exact finish changes the model but not the digest of the sums, so the tag gets a suffix.
+  // The refinement changes the model but not the digest of the sums, so the tag gets a suffix.
   const sgd::FinalRecord& record = *run.final_record();
   return hex(record.digest) + (record.result.solution ? "-" + hex(record.id()) : "");
 }
@@ -314,7 +314,7 @@ http::ApiResult<void> NodeBackend::request_stop(std::string_view reason) {
   // A run normally ends with more passes over the training rows. If a training file is unreadable,
   // those passes would hang, so let the run end without them.
   if (services_.loader.read_monitor().unreadable_file()) {
-    context_.cancels_finish = true;
+    context_.cancels_refinement = true;
     context_.run().give_up_on_rows();
   }
 

@@ -32,16 +32,16 @@ std::optional<double> estimate_nonzeros(double rows, const DataLoader& loader) {
                    static_cast<double>(set.row_count()));
 }
 
-/// Returns the latest pass of the exact finish, and the members that work on it. Returns nullopt
-/// unless the exact finish is under way.
-std::optional<http::FinishingInfo> describe_finishing(const sgd::Run& run) {
-  http::FinishingInfo info;
+/// Returns the latest pass of the refinement, and the members that work on it. Returns nullopt
+/// unless the refinement is under way.
+std::optional<http::RefinementInfo> describe_refinement(const sgd::Run& run) {
+  http::RefinementInfo info;
   const auto add_member = [&](const std::string& name, std::uint64_t pass) {
     info.pass = std::max(info.pass, pass);
     if (pass > 0) info.working_nodes.push_back(name);
   };
-  add_member(run.local().options().name, run.state()->finish().last_pass());
-  for (const auto& peer : run.list_peers(Clock::now())) add_member(peer.name, peer.finish_pass);
+  add_member(run.local().options().name, run.state()->refinement().last_pass());
+  for (const auto& peer : run.list_peers(Clock::now())) add_member(peer.name, peer.refinement_pass);
 
   if (info.pass == 0 || run.final_record()) return std::nullopt;
   std::ranges::sort(info.working_nodes, node_name_less);
@@ -167,7 +167,7 @@ http::TrainingInfo NodeBackend::training() const {
   }
   fill_latest_quality(run, training);
 
-  training.finishing = describe_finishing(run);
+  training.refinement = describe_refinement(run);
   if (run.stop_order()) training.stop_reason = run.stop_order()->text();
   if (run.final_record()) training.stop_reason = run.final_record()->stop.text();
   training.eta_seconds = if_finite(figures.remaining_s);

@@ -71,7 +71,7 @@ struct NodeContext {
   std::atomic<bool> is_leaving = false;  ///< True after leave(). Any thread may read it.
   bool is_closed = false;                ///< True after shutdown. Scheduled actions no longer run.
   /// True once reductions should make no exact pass and load no rows. Any thread may read it.
-  std::atomic<bool> cancels_finish{false};
+  std::atomic<bool> cancels_refinement{false};
   sgd::ProgressMeter reduce_progress{};  ///< Follows this node's part of the latest reduction.
 
   // Five threads, so that a long evaluation or a slow disk delays no joiner and no prediction.

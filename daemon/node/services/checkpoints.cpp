@@ -46,7 +46,7 @@ bool Checkpointer::save() {
       !context_.options.state.empty() && context_.has_joined_run() && !context_.has_failed;
   if (!is_enabled || is_saving_) return false;
 
-  const StateKey key(milestone(), run.state()->digest(), run.state()->finish().saved_pass());
+  const StateKey key(milestone(), run.state()->digest(), run.state()->refinement().saved_pass());
   if (key == saved_) return false;
 
   // The state is copied in slices, so that the network thread stays responsive.
@@ -60,7 +60,7 @@ bool Checkpointer::save() {
 void Checkpointer::write(sgd::SharedSnapshot snapshot) {
   attempted_ = milestone();
   const std::uint64_t updates = snapshot.sums->updates();
-  const std::uint64_t pass = context_.run().state()->finish().saved_pass();
+  const std::uint64_t pass = context_.run().state()->refinement().saved_pass();
   const StateKey key(attempted_, snapshot.state.replica.digest, pass);
 
   context_.run_on(

@@ -22,7 +22,7 @@ void FinalReductions::start(ReduceRequest request, Instant now) {
   if (!first_started_at_) first_started_at_ = now;
 
   const auto shared = std::make_shared<const ReduceRequest>(std::move(request));
-  state_.finish().note_request(shared);
+  state_.refinement().note_request(shared);
   collector_.start(shared);
 }
 
@@ -38,8 +38,8 @@ void FinalReductions::cancel(Instant now) {
 std::optional<Wait> FinalReductions::on_tick(Instant now, RunOutbox& out) {
   if (!reduction_) return std::nullopt;
 
-  if (should_yield_finish()) {
-    // Another member should lead the exact finish. Once the evaluation here is cancelled,
+  if (should_yield_refinement()) {
+    // Another member should lead the refinement. Once the evaluation here is cancelled,
     // Termination elects a leader anew, who continues from the solver's last saved pass.
     rival_passes_.clear();
     state_.evaluator().cancel();
@@ -69,20 +69,20 @@ std::optional<Wait> FinalReductions::on_tick(Instant now, RunOutbox& out) {
   return wait;
 }
 
-/// Returns true if this member should drop its exact finish: a checkpoint or another coordinator
-/// has got further, a better-ranked member runs the finish too, or this member is too slow.
-bool FinalReductions::should_yield_finish() {
+/// Returns true if this member should drop its refinement: a checkpoint or another coordinator
+/// has got further, a better-ranked member runs the refinement too, or this member is too slow.
+bool FinalReductions::should_yield_refinement() {
   if (!reduction_->is_pass) return false;
   const bool is_overtaken =
-      state_.finish().saved_pass() >= reduction_->pass + FinishProgress::kMaxLag;
+      state_.refinement().saved_pass() >= reduction_->pass + RefinementProgress::kMaxLag;
   return is_overtaken || has_better_rival() || try_step_down();
 }
 
-/// Returns true if the first member in the ranking also runs the finish, and has started another
-/// pass since this member first saw that.
+/// Returns true if the first member in the ranking also runs the refinement, and has started
+/// another pass since this member first saw that.
 ///
-/// After a restart of all members, each may rank first for a moment, and begin a finish. But a
-/// coordinator that this member has replaced because it was stuck does not get the finish back.
+/// After a restart of all members, each may rank first for a moment, and begin a refinement. But a
+/// coordinator that this member has replaced because it was stuck does not get the refinement back.
 bool FinalReductions::has_better_rival() {
   const PeerId first = election_.ranking().coordinator();
   const Peer* const rival = local_.peers().find(first);

@@ -11,9 +11,10 @@ namespace hogwild::sgd {
 /// Runs the reductions of this member's final evaluation,
 /// and decides when one ends without a total:
 ///
-/// * --max-time ends a pass of the exact finish. Other reductions still measure the model so far.
+/// * --max-time ends a pass of the refinement. Other reductions still measure the model so far.
 /// * A signal does so too, but gives the other reductions only kInterruptedReduceTimeout.
-/// * `hogwild stop` acts like a signal after that timeout, so that it spares a nearly done finish.
+/// * `hogwild stop` acts like a signal after that timeout, so that it spares a nearly done
+/// refinement.
 /// * --join-timeout ends the wait for a partition without a working reader.
 ///
 /// Thread safety: network thread only.
@@ -35,22 +36,23 @@ class FinalReductions {
   /// Makes each reduction from now on end without a total where it would otherwise wait.
   void stop_waiting() { may_wait_ = false; }
   [[nodiscard]] bool may_wait() const { return may_wait_; }
-  /// Interrupts the finish at a user's request. Heartbeats pass that on to whichever member leads.
+  /// Interrupts the refinement at a user's request. Heartbeats pass that on to whichever member
+  /// leads.
   void cancel(Instant now);
   [[nodiscard]] bool is_cancelled() const { return cancelled_at_.has_value(); }
   /// Returns the last pass that this member has started as a coordinator, or 0.
   [[nodiscard]] std::uint64_t led_pass() const { return led_pass_; }
-  /// Returns true if --max-time has ended the finish.
+  /// Returns true if --max-time has ended the refinement.
   [[nodiscard]] bool has_run_out_of_time() const { return has_run_out_of_time_; }
 
  private:
   struct CurrentReduction {
-    bool is_pass;        ///< True for a pass of the exact finish.
+    bool is_pass;        ///< True for a pass of the refinement.
     std::uint64_t pass;  ///< See ReduceRequest::passes().
     Instant started_at;
   };
 
-  [[nodiscard]] bool should_yield_finish();
+  [[nodiscard]] bool should_yield_refinement();
   [[nodiscard]] bool try_step_down();
   [[nodiscard]] bool has_better_rival();
   [[nodiscard]] bool is_out_of_time(Instant now) const;

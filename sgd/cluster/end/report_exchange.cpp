@@ -28,32 +28,33 @@ std::optional<FetchTarget> ReportExchange::find_target() const {
       return termination_.needs_report_from(peer.heartbeat) || has_more_history;
     });
 
-    // A member that has helped to measure the finished model need not download it again.
-    const bool has_model = state_.finish().finished_model() && !needs_full_report_;
+    // A member that has helped to measure the refined model need not download it again.
+    const bool has_model = state_.refinement().refined_model() && !needs_full_report_;
     const TransferKind kind = has_model ? TransferKind::kBriefReport : TransferKind::kReport;
     if (!donors.empty()) return FetchTarget{{kind, run}, std::move(donors), /*is_for_all=*/true};
   }
 
-  if (auto donors = find_members_ahead_in_finish(); !donors.empty()) {
+  if (auto donors = find_members_ahead_in_refinement(); !donors.empty()) {
     return FetchTarget{{TransferKind::kReport, run}, std::move(donors), /*is_for_all=*/true};
   }
   return std::nullopt;
 }
 
-/// Returns the members whose saved pass is at least FinishProgress::kMaxLag passes ahead.
-std::vector<PeerId> ReportExchange::find_members_ahead_in_finish() const {
+/// Returns the members whose saved pass is at least RefinementProgress::kMaxLag passes ahead.
+std::vector<PeerId> ReportExchange::find_members_ahead_in_refinement() const {
   if (local_.lifecycle().final_record()) return {};
   // The last pass counts as known too. A member that takes part in the passes needs no transfer,
   // because its next task tells it which request to save.
-  const std::uint64_t known = std::max(state_.finish().saved_pass(), state_.finish().last_pass());
+  const std::uint64_t known =
+      std::max(state_.refinement().saved_pass(), state_.refinement().last_pass());
   return local_.peers().filter_in_run([&](const Peer& peer) {
-    return peer.heartbeat.saved_pass() >= known + FinishProgress::kMaxLag;
+    return peer.heartbeat.saved_pass() >= known + RefinementProgress::kMaxLag;
   });
 }
 
 RunJob ReportExchange::make_decoder(TransferKind kind, FetchResult fetched) {
   auto read = [chunks = std::move(fetched.chunks), spec = state_.shared_spec(),
-               known = state_.finish().finished_model()]() mutable {
+               known = state_.refinement().refined_model()]() mutable {
     return decode<RunReport>(std::exchange(chunks, {}), *spec, known);
   };
   const auto use = [this, kind, from = fetched.from](std::optional<RunReport> report, Instant at,
@@ -82,15 +83,15 @@ void ReportExchange::adopt(std::optional<RunReport> report, TransferKind kind, P
     termination_.adopt(*report->final_record, now, out);
   } else if (!local_.lifecycle().final_record()) {
     stop_rules_.copy_rows(/*first=*/0, report->history, now, out);
-    state_.finish().save(std::move(report->finish));
+    state_.refinement().save(std::move(report->refinement));
   }
 }
 
 Encoder ReportExchange::make_encoder(TransferKind kind) const {
   const auto& record = local_.lifecycle().final_record();
   const RunReport report{state_.evaluator().history(), record,
-                         record ? nullptr : state_.finish().saved()};
-  const bool has_model = report.finish || (record && record->result.solution);
+                         record ? nullptr : state_.refinement().saved()};
+  const bool has_model = report.refinement || (record && record->result.solution);
 
   // A brief report has only the hash of the model, which its readers know already.
   const auto known =

@@ -30,7 +30,7 @@ class ReportExchange {
   [[nodiscard]] Encoder make_encoder(TransferKind kind) const;
 
  private:
-  [[nodiscard]] std::vector<PeerId> find_members_ahead_in_finish() const;
+  [[nodiscard]] std::vector<PeerId> find_members_ahead_in_refinement() const;
   void adopt(std::optional<RunReport> report, TransferKind kind, PeerId from, Instant now,
              RunOutbox& out);
 

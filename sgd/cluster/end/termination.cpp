@@ -13,7 +13,7 @@ namespace hogwild::sgd {
 void Termination::on_heartbeat(const Heartbeat& heartbeat, Instant now, RunOutbox& out) {
   assert(heartbeat.ending && heartbeat.run == state_.spec().id);
   lifecycle_.adopt_stop(heartbeat.ending->stop, now, out);
-  if (heartbeat.ending->is_finish_cancelled) reductions_.cancel(now);
+  if (heartbeat.ending->is_refinement_cancelled) reductions_.cancel(now);
   if (heartbeat.phase == Phase::kDone && done_origins_.size() < kMaxRunMembers) {
     done_origins_.insert(heartbeat.origin());
   }
@@ -87,8 +87,8 @@ std::optional<Wait> Termination::find_wait_for_barrier(Instant now) const {
 }
 
 /// Returns true if this member is fit to create the final record. That takes training rows, for the
-/// exact finish and the check for divergence. A member with too little memory is the last resort.
-bool Termination::can_lead_finish() const {
+/// refinement and the check for divergence. A member with too little memory is the last resort.
+bool Termination::can_lead_refinement() const {
   if (!coverage_.can_train()) return false;
   if (!lacks_memory(local_, state_)) return true;
 
@@ -100,8 +100,8 @@ bool Termination::can_lead_finish() const {
   return !peers_.any_in_run(may_have_rows_and_memory);
 }
 
-/// Returns true if the coordinator's finish has shown no progress for --join-timeout. Each further
-/// successor waits one more coordinator timeout, so that they do not all take over at once.
+/// Returns true if the coordinator's refinement has shown no progress for --join-timeout. Each
+/// further successor waits one more coordinator timeout, so that they do not all take over at once.
 bool Termination::is_coordinator_overdue(Instant now) const {
   const WaitTimer& waits = local_.waits();
   const int earlier_successors = std::max(0, election_.ranking().members_ahead() - 1);
@@ -115,7 +115,7 @@ Wait Termination::wait_for_result() const {
   const auto donors =
       peers_.filter_in_run([this](const Peer& peer) { return needs_report_from(peer.heartbeat); });
   if (donors.empty() && peers_.contains(coordinator)) {
-    return {Wait::Reason::kPeers, peers_.format_names({coordinator}) + " to finish the model"};
+    return {Wait::Reason::kPeers, peers_.format_names({coordinator}) + " to refine the model"};
   }
   return peers_.wait_for_transfer("the result", donors);
 }
@@ -132,7 +132,7 @@ std::optional<Wait> Termination::await_coordinator(Instant now, RunOutbox& out) 
   }
 
   auto wait_for_reader = coverage_.find_wait_for_partitions();
-  const bool may_lead = can_lead_finish();
+  const bool may_lead = can_lead_refinement();
   if (may_lead) {
     const bool is_own_turn = election_.try_take_task(now, out);
     if (is_own_turn) return std::nullopt;
@@ -170,11 +170,11 @@ std::optional<Wait> Termination::await_record(Instant now, RunOutbox& out) {
     if (auto wait = await_coordinator(now, out)) return wait;
   }
 
-  // Freeze the state, and evaluate it. If the exact finish (a second-order solver) will refine the
+  // Freeze the state, and evaluate it. If the refinement (a second-order solver) will refine the
   // model, the history first gets a point that shows where SGD ended.
   state_.replica().freeze();
   const bool needs_sgd_point =
-      state_.spec().settings.finish != Finish::kNone && !has_point_of_final_state();
+      state_.spec().settings.refinement != Refinement::kNone && !has_point_of_final_state();
   begin_evaluation(needs_sgd_point ? EvaluationKind::kEndOfSgd : EvaluationKind::kFinal, local_,
                    state_, now, out);
   return std::nullopt;
@@ -190,10 +190,10 @@ void Termination::on_evaluated(const EvaluationReport& report, Evaluator::Outcom
                                Instant now, RunOutbox& out) {
   if (lifecycle_.final_record()) return;  // Another member's record has arrived in the meantime.
 
-  // Add the result to the history. It replaces the result of another coordinator's finish, whose
-  // record this member does not have.
+  // Add the result to the history. It replaces the result of another coordinator's refinement,
+  // whose record this member does not have.
   Evaluator& evaluator = state_.evaluator();
-  evaluator.drop_finished_point();
+  evaluator.drop_refined_point();
   if (report.solution) outcome.point.t_seconds = state_.clock().elapsed_s(now);
   if (report.solution || !has_point_of_final_state()) {
     evaluator.append(outcome.point, outcome.sums->scalars, out);
@@ -268,7 +268,7 @@ bool Termination::prefers_record(std::uint64_t updates, std::uint64_t id) const 
 
   // A member that has exported its model cannot change it, so the others follow that member. This
   // applies only if both ids have the same two highest bits, which mark skipped steps.
-  const bool has_same_steps = (own->id() ^ id) < FinalRecord::kUnfinishedBit;
+  const bool has_same_steps = (own->id() ^ id) < FinalRecord::kUnrefinedBit;
   if (has_same_steps && is_exported(id) != is_exported(own->id())) return is_exported(id);
   return own->is_superseded_by(updates, id);
 }

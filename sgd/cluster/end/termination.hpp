@@ -28,7 +28,7 @@ struct Confirmation {
 /// Ends a run after the stop order, so that all members export the same model.
 ///
 /// It waits until all live members have stopped with the same deltas. The coordinator then
-/// evaluates that state, which includes the exact finish if the run has one, and creates the
+/// evaluates that state, which includes the refinement if the run has one, and creates the
 /// FinalRecord, and every member confirms that it holds the recorded state.
 ///
 /// Thread safety: network thread only.
@@ -92,7 +92,7 @@ class Termination {
   [[nodiscard]] bool has_point_of_final_state() const;
   [[nodiscard]] bool is_barrier_passed() const;
   [[nodiscard]] std::optional<Wait> find_wait_for_barrier(Instant now) const;
-  [[nodiscard]] bool can_lead_finish() const;
+  [[nodiscard]] bool can_lead_refinement() const;
   [[nodiscard]] bool is_coordinator_overdue(Instant now) const;
   [[nodiscard]] Wait wait_for_result() const;
   [[nodiscard]] FinalRecord build_record(const EvaluationReport& report) const;

@@ -50,8 +50,9 @@ bool StallDetector::note_heartbeat(const Peer& peer, const Heartbeat& heartbeat,
   const bool is_from_other_run = run != 0 && heartbeat.run != 0 && heartbeat.run != run;
   if (is_from_other_run) return false;
 
-  const bool has_new_pass = run != 0 && heartbeat.ending && peer.heartbeat.ending &&
-                            heartbeat.ending->finish_pass > peer.heartbeat.ending->finish_pass;
+  const bool has_new_pass =
+      run != 0 && heartbeat.ending && peer.heartbeat.ending &&
+      heartbeat.ending->refinement_pass > peer.heartbeat.ending->refinement_pass;
   // Other progress does not count during a download, because training does not advance a download.
   const bool has_other_progress = peer.has_heartbeat &&
                                   heartbeat.progress > peer.heartbeat.progress &&

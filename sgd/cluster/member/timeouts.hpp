@@ -137,7 +137,7 @@ inline constexpr std::chrono::seconds kMinReduceStragglerWait{1};
 /// The speeds of members are compared over at least this much summing, which spans several of a
 /// scheduler's time slices, and of the periods of a CPU quota.
 inline constexpr std::chrono::milliseconds kMinPaceWindow{250};
-/// The time that a sum gets to measure the model after a user has interrupted the finish. With
+/// The time that a sum gets to measure the model after a user has interrupted the refinement. With
 /// kLeaveTimeout, it fits into the 10 s that `docker stop` allows.
 inline constexpr std::chrono::seconds kInterruptedReduceTimeout{3};
 /// The wait for the others to confirm the final state, which may take a snapshot. Extended.

@@ -70,8 +70,9 @@ static void code(Codec& codec, RunningSection& running) {
 
 static void code(Codec& codec, EndingSection& ending) {
   code(codec, ending.stop);
-  codec.flags(ending.is_barrier_complete, ending.is_finish_cancelled);
-  codec.counter(ending.finish_pass, ending.saved_pass, ending.led_pass, ending.confirmed_members);
+  codec.flags(ending.is_barrier_complete, ending.is_refinement_cancelled);
+  codec.counter(ending.refinement_pass, ending.saved_pass, ending.led_pass,
+                ending.confirmed_members);
   codec.fixed(ending.final_record_id);
 }
 

@@ -115,12 +115,12 @@ struct EndingSection {
   /// In kDone, true if all live members have confirmed the final state. Receivers trust this flag,
   /// so a broken link between two members does not delay the end of the run.
   bool is_barrier_complete = false;
-  bool is_finish_cancelled = false;     ///< See FinalReductions::cancel().
-  std::uint64_t finish_pass = 0;        ///< See FinishProgress::last_pass().
-  std::uint64_t saved_pass = 0;         ///< See FinishProgress::saved_pass().
-  std::uint64_t led_pass = 0;           ///< See FinalReductions::led_pass().
-  std::uint64_t confirmed_members = 0;  ///< In kDone, Confirmation::confirmed. Otherwise 0.
-  std::uint64_t final_record_id = 0;    ///< FinalRecord::id(), or 0 without a final record.
+  bool is_refinement_cancelled = false;  ///< See FinalReductions::cancel().
+  std::uint64_t refinement_pass = 0;     ///< See RefinementProgress::last_pass().
+  std::uint64_t saved_pass = 0;          ///< See RefinementProgress::saved_pass().
+  std::uint64_t led_pass = 0;            ///< See FinalReductions::led_pass().
+  std::uint64_t confirmed_members = 0;   ///< In kDone, Confirmation::confirmed. Otherwise 0.
+  std::uint64_t final_record_id = 0;     ///< FinalRecord::id(), or 0 without a final record.
 };
 
 /// The UDP message in which a member periodically sends its protocol state to every other member.

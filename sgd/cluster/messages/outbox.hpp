@@ -28,7 +28,7 @@ struct PeerRequest {
 enum class TransferKind : std::uint8_t {
   kSnapshot,     ///< A Snapshot, for a member that joins or has fallen behind.
   kReport,       ///< A RunReport, with the history and the final record.
-  kBriefReport,  ///< A RunReport for a member that holds the finished model already.
+  kBriefReport,  ///< A RunReport for a member that holds the refined model already.
   kJob,          ///< The unabridged Job, for a joiner with rows of its own.
   kReduction,    ///< The PartialSum for the ReduceTask in the body of the request.
   kTrain,        ///< The run's training rows, as a row file.

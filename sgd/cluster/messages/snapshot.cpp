@@ -7,12 +7,12 @@
 #include "sgd/base/mix64.hpp"
 #include "sgd/data/dataset/labels.hpp"
 #include "sgd/data/io/archive.hpp"
-#include "sgd/finish/passes/sparse_floats.hpp"
 #include "sgd/job/explanation/term_means.hpp"
 #include "sgd/job/update/continuation.hpp"
 #include "sgd/learn/rule/finite.hpp"
 #include "sgd/learn/rule/update_rule.hpp"
 #include "sgd/model/model_file.hpp"
+#include "sgd/refinement/passes/sparse_floats.hpp"
 #include "sgd/table/fitting/shard_statistics.hpp"
 
 namespace hogwild::sgd {
@@ -84,7 +84,7 @@ std::uint64_t FinalRecord::id() const {
 
   // The shift frees the two highest bits for the flags, and the lowest bit makes the id nonzero.
   const bool is_finished = result.solution && !result.solution->is_cancelled;
-  return (hash >> 2U) | 1U | (is_finished ? 0 : kUnfinishedBit) |
+  return (hash >> 2U) | 1U | (is_finished ? 0 : kUnrefinedBit) |
          (result.is_checked ? 0 : kUncheckedBit);
 }
 
@@ -360,9 +360,9 @@ static void code(Codec& codec, ReplicaSnapshot& replica, const RunSpec& spec) {
   });
 }
 
-/// Encodes or decodes the `saved` request of the exact finish, which may be null.
-static void code_finish(Codec& codec, std::shared_ptr<const ReduceRequest>& saved,
-                        const RunSpec& spec) {
+/// Encodes or decodes the `saved` request of the refinement, which may be null.
+static void code_refinement(Codec& codec, std::shared_ptr<const ReduceRequest>& saved,
+                            const RunSpec& spec) {
   bool is_present = saved != nullptr;
   codec.flags(is_present);
   if (!is_present || !codec.ok()) return;
@@ -382,17 +382,17 @@ static void code(Codec& codec, StateSnapshot& state, const RunSpec& spec) {
   codec.list(state.members, kMaxRunMembers);
   if (state.stop) code(codec, *state.stop);
 
-  // `finish` is the solver's last accepted request, from which the exact finish can resume.
-  // Resuming also takes the L-BFGS correction pairs, which code_finish() leaves out.
-  code_finish(codec, state.finish, spec);
-  if (state.finish && state.finish->pass) {  // A writing Codec only reads the pairs.
-    codec.list(const_cast<CorrectionPairs&>(state.finish->pass->pairs), kMaxCorrectionPairs,
+  // `refinement` is the solver's last accepted request, from which the refinement can resume.
+  // Resuming also takes the L-BFGS correction pairs, which code_refinement() leaves out.
+  code_refinement(codec, state.refinement, spec);
+  if (state.refinement && state.refinement->pass) {  // A writing Codec only reads the pairs.
+    codec.list(const_cast<CorrectionPairs&>(state.refinement->pass->pairs), kMaxCorrectionPairs,
                measure_problem(spec).parameters());
   }
 
-  // If the final record has the same model as `finish`, that model is sent only once.
+  // If the final record has the same model as `refinement`, that model is sent only once.
   if (state.final_record) {
-    code(codec, *state.final_record, spec, state.finish ? state.finish->model : nullptr);
+    code(codec, *state.final_record, spec, state.refinement ? state.refinement->model : nullptr);
   }
   if (state.commit) code(codec, *state.commit);
 
@@ -411,7 +411,7 @@ void code(Codec& codec, RunReport& report, const RunSpec& spec,
     // A hash stands in for an omitted model, so that a receiver with another model notices.
     if (known && report.final_record->result.solution == known) codec.tag(hash_solution(*known));
   }
-  code_finish(codec, report.finish, spec);
+  code_refinement(codec, report.refinement, spec);
 }
 
 static void code(Codec& codec, PartitionSet& partitions) {
@@ -452,7 +452,7 @@ void code(Codec& codec, ReduceRequest& request, const ReduceFormat& format) {
   if (request.kind == ReduceKind::kPass) {
     code(codec, request.pass, measure_problem(spec), format.pool);
     codec.check([&] {
-      return spec.settings.finish != Finish::kNone &&
+      return spec.settings.refinement != Refinement::kNone &&
              is_valid(*request.pass, make_problem(spec, *format.rule));
     });
   } else if (request.kind == ReduceKind::kUpdateTest) {
@@ -531,11 +531,13 @@ void code(Codec& codec, Snapshot& snapshot) {
 Bytes encode_snapshot(const RunSpec& spec, const StateSnapshot& state, const SumsSnapshot& sums) {
   // Reserve the estimated size, because growing the buffer would hold the snapshot in memory twice.
   // A snapshot has the names, four constants per feature, and several vectors of the size of the
-  // model. The sums are one, a finished model adds about four, and a saved pass adds its weights
+  // model. The sums are one, a refined model adds about four, and a saved pass adds its weights
   // and two per L-BFGS pair.
-  std::size_t vectors = state.finish || state.final_record ? 5 : 1;
-  if (state.finish && state.finish->pass) vectors = 2 + 2 * state.finish->pass->pairs.size();
-  if (spec.initial) vectors += 6;  // The --init file has a finished model and two feature lists.
+  std::size_t vectors = state.refinement || state.final_record ? 5 : 1;
+  if (state.refinement && state.refinement->pass) {
+    vectors = 2 + 2 * state.refinement->pass->pairs.size();
+  }
+  if (spec.initial) vectors += 6;  // The --init file has a refined model and two feature lists.
   Bytes bytes;
   ByteWriter(bytes).reserve(
       sizeof(float) * (4 * std::size_t{spec.layout().features()} + vectors * sums.sums.size()) +

@@ -29,9 +29,9 @@ struct ShardResult {
 /// model. The coordinator creates it, and every member obtains it before it exports the model.
 struct FinalRecord {
   // The two highest bits of id() mark skipped steps. The lower id wins a tie, so the record of a
-  // coordinator that gave up on a step cannot displace a finished model.
+  // coordinator that gave up on a step cannot displace a refined model.
   static constexpr std::uint64_t kUncheckedBit = std::uint64_t{1} << 63U;
-  static constexpr std::uint64_t kUnfinishedBit = std::uint64_t{1} << 62U;
+  static constexpr std::uint64_t kUnrefinedBit = std::uint64_t{1} << 62U;
 
   RunId run = 0;
   PeerId coordinator = 0;          ///< The member that created this record.
@@ -120,7 +120,7 @@ struct StateSnapshot {
   ReplicaSnapshot replica;  ///< The sums, and the version vector of the deltas that they contain.
   std::vector<HistoryPoint> history;
   std::optional<StopOrder> stop;
-  std::shared_ptr<const ReduceRequest> finish;  ///< See FinishProgress::saved().
+  std::shared_ptr<const ReduceRequest> refinement;  ///< See RefinementProgress::saved().
   /// In a checkpoint, present only if the run cannot be continued.
   std::optional<FinalRecord> final_record;
   /// In a synchronous run, the commit that produced this state.
@@ -140,7 +140,7 @@ struct Snapshot {
 struct RunReport {
   std::vector<HistoryPoint> history;
   std::optional<FinalRecord> final_record;
-  std::shared_ptr<const ReduceRequest> finish{};  ///< See FinishProgress::saved().
+  std::shared_ptr<const ReduceRequest> refinement{};  ///< See RefinementProgress::saved().
 };
 
 /// Serializes a run's fixed description `spec` and its changing `state` as one Snapshot, without

@@ -18,7 +18,7 @@ constexpr std::size_t kMaxServedParents = 3;
 std::uint64_t find_max_task_bytes(const ReduceFormat& format) {
   if (!format.spec) return 256U << 20U;
   return (16U << 20U) + 2 * sizeof(double) * format.spec->layout().sum_count() +
-         estimate_finish_bytes(*format.spec);
+         estimate_refinement_bytes(*format.spec);
 }
 
 /// Merges the `summaries` of segments. Shards, and members with different test rows, stay apart,
@@ -127,7 +127,7 @@ void ReduceServer::decode_task(PeerId parent, RunOutbox& out) {
   const std::shared_ptr<Task>& task = tasks_.at(parent);
   auto read = [chunks = task->rpc_stream->take_chunks(), format = format_]() mutable {
     auto decoded = decode<ReduceTask>(std::exchange(chunks, {}), format);
-    // Only a further pass can reuse the spare vectors. The finished model needs their memory.
+    // Only a further pass can reuse the spare vectors. The refined model needs their memory.
     if (!decoded || decoded->request.kind != ReduceKind::kPass) format.pool.release();
     return decoded;
   };
@@ -209,9 +209,9 @@ void ReduceServer::compute_next(Instant now, RunOutbox& out) {
   if (computing_ && computing_->is_done) {
     const auto done = std::exchange(computing_, nullptr);
     if (!done->is_dropped) computations_.erase(done->parent);
-    // Keep another leader's request, so that the exact finish can resume here if that leader dies.
+    // Keep another leader's request, so that the refinement can resume here if that leader dies.
     if (state_ != nullptr && done->parent != local_.id()) {
-      state_->finish().note_request(done->request);
+      state_->refinement().note_request(done->request);
     }
   }
   if (!computing_ && !computations_.empty()) computing_ = computations_.begin()->second;

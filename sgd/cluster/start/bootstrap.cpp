@@ -652,10 +652,11 @@ bool Bootstrap::is_checkpoint_ahead_of(const Peer& peer) const {
     return will_resume() && peer.heartbeat.job_key == compute_job_key(checkpoint_->spec);
   }
 
-  // The checkpoint is ahead if it has the result, or a later pass of a finish that is under way.
+  // The checkpoint is ahead if it has the result, or a later pass of a refinement that is under
+  // way.
   if (checkpoint_->state.final_record) return true;
-  const auto& finish = checkpoint_->state.finish;
-  if (finish && finish->passes() > peer.heartbeat.saved_pass() &&
+  const auto& refinement = checkpoint_->state.refinement;
+  if (refinement && refinement->passes() > peer.heartbeat.saved_pass() &&
       peer.heartbeat.final_record_id() == 0) {
     return true;
   }

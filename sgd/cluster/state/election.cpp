@@ -16,7 +16,7 @@ struct Election::Candidate {
 };
 
 /// Returns the rank of `member`, given the `highest_updates` of any member. Several criteria matter
-/// only for the exact finish, so they apply only after training has stopped.
+/// only for the refinement, so they apply only after training has stopped.
 CoordinatorRank Election::rank(const Candidate& member, std::uint64_t highest_updates) const {
   const std::optional<PeerId> incumbent = commits_.coordinator();
   const std::optional<FinalRecord>& record = local_.lifecycle().final_record();

@@ -42,12 +42,12 @@ struct CoordinatorRank {
   /// True if the member cannot do the next task: a joiner cannot create a run, and a member without
   /// training rows cannot finalize one.
   bool is_unable = false;
-  bool lacks_memory = false;  ///< True if the member is too small to lead the exact finish.
+  bool lacks_memory = false;  ///< True if the member is too small to lead the refinement.
   /// True if the run has stopped and another member has clearly more updates.
   bool is_behind = false;
   bool is_missing_test = false;   ///< True if the member has no test rows.
   bool is_missing_train = false;  ///< True if the member cannot train.
-  /// True if the run has stopped, and the member has proved too slow to lead the exact finish.
+  /// True if the run has stopped, and the member has proved too slow to lead the refinement.
   bool is_slow = false;
   /// True in a synchronous run unless the member coordinates. The coordinator has the newest state.
   bool is_not_incumbent = false;
@@ -150,7 +150,7 @@ class Election {
   /// Returns true if this member's most recent takeover was from `member`.
   [[nodiscard]] bool has_bypassed(PeerId member) const { return member == bypassed_coordinator_; }
 
-  /// Steps down from leading the exact finish, because this member is too slow or cannot reach a
+  /// Steps down from leading the refinement, because this member is too slow or cannot reach a
   /// shard. From now on, it ranks behind equally capable members.
   void note_slow() { is_slow_ = true; }
   [[nodiscard]] bool is_slow() const { return is_slow_; }

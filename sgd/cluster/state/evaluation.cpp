@@ -26,9 +26,9 @@ void continue_evaluation(LocalMember& local, RunState& state, Instant now, RunOu
   const double at_s =
       kind == EvaluationKind::kPeriodic ? clock.elapsed_s(now) : clock.stopped_at_s();
   EvaluationRequest request = state.evaluator().begin(*kind, std::move(sums), at_s);
-  request.skips_finish = local.lifecycle().is_interrupted();
+  request.skips_refinement = local.lifecycle().is_interrupted();
   request.lacks_memory = lacks_memory(local, state);
-  out.events.push_back(command::Evaluate{std::move(request), state.finish().saved()});
+  out.events.push_back(command::Evaluate{std::move(request), state.refinement().saved()});
 }
 
 }  // namespace hogwild::sgd

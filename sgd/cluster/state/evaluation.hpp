@@ -12,9 +12,9 @@ void begin_evaluation(EvaluationKind kind, LocalMember& local, RunState& state, 
 /// Continues the copy that begin_evaluation() has started, if any. Call it on every tick.
 void continue_evaluation(LocalMember& local, RunState& state, Instant now, RunOutbox& out);
 
-/// Returns true if this member has too little free memory to lead the exact finish.
+/// Returns true if this member has too little free memory to lead the refinement.
 [[nodiscard]] inline bool lacks_memory(const LocalMember& local, const RunState& state) {
-  return local.data() && local.data()->memory_bytes < state.finish_bytes();
+  return local.data() && local.data()->memory_bytes < state.refinement_bytes();
 }
 
 }  // namespace hogwild::sgd

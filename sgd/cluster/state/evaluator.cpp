@@ -83,7 +83,7 @@ bool Evaluator::append(HistoryPoint point, std::vector<std::int64_t> scalars, Ru
   return true;
 }
 
-void Evaluator::drop_finished_point() {
+void Evaluator::drop_refined_point() {
   if (!history_.empty() && history_.back().exact_passes > 0) history_.pop_back();
 }
 

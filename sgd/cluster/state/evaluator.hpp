@@ -14,7 +14,7 @@ namespace hogwild::sgd {
 /// The purpose of an evaluation, which also determines the state that is evaluated.
 enum class EvaluationKind : std::uint8_t {
   kPeriodic,  ///< The current state during training, for a new history row.
-  kEndOfSgd,  ///< The final state, before the exact finish changes its model.
+  kEndOfSgd,  ///< The final state, before the refinement changes its model.
   kFinal,     ///< The final state, on the training set too.
 };
 
@@ -74,8 +74,8 @@ class Evaluator {
   /// state's counters (SumsSnapshot::scalars) at that point, from which the next point's training
   /// loss is measured. Returns false if the history is full.
   bool append(HistoryPoint point, std::vector<std::int64_t> scalars, RunOutbox& out);
-  /// Removes the point of the finished model, if there is one, because the run will end anew.
-  void drop_finished_point();
+  /// Removes the point of the refined model, if there is one, because the run will end anew.
+  void drop_refined_point();
   /// Replaces the history and reschedules the next evaluation. `scalars` are the state's counters
   /// at the last row.
   void set_history(std::vector<HistoryPoint> history, std::vector<std::int64_t> scalars,

@@ -53,7 +53,7 @@ RunState::RunState(PreparedRun& run, SnapshotSource source, const RunOptions& op
   }
 
   evaluator_.set_history(std::move(state.history), state.replica.sums.scalars, now);
-  if (!state.final_record) evaluator_.drop_finished_point();
+  if (!state.final_record) evaluator_.drop_refined_point();
 }
 
 bool RunState::matches(const FinalRecord& record) const {

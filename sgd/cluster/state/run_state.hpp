@@ -4,7 +4,7 @@
 // share. These objects are created again for each run, and belong to the network thread.
 //
 // * RunState (this file) owns the data: the spec, the Replica, the RunClock, the learning curve
-//   (Evaluator), the participants (Attendance) and the solver's state (FinishProgress).
+//   (Evaluator), the participants (Attendance) and the solver's state (RefinementProgress).
 // * Coverage reports which members can read which training rows.
 // * Election chooses the coordinator.
 // * CommitPolicy hides whether deltas take effect at once or in synchronous rounds.
@@ -16,7 +16,7 @@
 #include "sgd/cluster/member/local_member.hpp"
 #include "sgd/cluster/state/attendance.hpp"
 #include "sgd/cluster/state/evaluator.hpp"
-#include "sgd/cluster/state/finish_progress.hpp"
+#include "sgd/cluster/state/refinement_progress.hpp"
 #include "sgd/cluster/state/run_clock.hpp"
 #include "sgd/cluster/state/sums_copier.hpp"
 #include "sgd/job/stages/stop_rule.hpp"
@@ -65,8 +65,8 @@ class RunState {
   [[nodiscard]] const std::shared_ptr<const UpdateRule>& rule() const { return rule_; }
   [[nodiscard]] std::uint64_t job_key() const { return job_key_; }
   [[nodiscard]] std::uint64_t encoding_key() const { return encoding_key_; }
-  /// Returns the estimated memory needed to lead the exact finish.
-  [[nodiscard]] std::uint64_t finish_bytes() const { return finish_bytes_; }
+  /// Returns the estimated memory needed to lead the refinement.
+  [[nodiscard]] std::uint64_t refinement_bytes() const { return refinement_bytes_; }
   [[nodiscard]] const std::optional<ResumeInfo>& resumed() const { return resumed_; }
   /// Returns the pool that serves the solver, and all passes and their messages on this member.
   [[nodiscard]] const ArrayPool& pass_vectors() const { return pass_vectors_; }
@@ -81,8 +81,8 @@ class RunState {
   [[nodiscard]] const Evaluator& evaluator() const { return evaluator_; }
   [[nodiscard]] Attendance& attendance() { return attendance_; }
   [[nodiscard]] const Attendance& attendance() const { return attendance_; }
-  [[nodiscard]] FinishProgress& finish() { return finish_; }
-  [[nodiscard]] const FinishProgress& finish() const { return finish_; }
+  [[nodiscard]] RefinementProgress& refinement() { return refinement_; }
+  [[nodiscard]] const RefinementProgress& refinement() const { return refinement_; }
   /// Copies the next slice of the sums; see SumsCopier.
   [[nodiscard]] std::shared_ptr<const SumsSnapshot> try_copy_sums() {
     return copier_.try_copy(replica_->sums());
@@ -108,7 +108,7 @@ class RunState {
   std::shared_ptr<const UpdateRule> rule_;
   std::uint64_t job_key_ = compute_job_key(*spec_);
   std::uint64_t encoding_key_;
-  std::uint64_t finish_bytes_ = estimate_finish_bytes(*spec_);
+  std::uint64_t refinement_bytes_ = estimate_refinement_bytes(*spec_);
   std::optional<ResumeInfo> resumed_;
   ArrayPool pass_vectors_;
 
@@ -117,7 +117,7 @@ class RunState {
   RunClock clock_;
   Evaluator evaluator_;
   Attendance attendance_;
-  FinishProgress finish_;
+  RefinementProgress refinement_;
 };
 
 }  // namespace hogwild::sgd

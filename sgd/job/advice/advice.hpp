@@ -27,10 +27,10 @@ inline constexpr std::string_view kDivergedWarning =
 [[nodiscard]] std::string describe_model_size(const RunSpec& spec);
 /// Returns the ways to shrink the model of `spec`, as a phrase that starts with "use".
 [[nodiscard]] std::string suggest_smaller_model(const RunSpec& spec);
-/// Returns the advice for a process that lacks the memory for the exact finish of `spec`.
+/// Returns the advice for a process that lacks the memory for the refinement of `spec`.
 [[nodiscard]] std::string describe_memory_shortage(const RunSpec& spec);
 
-/// Returns true if the exact finish ended before it had found the optimum, or the best λ.
+/// Returns true if the refinement ended before it had found the optimum, or the best λ.
 [[nodiscard]] bool is_far_from_optimum(const EvaluationReport& result);
 
 /// Returns a warning that names each figure of `metrics` in which a constant prediction is as good

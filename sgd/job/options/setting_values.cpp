@@ -28,8 +28,8 @@ std::string format_setting(Loss loss) { return std::string(to_string(loss)); }
 std::string format_setting(SolverKind solver) {
   return std::string(kSolverNames[static_cast<std::size_t>(solver)]);
 }
-std::string format_setting(Finish finish) {
-  return std::string(kFinishNames[static_cast<std::size_t>(finish)]);
+std::string format_setting(Refinement refinement) {
+  return std::string(kRefinementNames[static_cast<std::size_t>(refinement)]);
 }
 std::string format_setting(const Interval& interval) { return interval.text(); }
 std::string format_setting(const ClassWeightSetting& weights) { return weights.to_string(); }
@@ -40,7 +40,9 @@ void code_setting(Codec& codec, std::string& text) { codec.array(text, Codec::kA
 void code_setting(Codec& codec, Mode& mode) { codec.bounded(mode, Mode::kSync); }
 void code_setting(Codec& codec, Loss& loss) { codec.bounded(loss, kLossNames.size() - 1); }
 void code_setting(Codec& codec, SolverKind& solver) { codec.bounded(solver, SolverKind::kSgd); }
-void code_setting(Codec& codec, Finish& finish) { codec.bounded(finish, Finish::kExactWithLambda); }
+void code_setting(Codec& codec, Refinement& refinement) {
+  codec.bounded(refinement, Refinement::kExactWithLambda);
+}
 
 void code_setting(Codec& codec, double& number) {
   codec.fixed(number);

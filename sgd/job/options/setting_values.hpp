@@ -26,7 +26,7 @@ requires std::is_arithmetic_v<Number>
 [[nodiscard]] std::string format_setting(Mode mode);
 [[nodiscard]] std::string format_setting(Loss loss);
 [[nodiscard]] std::string format_setting(SolverKind solver);
-[[nodiscard]] std::string format_setting(Finish finish);
+[[nodiscard]] std::string format_setting(Refinement refinement);
 [[nodiscard]] std::string format_setting(const Interval& interval);
 [[nodiscard]] std::string format_setting(const ClassWeightSetting& weights);
 [[nodiscard]] std::string format_setting(const std::vector<float>& labels);
@@ -39,7 +39,7 @@ void code_setting(Codec& codec, std::string& text);
 void code_setting(Codec& codec, Mode& mode);
 void code_setting(Codec& codec, Loss& loss);
 void code_setting(Codec& codec, SolverKind& solver);
-void code_setting(Codec& codec, Finish& finish);
+void code_setting(Codec& codec, Refinement& refinement);
 void code_setting(Codec& codec, Interval& interval);
 void code_setting(Codec& codec, ClassWeightSetting& weights);
 void code_setting(Codec& codec, std::vector<float>& labels);

@@ -32,7 +32,7 @@ void for_each_setting(auto& settings, const auto& visit) {
   visit("max-time", settings.max_time_s);
   visit("updates", settings.updates);
   visit("min-loss", settings.min_loss);
-  visit("finish", settings.finish);
+  visit("refinement", settings.refinement);
   visit("loss-interval", settings.loss_interval);
   visit("broadcast-interval", settings.broadcast_interval);
   visit("expect", settings.expect);

@@ -31,20 +31,21 @@ inline constexpr std::array<std::string_view, 2> kModeNames{"async", "sync"};
 
 /// Selects the learner (--solver).
 enum class SolverKind : std::uint8_t {
-  kAuto,  ///< Hogwild!, and then an exact finish where one is possible.
+  kAuto,  ///< Hogwild!, and then refinement where one is possible.
   kSgd,   ///< Hogwild! alone.
 };
 /// The names of the SolverKind values in options, settings and reports.
 inline constexpr std::array<std::string_view, 2> kSolverNames{"auto", "sgd"};
 
 /// Selects what follows the epochs of SGD. It is not an option: apply_defaults() chooses it.
-enum class Finish : std::uint8_t {
+enum class Refinement : std::uint8_t {
   kNone,
   kExact,            ///< Passes of a second-order method take the model to the minimum.
   kExactWithLambda,  ///< These passes also choose λ from the data.
 };
-/// The names of the Finish values in settings and reports.
-inline constexpr std::array<std::string_view, 3> kFinishNames{"none", "exact", "exact-with-lambda"};
+/// The names of the Refinement values in settings and reports.
+inline constexpr std::array<std::string_view, 3> kRefinementNames{"none", "exact",
+                                                                  "exact-with-lambda"};
 
 /// The limit of --lambda and --l1.
 inline constexpr double kMaxPenalty = 1e6;
@@ -74,7 +75,7 @@ struct RunSettings {
   std::uint64_t updates = 0;  ///< stop after this many updates on all nodes together
   double min_loss = 0;        ///< stop when the test loss falls below this value
   bool is_lambda_automatic = false;  ///< true if apply_defaults() chooses `lambda`
-  Finish finish = Finish::kNone;
+  Refinement refinement = Refinement::kNone;
   /// The period between evaluations.
   Interval loss_interval{.in_updates = false, .amount = 1000};
   /// The period between deltas, or a round's length.

@@ -201,9 +201,9 @@ Weights ModelState::weights(const RunSpec& spec, const UpdateRule& rule) const {
   if (solution) return solution->weights;
   if (spec.initial) return import_weights(spec);
 
-  // An exact finish starts from all weights, and prunes its own result.
+  // Refinement starts from all weights, and prunes its own result.
   Solution trained{compute_weights(*sums, rule)};
-  if (spec.settings.finish == Finish::kNone) prune_weights(spec, trained);
+  if (spec.settings.refinement == Refinement::kNone) prune_weights(spec, trained);
   return std::move(trained.weights);
 }
 
@@ -211,7 +211,7 @@ LinearModel to_linear_model(ModelState state, const RunSpec& spec, const UpdateR
                             const FeatureIndex* order, unsigned threads) {
   if (!state.terms) state.terms = std::make_shared<const TermStatistics>();
 
-  // Without a solution of the exact finish, the result is the model of SGD. A run with --init
+  // Without a solution of the refinement, the result is the model of SGD. A run with --init
   // returns its initial model instead, because SGD has seen only the new rows.
   if (!state.solution) {
     if (spec.initial) return spec.initial->model;

@@ -24,7 +24,7 @@ namespace hogwild::sgd {
 /// another one.
 struct ModelState {
   std::shared_ptr<const SumsSnapshot> sums{};     ///< Unused if there is a solution.
-  std::shared_ptr<const Solution> solution{};     ///< The result of the exact finish, or null.
+  std::shared_ptr<const Solution> solution{};     ///< The result of the refinement, or null.
   std::shared_ptr<const TermStatistics> terms{};  ///< Those of the final evaluation, or null.
 
   /// Returns the weights of the model in the run `spec`, whose update rule is `rule`.

@@ -29,9 +29,9 @@ class Finalizer {
         report_{.number = request.number} {}
 
   EvaluationReport run() && {
-    if (spec_.settings.finish != Finish::kNone) {
-      const bool may_finish = !spec_.initial || test_update();
-      if (may_finish) run_exact_finish();
+    if (spec_.settings.refinement != Refinement::kNone) {
+      const bool may_refine = !spec_.initial || test_update();
+      if (may_refine) run_refinement();
     }
     model_ = report_.solution ? report_.solution
                               : std::make_shared<const Solution>(Solution{compute_sgd_weights()});
@@ -58,9 +58,9 @@ class Finalizer {
     return ModelState{request_.sums}.weights(spec_, rule_);
   }
 
-  /// Returns false if this process must make no pass of the exact finish.
+  /// Returns false if this process must make no pass of the refinement.
   [[nodiscard]] bool may_make_passes() const {
-    return !request_.skips_finish && !request_.lacks_memory;
+    return !request_.skips_refinement && !request_.lacks_memory;
   }
 
   /// Computes the sums for one `pass` of the solver. Returns nullopt to cancel the solver.
@@ -106,8 +106,8 @@ class Finalizer {
   }
 
   /// Checks that the new rows would not destroy the --init model, and stores the metrics in
-  /// `report_`. Returns true if the finish may go on. A coordinator that resumes a finish repeats
-  /// the test for its metrics, but goes on if they cannot be summed.
+  /// `report_`. Returns true if the refinement may go on. A coordinator that resumes a refinement
+  /// repeats the test for its metrics, but goes on if they cannot be summed.
   [[nodiscard]] bool test_update() {
     const bool was_accepted_earlier = options_.resume != nullptr;
     UpdateTest& test = report_.update_test;
@@ -137,7 +137,7 @@ class Finalizer {
   }
 
   /// Sets the solution in the report. An earlier coordinator may have computed it already.
-  void run_exact_finish() {
+  void run_refinement() {
     const ReduceRequest saved = options_.resume != nullptr ? *options_.resume : ReduceRequest();
     report_.solution = saved.model ? saved.model : fit(saved);
     report_.lacks_memory = request_.lacks_memory && !is_finished();
@@ -218,7 +218,7 @@ class Finalizer {
   const UpdateRule& rule_;
   const JobRows& rows_;
   const EvaluationOptions& options_;
-  std::shared_ptr<const Solution> model_;  ///< The model of the finish, or else that of SGD.
+  std::shared_ptr<const Solution> model_;  ///< The model of the refinement, or else that of SGD.
   EvaluationReport report_;
 };
 

@@ -9,10 +9,10 @@ namespace hogwild::sgd {
 /// Holds the resources and the callbacks of finish_training().
 struct EvaluationOptions {
   PassResources resources{};
-  /// Returns true once --max-time is reached, which ends the exact finish. May be empty.
+  /// Returns true once --max-time is reached, which ends the refinement. May be empty.
   CancelCheck is_out_of_time{};
   Reducer sum{};  ///< Empty if this process sums all partitions itself.
-  /// A pass or the finished model of an earlier coordinator.
+  /// A pass or the refined model of an earlier coordinator.
   const ReduceRequest* resume = nullptr;
 };
 
@@ -24,7 +24,7 @@ struct EvaluationOptions {
                                               const UpdateRule& rule, const JobRows& rows,
                                               unsigned threads);
 
-/// Does all that follows SGD: runs the exact finish from the state in `request`, measures the final
+/// Does all that follows SGD: runs the refinement from the state in `request`, measures the final
 /// model, and checks it for divergence. `rule` is the update rule of the job `spec`.
 ///
 /// These steps need sums over all partitions. If a sum fails, its step is missing from the report,

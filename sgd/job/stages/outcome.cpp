@@ -8,13 +8,13 @@
 namespace hogwild::sgd {
 namespace {
 
-/// Returns true if the exact finish, if one was planned, and the check for divergence were done.
+/// Returns true if the refinement, if one was planned, and the check for divergence were done.
 bool has_all_steps(const RunSpec& spec, const EvaluationReport& result, StopReason reason) {
-  // With --max-time, the user accepts a partly finished model.
+  // With --max-time, the user accepts a partly refined model.
   // An update (--init) has no such model.
   const bool is_finished = (reason == StopReason::kMaxTime && !spec.initial) ||
                            (result.solution && !result.solution->is_cancelled);
-  return result.is_checked && (spec.settings.finish == Finish::kNone || is_finished);
+  return result.is_checked && (spec.settings.refinement == Refinement::kNone || is_finished);
 }
 
 /// Returns true if the run went on without the test rows that were meant to stop it.

@@ -19,7 +19,7 @@ enum class Shortfall : std::uint8_t {
   kDiverged,       ///< The model fits the training rows far worse than no model.
   kOverflowed,     ///< A gradient sum grew too large, so the run stopped before its limit.
   kRowsMissing,    ///< The model lacks some of the job's training rows.
-  kStepSkipped,    ///< A planned step after SGD, such as the exact finish, was not done.
+  kStepSkipped,    ///< A planned step after SGD, such as the refinement, was not done.
   kUpdateRefused,  ///< The new rows would damage the --init model; see update_check.hpp.
 };
 

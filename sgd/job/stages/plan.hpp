@@ -7,7 +7,7 @@
 //   plan_job()          completes that spec with the defaults (this file)
 //   evaluate_state()    measures the model on the test rows while SGD runs (finalize.hpp)
 //   find_stop_reason()  decides when SGD stops (stop_rule.hpp)
-//   finish_training()   runs the exact finish, measures the final model, and checks it for
+//   finish_training()   runs the refinement, measures the final model, and checks it for
 //                       divergence (finalize.hpp, divergence.hpp)
 //   answer_reduction()  computes one sum over rows for finish_training() (reduction.hpp)
 //   to_linear_model()   converts the result to a model that can be saved (export_model.hpp)

@@ -74,7 +74,7 @@ TrainingSums sum_training_metrics(const ReduceRequest& request, const RunSpec& s
   const Weights& weights = request.model->weights;
 
   // The baseline must be measured by the same loss function as the model. The Huber loss turns from
-  // quadratic to linear at a residual proportional to `target.unit`, and the exact finish may have
+  // quadratic to linear at a residual proportional to `target.unit`, and the refinement may have
   // changed that unit, so take it from the model.
   UpdateRule baseline_rule = rule;
   baseline_rule.target.unit = weights.unit;
@@ -143,8 +143,8 @@ std::optional<ReduceAnswer> answer_reduction(const ReduceRequest& request, const
                                              const CancelCheck& is_abandoned) try {
   // Compute this process's part of a sum over all training rows: the part for its `partitions`.
 
-  // Cancelling ends only the passes of the finish and the loading of rows, because the model so far
-  // should still be measured. Abandoning ends every kind of sum.
+  // Cancelling ends only the passes of the refinement and the loading of rows, because the model so
+  // far should still be measured. Abandoning ends every kind of sum.
   const auto is_set = [](const CancelCheck& check) { return check && check(); };
   const CancelCheck is_cancelled = [&] {
     return is_set(resources.is_cancelled) || is_set(is_abandoned);

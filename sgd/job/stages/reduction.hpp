@@ -11,12 +11,12 @@
 #include <span>
 #include <vector>
 
-#include "sgd/finish/passes/sum_rows.hpp"
 #include "sgd/job/data_summary.hpp"
-#include "sgd/job/exact_finish.hpp"
+#include "sgd/job/refinement.hpp"
 #include "sgd/job/stages/job_rows.hpp"
 #include "sgd/job/training_sums.hpp"
 #include "sgd/learn/metrics/evaluation_report.hpp"
+#include "sgd/refinement/passes/sum_rows.hpp"
 
 namespace hogwild::sgd {
 
@@ -25,7 +25,7 @@ enum class ReduceKind : std::uint8_t {
   kReading,     ///< Nothing: the members only parse segments, and keep their rows.
   kStatistics,  ///< The DataSummary, from which the job is planned. The loader computes it.
   kUpdateTest,  ///< The TrainingSums of the --init model, if the rows are read in parts.
-  kPass,        ///< One pass of the exact finish.
+  kPass,        ///< One pass of the refinement.
   kMoments,     ///< The sums of a MomentSummer, if the job has a recipe.
   kMetrics,     ///< The TrainingSums, and the results on private test rows.
 };
@@ -34,7 +34,7 @@ enum class ReduceKind : std::uint8_t {
 struct ReduceRequest {
   ReduceKind kind = ReduceKind::kPass;
   std::shared_ptr<const SolverPass> pass{};  ///< Only for kPass.
-  /// The model that kMetrics measures. It has no passes unless it comes from the finish.
+  /// The model that kMetrics measures. It has no passes unless it comes from the refinement.
   std::shared_ptr<const Solution> model{};
   /// For kMetrics, the means and the unseen features of a final model with a recipe.
   /// Otherwise null.
@@ -45,9 +45,9 @@ struct ReduceRequest {
   /// RunSettings::needs_segment_starts(), and an earlier reduction has counted the rows.
   std::vector<std::uint64_t> segment_starts{};
 
-  /// Returns true if the request has weights, from which a finish could resume.
+  /// Returns true if the request has weights, from which a refinement could resume.
   [[nodiscard]] bool has_weights() const { return pass || model; }
-  /// Returns the number of passes that the finish has requested so far, or 0 if unknown.
+  /// Returns the number of passes that the refinement has requested so far, or 0 if unknown.
   [[nodiscard]] std::uint64_t passes() const {
     if (model) return model->passes;
     return pass ? pass->state.passes : 0;
@@ -72,9 +72,9 @@ using Reducer = std::function<std::optional<ReduceAnswer>(ReduceRequest)>;
 
 /// Answers `request` for `partitions` of the job `spec`, whose update rule is `rule`. Returns
 /// nullopt if the rows are missing or unreadable. Once `resources` cancel, it makes no pass of the
-/// finish and loads no more rows. Once `is_abandoned` returns true, it ends any kind of sum. In a
-/// reproducible run, the result does not depend on the threads.
-/// REQUIRES: `partitions` are in ascending order, and this process is one of their readers.
+/// refinement and loads no more rows. Once `is_abandoned` returns true, it ends any kind of sum. In
+/// a reproducible run, the result does not depend on the threads. REQUIRES: `partitions` are in
+/// ascending order, and this process is one of their readers.
 [[nodiscard]] std::optional<ReduceAnswer> answer_reduction(
     const ReduceRequest& request, const RunSpec& spec, const UpdateRule& rule, const JobRows& rows,
     std::span<const Partition> partitions, const PassResources& resources,

@@ -5,11 +5,11 @@
 #include <utility>
 
 #include "sgd/data/training/feature_index.hpp"
-#include "sgd/finish/methods/laplace_prior.hpp"
-#include "sgd/finish/passes/pass_layout.hpp"
 #include "sgd/job/class_dispersion.hpp"
 #include "sgd/job/earlier_rows.hpp"
-#include "sgd/job/exact_finish.hpp"
+#include "sgd/job/refinement.hpp"
+#include "sgd/refinement/methods/laplace_prior.hpp"
+#include "sgd/refinement/passes/pass_layout.hpp"
 
 namespace hogwild::sgd {
 namespace {

@@ -9,14 +9,14 @@
 //
 // A run with --init treats the earlier rows as one more partition, of which the model has kept a
 // TrainingState. Its DataProfile joins the summaries of the new rows, so the scales are those of
-// all rows. Its LossExpansion joins each pass of the exact finish.
+// all rows. Its LossExpansion joins each pass of the refinement.
 //
 // SGD would see only the new rows, so it has no part in the result: the model of the run is the
-// initial one until the finish is complete.
+// initial one until the refinement is complete.
 // See docs/internals/algorithm.md, "Training that continues".
 
-#include "sgd/finish/passes/problem.hpp"
 #include "sgd/job/data_summary.hpp"
+#include "sgd/refinement/passes/problem.hpp"
 
 namespace hogwild::sgd {
 

@@ -34,7 +34,7 @@ inline constexpr std::array<std::string_view, 3> kLinkNames{"identity", "logit",
 /// Says what the member `width` of a loss means, if it has one.
 enum class WidthKind : std::uint8_t {
   kNone,
-  /// The range of margins over which the exact finish rounds the corners of a hinge. The width 0
+  /// The range of margins over which the refinement rounds the corners of a hinge. The width 0
   /// gives the true, sharp loss.
   kCorner,
   /// The residual from which the loss grows linearly, and so resists outliers.
@@ -60,7 +60,7 @@ struct LossTraits {
   /// The first steps of SGD have the length 1/δ.
   double initial_denominator = 1.0;
   /// The L2 strength that regularizes this classification loss as much as the strength 1
-  /// regularizes the logistic loss. A hinge has no likelihood, so the exact finish of a small model
+  /// regularizes the logistic loss. A hinge has no likelihood, so the refinement of a small model
   /// chooses λ for the logistic loss, and multiplies that λ by this factor.
   double logistic_l2_factor = 1.0;
   /// The `solver_type` of an equivalent LIBLINEAR model, or empty if there is none.

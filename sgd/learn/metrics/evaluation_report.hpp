@@ -22,8 +22,8 @@ struct EvaluationRequest {
   bool is_final = false;  ///< True if the training set is evaluated too, to compute the objective.
   /// The state from which the model's weights are computed.
   std::shared_ptr<const SumsSnapshot> sums;
-  bool skips_finish = false;  ///< True if a final evaluation must make no exact pass.
-  bool lacks_memory = false;  ///< True if this process is too small to run the exact finish.
+  bool skips_refinement = false;  ///< True if a final evaluation must make no exact pass.
+  bool lacks_memory = false;      ///< True if this process is too small to run the refinement.
 };
 
 /// The metrics of a model, in response to an EvaluationRequest. Unknown values are NaN.
@@ -39,7 +39,7 @@ struct EvaluationReport {
   bool has_diverged = false;
   UpdateTest update_test{};  ///< Only in a final evaluation with --init.
   bool is_checked = false;   ///< True if `has_diverged` was determined on training rows.
-  /// The result of the exact finish, or null. If it is set, it is the model that was evaluated, in
+  /// The result of the refinement, or null. If it is set, it is the model that was evaluated, in
   /// place of the state in the request. Only in a final evaluation.
   std::shared_ptr<const Solution> solution{};
   // The metrics on all training rows. Only in a final evaluation.
@@ -47,9 +47,9 @@ struct EvaluationReport {
   double train_accuracy = kUnknown;
   double train_rmse = kUnknown;
   std::shared_ptr<const TermStatistics> terms{};  ///< Null without a recipe.
-  /// True if --max-time cut the exact finish short. Other members see that in the stop reason.
+  /// True if --max-time cut the refinement short. Other members see that in the stop reason.
   bool is_out_of_time = false;
-  bool lacks_memory = false;  ///< True if the exact finish was left undone for lack of memory.
+  bool lacks_memory = false;  ///< True if the refinement was left undone for lack of memory.
 };
 
 /// Stores the metrics of the `test` rows in `report`. They stay unknown if there are no rows.

@@ -22,7 +22,7 @@ double next_milestone_epoch(double epoch) {
 bool can_add_history_point(std::span<const HistoryPoint> points, std::uint64_t updates) {
   if (points.size() < kMaxHistoryPoints / 2) return true;
 
-  constexpr std::size_t kFinalPoints = 2;  // The end of SGD, and the finished model.
+  constexpr std::size_t kFinalPoints = 2;  // The end of SGD, and the refined model.
   const bool has_room = points.size() + kFinalPoints < kMaxHistoryPoints;
   const std::uint64_t last = points.back().updates;
   const bool has_advanced = updates > last && updates - last >= last / 5000;  // 0.02 %

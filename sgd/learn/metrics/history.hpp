@@ -26,8 +26,8 @@ struct HistoryPoint {
   double test_accuracy = kUnknown;
   double test_rmse = kUnknown;  ///< regression only
   double test_r2 = kUnknown;    ///< regression only
-  /// The passes of the exact finish. Only the last point can have any. It then describes the
-  /// finished model, on all training rows, and the point before it describes the end of SGD.
+  /// The passes of the refinement. Only the last point can have any. It then describes the
+  /// refined model, on all training rows, and the point before it describes the end of SGD.
   std::uint64_t exact_passes = 0;
 };
 

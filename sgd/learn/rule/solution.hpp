@@ -45,7 +45,7 @@ struct LossExpansion {
   friend bool operator==(const LossExpansion&, const LossExpansion&) = default;
 };
 
-/// A model that the exact solver (sgd/finish/solver/) has computed, and how far it got.
+/// A model that the exact solver (sgd/refinement/solver/) has computed, and how far it got.
 struct Solution {
   Weights weights{};
   /// The L2 strength that `weights` are optimal for, divided by the one that SGD used. It is 1

@@ -13,8 +13,8 @@
 //   SharedSums    holds the cells. The network thread adds deltas, and workers read the sums.
 //   UpdateRule    holds the constants of a run: Loss, λ, preconditioner, ClassWeight, TargetScale.
 //   Weights       is the model that compute_weights() derives from a SumsSnapshot and the rule.
-//   Solution      is the model after the exact finish (sgd/finish/).
-//   ValidationRows selects the rows that SGD skips, so that the exact finish can choose λ on them.
+//   Solution      is the model after the refinement (sgd/refinement/).
+//   ValidationRows selects the rows that SGD skips, so that the refinement can choose λ on them.
 //
 // Terms and symbols that are used throughout sgd/learn/:
 //

@@ -6,9 +6,9 @@
 
 #include "sgd/cluster/messages/snapshot.hpp"
 #include "sgd/cluster/transfer/transfer.hpp"
-#include "sgd/finish/passes/census.hpp"
-#include "sgd/finish/passes/pass_layout.hpp"
 #include "sgd/job/data_summary.hpp"
+#include "sgd/refinement/passes/census.hpp"
+#include "sgd/refinement/passes/pass_layout.hpp"
 #include "sgd/replica/delta.hpp"
 #include "sgd/table/fitting/shard_statistics.hpp"
 #include "tests/daemon/encoding/samples.hpp"
@@ -109,7 +109,7 @@ RunSettings make_settings() {
           .updates = 6,
           .min_loss = 7,
           .is_lambda_automatic = true,
-          .finish = Finish::kExactWithLambda,
+          .refinement = Refinement::kExactWithLambda,
           .loss_interval = {true, 8},
           .broadcast_interval = {false, 9},
           .expect = 10,
@@ -239,7 +239,7 @@ RunSpec make_update_spec() {
                    .loss = Loss::kPoisson,
                    .lambda = 0.5,
                    .l1 = 0.25,
-                   .finish = Finish::kExact,
+                   .refinement = Refinement::kExact,
                    .loss_interval = {false, 1},
                    .broadcast_interval = {true, 2},
                    .is_split = true,
@@ -308,7 +308,7 @@ FinalRecord make_final_record(const RunSpec& spec, std::shared_ptr<const Solutio
           .shards = {{{31, 60}, "a", 6, true}}};
 }
 
-Snapshot make_snapshot(const RunSpec& spec, const ReduceRequest& finish,
+Snapshot make_snapshot(const RunSpec& spec, const ReduceRequest& refinement,
                        std::shared_ptr<const Solution> model) {
   const SumsSnapshot sums{.scalars = count_from(std::int64_t{1}, spec.layout().scalar_count()),
                           .sums = count_from(std::int32_t{-1}, spec.layout().sum_count())};
@@ -328,7 +328,7 @@ Snapshot make_snapshot(const RunSpec& spec, const ReduceRequest& finish,
       .replica = replica,
       .history = {make_history_point()},
       .stop = make_stop_order(),
-      .finish = share(finish),
+      .refinement = share(refinement),
       .final_record = make_final_record(spec, std::move(model)),
       .commit = spec.settings.is_sync() ? std::optional(make_commit()) : std::nullopt,
       .members = {{5, "b", 6}}};
@@ -522,7 +522,7 @@ void add_heartbeats(Fingerprints& fingerprints) {
                                .version_vector = {make_version_entry()}};
   const EndingSection ending{.stop = make_stop_order(),
                              .is_barrier_complete = true,
-                             .finish_pass = 1,
+                             .refinement_pass = 1,
                              .saved_pass = 2,
                              .led_pass = 3,
                              .confirmed_members = 4,

@@ -168,7 +168,7 @@ BOOST_AUTO_TEST_CASE(the_tightest_limit_of_the_host_decides_the_threads) {
 
 BOOST_AUTO_TEST_CASE(threads_leave_room_for_the_exact_passes_if_those_fit) {
   const auto count_threads = [](std::uint64_t memory_bytes) {
-    const ModelMemory model{.base_bytes = 100, .finish_bytes = 300, .thread_bytes = 10};
+    const ModelMemory model{.base_bytes = 100, .refinement_bytes = 300, .thread_bytes = 10};
     return fit_threads_to_model(64, model, {.memory_bytes = memory_bytes}).count();
   };
   BOOST_TEST(count_threads(50) == 1U);

@@ -67,7 +67,7 @@ BOOST_AUTO_TEST_CASE(no_name_can_end_its_script_element_or_fill_a_placeholder) {
   BOOST_TEST(extract_content(page).at_pointer("/data/classes/0") == json::string(hostile));
 }
 
-BOOST_AUTO_TEST_CASE(a_thinned_history_keeps_the_end_of_sgd_and_the_finished_model) {
+BOOST_AUTO_TEST_CASE(a_thinned_history_keeps_the_end_of_sgd_and_the_refined_model) {
   std::vector<http::HistoryRow> history(1002);
   for (std::size_t i = 0; i < history.size(); ++i) history[i].updates = i;
   history.back().exact_passes = 3;
@@ -76,7 +76,7 @@ BOOST_AUTO_TEST_CASE(a_thinned_history_keeps_the_end_of_sgd_and_the_finished_mod
   BOOST_TEST(kept == (std::vector<std::uint64_t>{0, 500, 1000, 1001}));
 }
 
-BOOST_AUTO_TEST_CASE(the_statistics_tell_the_finished_model_from_the_end_of_sgd) {
+BOOST_AUTO_TEST_CASE(the_statistics_tell_the_refined_model_from_the_end_of_sgd) {
   BOOST_TEST(format_val_stats_csv(kReport.history) ==
              "t_seconds,updates,loss,accuracy,exact_passes\n"
              "0.1,500,,,0\n0.2,2500,0.3,,0\n0.5,2500,0.25,,7\n");

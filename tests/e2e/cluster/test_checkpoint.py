@@ -178,7 +178,7 @@ def make_gauges(count):
 
 
 @pytest.mark.extended
-def test_a_badly_conditioned_finish_reaches_the_minimum_although_it_is_stopped_every_ten_passes(swarm):
+def test_a_badly_conditioned_refinement_reaches_the_minimum_although_it_is_stopped_every_ten_passes(swarm):
     job = ["--train", swarm.write("gauges.csv", make_gauges(5000)), "--lambda", 1e-4]
     expected = trained(*job)["result"]
     for _ in range(expected["exact_passes"] // 4):

@@ -130,7 +130,7 @@ def test_badly_scaled_data_without_signal_exit_with_0(swarm, label, losses):
 
 @pytest.mark.parametrize("loss", ["hinge", "squared-hinge"])
 def test_a_hinge_of_many_overlapping_classes_has_not_diverged(swarm, loss):
-    # With groups, validation rows choose λ, and the finish then leaves the corners of the loss wide.
+    # With groups, validation rows choose λ, and the refinement then leaves the corners of the loss wide.
     rng = random.Random(1)
     rows = [f"{i % 20 / 7 + rng.gauss(0, 0.5):.3f},{i // 10},c{i % 20}\n" for i in range(400)]
     table = swarm.write("grades.csv", ["x,school,label\n", *rows])

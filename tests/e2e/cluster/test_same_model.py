@@ -57,7 +57,7 @@ def test_sorted_and_unequal_parts_give_the_small_model_of_train(swarm, division,
 
 
 @pytest.mark.parametrize(("division", "victim"), [("--shard", None), ("--split", 0), ("--split", 2)])
-def test_sorted_text_gives_the_loss_of_train_even_if_a_node_dies_in_the_finish(swarm, division, victim):
+def test_sorted_text_gives_the_loss_of_train_even_if_a_node_dies_in_the_refinement(swarm, division, victim):
     rows = synthetic_rows(9000)
     options = ["--loss", "logistic", "--test", swarm.write("test.svm", rows[6000:])]
     nodes = start_divided(swarm, division, write_sorted_parts(swarm, rows[:6000]), *options)

@@ -1,4 +1,4 @@
-"""What the learner does when the user gives only the data: its choice of loss and lambda, and the exact finish."""
+"""What the learner does when the user gives only the data: its choice of loss and lambda, and the refinement."""
 
 import json
 import math

@@ -135,7 +135,7 @@ def test_arrays_give_the_model_and_the_predictions_of_the_same_rows_as_text(swar
 
 
 # ---- Large arrays ---------------------------------------------------------------------------------------------------
-# These arrays are just large enough for the approximate finish.
+# These arrays are just large enough for the approximate refinement.
 
 
 @pytest.mark.parametrize(("classes", "rows", "columns"), [(2, 9000, 600), (10, 4000, 150)])

@@ -6,7 +6,7 @@ import pytest
 from support import hogwild, trained
 from support.model_file import read_model
 
-# The exact finish solves this job precisely, so the weights of different routes can be compared.
+# The refinement solves this job precisely, so the weights of different routes can be compared.
 JOB = "--loss", "squared", "--lambda", 0.01
 DROP = "--min-count", 2
 

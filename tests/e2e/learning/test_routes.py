@@ -333,7 +333,7 @@ def assert_same_fit(actual, expected, problem):
 def test_the_same_rows_give_the_same_model_on_every_route(problem, route):
     expected = ROUTES["train-csv"](problem)
     assert expected.settings["loss"] == ("logistic" if problem.classes else "squared")
-    assert expected.settings["finish"] == "exact-with-lambda"
+    assert expected.settings["refinement"] == "exact-with-lambda"
     assert_same_fit(ROUTES[route](problem), expected, problem)
 
 

@@ -55,7 +55,7 @@ def test_sgd_is_as_good_on_four_nodes_of_16_threads_as_with_one_thread(swarm, im
 
 
 @pytest.mark.extended
-def test_the_finish_gets_as_far_from_a_bad_start_as_from_a_good_one(images):
+def test_the_refinement_gets_as_far_from_a_bad_start_as_from_a_good_one(images):
     good, bad = (train(images, "--lambda", 1e-4, *start) for start in [("--epochs", 20), ("--updates", 1)])
     assert bad["objective"] < 1.01 * good["objective"]
     assert not bad["far_from_optimum"]

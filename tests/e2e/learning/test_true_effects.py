@@ -98,7 +98,7 @@ def test_charts_and_contributions_show_the_true_effects(swarm, arguments):
     [
         pytest.param(float, ["--splines"], id="curves"),
         pytest.param(float, ["--loss", "huber", "--l1", 0.01], id="sparse weights"),
-        pytest.param(float, ["--solver", "sgd"], id="no finish"),
+        pytest.param(float, ["--solver", "sgd"], id="no refinement"),
         pytest.param(float, ["--bias=false"], id="no intercept"),
         pytest.param(round, ["--loss", "poisson"], id="counts"),
         pytest.param(lambda y: "ab"[y > 120], ["--positive", "a"], id="first class"),

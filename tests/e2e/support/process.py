@@ -37,7 +37,7 @@ GENERATED = pathlib.Path(os.environ.setdefault("E2E_GENERATED", RUNTIME.name))
 
 ANY_PORTS = ("--gossip", "127.0.0.1:0", "--http", "127.0.0.1:0")
 IDLE = ("--mode", "idle", "--log-level", 2)
-SGD = ("--solver", "sgd")  # for tests of SGD itself, whose faults an exact finish would hide
+SGD = ("--solver", "sgd")  # for tests of SGD itself, whose faults refinement would hide
 ENDLESS = (*SGD, "--rate", 4000, "--max-time", "10m")  # needs little CPU, and lasts until the test ends it
 # The files that a node writes to its output directory, sorted by name.
 FILES = [

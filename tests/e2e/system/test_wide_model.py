@@ -104,7 +104,7 @@ def write_rare_features(swarm, features, classes=2, word_prefix=None, spacing=1)
 
 
 @pytest.mark.timing
-def test_the_exact_finish_and_the_final_model_do_not_stall_a_node(swarm):
+def test_the_refinement_and_the_final_model_do_not_stall_a_node(swarm):
     data = ["--train", write_rare_features(swarm, 60_000, classes=100), "--split"]
     nodes = swarm.start_swarm(2, "--loss", "logistic", "--lambda", 1, "--epochs", 1, "--on-finish", "serve", data=data)
     waits = []

@@ -136,13 +136,13 @@ BOOST_AUTO_TEST_CASE(with_shards_only_members_that_name_distinct_training_data_a
   }
 }
 
-BOOST_AUTO_TEST_CASE(a_run_gets_a_finish_and_without_a_limit_the_default_epochs) {
+BOOST_AUTO_TEST_CASE(a_run_gets_a_refinement_and_without_a_limit_the_default_epochs) {
   for (const bool has_limit : {false, true}) {
     NewMember member({.job = {.updates = has_limit ? std::optional(500U) : std::nullopt}});
     member.create();
     const RunSettings& settings = member.created.value().settings;
     BOOST_TEST(settings.epochs == (has_limit ? 0.0 : 5.0));
-    BOOST_CHECK(settings.finish == Finish::kExactWithLambda);
+    BOOST_CHECK(settings.refinement == Refinement::kExactWithLambda);
   }
 }
 

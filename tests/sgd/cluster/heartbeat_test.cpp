@@ -87,7 +87,7 @@ BOOST_AUTO_TEST_CASE(each_flag_round_trips_on_its_own) {
               &waiting->has_checkpoint, &waiting->has_seeds};
     }
     return {&heartbeat.running->has_workers, &heartbeat.running->lacks_memory,
-            &heartbeat.ending->is_barrier_complete, &heartbeat.ending->is_finish_cancelled};
+            &heartbeat.ending->is_barrier_complete, &heartbeat.ending->is_refinement_cancelled};
   };
   for (Heartbeat sent : {make_loading_heartbeat(), full_heartbeat()}) {
     for (bool* const flag : list_flags(sent)) {

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "sgd/finish/passes/pass_layout.hpp"
+#include "sgd/refinement/passes/pass_layout.hpp"
 #include "tests/sgd/replica/decoding.hpp"
 #include "tests/support/fuzz.hpp"
 #include "tests/support/print_ids.hpp"
@@ -188,7 +188,7 @@ BOOST_AUTO_TEST_CASE(the_results_of_shards_round_trip) {
 
 BOOST_AUTO_TEST_CASE(the_messages_of_a_sum_must_fit_the_run_and_the_request) {
   RunSpec spec = full_snapshot().spec;
-  spec.settings.finish = Finish::kExact;
+  spec.settings.refinement = Refinement::kExact;
   const Problem problem = make_problem(spec, spec.rule());
   const ReduceFormat format{std::make_shared<RunSpec>(spec),
                             std::make_shared<UpdateRule>(spec.rule())};
@@ -397,14 +397,14 @@ BOOST_AUTO_TEST_CASE(an_invalid_solution_is_rejected) {
   BOOST_TEST(refuses([](Solution& s) { s.lambda_ratio = kUnknown; }));
 }
 
-BOOST_AUTO_TEST_CASE(a_finish_that_the_solver_cannot_run_is_rejected) {
+BOOST_AUTO_TEST_CASE(a_refinement_that_the_solver_cannot_run_is_rejected) {
   RunSpec spec = full_snapshot().spec;
-  spec.settings.finish = Finish::kExactWithLambda;
+  spec.settings.refinement = Refinement::kExactWithLambda;
   spec.settings.l1 = 0;
   BOOST_TEST(validate_run_spec(spec).has_value());
   spec.settings.lambda = 0;
   BOOST_TEST(!validate_run_spec(spec).has_value());
-  spec.settings.finish = Finish::kExact;
+  spec.settings.refinement = Refinement::kExact;
   BOOST_TEST(validate_run_spec(spec).has_value());
 }
 
@@ -546,7 +546,7 @@ BOOST_AUTO_TEST_CASE(settings_round_trip_unless_they_are_invalid) {
   settings.class_weight.is_balanced = true;
   settings.init = "0123456789abcdef";
   settings.max_time_s = 1.25;
-  settings.finish = Finish::kExactWithLambda;
+  settings.refinement = Refinement::kExactWithLambda;
   settings.loss_interval = {true, 5'000};
   const auto back = decode<RunSettings>(encode(settings));
   BOOST_TEST_REQUIRE(back.has_value());

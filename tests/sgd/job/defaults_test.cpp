@@ -40,9 +40,10 @@ RunSettings complete(RunSpec spec, std::uint64_t nonzeros = kNonzeros) {
   return spec.settings;
 }
 
-std::string_view find_finish(RunSpec spec, const std::function<void(RunSettings&)>& change = {}) {
+std::string_view find_refinement(RunSpec spec,
+                                 const std::function<void(RunSettings&)>& change = {}) {
   if (change) change(spec.settings);
-  return kFinishNames[static_cast<std::size_t>(complete(spec).finish)];
+  return kRefinementNames[static_cast<std::size_t>(complete(spec).refinement)];
 }
 
 }  // namespace
@@ -75,58 +76,59 @@ BOOST_AUTO_TEST_CASE(a_continued_model_keeps_the_product_of_lambda_and_the_rows_
   const LinearModel model{.rows = 3'000, .settings = ObjectiveSettings{.lambda = 8}};
   spec.initial = std::make_shared<InitialModel>(InitialModel{model});
   BOOST_TEST(default_lambda(spec) == 6.0);
-  BOOST_TEST(find_finish(spec) == "exact");
+  BOOST_TEST(find_refinement(spec) == "exact");
   spec.initial = std::make_shared<InitialModel>(InitialModel{model, 1'000});
   BOOST_TEST(default_lambda(spec) == 12.0);
 }
 
-BOOST_AUTO_TEST_CASE(a_small_model_gets_five_epochs_and_an_exact_finish) {
+BOOST_AUTO_TEST_CASE(a_small_model_gets_five_epochs_and_refinement) {
   const RunSettings settings = complete(make_table());
-  BOOST_CHECK(settings.finish == Finish::kExactWithLambda);
+  BOOST_CHECK(settings.refinement == Refinement::kExactWithLambda);
   BOOST_TEST(settings.lambda == 1e-3);
   BOOST_TEST(settings.epochs == 5.0);
 }
 
-BOOST_AUTO_TEST_CASE(the_finish_chooses_lambda_unless_it_is_given) {
-  BOOST_TEST(find_finish(make_table(511)) == "exact-with-lambda");
-  BOOST_TEST(find_finish(make_table(512)) == "exact-with-lambda");
-  BOOST_CHECK(complete(with_rows(make_table(512), 100'000), 10'000'000).finish ==
-              Finish::kExactWithLambda);
-  BOOST_TEST(find_finish(make_table(), [](auto& s) { s.is_lambda_automatic = false; }) == "exact");
-  BOOST_TEST(find_finish(make_table(), [](auto& s) { s.l1 = 0.1; }) == "exact-with-lambda");
-  BOOST_TEST(find_finish(make_table(), [](auto& s) { s.loss = Loss::kHinge; }) ==
+BOOST_AUTO_TEST_CASE(the_refinement_chooses_lambda_unless_it_is_given) {
+  BOOST_TEST(find_refinement(make_table(511)) == "exact-with-lambda");
+  BOOST_TEST(find_refinement(make_table(512)) == "exact-with-lambda");
+  BOOST_CHECK(complete(with_rows(make_table(512), 100'000), 10'000'000).refinement ==
+              Refinement::kExactWithLambda);
+  BOOST_TEST(find_refinement(make_table(), [](auto& s) { s.is_lambda_automatic = false; }) ==
+             "exact");
+  BOOST_TEST(find_refinement(make_table(), [](auto& s) { s.l1 = 0.1; }) == "exact-with-lambda");
+  BOOST_TEST(find_refinement(make_table(), [](auto& s) { s.loss = Loss::kHinge; }) ==
              "exact-with-lambda");
-  BOOST_TEST(find_finish(make_table(), [](auto& s) { s.loss = Loss::kSquaredHinge; }) ==
+  BOOST_TEST(find_refinement(make_table(), [](auto& s) { s.loss = Loss::kSquaredHinge; }) ==
              "exact-with-lambda");
 }
 
-BOOST_AUTO_TEST_CASE(a_wide_model_gets_a_finish_with_any_loss_or_says_why_not) {
+BOOST_AUTO_TEST_CASE(a_wide_model_gets_a_refinement_with_any_loss_or_says_why_not) {
   RunSpec spec = make_text();
-  BOOST_TEST(find_finish(spec) == "exact-with-lambda");
-  BOOST_TEST(find_finish(spec, [](auto& s) { s.loss = Loss::kHinge; }) == "exact-with-lambda");
+  BOOST_TEST(find_refinement(spec) == "exact-with-lambda");
+  BOOST_TEST(find_refinement(spec, [](auto& s) { s.loss = Loss::kHinge; }) == "exact-with-lambda");
   spec.settings.l1 = 0.1;
-  BOOST_TEST(find_finish(spec) == "exact-with-lambda");
+  BOOST_TEST(find_refinement(spec) == "exact-with-lambda");
 }
 
-BOOST_AUTO_TEST_CASE(large_dense_rows_get_one_epoch_and_a_finish_or_else_more_epochs) {
+BOOST_AUTO_TEST_CASE(large_dense_rows_get_one_epoch_and_a_refinement_or_else_more_epochs) {
   RunSpec spec = with_rows(make_table(1'000), 100'000);
   for (const Loss loss : {Loss::kLogistic, Loss::kHinge}) {
     spec.settings.loss = loss;
-    BOOST_CHECK(complete(spec, 100'000'000).finish == Finish::kExactWithLambda);
+    BOOST_CHECK(complete(spec, 100'000'000).refinement == Refinement::kExactWithLambda);
     BOOST_TEST(complete(spec, 100'000'000).epochs == 1.0);
   }
   spec.settings.solver = SolverKind::kSgd;
-  BOOST_CHECK(complete(spec, 100'000'000).finish == Finish::kNone);
+  BOOST_CHECK(complete(spec, 100'000'000).refinement == Refinement::kNone);
   BOOST_TEST(complete(spec, 100'000'000).epochs == 20.0);
   BOOST_TEST(complete(with_rows(spec, 10'000'000), 10'000'000'000).epochs == 5.0);
 }
 
-BOOST_AUTO_TEST_CASE(no_stopping_option_changes_the_finish) {
+BOOST_AUTO_TEST_CASE(no_stopping_option_changes_the_refinement) {
   const auto set_all = [](RunSettings& s) {
     s.epochs = s.max_time_s = s.min_loss = 3;
     s.updates = 3;
   };
-  BOOST_TEST(find_finish(make_table(), set_all) == find_finish(make_table()));
+  BOOST_TEST(find_refinement(make_table(), set_all) == find_refinement(make_table()));
 }
 
 BOOST_AUTO_TEST_CASE(a_time_limit_replaces_the_default_epochs_only_for_sgd_alone) {
@@ -137,14 +139,15 @@ BOOST_AUTO_TEST_CASE(a_time_limit_replaces_the_default_epochs_only_for_sgd_alone
   BOOST_TEST(complete(spec).epochs == 0.0);
 }
 
-BOOST_AUTO_TEST_CASE(solver_sgd_turns_the_finish_off_but_divided_rows_do_not) {
-  BOOST_TEST(find_finish(make_table(), [](auto& s) { s.solver = SolverKind::kSgd; }) == "none");
-  BOOST_TEST(find_finish(make_table(), [](auto& s) { s.is_split = true; }) == "exact-with-lambda");
-  BOOST_TEST(find_finish(make_table(), [](auto& s) { s.is_sharded = true; }) ==
+BOOST_AUTO_TEST_CASE(solver_sgd_turns_the_refinement_off_but_divided_rows_do_not) {
+  BOOST_TEST(find_refinement(make_table(), [](auto& s) { s.solver = SolverKind::kSgd; }) == "none");
+  BOOST_TEST(find_refinement(make_table(), [](auto& s) { s.is_split = true; }) ==
+             "exact-with-lambda");
+  BOOST_TEST(find_refinement(make_table(), [](auto& s) { s.is_sharded = true; }) ==
              "exact-with-lambda");
 }
 
-BOOST_AUTO_TEST_CASE(without_a_finish_smaller_data_get_more_epochs) {
+BOOST_AUTO_TEST_CASE(without_a_refinement_smaller_data_get_more_epochs) {
   RunSpec spec = make_text();
   spec.settings.solver = SolverKind::kSgd;
   BOOST_TEST(complete(spec).epochs == 500.0);

@@ -27,7 +27,7 @@ BOOST_AUTO_TEST_CASE(the_model_of_sgd_may_have_twice_the_baseline) {
   BOOST_TEST(has_diverged({2.01, kRows}, 1, spec));
 }
 
-BOOST_AUTO_TEST_CASE(a_finished_model_must_reach_the_baseline_even_after_a_short_run) {
+BOOST_AUTO_TEST_CASE(a_refined_model_must_reach_the_baseline_even_after_a_short_run) {
   spec.settings.loss = Loss::kHinge;
   BOOST_TEST(!has_diverged({.objective = 1.02, .is_finished = true}, 1, spec));
   spec.settings.loss = Loss::kLogistic;
@@ -46,11 +46,11 @@ BOOST_AUTO_TEST_CASE(a_run_with_a_time_limit_counts_as_short_until_100000_update
   BOOST_TEST(has_diverged({100, 100'000}, 1, spec));
 }
 
-BOOST_AUTO_TEST_CASE(a_time_limit_that_cuts_off_the_finish_makes_a_run_short) {
+BOOST_AUTO_TEST_CASE(a_time_limit_that_cuts_off_the_refinement_makes_a_run_short) {
   spec.settings.max_time_s = 0.001;
   spec.settings.epochs = 1;
   BOOST_TEST(has_diverged({100, kRows}, 1, spec));
-  spec.settings.finish = Finish::kExact;
+  spec.settings.refinement = Refinement::kExact;
   BOOST_TEST(!has_diverged({100, kRows}, 1, spec));
 }
 

@@ -18,7 +18,7 @@
 namespace hogwild::sgd {
 namespace {
 
-/// A job on 100 rows, whose one feature equals the label. Its plan has an exact finish.
+/// A job on 100 rows, whose one feature equals the label. Its plan has refinement.
 struct SmallJob {
   static RowBatch read_rows() {
     std::string text;
@@ -97,9 +97,9 @@ BOOST_AUTO_TEST_CASE(the_test_loss_stops_a_job_only_on_request) {
   BOOST_TEST(find_reason({{100, 0.3}}) == "min_loss");
 }
 
-BOOST_AUTO_TEST_CASE(the_finalization_needs_the_training_rows_even_without_a_finish) {
-  for (const Finish finish : {Finish::kExact, Finish::kNone}) {
-    spec.settings.finish = finish;
+BOOST_AUTO_TEST_CASE(the_finalization_needs_the_training_rows_even_without_a_refinement) {
+  for (const Refinement refinement : {Refinement::kExact, Refinement::kNone}) {
+    spec.settings.refinement = refinement;
     BOOST_TEST(!skips_a_step(finalize({.train = &set.rows})));
     BOOST_TEST(skips_a_step(finalize({.test = &set.rows})));
   }
@@ -150,7 +150,7 @@ BOOST_AUTO_TEST_CASE(a_sum_that_is_abandoned_after_its_start_has_no_answer) {
   BOOST_TEST(finalize({&set.rows}, {.sum = sum}).is_checked);
 }
 
-BOOST_AUTO_TEST_CASE(the_time_limit_ends_the_finish_with_a_complete_result_and_advice) {
+BOOST_AUTO_TEST_CASE(the_time_limit_ends_the_refinement_with_a_complete_result_and_advice) {
   for (const int checks_in_time : {0, 1}) {
     int checks = 0;
     const EvaluationReport result =
@@ -164,7 +164,7 @@ BOOST_AUTO_TEST_CASE(the_time_limit_ends_the_finish_with_a_complete_result_and_a
   BOOST_TEST(!finalize({&set.rows}, {.is_out_of_time = [] { return false; }}).is_out_of_time);
 }
 
-BOOST_AUTO_TEST_CASE(a_finish_needs_each_sum_and_resumes_from_any_of_them) {
+BOOST_AUTO_TEST_CASE(a_refinement_needs_each_sum_and_resumes_from_any_of_them) {
   spec.settings.loss = Loss::kSquaredHinge;
   spec.initial_members = {PeerId(1), PeerId(2)};
   std::vector<ReduceRequest> requests;

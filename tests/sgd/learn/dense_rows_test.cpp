@@ -4,14 +4,14 @@
 #include <cmath>
 #include <vector>
 
-#include "sgd/finish/methods/kronecker_preconditioner.hpp"
-#include "sgd/finish/methods/mean_loss.hpp"
-#include "sgd/finish/solver/solver.hpp"
 #include "sgd/learn/kernels/kernels.hpp"
 #include "sgd/learn/kernels/row_block.hpp"
+#include "sgd/refinement/methods/kronecker_preconditioner.hpp"
+#include "sgd/refinement/methods/mean_loss.hpp"
+#include "sgd/refinement/solver/solver.hpp"
 #include "tests/sgd/data/training_set.hpp"
-#include "tests/sgd/finish/dense_problem.hpp"
 #include "tests/sgd/learn/objective.hpp"
+#include "tests/sgd/refinement/dense_problem.hpp"
 
 namespace hogwild::sgd {
 

@@ -7,8 +7,8 @@
 #include <random>
 #include <vector>
 
-#include "sgd/finish/passes/pass_layout.hpp"
-#include "tests/sgd/finish/dense_problem.hpp"
+#include "sgd/refinement/passes/pass_layout.hpp"
+#include "tests/sgd/refinement/dense_problem.hpp"
 #include "tests/support/labels.hpp"
 
 namespace hogwild::sgd {

@@ -39,7 +39,7 @@ bool is_stated_by(const sgd::RunSpec& spec, const SimNode& node) {
   if (stated.is_lambda_automatic) planned.lambda = spec.settings.lambda;
   if (!stated.has_length()) planned.epochs = spec.settings.epochs;
   planned.positive = spec.settings.positive;
-  planned.finish = spec.settings.finish;
+  planned.refinement = spec.settings.refinement;
   planned.is_loss_automatic = spec.settings.is_loss_automatic;
   planned.seed = spec.settings.seed;
   return node.process.run.states_job() && planned == spec.settings &&
@@ -117,8 +117,8 @@ void check_rows(SimCluster& cluster, const SimNode& node) {
 
 void check_steps(const SimNode& node) {
   const sgd::RunSpec& spec = *node.core.run().spec();
-  guarantee(spec.settings.finish == sgd::Finish::kNone || node.model->solution, node,
-            "succeeds without the exact finish");
+  guarantee(spec.settings.refinement == sgd::Refinement::kNone || node.model->solution, node,
+            "succeeds without the refinement");
 }
 
 }  // namespace

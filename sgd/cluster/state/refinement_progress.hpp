@@ -1,0 +1,61 @@
+#pragma once
+
+#include <memory>
+
+#include "sgd/job/stages/reduction.hpp"
+
+namespace hogwild::sgd {
+
+/// The progress of the refinement, as far as one member knows it.
+///
+/// The *saved request* is the latest ReduceRequest from which the solver can resume. It is part of
+/// the run's state: checkpoints and snapshots hold it, a new coordinator continues from it, and its
+/// weights are the model so far. A line search also tries poor weights, so a request is saved only
+/// when the next request says that the solver has accepted them.
+class RefinementProgress {
+ public:
+  /// A member that is this many passes behind another fetches that member's saved request. The
+  /// value is a judgement, which trades transfers against the passes that a takeover repeats.
+  static constexpr std::uint64_t kMaxLag = 3;
+
+  /// Records a request that this member has made or answered.
+  void note_request(std::shared_ptr<const ReduceRequest> request) {
+    if (!request->has_weights()) return;
+
+    // The request for the metrics holds the refined model, which can be saved at once.
+    const bool is_pass = request->kind == ReduceKind::kPass;
+    if (!is_pass && !request->model->is_cancelled) save(request);
+
+    const bool accepts_last_pass = is_pass && last_ && last_->pass &&
+                                   request->pass->state.minimizer.accepted_pass == last_->passes();
+    if (accepts_last_pass) {
+      // Take the L-BFGS pairs from the new request, because they include the accepted step.
+      const SolverPass accepted{last_->pass->request, last_->pass->state, request->pass->pairs};
+      save(std::make_shared<ReduceRequest>(
+          ReduceRequest{.pass = std::make_shared<const SolverPass>(accepted)}));
+    }
+    last_ = std::move(request);
+  }
+
+  /// Saves `request`, unless it is null or the saved request is further on.
+  void save(std::shared_ptr<const ReduceRequest> request) {
+    if (request && request->passes() > saved_pass()) saved_ = std::move(request);
+  }
+
+  /// Returns the saved request, or null before the solver's first step.
+  [[nodiscard]] const std::shared_ptr<const ReduceRequest>& saved() const { return saved_; }
+  [[nodiscard]] std::uint64_t saved_pass() const { return saved_ ? saved_->passes() : 0; }
+  /// Returns the last pass that this member has worked on, or 0.
+  [[nodiscard]] std::uint64_t last_pass() const { return last_ ? last_->passes() : 0; }
+  /// Returns the model that the final record will most likely have, or null if there is none yet.
+  [[nodiscard]] std::shared_ptr<const Solution> refined_model() const {
+    if (last_pass() > 0 && last_->model) return last_->model;
+    return saved_ ? saved_->model : nullptr;
+  }
+
+ private:
+  std::shared_ptr<const ReduceRequest> last_;
+  std::shared_ptr<const ReduceRequest> saved_;
+};
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,55 @@
+#pragma once
+
+#include <optional>
+#include <vector>
+
+#include "sgd/refinement/methods/preconditioner.hpp"
+#include "sgd/refinement/methods/regularized_hessian.hpp"
+
+namespace hogwild::sgd {
+
+/// A preconditioner for sparse rows, made from a LossHessian. It has the full Hessian for the
+/// *head* (the intercepts and the most frequent features), and only the diagonal for the *tail*
+/// (all other features), because rare features seldom occur together. The columns of the tail are
+/// centred, which decouples them from the intercepts.
+class DiagonalPreconditioner final : public Preconditioner {
+ public:
+  /// Both arguments must outlive this object.
+  DiagonalPreconditioner(const Problem& problem, MeanLoss& loss) : problem_(problem), loss_(loss) {}
+
+  void prepare(const LossPoint& point, double l2) override;
+  bool discard() override;
+  void rescale(const Eigen::VectorXd& factors) override;
+  [[nodiscard]] Eigen::VectorXd estimate_effective_shares(const LossPoint& point,
+                                                          double l2) override;
+  [[nodiscard]] Eigen::MatrixXd hessian_head(const LossPoint& point) override;
+  void solve(std::span<float> vector) override;
+  [[nodiscard]] double measure_inverse(std::span<const float> vector) override;
+
+  /// Returns the curvature of the loss along each parameter. REQUIRES: prepare() has been called.
+  [[nodiscard]] const float* diagonal() const { return hessian_->diagonal.data(); }
+  /// Restricts the matrix to the free parameters, and adds `damping` to its diagonal, until the
+  /// next prepare(). `is_free` has a 1 for each free parameter, and a 0 for each fixed one, where
+  /// the vectors to solve must be 0 too.
+  void restrict_to(const float* is_free, double damping);
+
+ private:
+  void measure_hessian(const LossPoint& point);
+  template <class Use>
+  std::span<const double> sweep_tail(std::span<const float> vector, std::size_t sum_count,
+                                     const Use& use);
+  [[nodiscard]] Eigen::VectorXd solve_head(std::span<const float> vector) const;
+
+  const Problem& problem_;
+  MeanLoss& loss_;
+  // The measurements.
+  std::optional<LossHessian> hessian_;
+  // The matrix.
+  double l2_ = 0.0;
+  double damping_ = 0.0;
+  const float* is_free_ = nullptr;          ///< Null if all parameters are free.
+  std::optional<RegularizedHessian> head_;  ///< Unset if the Hessian has no head.
+  std::vector<float> intercepts_;           ///< A vector's intercepts, repeated to fill a tile.
+};
+
+}  // namespace hogwild::sgd

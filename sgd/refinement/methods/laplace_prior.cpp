@@ -1,0 +1,179 @@
+#include "sgd/refinement/methods/laplace_prior.hpp"
+
+#include <Eigen/Cholesky>
+#include <algorithm>
+#include <cmath>
+
+namespace hogwild::sgd {
+
+void LaplacePrior::assume_similar_to(const LossPoint& point, const LossHessian& hessian) {
+  loss = point.loss;
+  squared_slope = point.mean_squared_gradient;
+  head = hessian.head;
+
+  const Eigen::Index outputs = point.mean_curvatures.size();
+  for (Eigen::Index i = 0; i < origin.size(); ++i) {
+    const bool is_new_feature = i >= outputs && origin[i] == 0.0;
+    if (is_new_feature) continue;  // The earlier rows have no curvature along it.
+
+    if (i < head.rows()) {
+      head_index.data()[i] = static_cast<int>(i);
+    } else {
+      centres[i] = hessian.centres.data()[i];
+      diagonal[i] += hessian.diagonal.data()[i];
+    }
+  }
+}
+
+// In a run with --init, the quadratic loss + slopes·z + ½·zᵀ·C·z stands in for the rows that the
+// initial model (`origin`) was trained on. Writes these earlier rows' part of the `gradient`, and
+// mixes their loss into `point`, in which the new rows keep the fraction `new_share`.
+//
+// C is `diagonal` plus the dense matrix `head`, which covers only some parameters. C·z is called
+// the pull. The parameters are one intercept per output, and then as many weights for each feature.
+template <class T>
+void LaplacePrior::compute_gradient(std::span<const T> parameters, std::span<T> gradient,
+                                    double new_share, LossPoint& point) const {
+  const auto outputs = static_cast<std::size_t>(point.mean_curvatures.size());
+
+  // z is the change of the parameters for centred columns. So the z of an intercept includes the
+  // shift of the mean score, Σ centre_j·change_j, that the weights of its output cause.
+  const auto change = [&](std::size_t i) { return parameters[i] - origin.data()[i]; };
+  std::vector<double> mean_score_shifts(outputs);
+  for (std::size_t first = outputs; first < parameters.size(); first += outputs) {
+    for (std::size_t c = 0; c < outputs; ++c) {
+      mean_score_shifts[c] += centres.data()[first + c] * change(first + c);
+    }
+  }
+  const auto z = [&](std::size_t i) {
+    return i < outputs ? change(i) + mean_score_shifts[i] : change(i);
+  };
+
+  // Multiply the dense head of C by z.
+  Eigen::VectorXd head_pull = Eigen::VectorXd::Zero(head.rows());
+  for (std::size_t i = 0; i < parameters.size(); ++i) {
+    if (head_index[i] != kNotInHead) head_pull += z(i) * head.col(head_index[i]);
+  }
+
+  // Sum the rise of the loss, and write the gradient. By the chain rule, a weight also feels the
+  // pull on its intercept, times its centre. The intercepts come first, so their pulls are known.
+  std::vector<double> intercept_pulls(outputs);
+  double loss_increase = 0.0;
+  for (std::size_t first = 0; first < parameters.size(); first += outputs) {
+    for (std::size_t c = 0; c < outputs; ++c) {
+      const std::size_t i = first + c;
+      const double from_head = head_index[i] != kNotInHead ? head_pull[head_index[i]] : 0.0;
+      const double pull = diagonal.data()[i] * z(i) + from_head;
+      loss_increase += z(i) * (slopes.data()[i] + pull / 2.0);
+
+      const double slope = slopes.data()[i] + pull + centres.data()[i] * intercept_pulls[c];
+      gradient[i] = static_cast<T>((1.0 - new_share) * slope);
+      if (first == 0) intercept_pulls[c] = pull;
+    }
+  }
+
+  // Average the earlier and the new rows. As in least squares, ℓ′² rises twice as much as the loss.
+  point.loss = std::lerp(loss + loss_increase, point.loss, new_share);
+  point.mean_squared_gradient = std::lerp(std::max(0.0, squared_slope + 2.0 * loss_increase),
+                                          point.mean_squared_gradient, new_share);
+}
+
+template void LaplacePrior::compute_gradient(std::span<const float>, std::span<float>, double,
+                                             LossPoint&) const;
+template void LaplacePrior::compute_gradient(std::span<const double>, std::span<double>, double,
+                                             LossPoint&) const;
+
+// Returns the model that the earlier rows of a run with --init would give alone, if weight i had
+// the L2 strength l2/scales[i]². Their loss is a quadratic around `origin`, so one Newton step z
+// reaches the minimum. For centred columns, its Hessian is `diagonal` plus the dense matrix `head`,
+// so only the few parameters that `head` covers need a linear system.
+Eigen::VectorXd LaplacePrior::find_minimum(double l2, const Eigen::VectorXd& scales,
+                                           const Problem& problem) const {
+  const auto outputs = static_cast<Eigen::Index>(problem.size.outputs);
+  const auto find_l2 = [&](Eigen::Index i) {
+    if (i < outputs) return 0.0;  // Intercepts have no penalty.
+    return scales.size() > 0 ? l2 / (scales[i] * scales[i]) : l2;
+  };
+
+  // The head may be singular: it may have unused rows, and a softmax ignores a common intercept.
+  // The damping is a judgement: just above the rounding error of a float.
+  constexpr double kRelativeDamping = 1e-6;
+  Eigen::MatrixXd system = head;
+  if (head.size() > 0) system.diagonal().array() += kRelativeDamping * head.diagonal().maxCoeff();
+
+  // Enter the parameters of the head into the system, and solve for the others one by one.
+  Eigen::VectorXd head_slopes = Eigen::VectorXd::Zero(head.rows());
+  Eigen::VectorXd z = Eigen::VectorXd::Zero(origin.size());
+  for (Eigen::Index i = 0; i < origin.size(); ++i) {
+    const double own_l2 = find_l2(i);
+    const double slope = slopes[i] + own_l2 * origin[i];
+    const double curvature = diagonal[i] + own_l2;
+    const int row = head_index.data()[i];
+    if (row != kNotInHead) {
+      system(row, row) += curvature;
+      head_slopes[row] = slope;
+      const bool is_fixed_intercept = i < outputs && !problem.has_bias;
+      if (is_fixed_intercept) {
+        // LDLT gives an unknown without coefficients the value 0.
+        system.row(row).setZero();
+        system.col(row).setZero();
+      }
+    } else if (curvature > 0.0) {
+      z[i] = -slope / curvature;
+    }
+  }
+
+  // Solve the system. To undo the centring, subtract Σ centre_j·z_j from each intercept.
+  const Eigen::VectorXd head_step = system.ldlt().solve(-head_slopes);
+  for (Eigen::Index i = 0; i < origin.size(); ++i) {
+    if (const int row = head_index.data()[i]; row != kNotInHead) z[i] = head_step[row];
+    if (i >= outputs) z[i % outputs] -= centres[i] * z[i];
+  }
+
+  if (!problem.has_bias) z.head(outputs).setZero();
+  return origin + z;
+}
+
+// In a run with --init, turns the `hessian` of the new rows into that of all rows, including those
+// that the initial model was trained on: entry = (1 − new_share)·earlier entry + new_share·entry.
+// Both Hessians have a dense matrix, the head, for only some of the parameters.
+void LaplacePrior::mix_into(LossHessian& hessian, std::span<float> intercept_entries,
+                            const Problem& problem) const {
+  const auto outputs = static_cast<Eigen::Index>(problem.size.outputs);
+
+  // Returns an entry of C, the Hessian of the earlier rows for centred columns.
+  const auto c_entry = [&](Eigen::Index a, Eigen::Index b) {
+    const int row = head_index.data()[a];
+    const int column = head_index.data()[b];
+    const bool is_in_head = row != kNotInHead && column != kNotInHead;
+    return (a == b ? diagonal[a] : 0.0) + (is_in_head ? head(row, column) : 0.0);
+  };
+
+  // `hessian` is for uncentred columns, so convert C to Jᵀ·C·J. The Jacobian J says that parameter
+  // b moves itself by 1, and its intercept (parameter b % outputs) by centres[b], which is the mean
+  // of its column in the earlier rows.
+  const auto c_times_j = [&](Eigen::Index a, Eigen::Index b) {
+    return c_entry(a, b) + centres[b] * c_entry(a, b % outputs);
+  };
+  const auto mix = [&](Eigen::Index a, Eigen::Index b, double new_entry) {
+    const double earlier_entry = c_times_j(a, b) + centres[a] * c_times_j(a % outputs, b);
+    return std::lerp(earlier_entry, new_entry, problem.new_share);
+  };
+
+  for (Eigen::Index b = 0; b < hessian.head.rows(); ++b) {
+    for (Eigen::Index a = 0; a < hessian.head.rows(); ++a) {
+      hessian.head(a, b) = mix(a, b, hessian.head(a, b));
+    }
+  }
+
+  // Outside the head, only two entries are kept for each parameter i: (i, i) in the diagonal, and
+  // (i, the intercept of i) in `intercept_entries`.
+  for (Eigen::Index i = 0; i < std::ssize(hessian.diagonal.span()); ++i) {
+    float& on_diagonal = hessian.diagonal.data()[i];
+    float& with_intercept = intercept_entries.data()[i];
+    on_diagonal = static_cast<float>(mix(i, i, on_diagonal));
+    with_intercept = static_cast<float>(mix(i, i % outputs, with_intercept));
+  }
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,53 @@
+#pragma once
+
+#include <span>
+#include <vector>
+
+#include "sgd/refinement/methods/mean_loss.hpp"
+
+namespace hogwild::sgd {
+
+/// Stands in for the rows that a model was trained on before: its LossExpansion, in the order and
+/// the units of the present Problem. That is exact for the squared loss of a small model.
+///
+/// For the change d = parameters − origin, the mean loss of the earlier rows is taken to be
+///
+///     loss + slopes·z + ½·zᵀ·C·z,   C = diag(diagonal) + head
+///
+/// z is that change for centred columns: z equals d, except that each intercept also has
+/// Σ centres_j·d_j over the weights of its output. All vectors have one element per parameter.
+/// Source: the online Laplace approximation (Spiegelhalter and Lauritzen 1990).
+struct LaplacePrior {
+  static constexpr int kNotInHead = -1;
+
+  double rows = 0.0;         ///< The number of earlier rows.
+  Eigen::VectorXd origin{};  ///< The parameters of the model.
+  Eigen::VectorXd slopes{};
+  bool is_measured = false;  ///< If false, assume_similar_to() completes the fields below.
+  double loss = 0.0;
+  double squared_slope = 0.0;
+  Eigen::VectorXd diagonal{};  ///< The squares of LossExpansion::spreads.
+  Eigen::VectorXd centres{};
+  Eigen::MatrixXd head{};
+  std::vector<int> head_index{};  ///< For each parameter, its row in `head`, or kNotInHead.
+
+  /// Assumes that the earlier rows had the same loss and curvature as the new rows. `point` and
+  /// `hessian` describe the new rows at `origin`.
+  void assume_similar_to(const LossPoint& point, const LossHessian& hessian);
+  /// Sets `gradient` to (1 − new_share) times the gradient of the earlier rows at `parameters`.
+  /// Also mixes the earlier rows into the loss and the mean squared gradient of `point`.
+  template <class T>
+  void compute_gradient(std::span<const T> parameters, std::span<T> gradient, double new_share,
+                        LossPoint& point) const;
+  /// Returns the parameters that these rows alone would give with the penalty `l2`. `scales` are
+  /// those of a MeanLoss. REQUIRES: is_measured.
+  [[nodiscard]] Eigen::VectorXd find_minimum(double l2, const Eigen::VectorXd& scales,
+                                             const Problem& problem) const;
+  /// Turns `hessian`, a mean over the new rows of `problem`, into the mean over all rows.
+  /// REQUIRES: `hessian` is not centred yet.
+  /// `intercept_entries` has the entry (i, intercept of i) for each element i of its diagonal.
+  void mix_into(LossHessian& hessian, std::span<float> intercept_entries,
+                const Problem& problem) const;
+};
+
+}  // namespace hogwild::sgd

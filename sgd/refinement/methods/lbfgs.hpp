@@ -1,0 +1,106 @@
+#pragma once
+
+#include <Eigen/Core>
+#include <memory>
+
+#include "sgd/refinement/methods/preconditioner.hpp"
+#include "sgd/refinement/methods/search_direction.hpp"
+
+namespace hogwild::sgd {
+
+/// L-BFGS (Nocedal 1980): corrects a Preconditioner by the last few steps.
+/// The parameters are floats.
+///
+/// The usual two-loop recursion sweeps over the weights four times for each pair. Here it runs on
+/// the small matrix of the pairs' dot products (Chen, Wang and Zhou 2014), so a step takes the same
+/// few sweeps for any number of pairs, though with L1 they compute all dot products anew. All
+/// vectors come from the pool of ParameterTiles.
+class Lbfgs : public SearchDirection {
+ public:
+  /// Keeps up to `max_pairs` pairs, and begins with `pairs`. `loss` must outlive this object.
+  Lbfgs(MeanLoss& loss, std::unique_ptr<Preconditioner> preconditioner, std::size_t max_pairs,
+        double l2, CorrectionPairs pairs = {});
+
+  [[nodiscard]] ProposedStep propose(const LossPoint& point) override;
+  [[nodiscard]] bool discard_stale_curvature() override;
+  [[nodiscard]] PassVector advance(const LossPoint& point, double length) override;
+  void update(const LossPoint& before, const LossPoint& after, bool was_predicted) override;
+  void set_l2(double l2) override { l2_ = l2; }
+  void reset() override;
+  void rescale(const Eigen::VectorXd& factors) override;
+  [[nodiscard]] Eigen::MatrixXd hessian_head(const LossPoint& point) override {
+    return preconditioner_->hessian_head(point);
+  }
+  [[nodiscard]] bool predicts_minimum() const override { return false; }
+  [[nodiscard]] CorrectionPairs pairs() const override { return pairs_; }
+
+  /// Makes the next step measure the preconditioner again, but keeps the pairs. Returns the result
+  /// of Preconditioner::discard().
+  bool discard_preconditioner() {
+    preconditioner_age_ = 0;
+    return preconditioner_->discard();
+  }
+  /// Returns Preconditioner::estimate_effective_shares() for the present L2 strength.
+  [[nodiscard]] Eigen::VectorXd estimate_effective_shares(const LossPoint& point) override {
+    return preconditioner_->estimate_effective_shares(point, l2_);
+  }
+
+ protected:
+  /// Writes a tile of the gradient to `gradient`, which has an element for each parameter.
+  using LoadGradient = std::function<void(ParameterTile tile, float* gradient)>;
+  /// May change a tile of `step`, and returns the slope of the objective along that tile.
+  using FinishStep = std::function<double(ParameterTile tile, float* step)>;
+
+  /// Computes the step −H⁻¹·gradient, where H is the prepared preconditioner, corrected by the
+  /// pairs. `is_free` is null, or a mask with 1 for each parameter that may move,
+  /// and 0 for the others.
+  [[nodiscard]] ProposedStep compute_step(const LoadGradient& load, const FinishStep& finish,
+                                          const float* is_free = nullptr);
+
+  /// Returns the parameters of `point` plus `length` times the last step.
+  [[nodiscard]] Array<float> take_step(const LossPoint& point, double length);
+
+  /// Returns the L2 strength of the parameters in `tile`.
+  [[nodiscard]] float tile_l2(ParameterTile tile) const {
+    return tile.has_weights() ? static_cast<float>(l2_) : 0.0F;
+  }
+  [[nodiscard]] double l2() const { return l2_; }
+  [[nodiscard]] const ParameterTiles& tiles() const { return loss_.tiles(); }
+  [[nodiscard]] Preconditioner& preconditioner() const { return *preconditioner_; }
+
+ private:
+  /// One number for each pair.
+  using Coefficients = Eigen::Matrix<double, kMaxCorrectionPairs, 1>;
+
+  void adapt_pairs_to_l2();
+  void drop_oldest_pair();
+  [[nodiscard]] Coefficients load_gradient(const LoadGradient& load, const float* is_free);
+  [[nodiscard]] Coefficients run_backward_loop(Coefficients s_dot_gradient);
+  [[nodiscard]] Coefficients run_forward_loop(Coefficients alpha, double gamma,
+                                              std::span<const double> y_dot_r);
+  [[nodiscard]] double divide_by_curvature(double value, std::size_t pair);
+  [[nodiscard]] double measure_scale(const float* is_free) const;
+  /// Returns the change of the parameters in the step `pair`.
+  [[nodiscard]] const float* s(std::size_t pair) const;
+  /// Returns the change of the gradient in the step `pair`.
+  [[nodiscard]] const float* y(std::size_t pair) const;
+  /// Returns the cached dot product s(step_pair)·y(change_pair).
+  [[nodiscard]] double& product(std::size_t step_pair, std::size_t change_pair) {
+    return products_.data()[change_pair * kMaxCorrectionPairs + step_pair];
+  }
+
+  // Fixed after construction.
+  MeanLoss& loss_;
+  std::unique_ptr<Preconditioner> preconditioner_;
+  std::size_t max_pairs_;
+  // The curvature.
+  double l2_;
+  CorrectionPairs pairs_;
+  /// s_i·y_j for i ≤ j < cached_pair_count_.
+  Eigen::Matrix<double, kMaxCorrectionPairs, kMaxCorrectionPairs> products_;
+  std::size_t cached_pair_count_ = 0;
+  std::size_t preconditioner_age_ = 0;  ///< The steps since it was measured.
+  Array<float> step_;                   ///< The last proposal.
+};
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,150 @@
+#pragma once
+
+#include <Eigen/Core>
+#include <functional>
+#include <optional>
+#include <vector>
+
+#include "sgd/refinement/methods/parameter_tiles.hpp"
+#include "sgd/refinement/passes/census.hpp"
+#include "sgd/refinement/passes/pass_request.hpp"
+
+namespace hogwild::sgd {
+
+/// The sums over the weights w and their gradient g that the objective and its lower bound need.
+/// None of them depends on the L2 strength.
+struct WeightSums {
+  double squared_norm = 0.0;  ///< ‖w‖²
+  double l1_norm = 0.0;       ///< ‖w·scale‖₁, or 0 if there is no L1 term.
+  double slope = 0.0;         ///< g·w
+  double excess = 0.0;        ///< Σ max(0, |g_j| − l1·scale_j)²
+};
+
+/// The mean loss and its gradient at one point. Regularization is not included.
+struct LossPoint {
+  /// The intercepts, followed by the weights in the order of Weights::w.
+  PassVector parameters{};
+  PassVector gradient{};  ///< Has the precision of the parameters.
+  WeightSums weights{};
+  double loss = 0.0;
+  double mean_squared_gradient = 0.0;  ///< The mean of ℓ′² of the first output.
+  Eigen::VectorXd mean_curvatures{};   ///< The mean of ℓ″ of each output.
+  double validation_loss = 0.0;
+  bool is_overconfident = false;  ///< True if smaller scores would lower the validation loss.
+  double validation_rows = 0.0;   ///< Their number, or 0 if no training row is left.
+};
+
+/// The Hessian of the mean loss. It is a dense matrix for the *head*, which is the intercepts and
+/// the weights of the most frequent features, and a diagonal for the *tail*,
+/// which is all other weights.
+struct LossHessian {
+  Eigen::MatrixXd head{};
+  /// The number of leading parameters that are not in the tail: the head, or else the intercepts.
+  std::size_t tail = 0;
+  /// (parameters), or empty if there is no tail. In the tail, it is that of the centred columns.
+  Array<float> diagonal{};
+  /// (parameters), or empty if there is no tail. For a weight in the tail, it is the mean of its
+  /// column, with the curvatures of its output as row weights. It is 0 for other parameters.
+  Array<float> centres{};
+
+  /// Converts to parameters that are divided by `factors`, which are 1 for the intercepts.
+  void rescale(const Eigen::VectorXd& factors);
+};
+
+/// The weighted means of x, of its squares, and of directions·x·xᵀ, over a sample of the rows x.
+struct ColumnMoments {
+  Eigen::VectorXd values{};
+  Eigen::VectorXd squares{};
+  Eigen::MatrixXd products{};  ///< (directions, features)
+};
+
+/// Returns a copy of `vector` in double precision.
+[[nodiscard]] Eigen::VectorXd to_eigen(const PassVector& vector);
+/// Returns a PassVector of doubles that holds `vector`.
+[[nodiscard]] inline PassVector to_pass_vector(Eigen::VectorXd vector) {
+  return PassVector(std::move(vector));
+}
+
+/// The weighted mean loss of all rows. Each function that measures something makes one pass.
+///
+/// If there are scales, the parameters of this function are the model's weights divided by their
+/// scales. A single L2 strength on these parameters then gives each weight the strength l2/scale²,
+/// so the methods need not know about groups of penalties. The L1 strength is the same for all
+/// weights of the model, so a parameter has the L1 strength l1·scale.
+///
+/// Thread safety: not thread-safe.
+class MeanLoss {
+ public:
+  /// Returns the total of a request over all rows. May throw, which ends the calling function.
+  using Summation = std::function<PassSums(const PassRequest&)>;
+
+  /// `first` has the settings of all passes, and the parameters that requests carry until the first
+  /// evaluation. `passes` is the number of passes before a resume.
+  /// `problem` must outlive this object.
+  MeanLoss(const Problem& problem, Summation sum, PassRequest first, ParameterTiles tiles,
+           std::uint64_t passes = 0)
+      : problem_(problem),
+        sum_(std::move(sum)),
+        tiles_(std::move(tiles)),
+        request_(std::move(first)),
+        passes_(passes) {}
+
+  [[nodiscard]] const LossFunction& function() const { return request_.function; }
+  void set_function(const LossFunction& function) { request_.function = function; }
+  /// Returns the factor on the loss of the rows and on its derivatives. The prior has none.
+  [[nodiscard]] double row_factor() const { return row_factor_; }
+  void set_row_factor(double factor) { row_factor_ = factor; }
+  /// Adds Problem::prior to all later results. Makes two passes if its curvature is unknown.
+  void include_prior();
+
+  /// Returns the loss and its gradient at `parameters`.
+  [[nodiscard]] LossPoint evaluate(PassVector parameters);
+  /// Returns the Hessian at `parameters`, as far as PassRequest::hessian says.
+  [[nodiscard]] LossHessian compute_hessian(const PassVector& parameters);
+  /// Returns the median absolute residual of a regression, or nullopt if no row was measured.
+  [[nodiscard]] std::optional<double> find_median_residual(const PassVector& parameters);
+  /// Returns the moments of one of two samples, for `directions` (directions, features).
+  [[nodiscard]] ColumnMoments measure_columns(const Eigen::MatrixXd& directions,
+                                              bool is_second_sample);
+  /// Counts the independent observations, including those of the prior.
+  [[nodiscard]] Census take_census();
+
+  /// Returns the scale of each parameter, or none if all are 1.
+  [[nodiscard]] const Eigen::VectorXd& scales() const { return scales_; }
+  /// Returns the scale of the parameter `index`.
+  [[nodiscard]] double scale(std::size_t index) const {
+    return scales_.size() == 0 ? 1.0 : scales_.data()[index];
+  }
+  /// Replaces the scales. REQUIRES: all weights of a feature have the same one.
+  void set_scales(Eigen::VectorXd scales) { scales_ = std::move(scales); }
+  /// Returns `point` for scales that are `factors` times as large as those it was evaluated with.
+  [[nodiscard]] LossPoint rescale(LossPoint point, const Eigen::VectorXd& factors) const;
+  /// Converts the `parameters` of the model to those of this function.
+  [[nodiscard]] PassVector from_model(PassVector parameters) const;
+  /// Converts the `parameters` of this function to those of the model.
+  [[nodiscard]] PassVector to_model(PassVector parameters) const;
+
+  /// Returns the number of passes so far.
+  [[nodiscard]] std::uint64_t passes() const { return passes_; }
+  [[nodiscard]] const ParameterTiles& tiles() const { return tiles_; }
+
+ private:
+  [[nodiscard]] PassSums run_pass(PassKind kind);
+  [[nodiscard]] PassSums run_pass(PassKind kind, const PassVector& parameters);
+  template <class T>
+  void set_gradient(std::span<const T> totals, double factor, LossPoint& point) const;
+
+  // Fixed after construction.
+  const Problem& problem_;
+  const ProblemSize& size_ = problem_.size;
+  Summation sum_;
+  ParameterTiles tiles_;
+  // The present function.
+  PassRequest request_;
+  double row_factor_ = 1.0;
+  Eigen::VectorXd scales_;
+  std::shared_ptr<const LaplacePrior> prior_;
+  std::uint64_t passes_;
+};
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,70 @@
+#pragma once
+
+#include <Eigen/Core>
+#include <optional>
+#include <vector>
+
+#include "sgd/refinement/methods/regularized_hessian.hpp"
+#include "sgd/refinement/methods/search_direction.hpp"
+
+namespace hogwild::sgd {
+
+/// Newton's method: the step is −H⁻¹·g, for the full Hessian H. With an L1 term, it is the step to
+/// the minimum of the quadratic approximation plus that term (Lee, Sun and Saunders 2014).
+///
+/// An H that costs several passes, or that comes from a sample of the rows, is reused for several
+/// steps and corrected by the BFGS formula. The parameters are doubles.
+class Newton final : public SearchDirection {
+ public:
+  /// `sample` is the PassRequest::hessian of `loss`, and its head must cover all parameters. Both
+  /// references must outlive this object.
+  Newton(const Problem& problem, MeanLoss& loss, const HessianSample& sample, double l2);
+
+  [[nodiscard]] ProposedStep propose(const LossPoint& point) override;
+  [[nodiscard]] PassVector advance(const LossPoint& point, double length) override;
+  void update(const LossPoint& before, const LossPoint& after, bool was_predicted) override;
+  void set_l2(double l2) override;
+  void reset() override;
+  /// REQUIRES: the Hessian has been measured.
+  void rescale(const Eigen::VectorXd& factors) override;
+  [[nodiscard]] Eigen::MatrixXd hessian_head(const LossPoint& point) override {
+    return hessian(point).loss_hessian();
+  }
+  [[nodiscard]] Eigen::VectorXd estimate_effective_shares(const LossPoint& point) override {
+    return hessian(point).measure_effective_shares();
+  }
+  [[nodiscard]] bool predicts_minimum() const override { return true; }
+
+  /// Returns the Hessian near `point`. Makes a pass if a new one is due.
+  [[nodiscard]] const RegularizedHessian& hessian(const LossPoint& point);
+  /// Forgets the steps so far, but not the Hessian.
+  void forget_steps() { steps_.clear(); }
+
+ private:
+  /// The changes of the parameters and of the gradient of the loss in one step.
+  struct Step {
+    Eigen::VectorXd parameters;
+    Eigen::VectorXd gradient;
+  };
+
+  [[nodiscard]] bool is_hessian_due() const;
+  [[nodiscard]] Eigen::VectorXd regularize(Eigen::VectorXd gradient,
+                                           const Eigen::VectorXd& parameters) const;
+  [[nodiscard]] Eigen::VectorXd solve_with_corrections(Eigen::VectorXd vector) const;
+
+  // Fixed after construction.
+  const Problem& problem_;
+  MeanLoss& loss_;
+  Eigen::Index weight_count_;  ///< The number of parameters after the intercepts.
+  bool is_exact_;              ///< True if the Hessian comes from all rows.
+  double hessian_cost_;        ///< The multiplications for computing and factorizing it.
+  // The curvature.
+  double l2_;
+  std::optional<RegularizedHessian> hessian_;
+  std::size_t hessian_age_ = 0;  ///< The steps since it was measured.
+  bool was_predicted_ = false;   ///< The argument of the last update().
+  std::vector<Step> steps_;      ///< The newest one is last.
+  Eigen::VectorXd proposal_;
+};
+
+}  // namespace hogwild::sgd

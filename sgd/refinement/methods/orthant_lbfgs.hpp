@@ -1,0 +1,38 @@
+#pragma once
+
+#include "sgd/refinement/methods/diagonal_preconditioner.hpp"
+#include "sgd/refinement/methods/lbfgs.hpp"
+
+namespace hogwild::sgd {
+
+/// L-BFGS for an objective with an L1 term. Each step sends the weights that seem to belong at 0
+/// straight to 0. The other, *free* weights keep their signs, so that their L1 term is linear. They
+/// take the step of L-BFGS, but stop at 0 instead of crossing it.
+/// Source: two-metric projection (Schmidt 2010).
+class OrthantLbfgs final : public Lbfgs {
+ public:
+  /// Both references must outlive this object. See Lbfgs for the other arguments.
+  /// REQUIRES: the scales of `loss` do not change any more.
+  OrthantLbfgs(const Problem& problem, MeanLoss& loss, std::size_t max_pairs, double l2,
+               CorrectionPairs pairs = {});
+
+  [[nodiscard]] ProposedStep propose(const LossPoint& point) override;
+  [[nodiscard]] PassVector advance(const LossPoint& point, double length) override;
+
+ private:
+  /// The parameters that take the step of L-BFGS. Both vectors have an element for each parameter.
+  struct FreeSet {
+    Array<float> is_free;   ///< 1 or 0.
+    Array<float> gradient;  ///< The gradient of the whole objective if free, and else 0.
+  };
+
+  [[nodiscard]] FreeSet find_free_set(const LossPoint& point, double damping) const;
+  double project_step(const LossPoint& point, const FreeSet& free_set, ParameterTile tile,
+                      float* step) const;
+
+  float l1_;
+  Array<float> scaled_l1_;  ///< The L1 strength of each parameter; see MeanLoss.
+  DiagonalPreconditioner& diagonal_ = static_cast<DiagonalPreconditioner&>(preconditioner());
+};
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,63 @@
+#pragma once
+
+#include <Eigen/Core>
+#include <cstddef>
+#include <functional>
+#include <span>
+#include <vector>
+
+#include "sgd/base/array_pool.hpp"
+#include "sgd/refinement/passes/problem.hpp"
+
+namespace hogwild::sgd {
+
+/// Consecutive parameters: either all intercepts, or all weights of some features.
+struct ParameterTile {
+  std::size_t first;
+  std::size_t size;
+
+  /// Returns this part of a `vector` that has the order of the parameters, as an Eigen array.
+  template <class T>
+  [[nodiscard]] auto of(T* vector) const {
+    return Eigen::ArrayX<std::remove_const_t<T>>::Map(vector + first,
+                                                      static_cast<Eigen::Index>(size));
+  }
+  [[nodiscard]] bool has_weights() const { return first > 0; }
+};
+
+/// Sweeps over vectors that have the order of the parameters, and provides their memory.
+///
+/// A wide model's vectors do not fit into the cache, but a tile of each does. So a sweep that does
+/// several things with each tile reads each vector from memory only once. The tiles depend only on
+/// the size of the problem, so a sum has the same bits for any number of threads.
+///
+/// Thread safety: not thread-safe.
+class ParameterTiles {
+ public:
+  ParameterTiles(const ProblemSize& size, unsigned threads, ArrayPool pool = {});
+
+  /// Calls `work` for each tile, on any thread. The tile of the intercepts is done first.
+  void for_each(const std::function<void(ParameterTile)>& work) const;
+  /// Calls work(tile, sums) like for_each(), where `work` adds to the `count` numbers at `sums`.
+  /// Returns their totals, which are valid until the next call.
+  [[nodiscard]] std::span<const double> sum(
+      std::size_t count, const std::function<void(ParameterTile, double* sums)>& work) const;
+
+  /// Returns the largest size of a tile, which is a multiple of the number of outputs.
+  [[nodiscard]] std::size_t max_size() const { return tile_size_; }
+  /// Returns an uninitialized vector with an element for each parameter.
+  template <class T>
+  [[nodiscard]] Array<T> take_vector() const {
+    return pool_.take<T>(parameters_);
+  }
+
+ private:
+  std::size_t outputs_;
+  std::size_t parameters_;
+  std::size_t tile_size_;
+  unsigned threads_;
+  ArrayPool pool_;
+  mutable std::vector<double> sums_;  ///< The totals, and then the sums of each thread's task.
+};
+
+}  // namespace hogwild::sgd

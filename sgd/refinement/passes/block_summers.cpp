@@ -1,0 +1,558 @@
+#include "sgd/refinement/passes/block_summers.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "sgd/base/mix64.hpp"
+#include "sgd/learn/kernels/block_loss.hpp"
+#include "sgd/learn/kernels/row_block.hpp"
+#include "sgd/refinement/passes/census.hpp"
+#include "sgd/refinement/passes/pass_layout.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+/// The arguments of make_summer().
+struct PassContext {
+  const PassRequest& request;
+  const Problem& problem;
+  const PassResources& resources;
+
+  template <class T>
+  [[nodiscard]] BlockLoss<T> make_loss(bool has_hessians = false) const {
+    return BlockLoss<T>({.loss = request.function.loss,
+                         .width = request.function.width,
+                         .features = problem.size.features,
+                         .class_weight = problem.class_weight,
+                         .target = problem.target,
+                         .has_hessians = has_hessians,
+                         .instruction_set = resources.instruction_set});
+  }
+
+  template <class T>
+  [[nodiscard]] ColumnAccumulator<T> make_accumulator(std::size_t outputs) const {
+    return {resources.pool.take<T>((1 + problem.size.features) * outputs), outputs};
+  }
+
+  template <class T>
+  [[nodiscard]] PassVector finish(ColumnAccumulator<T>& accumulator) const {
+    return PassVector(std::move(accumulator).finish(problem.has_bias));
+  }
+};
+
+/// Sets `sample_weights` to the sample weights of `block`, divided by their mean over all rows.
+template <class T>
+void load_block_sample_weights(const LoadedBlock& block, const Problem& problem,
+                               std::vector<T>& sample_weights) {
+  const double factor = 1.0 / problem.mean_weight;
+  sample_weights.assign(block.count, static_cast<T>(factor));
+  if (block.rows.weights().empty()) return;
+
+  const float* const __restrict from = block.rows.weights().data() + block.first;
+  T* const __restrict to = sample_weights.data();
+  for (std::size_t i = 0; i < block.count; ++i) to[i] = static_cast<T>(factor * from[i]);
+}
+
+/// Returns sample_weight·value, or 0 for the weight 0 even if `value` has overflowed.
+template <class T>
+T weigh(T sample_weight, T value) {
+  return sample_weight == 0 ? 0 : sample_weight * value;
+}
+
+/// Multiplies each row of `matrix` (sample_weights.size(), columns) by its weight.
+template <class T>
+void scale_rows(const std::vector<T>& sample_weights, std::size_t columns, T* __restrict matrix) {
+  const T* const __restrict by_row = sample_weights.data();
+  if (columns == 1) {  // A loop of its own, so that it is vectorized across the rows.
+    for (std::size_t i = 0; i < sample_weights.size(); ++i) matrix[i] = weigh(by_row[i], matrix[i]);
+    return;
+  }
+
+  for (std::size_t i = 0; i < sample_weights.size(); ++i) {
+    if (by_row[i] == 1) continue;
+    T* const row = matrix + i * columns;
+    for (std::size_t c = 0; c < columns; ++c) row[c] = weigh(by_row[i], row[c]);
+  }
+}
+
+template <class T>
+double add_elements(const std::vector<T>& values) {
+  return vector_math::sum(values.size(), [&](std::size_t i) { return values[i]; });
+}
+
+/// A block of rows with their scores w·x + b and their sample weights.
+template <class T>
+class ScoredBlock {
+ public:
+  explicit ScoredBlock(const PassContext& context)
+      : problem_(context.problem),
+        function_(context.request.function),
+        parameters_(context.request.parameters.view<T>()),
+        rows_(context.resources.instruction_set) {}
+
+  /// Scores the rows of `block`, loads their sample weights, and sets the validation rows
+  /// aside. These are chosen by a hash of either their content, which keeps copies together,
+  /// or their position.
+  void assign(const LoadedBlock& block) {
+    const std::size_t outputs = problem_.size.outputs;
+    scores_.resize(block.count * outputs);
+    rows_.assign(block.rows.matrix(), block.first, block.count);
+    rows_.score(parameters_.data() + outputs, parameters_.first(outputs), scores_.data());
+
+    load_block_sample_weights(block, problem_, sample_weights_);
+    if (function_.validation == Validation::kByContent) {
+      const ValidationRows& selected = *problem_.validation;
+      set_aside([&](std::size_t i) {
+        return selected.contains(block.rows, block.first + i, function_.fold);
+      });
+    } else if (function_.validation == Validation::kByPosition) {
+      // Each fold owns a range of the 64-bit hashes. Hashes below that range wrap around, and fail
+      // the comparison too.
+      const auto fold_size = static_cast<std::uint64_t>(problem_.validation->share() * 0x1p64);
+      const std::uint64_t fold_begin = function_.fold * fold_size;
+      set_aside(
+          [&](std::size_t i) { return mix64(1 + block.position + i) - fold_begin < fold_size; });
+    }
+  }
+
+  /// A row of the block that only measures the model.
+  struct ValidationRow {
+    std::size_t index;
+    T sample_weight;
+  };
+
+  [[nodiscard]] RowBlock<T>& rows() { return rows_; }
+  /// Returns the scores (rows, outputs).
+  [[nodiscard]] const std::vector<T>& scores() const { return scores_; }
+  /// Returns the sample weight of each row, which is 0 for a validation row.
+  [[nodiscard]] const std::vector<T>& sample_weights() const { return sample_weights_; }
+  /// Returns the validation rows whose sample weight is positive.
+  [[nodiscard]] std::span<const ValidationRow> validation_rows() const {
+    return std::span(validation_rows_).first(validation_count_);
+  }
+
+ private:
+  /// Lists the rows i for which is_validation_row(i) holds,
+  /// and gives them the sample weight 0 in training.
+  void set_aside(const auto& is_validation_row) {
+    // A branch would be unpredictable. So every row is written, and the next row overwrites it
+    // unless it is a validation row.
+    validation_rows_.resize(sample_weights_.size());
+    std::size_t count = 0;
+    for (std::size_t i = 0; i < sample_weights_.size(); ++i) {
+      validation_rows_[count] = {i, sample_weights_[i]};
+      count += static_cast<std::size_t>(is_validation_row(i)) & (sample_weights_[i] > 0 ? 1U : 0U);
+    }
+    validation_count_ = count;
+
+    for (const ValidationRow& row : validation_rows()) sample_weights_[row.index] = 0;
+  }
+
+  // Fixed after construction.
+  const Problem& problem_;
+  LossFunction function_;
+  std::span<const T> parameters_;
+  // The present block.
+  RowBlock<T> rows_;
+  std::vector<T> scores_;
+  std::vector<T> sample_weights_;
+  std::vector<ValidationRow> validation_rows_;
+  std::size_t validation_count_ = 0;
+};
+
+/// Sums the loss ℓ and its gradient ℓ′·x over the rows x; see GradientLayout.
+template <class T>
+class GradientSummer final : public BlockSummer {
+ public:
+  explicit GradientSummer(const PassContext& context) : context_(context) {}
+
+  /// Adds the rows of `block` to the sums of the loss and its gradient. ℓ′ (`gradients`) and ℓ″
+  /// (`curvatures`) are the derivatives of a row's loss by its scores.
+  void add(const LoadedBlock& block) override {
+    using At = GradientLayout;
+    block_.assign(block);
+    loss_.evaluate(block.rows.labels(), block.first, block.count, block_.scores().data());
+    add_validation_rows();
+
+    // Sum the losses. Validation rows have the sample weight 0 here.
+    const T* const sample_weights = block_.sample_weights().data();
+    const T* const values = loss_.values();
+    T* const gradients = loss_.gradients();
+    sums_[At::kWeight] += add_elements(block_.sample_weights());
+    sums_[At::kLoss] += vector_math::sum(
+        block.count, [&](std::size_t i) { return weigh(sample_weights[i], values[i]); });
+    add_squared_gradients(block.count);
+
+    // Sum sample_weight·ℓ″ for each output, and sample_weight·ℓ′·x for each parameter.
+    scale_rows(block_.sample_weights(), outputs_, gradients);
+    scale_rows(block_.sample_weights(), outputs_, loss_.curvatures());
+    add_column_totals(loss_.curvatures(), block.count, std::span(sums_).subspan(At::kCurvatures));
+    gradient_.add(block_.rows(), gradients);
+  }
+
+  PassSums finish() override { return {{context_.finish(gradient_)}, std::move(sums_)}; }
+
+ private:
+  /// Adds the losses of the validation rows, and Σ ℓ′·score. That sum is the derivative of their
+  /// loss by a common factor of all scores, so it is positive if the model is overconfident.
+  void add_validation_rows() {
+    using At = GradientLayout;
+    for (const auto [row, sample_weight] : block_.validation_rows()) {
+      const T* const gradients = loss_.gradients() + row * outputs_;
+      const T* const scores = block_.scores().data() + row * outputs_;
+      sums_[At::kValidationWeight] += sample_weight;
+      sums_[At::kValidationRows] += 1.0;
+      sums_[At::kValidationLoss] += sample_weight * loss_.values()[row];
+      const T overconfidence =
+          vector_math::sum(outputs_, [&](std::size_t c) { return gradients[c] * scores[c]; });
+      sums_[At::kOverconfidence] += sample_weight * overconfidence;
+    }
+  }
+
+  /// Adds sample_weight·ℓ′² of the first output, from which the noise is estimated. If the sample
+  /// weight is an exposure, adds (exposure·ℓ′)² instead: the squared residual of the count, and not
+  /// of the rate. Otherwise one event in a tiny exposure would outweigh all other rows.
+  void add_squared_gradients(std::size_t count) {
+    const bool has_exposures = traits(context_.problem.loss).has_exposures;
+    const T* const sample_weights = block_.sample_weights().data();
+    const T* const gradients = loss_.gradients();
+    sums_[GradientLayout::kSquaredGradient] += vector_math::sum(count, [&](std::size_t i) {
+      const T sample_weight = sample_weights[i];
+      const T gradient = gradients[i * outputs_];
+      return (has_exposures ? sample_weight : 1) * weigh(sample_weight, gradient * gradient);
+    });
+  }
+
+  PassContext context_;
+  std::size_t outputs_ = context_.problem.size.outputs;
+  ScoredBlock<T> block_{context_};
+  BlockLoss<T> loss_ = context_.make_loss<T>();
+  ColumnAccumulator<T> gradient_ = context_.make_accumulator<T>(outputs_);
+  std::vector<double> sums_ = std::vector<double>(GradientLayout::kCurvatures + outputs_);
+};
+
+/// Sums ℓ″·x and ℓ″·x² over the rows x: the Hessian's rows for the intercepts, and its diagonal.
+template <class T>
+class DiagonalSummer final : public BlockSummer {
+ public:
+  explicit DiagonalSummer(const PassContext& context) : context_(context) {}
+
+  void add(const LoadedBlock& block) override {
+    block_.assign(block);
+    loss_.evaluate(block.rows.labels(), block.first, block.count, block_.scores().data());
+    total_sample_weight_ += add_elements(block_.sample_weights());
+    scale_rows(block_.sample_weights(), outputs_, loss_.curvatures());
+    values_.add(block_.rows(), loss_.curvatures());
+    block_.rows().square();
+    squares_.add(block_.rows(), loss_.curvatures());
+  }
+
+  PassSums finish() override {
+    return {{context_.finish(values_), context_.finish(squares_)}, {total_sample_weight_}};
+  }
+
+ private:
+  PassContext context_;
+  std::size_t outputs_ = context_.problem.size.outputs;
+  ScoredBlock<T> block_{context_};
+  BlockLoss<T> loss_ = context_.make_loss<T>();
+  ColumnAccumulator<T> values_ = context_.make_accumulator<T>(outputs_);
+  ColumnAccumulator<T> squares_ = context_.make_accumulator<T>(outputs_);
+  double total_sample_weight_ = 0.0;
+};
+
+/// Sums the head of the Hessian: x_a·x_b·S for all pairs (a, b) of the leading columns, where S is
+/// the Hessian of a row's loss by its scores. S is a packed triangle, and just ℓ″ for one output.
+///
+/// Only the scores have the precision T, because a head that was rounded to floats might not be
+/// positive definite.
+template <class T>
+class HeadSummer final : public BlockSummer {
+ public:
+  explicit HeadSummer(const PassContext& context) : context_(context) {}
+
+  /// Adds the rows of `block` to the dense part of the Hessian. Each row x contributes x·xᵀ times
+  /// score_hessian_, which is its sample weight times the Hessian of its loss by its scores.
+  void add(const LoadedBlock& block) override {
+    block_.assign(block);
+    scores_.assign(block_.scores().begin(), block_.scores().end());
+    loss_.evaluate(block.rows.labels(), block.first, block.count, scores_.data());
+    double& total_sample_weight = sums_[0];
+    total_sample_weight += add_elements(block_.sample_weights());
+
+    for (std::size_t i = 0; i < block.count; ++i) {
+      if (block_.sample_weights()[i] == 0) continue;
+      loss_.hessian(i, block_.sample_weights()[i], score_hessian_.data());
+      const bool is_flat =
+          std::ranges::all_of(score_hessian_, [](double entry) { return entry == 0.0; });
+      if (is_flat) continue;
+
+      const RowMatrix& rows = block.rows.matrix();
+      if (is_dense_) {
+        buffer_dense_row(rows, block.first + i);
+      } else {
+        add_sparse_row(rows, block.first + i);
+      }
+    }
+  }
+
+  PassSums finish() override {
+    if (is_dense_) {
+      multiply_buffered_rows();
+      pack_products();
+    }
+    return {.scalars = std::move(sums_)};
+  }
+
+ private:
+  static constexpr std::size_t kRowsPerProduct = 64;
+
+  /// A column of the head, and a row's value in it. Column 0 is the intercept.
+  struct Entry {
+    std::size_t column;
+    std::size_t row_start;  ///< Where the row `column` of a packed triangle begins.
+    double value;
+  };
+
+  [[nodiscard]] double* head() { return sums_.data() + 1; }
+  [[nodiscard]] double intercept_value() const { return context_.problem.has_bias ? 1.0 : 0.0; }
+
+  /// Adds x_a·x_b·score_hessian_ to the head, for each pair (a, b) of the nonzeros of a sparse
+  /// `row`. The head is the Hessian of the first `columns_` columns. It is stored as a lower
+  /// triangle, row after row, so the pair a ≥ b has the index triangle_size(a) + b.
+  void add_sparse_row(const RowMatrix& rows, std::size_t row) {
+    // Collect the nonzeros that belong to the head. Column 0 is the intercept.
+    entries_.assign(1, {.column = 0, .row_start = 0, .value = intercept_value()});
+    rows.for_each_nonzero(row, [&](std::size_t feature, float value) {
+      const std::size_t column = feature + 1;
+      if (column < columns_) {
+        entries_.push_back({.column = column, .row_start = triangle_size(column), .value = value});
+      }
+    });
+
+    // The larger of the two candidates is always the one that starts from the larger column.
+    const auto pair_index = [](const Entry& a, const Entry& b) {
+      return std::max(a.row_start + b.column, b.row_start + a.column);
+    };
+
+    // The Hessian is symmetric, so each entry is paired only with itself and the earlier entries.
+    const std::size_t sums_per_pair = score_hessian_.size();
+    const double* const __restrict score_hessian = score_hessian_.data();
+    double* const __restrict sums = head();
+    const std::span<const Entry> entries = entries_;
+    for (std::size_t i = 0; i < entries.size(); ++i) {
+      const Entry a = entries[i];
+      const std::span<const Entry> partners = entries.first(i + 1);
+      if (sums_per_pair == 1) {  // The fast path for a single output.
+        const double factor = a.value * score_hessian[0];
+        for (const Entry& b : partners) sums[pair_index(a, b)] += factor * b.value;
+        continue;
+      }
+      for (const Entry& b : partners) {
+        double* const pair = sums + pair_index(a, b) * sums_per_pair;
+        for (std::size_t k = 0; k < sums_per_pair; ++k) {
+          pair[k] += a.value * b.value * score_hessian[k];
+        }
+      }
+    }
+  }
+
+  /// Buffers a `row` x of dense data, so that one matrix product can add (S_k·x)·xᵀ to the Hessian
+  /// for many rows at once. The S_k in score_hessian_ are the second derivatives of the row's
+  /// weighted loss by its scores.
+  void buffer_dense_row(const RowMatrix& rows, std::size_t row) {
+    // Copy the leading columns, which alone get a dense Hessian. Column 0 is the intercept.
+    double* const __restrict x = values_.data() + buffered_rows_ * columns_;
+    std::fill_n(x, columns_, 0.0);
+    x[0] = intercept_value();
+    if (rows.is_dense()) {
+      std::copy_n(rows.values(row).data(), std::min(columns_ - 1, rows.dense_columns()), x + 1);
+    } else {
+      rows.for_each_nonzero(row, [&](std::size_t index, float value) {
+        if (index + 1 < columns_) x[index + 1] = value;
+      });
+    }
+
+    // Store S_k·x for each k.
+    double* __restrict out = scaled_.data() + buffered_rows_ * score_hessian_.size() * columns_;
+    for (const double entry : score_hessian_) {
+      for (std::size_t a = 0; a < columns_; ++a) out[a] = entry * x[a];
+      out += columns_;
+    }
+
+    ++buffered_rows_;
+    if (buffered_rows_ == kRowsPerProduct) multiply_buffered_rows();
+  }
+
+  /// Adds the outer products of the buffered rows to `products_`, and empties the buffer.
+  void multiply_buffered_rows() {
+    const DenseBlock<double> rows{
+        .values = values_.data(), .rows = buffered_rows_, .columns = columns_};
+    const DenseProducts<double>& kernels =
+        get_kernels(context_.resources.instruction_set).dense.doubles;
+    kernels.add_transposed(rows, scaled_.data(), score_hessian_.size() * columns_,
+                           products_.data());
+    buffered_rows_ = 0;
+  }
+
+  /// Copies the lower triangles of `products_` to the head, in the order of CurvatureLayout.
+  void pack_products() {
+    const std::size_t sums_per_pair = score_hessian_.size();
+    for (std::size_t k = 0; k < sums_per_pair; ++k) {
+      for (std::size_t a = 0; a < columns_; ++a) {
+        const double* const row = products_.data() + (k * columns_ + a) * columns_;
+        for (std::size_t b = 0; b <= a; ++b) {
+          head()[packed_index(a, b) * sums_per_pair + k] = row[b];
+        }
+      }
+    }
+  }
+
+  // Fixed after construction.
+  PassContext context_;
+  std::size_t columns_ = context_.request.hessian.head_columns;
+  bool is_dense_ = context_.problem.size.is_dense();
+  // The present block and row.
+  ScoredBlock<T> block_{context_};
+  std::vector<double> scores_;
+  BlockLoss<double> loss_ = context_.make_loss<double>(/*has_hessians=*/true);
+  std::vector<double> score_hessian_ =
+      std::vector<double>(triangle_size(context_.problem.size.outputs));
+  std::vector<Entry> entries_;
+  // For dense rows: the buffered rows (rows, columns), their scaled copies (rows, entries of S,
+  // columns), and the sum of the products (entries of S, columns, columns).
+  std::size_t buffered_rows_ = 0;
+  std::vector<double> values_ = std::vector<double>(is_dense_ ? kRowsPerProduct * columns_ : 0);
+  std::vector<double> scaled_ = std::vector<double>(values_.size() * score_hessian_.size());
+  std::vector<double> products_ = std::vector<double>(scaled_.size() / kRowsPerProduct * columns_);
+  /// The total sample weight, and then the head.
+  std::vector<double> sums_ =
+      std::vector<double>(1 + count_head_sums(columns_, context_.problem.size.outputs));
+};
+
+/// Sums x·(xᵀ·directions), x and x² over the rows x.
+template <class T>
+class CovarianceSummer final : public BlockSummer {
+ public:
+  explicit CovarianceSummer(const PassContext& context) : context_(context) {}
+
+  void add(const LoadedBlock& block) override {
+    load_block_sample_weights(block, context_.problem, sample_weights_);
+    total_sample_weight_ += add_elements(sample_weights_);
+
+    // The projections xᵀ·directions are the scores of a model that has the directions
+    // as its weights.
+    projections_.resize(block.count * rank_);
+    rows_.assign(block.rows.matrix(), block.first, block.count);
+    rows_.score(context_.request.directions.view<T>().data(), no_offsets_, projections_.data());
+    scale_rows(sample_weights_, rank_, projections_.data());
+    products_.add(rows_, projections_.data());
+
+    values_.add(rows_, sample_weights_.data());
+    rows_.square();
+    squares_.add(rows_, sample_weights_.data());
+  }
+
+  PassSums finish() override {
+    return {{context_.finish(products_), context_.finish(values_), context_.finish(squares_)},
+            {total_sample_weight_}};
+  }
+
+ private:
+  // Fixed after construction.
+  PassContext context_;
+  std::size_t rank_ = context_.request.directions.size() / context_.problem.size.features;
+  std::vector<T> no_offsets_ = std::vector<T>(rank_);
+  // The present block.
+  RowBlock<T> rows_{context_.resources.instruction_set};
+  std::vector<T> sample_weights_;
+  std::vector<T> projections_;
+  // The sums.
+  ColumnAccumulator<T> products_ = context_.make_accumulator<T>(rank_);
+  ColumnAccumulator<T> values_ = context_.make_accumulator<T>(1);
+  ColumnAccumulator<T> squares_ = context_.make_accumulator<T>(1);
+  double total_sample_weight_ = 0.0;
+};
+
+/// Builds a histogram of the absolute residuals of the validation rows, or of all rows if there is
+/// no validation; see ResidualLayout.
+template <class T>
+class ResidualSummer final : public BlockSummer {
+ public:
+  explicit ResidualSummer(const PassContext& context) : context_(context) {}
+
+  void add(const LoadedBlock& block) override {
+    block_.assign(block);
+    loss_.evaluate(block.rows.labels(), block.first, block.count, block_.scores().data());
+    if (context_.request.function.validation == Validation::kNone) {
+      for (std::size_t row = 0; row < block.count; ++row) {
+        add_row(row, block_.sample_weights()[row]);
+      }
+    }
+    for (const auto [row, sample_weight] : block_.validation_rows()) add_row(row, sample_weight);
+  }
+
+  PassSums finish() override { return {.scalars = std::move(bins_)}; }
+
+ private:
+  /// Divides the sample weight of `row` between the two bins that are nearest to its residual.
+  void add_row(std::size_t row, double sample_weight) {
+    const double position = ResidualLayout::to_bin(block_.scores()[row] - loss_.targets()[row]);
+    const auto bin = static_cast<std::size_t>(position);
+    const double upper_share = position - static_cast<double>(bin);
+    bins_[bin] += sample_weight * (1.0 - upper_share);
+    bins_[bin + 1] += sample_weight * upper_share;
+  }
+
+  PassContext context_;
+  ScoredBlock<T> block_{context_};
+  BlockLoss<T> loss_ = context_.make_loss<T>();
+  std::vector<double> bins_ = std::vector<double>(ResidualLayout::kCount);
+};
+
+/// Sums the buckets of a Census.
+class CensusSummer final : public BlockSummer {
+ public:
+  explicit CensusSummer(const ProblemSize& size) : size_(size) {}
+
+  void add(const LoadedBlock& block) override {
+    add_to_census(block.rows, {block.first, block.first + block.count}, size_, sums_.data());
+  }
+
+  PassSums finish() override { return {.scalars = std::move(sums_)}; }
+
+ private:
+  ProblemSize size_;
+  std::vector<double> sums_ = std::vector<double>(count_census_sums(size_));
+};
+
+/// Returns the summer for `sweep` that computes in the precision T.
+template <class T>
+std::unique_ptr<BlockSummer> make_summer_in(Sweep sweep, const PassContext& context) {
+  switch (sweep) {
+    case Sweep::kGradient:
+      return std::make_unique<GradientSummer<T>>(context);
+    case Sweep::kDiagonal:
+      return std::make_unique<DiagonalSummer<T>>(context);
+    case Sweep::kHead:
+      return std::make_unique<HeadSummer<T>>(context);
+    case Sweep::kCovariance:
+      return std::make_unique<CovarianceSummer<T>>(context);
+    case Sweep::kResiduals:
+      return std::make_unique<ResidualSummer<T>>(context);
+    case Sweep::kCensus:
+      return std::make_unique<CensusSummer>(context.problem.size);
+  }
+  std::unreachable();
+}
+
+}  // namespace
+
+std::unique_ptr<BlockSummer> make_summer(Sweep sweep, const PassRequest& request,
+                                         const Problem& problem, const PassResources& resources) {
+  const PassContext context{request, problem, resources};
+  return request.computes_in_floats ? make_summer_in<float>(sweep, context)
+                                    : make_summer_in<double>(sweep, context);
+}
+
+}  // namespace hogwild::sgd

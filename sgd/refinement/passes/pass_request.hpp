@@ -1,0 +1,100 @@
+#pragma once
+
+// sgd/refinement/passes/ is the one way in which the solver reaches rows:
+// it asks for a sum over all of them.
+//
+// A PassRequest says what to sum for a Problem. Whoever holds some of the rows calls sum_rows() on
+// them, and the PassSums of disjoint rows are added element by element. Apart from rounding, a
+// result depends only on the request and the rows, so any thread or node may compute it, at any
+// time and more than once. pass_layout.hpp says what each sum means.
+
+#include <cstddef>
+#include <cstdint>
+#include <vector>
+
+#include "sgd/refinement/passes/pass_vector.hpp"
+#include "sgd/refinement/passes/problem.hpp"
+
+namespace hogwild::sgd {
+
+/// Selects what a pass sums.
+enum class PassKind : std::uint8_t {
+  kGradient,    ///< The loss and its gradient, and the loss of the validation rows.
+  kCurvature,   ///< The diagonal of the Hessian, and its leading block, each on a sample.
+  kCovariance,  ///< The moments of the columns, and their products with directions, on a sample.
+  kResiduals,   ///< A histogram of the residuals: of the validation rows, or else of all rows.
+  kCensus,      ///< The weights of the rows, and a sample of the groups of equal rows.
+};
+
+/// Selects the validation rows, which only measure the model.
+enum class Validation : std::uint8_t {
+  kNone,
+  kByContent,   ///< The rows of Problem::validation, which SGD has skipped.
+  kByPosition,  ///< The same share of the rows, by a hash of their numbers.
+};
+
+/// The maximum number of disjoint sets of validation rows.
+inline constexpr std::size_t kMaxFolds = 5;
+
+/// Selects the function of the parameters that a pass measures.
+struct LossFunction {
+  Loss loss = Loss::kLogistic;  ///< Problem::loss, or the logistic loss in place of a hinge.
+  double width = 1.0;           ///< See LossTraits::width.
+  Validation validation = Validation::kNone;
+  std::uint8_t fold = 0;  ///< Selects one of kMaxFolds disjoint sets of validation rows.
+};
+
+/// The parts of the Hessian that PassKind::kCurvature measures. The row counts refer to all rows of
+/// the problem.
+struct HessianSample {
+  /// The number of columns in the head, which is measured in full: the intercept, and then the most
+  /// frequent features. May be 0.
+  std::uint64_t head_columns = 0;
+  std::uint64_t head_rows = 0;
+  std::uint64_t diagonal_rows = 0;  ///< 0 if the head has all columns and all rows.
+};
+
+/// The maximum number of directions that a request may have.
+inline constexpr std::size_t kMaxDirections = 64;
+
+/// A request for one sum over all rows.
+struct PassRequest {
+  PassKind kind = PassKind::kGradient;
+  LossFunction function{};
+  /// The intercepts, followed by the weights in the order of Weights::w, for normalized targets.
+  /// PassSums::vectors gets the same precision.
+  PassVector parameters{};
+  /// True to compute products and losses in single precision, which is up to twice as fast.
+  bool computes_in_floats = false;
+  HessianSample hessian{};        ///< Only for kCurvature.
+  PassVector directions{};        ///< (features, directions). Only for kCovariance.
+  bool is_second_sample = false;  ///< True to sample the last rows in place of the first ones.
+};
+
+/// The answer to a PassRequest for some rows. Each row counts by its sample weight,
+/// divided by Problem::mean_weight.
+struct PassSums {
+  std::vector<PassVector> vectors{};  ///< The sums whose number grows with that of the features.
+  std::vector<double> scalars{};      ///< All other sums.
+
+  /// Adds `other`, which answers the same request for other rows. Either side may be empty.
+  void add(const PassSums& other);
+  /// Returns false if any sum has overflowed, as it does if the parameters are far too large.
+  [[nodiscard]] bool is_finite() const;
+};
+
+/// Encodes or decodes `function`. A decoded one must also pass is_valid().
+void code(Codec& codec, LossFunction& function);
+/// Encodes or decodes `request`, with vectors from `pool`. A decoded one must also pass is_valid().
+void code(Codec& codec, PassRequest& request, const ProblemSize& size, const ArrayPool& pool);
+/// Encodes or decodes the `sums` that answer `request`, with vectors from `pool`,
+/// and checks their sizes.
+void code(Codec& codec, PassSums& sums, const PassRequest& request, const ProblemSize& size,
+          const ArrayPool& pool);
+
+/// Returns true if `function` can be measured on the rows of `problem`.
+[[nodiscard]] bool is_valid(const LossFunction& function, const Problem& problem);
+/// Returns true if `request` is safe to pass to sum_rows().
+[[nodiscard]] bool is_valid(const PassRequest& request, const Problem& problem);
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,76 @@
+#pragma once
+
+#include "sgd/refinement/methods/search_direction.hpp"
+#include "sgd/refinement/solver/plan.hpp"
+#include "sgd/refinement/solver/solver_state.hpp"
+
+namespace hogwild::sgd {
+
+/// Minimizes F(x) = loss(x) + l2/2·‖w‖² + l1·‖w‖₁ by a line search method (Nocedal and Wright 2006,
+/// chapter 3). The parameters x are the intercepts and the weights w. Each iteration is
+///
+///     d = −H⁻¹·∇F(x)    a SearchDirection proposes a step, for its approximate Hessian H
+///     x ← x + α·d       a backtracking line search chooses the length α
+///
+/// The caller may change F between calls of minimize(), which then continues from the present x.
+///
+/// Functions that make passes may throw whatever MeanLoss does. Thread safety: not thread-safe.
+class Minimizer {
+ public:
+  /// All references must outlive this object, and `direction` must have this `l2`. If `state` has
+  /// a descent, the first call of minimize() continues it. Call move_to() first.
+  Minimizer(const Problem& problem, const SolverPlan& plan, MeanLoss& loss,
+            SearchDirection& direction, double l2, MinimizerState state = {});
+
+  /// Continues from `point`, which was evaluated with the present function.
+  void move_to(LossPoint point) { point_ = std::move(point); }
+  void set_l2(double l2) {
+    l2_ = l2;
+    direction_.set_l2(l2);
+  }
+  /// Evaluates point() again and forgets the curvature, because the loss function has changed.
+  void restart();
+
+  /// Takes steps until a rule of `tolerance` applies. Returns true if point() has converged, and
+  /// false if further steps would still improve the model noticeably.
+  bool minimize(const Tolerance& tolerance);
+  /// Takes one step, however little it gains.
+  void take_step() { search_line(direction_.propose(point_)); }
+
+  [[nodiscard]] const LossPoint& point() const { return point_; }
+  [[nodiscard]] const MinimizerState& state() const { return state_; }
+  /// Returns F at `point`.
+  [[nodiscard]] double objective(const LossPoint& point) const;
+  /// Returns the size to which tolerances are relative. It is the new rows' share of the objective,
+  /// without the part of a robust loss that only says how far away the outliers are.
+  [[nodiscard]] double scale() const;
+  /// Returns the share of scale() that is regularization.
+  [[nodiscard]] double penalty_share() const { return (objective(point_) - point_.loss) / scale(); }
+  /// Returns a bound on how far the objective is above its minimum, or NaN if there is none.
+  [[nodiscard]] double gap() const;
+  [[nodiscard]] bool is_smooth() const;
+
+ private:
+  bool descend(const Tolerance& tolerance, Descent& descent);
+  void record_point(Descent& descent) const;
+  void record_prediction(double predicted_gain, Descent& descent);
+  [[nodiscard]] bool has_levelled_off(const Descent& descent, double relative_gap) const;
+  [[nodiscard]] double choose_min_gain(double min_gain, double relative_gap) const;
+  bool search_line(ProposedStep step);
+  void accept_point(LossPoint next, bool was_predicted);
+
+  // Fixed after construction.
+  const Problem& problem_;
+  const SolverPlan& plan_;
+  MeanLoss& loss_;
+  SearchDirection& direction_;
+  // The search so far.
+  double l2_;
+  LossPoint point_;
+  MinimizerState state_;
+  /// The number of steps that a resumed L-BFGS must still take to rebuild its lost history. Until
+  /// then, its small predicted gains are no sign of convergence.
+  std::size_t missing_steps_ = 0;
+};
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,60 @@
+#pragma once
+
+// sgd/refinement/ is the refinement. It takes a model from where SGD left it to the minimum of
+//
+//     F(w, b) = mean loss(w, b) + λ/2·‖w‖² + λ₁·‖w‖₁
+//
+// and chooses λ on the way. The code calls λ `l2`, and λ₁ `l1`.
+//
+// SGD gets close to the minimum in a few epochs, but then slows down, most of all on correlated
+// columns. A second-order method does not, and the exact gradient proves how close the minimum is.
+// The method needs only sums over all rows, called passes, so one machine and a cluster run the
+// same code (Agarwal et al. 2014).
+//
+// This folder, sgd/refinement/solver/, has the outer loops:
+//
+//   plan_solver()   decides on the method, the tolerances and the way to choose λ
+//   solve()         goes through the SolverStages, and calls the Minimizer for each λ and width
+//   SolverState     holds what solve() has decided, so that another node can resume from any pass
+//   evidence.hpp    says which λ a small model should have
+//   LambdaSearch    says which λ a larger model should try next on validation rows
+//   revise_l2()     says which λ a run with --init should have, unless the evidence does
+//   Minimizer       the line search and the stopping rules for one λ, and the optimality gap
+//
+// A model is *small* if Newton's method can afford its full Hessian, and *wide* otherwise. A *gain*
+// is a decrease of the objective or of a loss, and a *nat* is one unit of log likelihood.
+//
+// The steps come from sgd/refinement/methods/, and the sums from sgd/refinement/passes/. sgd/job/
+// decides which runs use the solver. See docs/internals/algorithm.md, "The refinement".
+
+#include <functional>
+#include <optional>
+
+#include "sgd/learn/rule/solution.hpp"
+#include "sgd/refinement/solver/plan.hpp"
+#include "sgd/refinement/solver/solver_state.hpp"
+
+namespace hogwild::sgd {
+
+/// Returns the total of sum_rows() for the request of a pass over all rows of a problem, or nullopt
+/// to cancel the solver.
+using PassFunction = std::function<std::optional<PassSums>(const SolverPass&)>;
+
+/// The optional arguments of solve().
+struct SolveOptions {
+  /// If not null, the solver continues from this pass of an earlier call, which may have run on
+  /// another node. REQUIRES: it passes is_valid().
+  const SolverPass* resume = nullptr;
+  unsigned threads = 1;  ///< For the work between passes. They do not affect the result.
+  ArrayPool pool{};      ///< Provides the vectors. It saves memory if local passes use it too.
+};
+
+/// Minimizes the objective of `problem` on the rows that `sum` covers, starting from `start`, or
+/// from zero weights if these are better. If `sum` cancels, returns the model so far.
+///
+/// The width of a Huber loss is set to 1.345 standard deviations of the residuals (Huber 1964), and
+/// returned in Weights::unit. Memory: see estimate_solver_bytes().
+[[nodiscard]] Solution solve(const Problem& problem, Weights start, const PassFunction& sum,
+                             const SolveOptions& options = {});
+
+}  // namespace hogwild::sgd

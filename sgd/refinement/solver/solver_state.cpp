@@ -1,0 +1,107 @@
+#include "sgd/refinement/solver/solver_state.hpp"
+
+#include <algorithm>
+#include <cmath>
+
+#include "sgd/refinement/solver/plan.hpp"
+
+namespace hogwild::sgd {
+
+// These functions are static, because Codec would not find them in an unnamed namespace.
+
+static void code(Codec& codec, LambdaTrial& trial) {
+  codec.zigzag(trial.step, LambdaSearch::kMaxStep);
+  codec.fixed(trial.loss, trial.training_loss);
+  codec.flags(trial.is_overconfident, trial.may_hide_signal);
+}
+
+static void code(Codec& codec, MinimizerState& state) {
+  codec.counter(state.accepted_pass);
+  codec.flags(state.was_misled, state.descent);
+  if (!state.descent) return;
+
+  codec.counter(state.descent->first_pass);
+  codec.array(state.descent->objectives, Codec::kAnySize);
+  codec.raw(state.descent->validation_losses, state.descent->objectives.size());
+  codec.fixed(state.descent->least_gain);
+}
+
+static void code(Codec& codec, AcceptedScales& fallback) {
+  codec.array(fallback.scales, kMaxFeatures);
+  codec.fixed(fallback.validation_loss, fallback.sample_size);
+  codec.counter(fallback.trials);
+  codec.check([&] { return std::ranges::all_of(fallback.scales, is_penalty_scale); });
+}
+
+// Writes or reads `pass`, depending on the direction of `codec`. Reading enforces the given limits.
+void code(Codec& codec, SolverPass& pass, const ProblemSize& size, const ArrayPool& pool) {
+  SolverState& state = pass.state;
+  codec.bounded(state.stage, SolverStage::kLastSteps);
+  codec.counter(state.passes);
+
+  // The present objective.
+  code(codec, state.function);
+  codec.fixed(state.l2, state.row_factor);
+  codec.array(state.scales, kMaxFeatures);
+
+  // The progress of the search for λ.
+  // The flag of an optional says whether it is present.
+  codec.flags(state.is_l2_at_bound, state.fallback);
+  if (state.fallback) code(codec, *state.fallback);
+  codec.list(state.trials, LambdaSearch::kMaxTrials);
+  codec.array(state.best_step_by_fold, kMaxFolds);
+  codec.check([&] {
+    return std::ranges::all_of(state.best_step_by_fold, [](double step) {
+      return std::abs(step) <= LambdaSearch::kMaxStep;
+    });
+  });
+
+  code(codec, state.minimizer);
+  code(codec, pass.request, size, pool);
+}
+
+/// Returns true if a solver that chooses λ by `selection` can be in the stage of `state`, with the
+/// loss function of `state`.
+static bool has_valid_stage(const SolverState& state, const Problem& problem,
+                            L2Selection selection) {
+  const bool uses_requested_loss = state.function.loss == problem.loss;
+  const bool validates = state.function.validation != Validation::kNone;
+  const bool is_searching =
+      selection == L2Selection::kValidation && uses_requested_loss && validates;
+
+  switch (state.stage) {
+    case SolverStage::kRevision:
+      return selection == L2Selection::kNewRows && uses_requested_loss && !validates;
+    case SolverStage::kCommonPenalty:
+    case SolverStage::kGroupPenalties:
+      // In these stages, a classifier uses the logistic loss, whichever loss was requested.
+      return (selection == L2Selection::kEvidence || may_return_to_evidence(problem)) && !validates;
+    case SolverStage::kSearchSetup:
+    case SolverStage::kSearch:
+      // Only the folds before the present fold can have a result.
+      return is_searching && state.best_step_by_fold.size() <= state.function.fold;
+    case SolverStage::kPenaltyRatios:
+      return is_searching;
+    case SolverStage::kWidth:
+    case SolverStage::kLastSteps:
+      return uses_requested_loss && !validates;
+  }
+  return false;
+}
+
+bool is_valid(const SolverPass& pass, const Problem& problem) {
+  const SolverPlan plan = plan_solver(problem);
+  const SolverState& state = pass.state;
+  const bool is_l2_valid =
+      problem.chooses_l2 ? state.l2 > 0.0 && std::isfinite(state.l2) : state.l2 == problem.l2;
+  const bool is_row_factor_valid =
+      state.stage == SolverStage::kWidth
+          ? state.row_factor >= kNegligibleLoss && state.row_factor <= 1.0
+          : state.row_factor == 1.0;
+  return is_valid(pass.request, problem) && is_valid(state.function, problem) &&
+         pass.request.parameters.has_floats() == plan.has_floats() &&
+         has_valid_stage(state, problem, plan.selection) && is_l2_valid && is_row_factor_valid &&
+         std::ranges::all_of(state.scales, is_penalty_scale);
+}
+
+}  // namespace hogwild::sgd
