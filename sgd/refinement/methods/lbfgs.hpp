@@ -34,9 +34,7 @@ class Lbfgs : public SearchDirection {
   [[nodiscard]] bool predicts_minimum() const override { return false; }
   [[nodiscard]] CorrectionPairs pairs() const override { return pairs_; }
 
-  /// Makes the next step measure the preconditioner again, but keeps the pairs. Returns the result
-  /// of Preconditioner::discard().
-  bool discard_preconditioner() {
+  bool discard_preconditioner() override {
     preconditioner_age_ = 0;
     return preconditioner_->discard();
   }

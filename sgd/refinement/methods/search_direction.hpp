@@ -39,6 +39,9 @@ class SearchDirection {
   /// then call propose() again. Call it only when a step is needed, because a new measurement takes
   /// a pass.
   [[nodiscard]] virtual bool discard_stale_curvature() { return false; }
+  /// Makes the next step measure the preconditioner again. Returns false if there is none to
+  /// discard.
+  virtual bool discard_preconditioner() { return false; }
   /// Returns the parameters of `point` plus `length` times the step that was last proposed for it.
   [[nodiscard]] virtual PassVector advance(const LossPoint& point, double length) = 0;
   /// Records the step of the last advance(). `was_predicted` is true if it gained what the

@@ -73,14 +73,6 @@ std::vector<float> balance_penalty(const LossPoint& point, const Problem& proble
   return slopes;
 }
 
-}  // namespace
-
-PassVector to_parameters(const Weights& model, const Problem& problem, bool to_floats,
-                         const ArrayPool& pool) {
-  return to_floats ? normalize<float>(model, problem, pool)
-                   : normalize<double>(model, problem, pool);
-}
-
 Weights to_weights(const PassVector& parameters, const Problem& problem, double width) {
   const TargetScale& target = problem.target;
   Weights weights = parameters.visit([&](auto values) {
@@ -127,6 +119,64 @@ std::optional<LossExpansion> to_expansion(const LossPoint& point, LossHessian he
   }
 
   if (!expansion.is_valid(parameters)) return std::nullopt;
+  return expansion;
+}
+
+/// Returns ‖w/scale‖²/‖w‖². A single L2 strength of λ times this factor would give the weights w
+/// the same total penalty as the strengths λ/scale² of their groups do.
+double compute_mean_penalty_factor(const Fit& fit) {
+  if (fit.loss().scales().size() == 0) return 1.0;
+
+  const auto weight_count =
+      static_cast<Eigen::Index>(fit.problem().size.features * fit.problem().size.outputs);
+  const double mean_factor =
+      to_eigen(fit.point().parameters).tail(weight_count).squaredNorm() /
+      to_eigen(fit.loss().to_model(fit.point().parameters)).tail(weight_count).squaredNorm();
+  return std::isnormal(mean_factor) ? mean_factor : 1.0;
+}
+
+}  // namespace
+
+PassVector to_parameters(const Weights& model, const Problem& problem, bool to_floats,
+                         const ArrayPool& pool) {
+  return to_floats ? normalize<float>(model, problem, pool)
+                   : normalize<double>(model, problem, pool);
+}
+
+Solution to_solution(const Fit& fit) {
+  // Report λ relative to its initial value, and averaged over the groups of features.
+  const double l2_ratio = fit.problem().chooses_l2 ? fit.state().l2 / fit.problem().l2 : 1.0;
+  Solution solution;
+  solution.weights = to_weights(fit.loss().to_model(fit.point().parameters), fit.problem(),
+                                fit.state().function.width);
+  solution.lambda_ratio = l2_ratio * compute_mean_penalty_factor(fit);
+  solution.is_lambda_at_bound = fit.state().is_l2_at_bound;
+  solution.passes = fit.loss().passes();
+  return solution;
+}
+
+std::optional<LossExpansion> expand_loss(Fit& fit, const ArrayPool& pool) {
+  fit.direction().reset();  // Frees memory for the Hessian.
+
+  // A hinge has curvature only where its corner is rounded. That later run moves the margins far
+  // beyond a narrow corner, so measure the curvature with a wide one.
+  if (!fit.minimizer().is_smooth()) {
+    fit.loss().set_function({.loss = fit.problem().loss, .width = 1.0});
+  }
+  LossHessian hessian = fit.loss().compute_hessian(fit.point().parameters);
+  pool.release();
+
+  auto expansion = to_expansion(fit.point(), std::move(hessian), fit.problem(), fit.state(),
+                                fit.loss().scales());
+  if (!expansion) return std::nullopt;
+
+  // Each group of features has the L2 strength λ/scale². The model stores λ·m in place of λ, for
+  // the mean penalty factor m, so multiply the scales by √m to keep these strengths.
+  const double factor = std::sqrt(compute_mean_penalty_factor(fit));
+  for (const double scale : fit.state().scales) {
+    expansion->penalty_scales.push_back(
+        std::clamp(factor * scale, kMinPenaltyScale, kMaxPenaltyScale));
+  }
   return expansion;
 }
 

@@ -2,10 +2,8 @@
 
 // Converts between a model and the parameters of the solver, which belong to normalized targets.
 
-#include <optional>
-
-#include "sgd/learn/rule/solution.hpp"
 #include "sgd/refinement/methods/mean_loss.hpp"
+#include "sgd/refinement/solver/fit.hpp"
 #include "sgd/refinement/solver/solver_state.hpp"
 
 namespace hogwild::sgd {
@@ -15,15 +13,12 @@ namespace hogwild::sgd {
 [[nodiscard]] PassVector to_parameters(const Weights& model, const Problem& problem, bool to_floats,
                                        const ArrayPool& pool = {});
 
-/// Returns the model that has these `parameters`, for a loss of this `width`.
-[[nodiscard]] Weights to_weights(const PassVector& parameters, const Problem& problem,
-                                 double width);
+/// Returns the current model of `fit`, with its λ and the number of passes.
+[[nodiscard]] Solution to_solution(const Fit& fit);
 
-/// Returns the expansion around `point`, or nullopt if it overflows. `point` is the minimum for the
-/// penalties of `state`, and `hessian` is the Hessian there. Both have the `scales` of a MeanLoss.
-[[nodiscard]] std::optional<LossExpansion> to_expansion(const LossPoint& point, LossHessian hessian,
-                                                        const Problem& problem,
-                                                        const SolverState& state,
-                                                        const Eigen::VectorXd& scales);
+/// Returns the quadratic approximation of the loss around the minimum of `fit`, which represents
+/// its rows in a later run with --init. Returns nullopt on overflow. Makes one pass and frees
+/// `pool`.
+[[nodiscard]] std::optional<LossExpansion> expand_loss(Fit& fit, const ArrayPool& pool);
 
 }  // namespace hogwild::sgd

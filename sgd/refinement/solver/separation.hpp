@@ -12,27 +12,22 @@
 // * A smaller λ takes ever more passes, but leads to the same boundary: the hard margin. So the
 //   search for λ ends there.
 
-#include "sgd/learn/losses/loss.hpp"
-#include "sgd/refinement/solver/lambda_search.hpp"
+#include "sgd/refinement/solver/fit.hpp"
 
 namespace hogwild::sgd {
 
-/// Returns true if a classifier has separated the rows that it was fitted to, on which it has the
-/// `fitted_loss`. Other rows have the `unseen_loss`. The limit is a judgement.
-[[nodiscard]] inline bool has_separated_rows(double fitted_loss, double unseen_loss) {
-  constexpr double kMaxLossRatio = 0.05;
-  return fitted_loss < kMaxLossRatio * unseen_loss;
-}
+/// Returns true if a λ below that of `trial` would give nearly the same model for `loss`.
+[[nodiscard]] bool has_hard_margin(Loss loss, const LambdaTrial& trial);
 
-/// Returns true if a smaller λ than that of `trial` would give nearly the same model for `loss`.
-[[nodiscard]] inline bool has_hard_margin(Loss loss, const LambdaTrial& trial) {
-  if (is_regression(loss)) return false;
-  if (!traits(loss).has_probabilities()) return has_separated_rows(trial.training_loss, trial.loss);
+/// Returns true if rows that add `added_loss` to a minimal `objective` must enter gradually.
+[[nodiscard]] bool must_phase_in(const Fit& fit, double objective, double added_loss);
 
-  // Logistic scores grow like ln(1/λ), so a smaller λ keeps sharpening the probabilities. That
-  // ends only where floats can hardly tell the probabilities of the training rows from 1.
-  constexpr double kMinLossRatio = 1e-6;
-  return trial.training_loss < kMinLossRatio * trial.loss;
-}
+/// If an --init model has separated its earlier rows, scales the new rows down so that at first
+/// they only double the objective. REQUIRES: the problem has a prior.
+void hold_back_new_rows(Fit& fit);
+
+/// Alternates between fitting the model and raising SolverState::row_factor until that factor is 1.
+/// Test: test_many_classes_with_few_rows_survive_the_last_fit_and_an_update.
+void phase_in_rows(Fit& fit);
 
 }  // namespace hogwild::sgd

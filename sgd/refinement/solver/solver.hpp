@@ -1,6 +1,6 @@
 #pragma once
 
-// sgd/refinement/ is the refinement. It takes a model from where SGD left it to the minimum of
+// sgd/refinement/ refines the model of SGD with a full-batch solver. It finds the minimum of
 //
 //     F(w, b) = mean loss(w, b) + λ/2·‖w‖² + λ₁·‖w‖₁
 //
@@ -11,15 +11,19 @@
 // The method needs only sums over all rows, called passes, so one machine and a cluster run the
 // same code (Agarwal et al. 2014).
 //
-// This folder, sgd/refinement/solver/, has the outer loops:
+// In this folder, solve() runs the SolverStages on a Fit. Optimization and model selection are
+// separate:
 //
-//   plan_solver()   decides on the method, the tolerances and the way to choose λ
-//   solve()         goes through the SolverStages, and calls the Minimizer for each λ and width
-//   SolverState     holds what solve() has decided, so that another node can resume from any pass
-//   evidence.hpp    says which λ a small model should have
-//   LambdaSearch    says which λ a larger model should try next on validation rows
-//   revise_l2()     says which λ a run with --init should have, unless the evidence does
-//   Minimizer       the line search and the stopping rules for one λ, and the optimality gap
+//   plan.hpp                   chooses the method, the tolerances and the way to choose λ
+//   fit.hpp                    owns the objective, the search direction and the Minimizer
+//   minimizer.hpp              minimizes one fixed objective
+//   solver_state.hpp           records all decisions, so that another node can resume from any pass
+//
+//   evidence_selection.hpp     chooses λ for a small model, by the marginal likelihood
+//   validation_selection.hpp   chooses λ for a wide model, by cross-validation
+//   penalty_ratios.hpp         then adjusts the penalties of that model's feature groups
+//   l2_revision.hpp            revises λ in a run with --init, if the evidence cannot
+//   width_schedule.hpp         chooses the Huber threshold, or sharpens a hinge
 //
 // A model is *small* if Newton's method can afford its full Hessian, and *wide* otherwise. A *gain*
 // is a decrease of the objective or of a loss, and a *nat* is one unit of log likelihood.

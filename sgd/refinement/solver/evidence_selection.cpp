@@ -1,0 +1,90 @@
+#include "sgd/refinement/solver/evidence_selection.hpp"
+
+#include <algorithm>
+
+#include "sgd/refinement/solver/evidence.hpp"
+#include "sgd/refinement/solver/hidden_signal.hpp"
+#include "sgd/refinement/solver/width_schedule.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+/// Chooses one λ for all weights by a fixed-point iteration (MacKay 1992): fits the weights for
+/// λ, and then sets λ to the value that the evidence prefers for that fit. Ends when λ changes by
+/// less than 10 %. The same iteration settles the width of a robust loss.
+void settle_common_penalty(Fit& fit) {
+  constexpr double kMinRevisionFactor = 1.1;
+  const double sample_size = fit.effective_sample_size();
+
+  for (int i = 0; i < kMaxRevisions; ++i) {
+    fit.minimizer().minimize(fit.plan().trial);
+    const auto [l2, is_at_bound] = maximize_evidence(
+        fit.problem(), fit.point(), fit.newton().hessian(fit.point()), fit.state().l2, sample_size);
+    fit.state().is_l2_at_bound = is_at_bound;
+
+    const bool has_new_l2 = differs(l2, fit.state().l2, kMinRevisionFactor);
+    const bool has_new_width = revise_robust_width(fit);
+    fit.set_l2(l2);
+    if (!has_new_l2 && !has_new_width) return;
+  }
+}
+
+/// Takes one Newton step after the penalties have changed.
+///
+/// If columns are linearly dependent, only the penalties decide how their weights share an
+/// effect. Correcting these weights may gain too little for minimize() to take a step, but
+/// to_expansion() assumes ∇loss + λ·w = 0. The loss is flat along such a step, so the step is
+/// kept out of the BFGS corrections of later steps.
+void rebalance_dependent_columns(Fit& fit) {
+  fit.minimizer().take_step();
+  fit.newton().forget_steps();
+}
+
+}  // namespace
+
+void select_common_penalty(Fit& fit) {
+  settle_common_penalty(fit);
+
+  // With penalty groups, the next stage settles the weakened penalty.
+  const bool is_revealed = reveal_hidden_signal(fit, fit.effective_sample_size());
+  if (is_revealed && fit.problem().penalty_groups.empty()) settle_common_penalty(fit);
+}
+
+// revise_scales() relies on a quadratic approximation of the loss, which holds only near
+// point(). So after a large gain in evidence, this refits the weights and revises again.
+// Test: the_penalties_of_groups_survive_a_resume_from_any_request.
+void select_group_penalties(Fit& fit) {
+  if (fit.problem().penalty_groups.empty()) return;
+
+  const double sample_size = fit.effective_sample_size();
+  const double min_gain_nats = std::max(1.0, fit.plan().min_evidence_gain * sample_size);
+
+  // A solver that has inherited scales may not be at their minimum yet.
+  if (!fit.state().scales.empty()) fit.minimizer().minimize(fit.plan().trial);
+
+  for (int i = 0; i < kMaxRevisions; ++i) {
+    const auto [scales, gain_nats] =
+        revise_scales(fit.problem(), fit.point(), fit.newton().hessian(fit.point()), fit.state().l2,
+                      sample_size, fit.state().scales);
+    fit.set_scales(scales);
+    rebalance_dependent_columns(fit);
+    if (gain_nats < min_gain_nats) return;
+
+    fit.minimizer().minimize(fit.plan().trial);
+  }
+}
+
+void use_evidence_for_aggregated_rows(Fit& fit) {
+  const bool is_first_stage =
+      fit.state().stage == SolverStage::kRevision || fit.state().stage == SolverStage::kSearchSetup;
+  if (!is_first_stage || !may_return_to_evidence(fit.problem())) return;
+  if (!fit.loss().take_census().is_aggregated) return;
+
+  fit.state().stage = SolverStage::kCommonPenalty;
+  fit.set_function({.loss = Loss::kLogistic, .width = fit.state().function.width});
+
+  // The evidence starts from equal penalties.
+  fit.clear_scales();
+}
+
+}  // namespace hogwild::sgd

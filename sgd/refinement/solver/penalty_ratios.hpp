@@ -1,0 +1,13 @@
+#pragma once
+
+#include "sgd/refinement/solver/fit.hpp"
+
+namespace hogwild::sgd {
+
+/// Runs SolverStage::kPenaltyRatios, which gives each group of a wide model's features its own L2
+/// strength, l2/scale². The evidence of such a model is only approximate, so it merely proposes
+/// scales. The model is refitted for each proposal, which is kept only if the validation loss
+/// falls. Test: test_useless_ids_do_not_harm_a_wide_table.
+void search_penalty_ratios(Fit& fit);
+
+}  // namespace hogwild::sgd
