@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cassert>
 #include <concepts>
 #include <expected>
 #include <filesystem>
@@ -199,7 +200,9 @@ ParseResult<void> set_option(const OptionSpec& option, std::string_view text, Op
   auto value = kParse(option, text);
   if (!value) return std::unexpected(std::move(value.error()));
 
-  auto& member = *find_member(values, kMembers...);
+  auto* const found = find_member(values, kMembers...);
+  assert(found != nullptr);
+  auto& member = *found;
   if constexpr (ListOf<decltype(member), decltype(*value)>) {
     member.push_back(std::move(*value));
   } else {

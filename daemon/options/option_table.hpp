@@ -57,7 +57,7 @@ struct OptionTarget {
   /// Returns true if `text` is a whole value of a repeatable option, so that a comma after it
   /// starts the next value. Null if every comma does.
   bool (*is_whole_value)(std::string_view text) = nullptr;
-  /// True for a member of sgd::JobOptions, which stays unset unless the user gives it.
+  /// True if the option is part of a job. It then stays unset unless the user specifies it.
   bool is_of_job = false;
   /// Returns true if the command's struct has a member for the option. Null for a custom setter.
   bool (*has_member)(Options&) = nullptr;

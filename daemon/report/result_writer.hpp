@@ -39,9 +39,11 @@ class ResultWriter {
 
   /// Creates a writer for the outputs of `options`, which must outlive it. It formats weights with
   /// up to `threads` threads, and puts `name` into the file name of a rescued model.
-  explicit ResultWriter(const ResultOptions& options, FullDiskPolicy policy = {},
-                        unsigned threads = 1, std::string name = {})
+  ResultWriter(const ResultOptions& options, FullDiskPolicy policy, unsigned threads,
+               std::string name)
       : options_(options), threads_(threads), name_(std::move(name)), policy_(std::move(policy)) {}
+  /// Creates a writer for reports only.
+  explicit ResultWriter(const ResultOptions& options) : ResultWriter(options, {}, 1, "") {}
 
   /// Opens the files that the user has named, so that a mistake shows before training.
   [[nodiscard]] std::expected<void, std::string> open();

@@ -117,7 +117,7 @@ void ActiveRun::on_members_changed(const Peers::Changes& changes, Instant now, R
 void ActiveRun::on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now, RunOutbox& out) {
   state_.attendance().note_member(from, *local_.peers().find(from));
   if (heartbeat.running) anti_entropy_.on_heartbeat(from, *heartbeat.running, now, out);
-  reports_.on_heartbeat(from, heartbeat, now, out);
+  reports_.on_heartbeat(from, heartbeat, now, out);  // This also adopts a stop order.
 }
 
 void ActiveRun::warn_of_other_job(PeerId from, const Heartbeat& heartbeat, RunOutbox& out) {

@@ -1,8 +1,11 @@
 #pragma once
 
+#include <chrono>
 #include <memory>
 #include <optional>
 #include <set>
+#include <span>
+#include <string>
 
 #include "sgd/cluster/end/report_exchange.hpp"
 #include "sgd/cluster/member/stall_detector.hpp"

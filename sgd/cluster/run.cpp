@@ -179,7 +179,8 @@ Instant Run::find_next_timer(Instant now) const {
                            run_ ? run_->state().replica().next_repair_deadline() : Instant::max());
 }
 
-/// Excludes the time for which this process was frozen, if any, from all timers.
+/// If this process was frozen, keeps that time out of the round-trip times, --join-timeout and the
+/// training time.
 void Run::discount_freeze(Instant now) {
   const auto frozen_for = stalls_.detect_freeze(next_deadline(), run_id(), now);
   if (frozen_for && run_) run_->state().clock().discount_pause(*frozen_for, now);
@@ -360,6 +361,7 @@ void Run::on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now, Run
   }
 }
 
+/// Returns the time between two regular sweeps in the current state.
 std::chrono::nanoseconds Run::heartbeat_period(Instant now) const {
   if (run_) return run_->heartbeat_period(now);
   return bootstrap_.has_coordinator_task() ? coordinator_period(local_.timeouts())
@@ -375,6 +377,7 @@ Instant Run::send_heartbeats_if_due(Instant now, RunOutbox& out) {
   return now + heartbeat_period(now);
 }
 
+/// Describes this member's state in a heartbeat, and sends it to the live members `to`.
 void Run::send_heartbeat_to(std::span<const PeerId> to, Instant now, RunOutbox& out) {
   check_invariants();
   Heartbeat heartbeat{.progress = local_.progress(),
@@ -485,6 +488,7 @@ void Run::fetch_missing_state(Instant now, RunOutbox& out) {
   } else if (is_report(kind)) {
     // Even a short report takes O(model) time: its model must be hashed, or its zeros restored.
     const auto bytes = std::max<std::size_t>(fetched->bytes, count_model_bytes(*spec()));
+    // `run_` outlives the decoder, because no other run is entered during an input job.
     start_input_job(bytes, run_->reports().make_decoder(kind, std::move(*fetched)), now, out);
   } else if (auto job = transfers_.decode_job(std::move(*fetched), now)) {
     local_.load_rows(std::move(*job), out);

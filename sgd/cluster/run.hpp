@@ -40,10 +40,12 @@
 
 #include <cassert>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "sgd/cluster/active_run.hpp"
@@ -146,7 +148,7 @@ class Run {
   }
 
   // ── Status ──
-  /// Takes O(members) time.
+  /// Returns the current status metrics. Takes O(members) time.
   [[nodiscard]] RunStatus status(Instant now) const;
   [[nodiscard]] ReplicaStatus replica_status() const;
   /// Returns nullopt unless this member is in a synchronous run.

@@ -15,6 +15,7 @@
 // its outbox, which Node (daemon/node/node.hpp) drains after the current handler.
 // Slow work goes through run_on(), whose result returns to the network thread.
 
+#include <algorithm>
 #include <atomic>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/steady_timer.hpp>

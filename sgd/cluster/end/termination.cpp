@@ -249,7 +249,7 @@ void Termination::confirm_if_equal(Instant now, RunOutbox& out) {
 
   const FinalRecord& record = *lifecycle_.final_record();
   state_.replica().freeze();
-  if (!state_.matches(*lifecycle_.final_record())) return;  // AntiEntropy fetches the final state.
+  if (!state_.matches(record)) return;  // AntiEntropy fetches the final state.
 
   state_.replica().block_counts().set_closed_epochs(record.closed_epochs);
   lifecycle_.confirm(now, out);

@@ -1,8 +1,10 @@
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <span>
+#include <vector>
 
 #include "sgd/cluster/member/local_member.hpp"
 #include "sgd/replica/replica.hpp"

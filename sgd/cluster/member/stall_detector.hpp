@@ -36,7 +36,7 @@ class StallDetector {
 
   // ── Waits ──
   /// Restarts --join-timeout if `heartbeat` shows progress over the previous heartbeat of `peer`.
-  /// Returns true if the progress is a new pass of the refinement.
+  /// Returns true if the progress is a new pass of the refinement, which implies `run` != 0.
   bool note_heartbeat(const Peer& peer, const Heartbeat& heartbeat, RunId run, Instant now);
   /// Records the `wait` of this tick, and adds a DataMissing notice to `out` when one is due.
   void record_wait(std::optional<Wait> wait, RunId run, Instant now, RunOutbox& out);

@@ -9,8 +9,8 @@
 #include "sgd/base/ids.hpp"
 #include "sgd/cluster/member/timeouts.hpp"
 
-// A step of the protocol that cannot go on returns a Wait. Run keeps the Wait of each tick in a
-// WaitTimer, so the explanation and the limit of every wait come from the code that waits.
+// A step of the protocol that cannot go on returns a Wait. StallDetector records the Wait of each
+// tick in a WaitTimer, so the explanation and the limit of a wait come from the code that waits.
 
 namespace hogwild::sgd {
 

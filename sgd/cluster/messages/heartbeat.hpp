@@ -104,7 +104,7 @@ struct RunningSection {
   std::uint64_t history_size = 0;      ///< The number of rows in the evaluation history.
   std::vector<HistoryPoint> recent_rows{};  ///< The last few of these rows.
   /// The deltas that the sender has received, for a subset of the origins; see
-  /// Run::send_heartbeat_to().
+  /// HeartbeatSender::send().
   std::vector<VersionVectorEntry> version_vector{};
 };
 

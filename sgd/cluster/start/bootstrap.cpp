@@ -59,7 +59,7 @@ void Bootstrap::fill_heartbeat(Heartbeat& heartbeat) const {
   // A joiner announces its target before it requests the snapshot, so that the other members keep
   // all later deltas for it.
   heartbeat.run = local_.lifecycle().target_run();
-  heartbeat.job_key = accepted_job();
+  heartbeat.job_key = accepted_job_;
   heartbeat.reading_key = local_.job().reading_key;
   if (local_.options().states_job()) heartbeat.job = abridge(local_.job());
   heartbeat.has_test = local_.data() && local_.data()->has_test;

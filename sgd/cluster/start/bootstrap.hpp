@@ -54,8 +54,6 @@ class Bootstrap {
 
   // ── Creating a run ──
 
-  /// Returns the hash of the job that this member accepts, or 0.
-  [[nodiscard]] std::uint64_t accepted_job() const { return accepted_job_; }
   /// Returns true if --expect has been met, and fewer members are there now.
   [[nodiscard]] bool has_lost_members() const {
     return met_job_ && !has_expected_members(*met_job_);

@@ -150,8 +150,8 @@ class Election {
   /// Returns true if this member's most recent takeover was from `member`.
   [[nodiscard]] bool has_bypassed(PeerId member) const { return member == bypassed_coordinator_; }
 
-  /// Steps down from leading the refinement, because this member is too slow or cannot reach a
-  /// shard. From now on, it ranks behind equally capable members.
+  /// Records that this member is too slow to lead the refinement, or cannot reach a shard. Once
+  /// training has stopped, it then ranks behind equally capable members.
   void note_slow() { is_slow_ = true; }
   [[nodiscard]] bool is_slow() const { return is_slow_; }
 

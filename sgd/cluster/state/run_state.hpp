@@ -58,7 +58,7 @@ class RunState {
   /// Moves the replica and the history out of `run`.
   RunState(PreparedRun& run, SnapshotSource source, const RunOptions& options, Instant now);
 
-  // ── Constants. Background jobs may keep the shared pointers after the run has been replaced. ──
+  // ── Fixed parts. Background jobs may keep the shared pointers after the run has ended. ──
   [[nodiscard]] const RunSpec& spec() const { return *spec_; }
   [[nodiscard]] const std::shared_ptr<const RunSpec>& shared_spec() const { return spec_; }
   /// Returns the rule that computes the model's weights from the replica's sums.
@@ -72,7 +72,7 @@ class RunState {
   [[nodiscard]] const ArrayPool& pass_vectors() const { return pass_vectors_; }
   [[nodiscard]] ReduceFormat reduce_format() const { return {spec_, rule_, pass_vectors_}; }
 
-  // ── Replicated state ──
+  // ── State that changes during the run ──
   [[nodiscard]] Replica& replica() { return *replica_; }
   [[nodiscard]] const Replica& replica() const { return *replica_; }
   [[nodiscard]] RunClock& clock() { return clock_; }

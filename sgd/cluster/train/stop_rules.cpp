@@ -19,7 +19,7 @@ void StopRules::on_tick(Instant now, RunOutbox& out) {
   Evaluator& evaluator = state_.evaluator();
   const std::uint64_t updates = state_.updates();
   if (updates == 0) evaluator.schedule_after(0, now);  // Intervals count from the first update.
-  if (state_.evaluator().is_busy() || !evaluator.is_due(updates, now)) return;
+  if (!evaluator.is_due(updates, now)) return;
   if (!election_.try_take_task(now, out)) return;  // Another member evaluates.
 
   evaluator.schedule_after(updates, now);
