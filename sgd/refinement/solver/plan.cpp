@@ -139,11 +139,10 @@ double choose_rough_trial_gain(const ProblemSize& size, L2Selection selection) {
 }
 
 /// Returns true if passes in single precision can measure a relative `gain` of the objective. Sums
-/// of floats resolve about 10⁻⁸, unless single rows have losses far above the mean.
-bool can_floats_resolve(double gain, const LossTraits& loss) {
+/// of floats resolve about 10⁻⁸.
+bool can_floats_resolve(double gain) {
   constexpr double kMinGainOfFloats = 1e-5;
-  const bool has_huge_losses = loss.is_robust() || loss.has_log_link();
-  return gain >= kMinGainOfFloats && !has_huge_losses;
+  return gain >= kMinGainOfFloats;
 }
 
 Tolerance make_lbfgs_tolerance(double min_gain, std::uint64_t max_passes) {
@@ -176,7 +175,7 @@ SolverPlan plan_lbfgs(const Problem& problem, L2Selection selection) {
   // term leaves its zeros only near the minimum.
   const double last_gain =
       searches_l2 && problem.l1 == 0.0 ? kInvisibleGain : choose_min_gain(problem);
-  const bool computes_in_floats = can_floats_resolve(std::min(last_gain, trial_gain), loss);
+  const bool computes_in_floats = can_floats_resolve(std::min(last_gain, trial_gain));
 
   // Each correction pair takes two vectors of the size of the model.
   constexpr std::size_t kManyParameters = 100'000;
