@@ -10,19 +10,10 @@
 namespace hogwild::sgd {
 namespace {
 
-/// A smaller gain in the log likelihood of all new rows together is no reason to change λ. The
-/// value is a judgement, which keeps λ from following noise.
-/// `bench daily` measures a series of updates.
-constexpr double kMinGainNats = 0.1;
-
-/// Returns the amount of loss that equals one nat, estimated as mean(ℓ′²)/mean(ℓ″). For a
-/// classifier, that exceeds the nominal value if many rows are misclassified with confidence.
+/// Returns the amount of loss that equals one nat. For a regression, it is mean(ℓ′²)/mean(ℓ″).
 double estimate_dispersion(const Problem& problem, const LossPoint& point) {
-  // A hinge has curvature only at its corner, which no row may reach while λ is large.
-  if (!traits(problem.loss).is_smooth) return problem.class_dispersion;
-
-  const double measured = point.mean_squared_gradient / point.mean_curvatures[0];
-  return is_regression(problem.loss) ? measured : std::max(problem.class_dispersion, measured);
+  if (!is_regression(problem.loss)) return problem.class_dispersion;
+  return point.mean_squared_gradient / point.mean_curvatures[0];
 }
 
 /// Returns the standard error of the difference between the mean losses at `a` and `b`.
@@ -94,36 +85,25 @@ RevisedL2 revise_l2(const Problem& problem, MeanLoss& loss, bool has_floats) {
     Eigen::VectorXd model = find_earlier_model(problem, loss, l2);
     return loss.evaluate(loss.from_model(to_pass_vector(std::move(model)).convert(has_floats)));
   };
-  const LossPoint start = evaluate_on_new_rows(problem.l2);
-
-  // Convert the least worthwhile gain from a total log likelihood to a mean loss.
-  const double min_gain =
-      kMinGainNats * estimate_dispersion(problem, start) / static_cast<double>(problem.size.rows);
 
   const double max_steps = find_max_l2_halvings(problem, loss);
   double l2 = problem.l2;
-  LossPoint best = start;
-  double last_gain = 0.0;
+  LossPoint best = evaluate_on_new_rows(l2);
 
   for (int step = 0; step < max_steps; ++step) {
     const double octaves = std::min(1.0, max_steps - step);  // The last step may be partial.
     const double factor = std::exp2(-octaves);
     LossPoint next = evaluate_on_new_rows(factor * l2);
 
-    // Far above the best λ, the gains are tiny but double with each step. So a tiny gain ends the
-    // walk only if the gains are also shrinking.
     const double gain = best.loss - next.loss;
     const bool is_significant = gain > estimate_standard_error(problem, best, next);
-    const bool is_fading = gain < min_gain && gain < last_gain;
-    if (!is_significant || is_fading) break;
+    if (!is_significant) break;
 
-    last_gain = gain;
     l2 *= factor;
     best = std::move(next);
   }
 
-  if (start.loss - best.loss > min_gain) return {l2, best.parameters};
-  return {problem.l2, start.parameters};
+  return {l2, best.parameters};
 }
 
 }  // namespace hogwild::sgd
