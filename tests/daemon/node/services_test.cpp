@@ -100,7 +100,7 @@ BOOST_FIXTURE_TEST_CASE(workers_train_up_to_the_limit_and_all_updates_are_publis
     return !context.run().is_training();
   });
   BOOST_TEST(trainer.updates() == 1'000U);
-  BOOST_TEST(context.run().replica()->sums().updates() == 1'000U);
+  BOOST_TEST(context.run().replica_status().updates == 1'000U);
 }
 
 BOOST_FIXTURE_TEST_CASE(each_state_is_saved_once, SingleNodeFixture) {
