@@ -173,4 +173,4 @@ def replay(lines: Iterable[str], root: int) -> Profile:
         if event.startswith("PERF_RECORD_LOST"):
             raise RunError("perf has lost events; try again when the host is less busy")
         state.add_event(int(thread_id), float(time.removesuffix(":")), event)
-    return state.refinement()
+    return state.finish()
