@@ -99,6 +99,7 @@ sgd_learn_sources = files(
   'refinement/methods/orthant_lbfgs.cpp',
   'refinement/methods/parameter_tiles.cpp',
   'refinement/methods/regularized_hessian.cpp',
+  'refinement/methods/temperature.cpp',
   'refinement/passes/block_summers.cpp',
   'refinement/passes/census.cpp',
   'refinement/passes/pass_vector.cpp',

@@ -88,6 +88,9 @@ std::string describe_training(const sgd::LinearModel& model) {
   const sgd::ObjectiveSettings& settings = *model.settings;
   text += fmt::format(", lambda {:.3g}{}", settings.lambda,
                       settings.is_lambda_automatic ? " (automatic)" : "");
+  if (settings.score_factor != 1.0) {
+    text += fmt::format(", score factor {:.3g}", settings.score_factor);
+  }
   if (settings.l1 > 0) text += fmt::format(", l1 {}", settings.l1);
   if (!settings.class_weight.empty()) {
     text += ", class weights " + http::to_printable(settings.class_weight);
@@ -135,6 +138,7 @@ boost::json::object to_model_json(const sgd::LinearModel& model,
   if (const auto& settings = model.settings) {
     fields["objective"] = {{"lambda", settings->lambda},
                            {"is_lambda_automatic", settings->is_lambda_automatic},
+                           {"score_factor", settings->score_factor},
                            {"l1", settings->l1},
                            {"class_weight", settings->class_weight}};
   }

@@ -107,6 +107,7 @@ http::ResultInfo to_reported_result(const sgd::RunSpec& spec, std::uint64_t upda
     result.exact_passes = evaluation.solution->passes;
     result.convergence = sgd::describe_convergence(spec, *evaluation.solution);
     result.optimality_gap = evaluation.solution->gap;
+    result.score_factor = evaluation.solution->score_factor;
   }
   result.far_from_optimum = sgd::is_far_from_optimum(evaluation);
   result.diverged = evaluation.has_diverged;

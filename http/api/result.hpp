@@ -121,6 +121,7 @@ struct ResultInfo {
   std::optional<std::string> convergence;  ///< A sentence on how the exact passes ended.
   bool far_from_optimum = false;           ///< True if the exact passes did not converge.
   std::optional<double> optimality_gap;    ///< A proven bound on (objective − minimum)/objective.
+  double score_factor = 1.0;  ///< The factor of temperature scaling, included in the weights.
 
   // Wall times. Except for `reading_seconds`, they are equal on all nodes, and are unset if the
   // node left before the run ended.
@@ -143,8 +144,8 @@ BOOST_DESCRIBE_STRUCT(ResultInfo, (),
                        init_baseline_accuracy, init_baseline_rmse, init_baseline_loss, digest,
                        nonzero_weights, outcome, outcome_reason, stop_reason, advice, diverged,
                        updates, epochs, exact_passes, convergence, far_from_optimum, optimality_gap,
-                       reading_seconds, sgd_seconds, exact_seconds, elapsed_seconds, state_digest,
-                       sampling, nodes, lost, rows_missing, shards, metrics))
+                       score_factor, reading_seconds, sgd_seconds, exact_seconds, elapsed_seconds,
+                       state_digest, sampling, nodes, lost, rows_missing, shards, metrics))
 
 /// One line of the summary of a result. Its wording may change, so programs should read ResultInfo.
 struct SummaryRow {

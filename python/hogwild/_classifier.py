@@ -108,6 +108,9 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
     ----------
     alpha_ : float
         Strength of the penalty in the last training run. If the columns of a table got their own, it is their mean.
+    score_factor_ : float
+        Factor of temperature scaling, which `coef_` and `intercept_` already include. It is 1 unless
+        ``alpha="auto"`` has chosen it for sparse rows in several classes.
     classes_ : ndarray of shape (n_classes,)
         Class labels, sorted.
     coef_ : ndarray of shape (1, n_coefs) or (n_classes, n_coefs)
@@ -165,6 +168,10 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
     threshold: float | None = None
 
     _losses = {"log_loss": "logistic", "hinge": "hinge", "squared_hinge": "squared-hinge"}
+
+    def _set_model(self, model: Model, feature_names: FeatureNames) -> None:
+        super()._set_model(model, feature_names)
+        self.score_factor_ = model.score_factor
 
     def _set_classes(self, encoding: ClassEncoding) -> None:
         self._encoding, self.classes_ = encoding, encoding.classes

@@ -17,12 +17,13 @@ class Settings(NamedTuple):
     l2: float
     l1: float
     class_weights: str  # as for --class-weight
+    score_factor: float = 1.0  # of temperature scaling; the weights include it
 
     @classmethod
     def from_fields(cls, fields: dict[str, Any]) -> "Settings":
         """Read the field ``objective`` of a model file."""
         l2, l1 = float(fields["lambda"]), float(fields["l1"])
-        return cls(l2, l1, unquote(fields["class_weight"]))
+        return cls(l2, l1, unquote(fields["class_weight"]), float(fields.get("score_factor", 1)))
 
     @property
     def shifts_probabilities(self) -> bool:
@@ -100,6 +101,11 @@ class Model:
     def alpha(self) -> float | None:
         """The sum of the L2 and L1 strengths, if the file records them."""
         return self.settings.l2 + self.settings.l1 if self.settings else None
+
+    @property
+    def score_factor(self) -> float:
+        """The factor by which temperature scaling has multiplied the weights and the intercepts."""
+        return self.settings.score_factor if self.settings else 1.0
 
     @property
     def label_names(self) -> tuple[str, ...]:

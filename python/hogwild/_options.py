@@ -123,7 +123,7 @@ def _resolve_l1_ratio(estimator: Any) -> float:
 def resolve_alpha(estimator: Any, initial_model: Model | None = None) -> float | None:
     """Return the alpha to train with, or None if the program chooses it.
 
-    With ``alpha="auto"``, the alpha of `initial_model` is kept if it has a single one.
+    With ``alpha="auto"``, the alpha of `initial_model` is kept if that value alone determines its regularization.
     """
     if estimator.penalty is None:
         return 0
@@ -132,6 +132,8 @@ def resolve_alpha(estimator: Any, initial_model: Model | None = None) -> float |
     if _resolve_l1_ratio(estimator) > 0:
         return _DEFAULT_L1_ALPHA
     if initial_model is None or initial_model.has_term_penalties:  # one alpha would replace the terms' own penalties
+        return None
+    if initial_model.score_factor != 1:  # a given alpha would remove the factor
         return None
     return initial_model.alpha or None
 

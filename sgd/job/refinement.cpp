@@ -221,6 +221,11 @@ std::string describe_convergence(const RunSpec& spec, const Solution& solution) 
     return line;
   }
 
+  if (solution.score_factor != 1.0) {
+    return fmt::format("{}; lambda {:.3g} and the score factor {:.3g} were chosen from the data",
+                       line, spec.final_lambda(&solution), solution.score_factor);
+  }
+
   const bool was_chosen = solution.lambda_ratio != 1.0 || spec.initial;
   return fmt::format("{}; lambda {:.3g} {}", line, spec.final_lambda(&solution),
                      was_chosen ? "was chosen from the data"

@@ -14,6 +14,7 @@ sgd_learning_tests = files(
   'data/training_rows_test.cpp',
   'refinement/mean_loss_test.cpp',
   'refinement/solver_test.cpp',
+  'refinement/temperature_test.cpp',
   'input/load_test.cpp',
   'input/row_file_test.cpp',
   'learn/class_weight_test.cpp',

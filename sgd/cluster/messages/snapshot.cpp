@@ -255,7 +255,7 @@ static void code(Codec& codec, Weights& weights, const RunSpec& spec) {
 static void code(Codec& codec, Solution& solution, const RunSpec& spec) {
   codec.reserve(3 * sizeof(float) * solution.weights.w.size());  // Weights, spreads and centres.
   code(codec, solution.weights, spec);
-  codec.fixed(solution.lambda_ratio);
+  codec.fixed(solution.lambda_ratio, solution.score_factor);
   codec.counter(solution.passes);
 
   codec.flags(solution.gap, solution.has_converged, solution.is_cancelled,
@@ -265,7 +265,8 @@ static void code(Codec& codec, Solution& solution, const RunSpec& spec) {
 
   codec.check([&] {
     return solution.gap.value_or(0) >= 0 && solution.gap.value_or(0) < 1 &&
-           is_storable_lambda(spec.final_lambda(&solution));
+           is_storable_lambda(spec.final_lambda(&solution)) &&
+           is_score_factor(solution.score_factor);
   });
 }
 

@@ -223,6 +223,7 @@ LinearModel to_linear_model(ModelState state, const RunSpec& spec, const UpdateR
   const Solution& solution = *state.solution;
   LinearModel model = to_linear_model(solution.weights, spec, order, threads, *state.terms);
   model.settings->lambda = spec.final_lambda(&solution);
+  model.settings->score_factor = solution.score_factor;
 
   // Keep the summary of the rows from which --init can continue.
   if (solution.expansion) {

@@ -148,7 +148,7 @@ class Finalizer {
   }
 
   [[nodiscard]] double compute_penalty() const {
-    return penalty(model_->weights, rule_, model_->lambda_ratio);
+    return penalty(model_->weights, rule_, model_->lambda_ratio, model_->score_factor);
   }
 
   /// Returns false if a parameter is infinite or NaN. The penalty covers all but the intercepts.

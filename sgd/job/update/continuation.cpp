@@ -42,7 +42,7 @@ LossExpansion scale_loss(LossExpansion expansion, double factor) {
 /// Returns the quadratic expansion of the loss that `model` has saved, including its slopes.
 ///
 /// A large model omits the slopes, because they follow from its weights: at the minimum, the slope
-/// of the loss cancels that of the L2 penalty, so slope = −λ·w/(scale²·unit).
+/// of the loss cancels that of the L2 penalty, so slope = −λ·w/(scale²·unit·score factor).
 /// REQUIRES: `model` has a state.
 LossExpansion restore_expansion(const LinearModel& model) {
   const TrainingState& state = *model.state;
@@ -63,7 +63,8 @@ LossExpansion restore_expansion(const LinearModel& model) {
     const double feature_scale = state.scales[std::min(j, state.scales.size() - 1)];
     const double group_scale = groups[j] < penalty_scales.size() ? penalty_scales[groups[j]] : 1.0;
     const double scale = feature_scale * group_scale;
-    const double penalty = model.settings->lambda / (scale * scale * expansion.unit);
+    const double penalty =
+        model.settings->lambda / (scale * scale * expansion.unit * model.settings->score_factor);
     for (std::size_t c = 0; c < outputs; ++c) {
       const std::size_t parameter = (j + 1) * outputs + c;  // The intercepts come first.
       // orientation() is ±1, and restores the sign that the weight had in training.
@@ -178,6 +179,20 @@ std::vector<double> inherit_penalty_scales(std::vector<double> scales, const Run
   return scales;
 }
 
+/// Divides the `weights` of the initial model by its score factor. The factor passes to `problem`,
+/// unless the user has given a λ or changed the loss.
+void separate_score_factor(const RunSpec& spec, Weights& weights, Problem& problem) {
+  const LinearModel& model = spec.initial->model;
+  if (!model.settings) return;
+
+  const double factor = model.settings->score_factor;
+  for (double& weight : weights.w) weight /= factor;
+  for (double& bias : weights.bias) bias /= factor;
+  if (spec.settings.is_lambda_automatic && problem.loss == model.loss) {
+    problem.score_factor = factor;
+  }
+}
+
 /// Returns TrainingState::is_few_shot. It also covers downsampled rows, because the weights of a
 /// later file do not reveal the downsampling if that file lacks the rare class.
 bool must_updates_avoid_evidence(const RunSpec& spec) {
@@ -260,7 +275,9 @@ Weights import_weights(const RunSpec& spec) {
   return weights;
 }
 
-void add_earlier_rows(const RunSpec& spec, const Weights& weights, Problem& problem) {
+void add_earlier_rows(const RunSpec& spec, Weights& weights, Problem& problem) {
+  separate_score_factor(spec, weights, problem);
+
   // The rows that the --init model was trained on are gone. A quadratic approximation of their
   // loss, the prior, stands in for them. The profile counts them together with the new rows.
   const auto [centre, unit, rate] = problem.target;

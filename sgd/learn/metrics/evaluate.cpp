@@ -156,9 +156,10 @@ MetricSums sum_metrics(const Weights& weights, const TrainingRows& rows, RowSpan
   return total;
 }
 
-double penalty(const Weights& weights, const UpdateRule& rule, double lambda_ratio) {
+double penalty(const Weights& weights, const UpdateRule& rule, double lambda_ratio,
+               double score_factor) {
   const auto w = Eigen::VectorXd::Map(weights.w.data(), std::ssize(weights.w));
-  const double unit = rule.target.unit;  // training divides the targets by this unit
+  const double unit = rule.target.unit * score_factor;  // Training works on w/unit.
   const double l1 = rule.l1 > 0.0 ? rule.l1 * w.lpNorm<1>() : 0.0;
   return rule.loss_scale *
          (rule.lambda * lambda_ratio / 2.0 * w.squaredNorm() / (unit * unit) + l1 / unit);

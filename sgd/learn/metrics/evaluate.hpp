@@ -67,9 +67,9 @@ struct MetricOptions {
                                      const MetricOptions& options);
 
 /// Returns λ/2·‖W‖² + λ₁·‖W‖₁ for the weights of the standardized features, in units of the loss.
-/// λ is that of `rule` times `lambda_ratio`.
+/// λ is that of `rule` times `lambda_ratio`, and W is `weights` divided by `score_factor`.
 [[nodiscard]] double penalty(const Weights& weights, const UpdateRule& rule,
-                             double lambda_ratio = 1.0);
+                             double lambda_ratio = 1.0, double score_factor = 1.0);
 
 /// Returns the mean loss of the model that a run without --init starts from: all weights are 0, and
 /// the intercept is rule.target.centre. Reads only the labels and weights of the rows.

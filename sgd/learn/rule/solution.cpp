@@ -50,10 +50,10 @@ bool LossExpansion::is_valid_except_slopes(std::size_t parameters) const {
 
 // The structured bindings stop compiling if a field is added, so none can be forgotten here.
 std::uint64_t hash_solution(const Solution& solution) {
-  const auto& [weights, lambda_ratio, passes, gap, has_converged, is_cancelled, is_lambda_at_bound,
-               expansion] = solution;
+  const auto& [weights, lambda_ratio, score_factor, passes, gap, has_converged, is_cancelled,
+               is_lambda_at_bound, expansion] = solution;
   const auto& [w, bias, unit] = weights;
-  return hash_arrays(w, bias, std::array{unit, lambda_ratio, gap.value_or(0.0)},
+  return hash_arrays(w, bias, std::array{unit, lambda_ratio, score_factor, gap.value_or(0.0)},
                      std::array{gap.has_value(), has_converged, is_cancelled, is_lambda_at_bound},
                      std::array{passes, expansion ? hash_expansion(*expansion) : 0});
 }

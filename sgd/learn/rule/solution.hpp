@@ -17,6 +17,10 @@ inline constexpr double kMaxPenaltyScale = 1e6;
   return scale >= kMinPenaltyScale && scale <= kMaxPenaltyScale;
 }
 
+/// Returns true if `factor` is a valid Solution::score_factor. The solver stays far below the
+/// limit.
+[[nodiscard]] constexpr bool is_score_factor(double factor) { return factor >= 1 && factor <= 100; }
+
 /// The second-order expansion of the mean loss of some rows around a model. It stands in for these
 /// rows when training continues. For a change d of the parameters, it is
 ///
@@ -52,6 +56,9 @@ struct Solution {
   /// unless the solver chose the strength. If features differ in strength, it is their mean,
   /// weighted by the squares of the weights.
   double lambda_ratio = 1.0;
+  /// The factor by which temperature scaling has multiplied `weights`, including the intercepts.
+  /// The penalty and the expansion refer to the weights without this factor.
+  double score_factor = 1.0;
   std::uint64_t passes = 0;  ///< The number of sums over the rows, of any kind.
   /// A proven upper bound on (objective − minimum)/objective, if it is tight enough to inform.
   /// There is none for a loss that is not smooth, or without regularization.

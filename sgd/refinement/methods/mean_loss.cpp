@@ -17,6 +17,7 @@
 #include <utility>
 
 #include "sgd/refinement/methods/laplace_prior.hpp"
+#include "sgd/refinement/methods/temperature.hpp"
 #include "sgd/refinement/passes/pass_layout.hpp"
 
 namespace hogwild::sgd {
@@ -248,6 +249,12 @@ LossPoint MeanLoss::evaluate(PassVector parameters) {
       .validation_loss = to_mean_factor(sums[At::kValidationWeight]) * sums[At::kValidationLoss],
       .is_overconfident = sums[At::kOverconfidence] > 0.0,
       .validation_rows = mean_factor > 0.0 ? sums[At::kValidationRows] : 0.0};
+
+  if (function().tries_score_factors && point.validation_rows > 0.0) {
+    const ScaledLoss best = choose_score_factor(sums, problem_);
+    point.score_factor = best.score_factor;
+    point.validation_loss = best.loss;
+  }
 
   // For a loss of counts, the choice of λ estimates the noise as mean(ℓ′²)/mean(ℓ″). That is too
   // low if the model has fitted the largest counts. The deviance, 2·loss, is another estimate, but

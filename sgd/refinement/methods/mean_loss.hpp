@@ -29,9 +29,10 @@ struct LossPoint {
   double loss = 0.0;
   double mean_squared_gradient = 0.0;  ///< The mean of ℓ′² of the first output.
   Eigen::VectorXd mean_curvatures{};   ///< The mean of ℓ″ of each output.
-  double validation_loss = 0.0;
-  bool is_overconfident = false;  ///< True if smaller scores would lower the validation loss.
-  double validation_rows = 0.0;   ///< Their number, or 0 if no training row is left.
+  double validation_loss = 0.0;        ///< At `score_factor`.
+  double score_factor = 1.0;           ///< 1 without LossFunction::tries_score_factors.
+  bool is_overconfident = false;       ///< True if smaller scores would lower the validation loss.
+  double validation_rows = 0.0;        ///< Their number, or 0 if no training row is left.
 };
 
 /// The Hessian of the mean loss. It is a dense matrix for the *head*, which is the intercepts and

@@ -172,7 +172,7 @@ class GradientSummer final : public BlockSummer {
     using At = GradientLayout;
     block_.assign(block);
     loss_.evaluate(block.rows.labels(), block.first, block.count, block_.scores().data());
-    add_validation_rows();
+    add_validation_rows(block);
 
     // Sum the losses. Validation rows have the sample weight 0 here.
     const T* const sample_weights = block_.sample_weights().data();
@@ -193,19 +193,41 @@ class GradientSummer final : public BlockSummer {
   PassSums finish() override { return {{context_.finish(gradient_)}, std::move(sums_)}; }
 
  private:
-  /// Adds the losses of the validation rows, and Σ ℓ′·score. That sum is the derivative of their
-  /// loss by a common factor of all scores, so it is positive if the model is overconfident.
-  void add_validation_rows() {
-    using At = GradientLayout;
+  void add_validation_rows(const LoadedBlock& block) {
+    const LossFunction& function = context_.request.function;
+    if (function.tries_score_factors && function.validation == Validation::kNone) {
+      for (std::size_t row = 0; row < block.count; ++row) {
+        const T sample_weight = block_.sample_weights()[row];
+        if (sample_weight > 0) add_validation_row(block, row, sample_weight);
+      }
+    }
     for (const auto [row, sample_weight] : block_.validation_rows()) {
-      const T* const gradients = loss_.gradients() + row * outputs_;
-      const T* const scores = block_.scores().data() + row * outputs_;
-      sums_[At::kValidationWeight] += sample_weight;
-      sums_[At::kValidationRows] += 1.0;
-      sums_[At::kValidationLoss] += sample_weight * loss_.values()[row];
+      add_validation_row(block, row, sample_weight);
+    }
+  }
+
+  /// Adds the loss of one validation row, and Σ ℓ′·score. That sum is the derivative of the loss by
+  /// the logarithm of the score factor, so it is positive if the model is overconfident.
+  void add_validation_row(const LoadedBlock& block, std::size_t row, T sample_weight) {
+    using At = GradientLayout;
+    const auto add_loss = [&](std::size_t k, T loss, const T* gradients, const T* scores) {
       const T overconfidence =
           vector_math::sum(outputs_, [&](std::size_t c) { return gradients[c] * scores[c]; });
-      sums_[At::kOverconfidence] += sample_weight * overconfidence;
+      sums_[At::kValidationLoss + k] += sample_weight * loss;
+      sums_[At::kOverconfidence + k] += sample_weight * overconfidence;
+    };
+
+    const T* const scores = block_.scores().data() + row * outputs_;
+    sums_[At::kValidationWeight] += sample_weight;
+    sums_[At::kValidationRows] += 1.0;
+    add_loss(0, loss_.values()[row], loss_.gradients() + row * outputs_, scores);
+    if (!context_.request.function.tries_score_factors) return;
+
+    scaled_scores_.assign(scores, scores + outputs_);
+    for (std::size_t k = 1; k < kScoreFactorCount; ++k) {
+      for (T& score : scaled_scores_) score *= static_cast<T>(kScoreFactorRatio);
+      scaled_loss_.evaluate(block.rows.labels(), block.first + row, 1, scaled_scores_.data());
+      add_loss(k, scaled_loss_.values()[0], scaled_loss_.gradients(), scaled_scores_.data());
     }
   }
 
@@ -227,6 +249,8 @@ class GradientSummer final : public BlockSummer {
   std::size_t outputs_ = context_.problem.size.outputs;
   ScoredBlock<T> block_{context_};
   BlockLoss<T> loss_ = context_.make_loss<T>();
+  std::vector<T> scaled_scores_;  ///< The scores of one validation row, times a score factor.
+  BlockLoss<T> scaled_loss_ = context_.make_loss<T>();
   ColumnAccumulator<T> gradient_ = context_.make_accumulator<T>(outputs_);
   std::vector<double> sums_ = std::vector<double>(GradientLayout::kCurvatures + outputs_);
 };

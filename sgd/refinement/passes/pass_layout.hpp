@@ -19,6 +19,10 @@ constexpr std::size_t packed_index(std::size_t a, std::size_t b) {
   return triangle_size(std::max(a, b)) + std::min(a, b);
 }
 
+/// LossFunction::tries_score_factors tries kScoreFactorRatio^k for each k below kScoreFactorCount.
+inline constexpr double kScoreFactorRatio = 1.5;
+inline constexpr std::size_t kScoreFactorCount = 4;
+
 /// The scalars of PassKind::kGradient. Its one vector is the gradient.
 struct GradientLayout {
   enum : std::uint8_t {
@@ -27,9 +31,11 @@ struct GradientLayout {
     kSquaredGradient,  ///< ℓ′² of the first output.
     kValidationWeight,
     kValidationRows,  ///< The number of validation rows with a positive sample weight.
-    kValidationLoss,
-    kOverconfidence,  ///< ℓ′·score of the validation rows.
-    kCurvatures,      ///< The first of the sums of ℓ″, one for each output.
+    kValidationLoss,  ///< One sum for each score factor, beginning with the factor 1.
+    /// ℓ′·score of the validation rows, also for each score factor.
+    kOverconfidence = kValidationLoss + kScoreFactorCount,
+    /// The first of the sums of ℓ″, one for each output.
+    kCurvatures = kOverconfidence + kScoreFactorCount,
   };
 };
 

@@ -68,6 +68,7 @@ bool PassSums::is_finite() const {
 }
 
 void code(Codec& codec, LossFunction& function) {
+  codec.flags(function.tries_score_factors);
   codec.bounded(function.loss, kLossNames.size() - 1);
   codec.bounded(function.validation, Validation::kByPosition);
   codec.bounded(function.fold, kMaxFolds - 1);

@@ -42,6 +42,9 @@ struct LossFunction {
   double width = 1.0;           ///< See LossTraits::width.
   Validation validation = Validation::kNone;
   std::uint8_t fold = 0;  ///< Selects one of kMaxFolds disjoint sets of validation rows.
+  /// True to also measure the validation rows with enlarged scores; see temperature.hpp. With
+  /// Validation::kNone, all rows then count both as training rows and as validation rows.
+  bool tries_score_factors = false;
 };
 
 /// The parts of the Hessian that PassKind::kCurvature measures. The row counts refer to all rows of

@@ -82,6 +82,7 @@ struct Problem {
   /// linear terms. Empty if one penalty serves all features.
   std::vector<std::uint32_t> penalty_groups{};
   std::vector<double> scales{};  ///< The first SolverState::scales.
+  double score_factor = 1.0;     ///< The score factor that an update inherits; see temperature.hpp.
 };
 
 }  // namespace hogwild::sgd

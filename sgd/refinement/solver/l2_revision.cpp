@@ -83,7 +83,10 @@ double find_max_l2_halvings(const Problem& problem, const MeanLoss& loss) {
 RevisedL2 revise_l2(const Problem& problem, MeanLoss& loss, bool has_floats) {
   const auto evaluate_on_new_rows = [&](double l2) {
     Eigen::VectorXd model = find_earlier_model(problem, loss, l2);
-    return loss.evaluate(loss.from_model(to_pass_vector(std::move(model)).convert(has_floats)));
+    LossPoint point =
+        loss.evaluate(loss.from_model(to_pass_vector(std::move(model)).convert(has_floats)));
+    if (loss.function().tries_score_factors) point.loss = point.validation_loss;
+    return point;
   };
 
   const double max_steps = find_max_l2_halvings(problem, loss);
@@ -103,7 +106,7 @@ RevisedL2 revise_l2(const Problem& problem, MeanLoss& loss, bool has_floats) {
     best = std::move(next);
   }
 
-  return {l2, best.parameters};
+  return {l2, best.score_factor, best.parameters};
 }
 
 }  // namespace hogwild::sgd

@@ -16,8 +16,9 @@ namespace hogwild::sgd {
 
 /// The result of revise_l2().
 struct RevisedL2 {
-  double l2 = 0.0;          ///< For all rows, like Problem::l2.
-  PassVector parameters{};  ///< The minimum of the earlier rows alone with that prior.
+  double l2 = 0.0;            ///< For all rows, like Problem::l2.
+  double score_factor = 1.0;  ///< The best factor for `parameters`; see temperature.hpp.
+  PassVector parameters{};    ///< The minimum of the earlier rows alone with that prior.
 };
 
 /// Halves Problem::l2 for as long as the loss of the new rows falls. The smaller the

@@ -6,6 +6,14 @@
 #include <utility>
 
 namespace hogwild::sgd {
+namespace {
+
+/// Returns true if temperature scaling has enlarged the scores of both trials.
+bool are_underconfident(const LambdaTrial& a, const LambdaTrial& b) {
+  return a.score_factor > 1.0 && b.score_factor > 1.0;
+}
+
+}  // namespace
 
 // The thresholds and strides of the search are judgements: a finer search ends closer to the best
 // λ, but each trial costs a fit. `bench combinations` compares the result with a grid.
@@ -64,6 +72,9 @@ std::optional<std::int32_t> LambdaSearch::extend(std::int32_t direction) const {
     return std::clamp(outer.step + direction * stride, -kMaxStep, kMaxStep);
   };
 
+  // A larger λ would only need a still larger score factor, and tends to cost accuracy.
+  if (direction > 0 && are_underconfident(outer, inner)) return std::nullopt;
+
   // Keep walking while the validation loss clearly falls.
   const double loss_change = outer.loss - inner.loss;
   const bool is_near_minimum = surround_minimum(outer, inner);
@@ -100,10 +111,22 @@ double LambdaSearch::interpolate_best_step() const {
   return (2 * best.step + other->step) / 3.0;
 }
 
+double LambdaSearch::interpolate_score_factor() const {
+  const LambdaTrial& best = trials_[best_];
+  const double offset = interpolate_best_step() - best.step;
+  const auto neighbour =
+      std::ranges::find(trials_, best.step + (offset > 0 ? 1 : -1), &LambdaTrial::step);
+  if (neighbour == trials_.end()) return best.score_factor;
+  return std::lerp(best.score_factor, neighbour->score_factor, std::abs(offset));
+}
+
 // Returns true if the best λ seems to lie between the trials `a` and `b`. The validation loss is
 // flat around its minimum, so there λ changes it far less than the training loss.
 // The ratio is heuristic.
 bool LambdaSearch::surround_minimum(const LambdaTrial& a, const LambdaTrial& b) const {
+  // Score factors flatten the validation loss far from its minimum too.
+  if (are_underconfident(a, b)) return false;
+
   constexpr double kMinRatio = 7.0;
   return std::abs(a.training_loss - b.training_loss) >
          kMinRatio * std::max(tolerance_, std::abs(a.loss - b.loss));

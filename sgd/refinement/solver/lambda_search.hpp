@@ -16,6 +16,7 @@ struct LambdaTrial {
   bool is_overconfident = false;  ///< True if smaller scores would lower `loss`.
   /// True if a far smaller λ may reveal a signal in small differences of dense columns.
   bool may_hide_signal = false;
+  double score_factor = 1.0;  ///< The factor at which `loss` was measured.
 };
 
 /// Decides from the trials so far which λ to try next, and which to choose in the end.
@@ -43,6 +44,8 @@ class LambdaSearch {
   [[nodiscard]] std::int32_t best_step() const { return trials_[best_].step; }
   /// Returns the estimated position of the minimum, within half a step of best_step().
   [[nodiscard]] double interpolate_best_step() const;
+  /// Returns the estimated score factor at interpolate_best_step().
+  [[nodiscard]] double interpolate_score_factor() const;
 
  private:
   [[nodiscard]] std::optional<std::int32_t> extend(std::int32_t direction) const;

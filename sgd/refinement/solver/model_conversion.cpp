@@ -90,6 +90,14 @@ Weights to_weights(const PassVector& parameters, const Problem& problem, double 
   return weights;
 }
 
+/// Multiplies all scores of a classifier by `factor`. The weights remain exact floats, which take
+/// half the space in a message.
+void scale_scores(double factor, Weights& weights) {
+  if (factor == 1.0) return;
+  for (double& weight : weights.w) weight = static_cast<float>(factor * weight);
+  for (double& bias : weights.bias) bias *= factor;
+}
+
 // Returns the quadratic approximation of the loss around the minimum `point`, or nullopt if it
 // overflows. It is saved with the model, and stands in for these rows in a later run with --init.
 // At a minimum, the slopes of the loss are those that cancel the slopes of the penalty.
@@ -152,6 +160,12 @@ Solution to_solution(const Fit& fit) {
   solution.lambda_ratio = l2_ratio * compute_mean_penalty_factor(fit);
   solution.is_lambda_at_bound = fit.state().is_l2_at_bound;
   solution.passes = fit.loss().passes();
+
+  // A search that was cancelled has not chosen a factor yet, but has measured one for its model.
+  const bool is_measured =
+      fit.state().function.tries_score_factors && fit.point().validation_rows > 0.0;
+  solution.score_factor = is_measured ? fit.point().score_factor : fit.state().score_factor;
+  scale_scores(solution.score_factor, solution.weights);
   return solution;
 }
 

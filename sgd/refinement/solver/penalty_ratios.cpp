@@ -50,6 +50,7 @@ bool keep_or_revert_scales(Fit& fit, const AcceptedScales& previous) {
     return false;
   }
 
+  fit.state().score_factor = fit.point().score_factor;
   const bool has_gained_little = loss > (1.0 - kMinRatioGainShare) * previous.validation_loss;
   return previous.trials < kMaxTrials && !has_gained_little;
 }

@@ -145,6 +145,24 @@ bool can_floats_resolve(double gain) {
   return gain >= kMinGainOfFloats;
 }
 
+/// Returns SolverPlan::scales_scores for a wide model.
+bool should_scale_scores(const Problem& problem, L2Selection selection) {
+  if (!problem.is_multiclass || !traits(problem.loss).has_probabilities()) return false;
+  if (selection == L2Selection::kNewRows) return problem.score_factor > 1.0;
+
+  // Data with several folds have cheap passes, and too few rows to choose a second parameter.
+  if (selection != L2Selection::kValidation || count_folds(problem) > 1) return false;
+
+  // If a few heavy rows dominate the loss, scaling favours a large λ, which cost real texts up to
+  // two points of accuracy. For the class weights c, the ratio below is mean(c²)/mean(c)².
+  constexpr double kMaxUnevenness = 1.25;
+  const double unevenness = problem.class_dispersion / problem.mean_class_weight;
+  if (unevenness > kMaxUnevenness || problem.sampling.is_downsampled) return false;
+
+  // Scaling helps sparse models with enough weights to nearly separate their rows.
+  return !problem.size.is_dense() && problem.size.parameters() > 2 * problem.size.rows;
+}
+
 Tolerance make_lbfgs_tolerance(double min_gain, std::uint64_t max_passes) {
   return {
       .min_gain = min_gain, .max_gap = std::max(kGapTolerance, min_gain), .max_passes = max_passes};
@@ -191,6 +209,7 @@ SolverPlan plan_lbfgs(const Problem& problem, L2Selection selection) {
           .starts_from_zero = has_close_trials,
           .fold_count = count_folds(problem),
           .ends_lost_trials = !needs_exact_trials,
+          .scales_scores = should_scale_scores(problem, selection),
           .trial = make_lbfgs_tolerance(trial_gain, kMaxTrialPasses),
           .last = make_lbfgs_tolerance(last_gain, kMaxPasses),
           .resolution = computes_in_floats ? 1e-10 : 1e-13,

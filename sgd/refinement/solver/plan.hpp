@@ -55,6 +55,7 @@ struct SolverPlan {
   bool starts_from_zero = false;    ///< True to ignore the model of SGD.
   std::size_t fold_count = 1;       ///< The searches for λ, each on other validation rows.
   bool ends_lost_trials = false;    ///< See has_trial_lost().
+  bool scales_scores = false;       ///< True to choose a score factor with λ; see temperature.hpp.
   Tolerance trial{};                ///< For judging an L2 strength or the width of a loss.
   Tolerance last{};                 ///< For the last steps.
   /// The gain in the logarithm of the evidence, per observation, that is worth further passes.
@@ -70,7 +71,7 @@ struct SolverPlan {
 };
 
 /// Returns the plan for `problem`. All nodes agree on it, except that only those which know
-/// Problem::prior can tell the kinds of L-BFGS apart.
+/// Problem::prior can tell the kinds of L-BFGS apart, and whether an update scales its scores.
 [[nodiscard]] SolverPlan plan_solver(const Problem& problem);
 
 /// Returns true if the evidence replaces the planned L2Selection, should the census find that the

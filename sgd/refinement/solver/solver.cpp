@@ -13,6 +13,7 @@
 #include <optional>
 #include <utility>
 
+#include "sgd/refinement/methods/temperature.hpp"
 #include "sgd/refinement/solver/evidence_selection.hpp"
 #include "sgd/refinement/solver/l2_revision.hpp"
 #include "sgd/refinement/solver/model_conversion.hpp"
@@ -31,6 +32,8 @@ SolverState make_first_state(const Problem& problem, const SolverPlan& plan) {
                     .function = {problem.loss, is_robust ? kHuberWidth : plan.first_corner_width},
                     .l2 = problem.l2,
                     .scales = problem.scales};
+  state.score_factor = extrapolate_score_factor(problem.score_factor, problem.new_share);
+  state.function.tries_score_factors = plan.scales_scores;
 
   if (plan.selection == L2Selection::kValidation) {
     state.stage = SolverStage::kSearchSetup;
@@ -49,9 +52,12 @@ SolverState make_first_state(const Problem& problem, const SolverPlan& plan) {
 /// With --init, lets the new rows revise λ. It must measure the new rows alone, so it runs before
 /// choose_starting_point() adds the earlier rows to the loss.
 void revise_penalty(Fit& fit) {
-  auto [l2, parameters] = revise_l2(fit.problem(), fit.loss(), fit.plan().has_floats());
+  auto [l2, score_factor, parameters] =
+      revise_l2(fit.problem(), fit.loss(), fit.plan().has_floats());
   fit.set_l2(l2);
   fit.minimizer().move_to({.parameters = std::move(parameters)});
+  fit.state().score_factor = extrapolate_score_factor(score_factor, fit.problem().new_share);
+  fit.set_function({.loss = fit.problem().loss, .width = fit.state().function.width});
   fit.state().stage = SolverStage::kWidth;
 }
 
@@ -146,7 +152,7 @@ Solution run_last_steps(Fit& fit, const ArrayPool& pool) {
 
   Solution solution = to_solution(fit);
   solution.has_converged = has_reached_minimum && !solution.is_lambda_at_bound;
-  solution.gap = gap;
+  if (solution.score_factor == 1.0) solution.gap = gap;  // The bound is for unscaled weights.
   solution.expansion = std::move(expansion);
   return solution;
 }

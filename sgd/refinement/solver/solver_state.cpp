@@ -11,7 +11,8 @@ namespace hogwild::sgd {
 
 static void code(Codec& codec, LambdaTrial& trial) {
   codec.zigzag(trial.step, LambdaSearch::kMaxStep);
-  codec.fixed(trial.loss, trial.training_loss);
+  codec.fixed(trial.loss, trial.training_loss, trial.score_factor);
+  codec.check([&] { return is_score_factor(trial.score_factor); });
   codec.flags(trial.is_overconfident, trial.may_hide_signal);
 }
 
@@ -48,6 +49,8 @@ void code(Codec& codec, SolverPass& pass, const ProblemSize& size, const ArrayPo
   // The flag of an optional says whether it is present.
   codec.flags(state.is_l2_at_bound, state.fallback);
   if (state.fallback) code(codec, *state.fallback);
+  codec.fixed(state.score_factor);
+  codec.check([&] { return is_score_factor(state.score_factor); });
   codec.list(state.trials, LambdaSearch::kMaxTrials);
   codec.array(state.best_step_by_fold, kMaxFolds);
   codec.check([&] {

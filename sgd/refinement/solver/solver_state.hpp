@@ -64,6 +64,7 @@ struct SolverState {
   /// Gives group i of Problem::penalty_groups the penalty l2/scales[i]². Absent scales are 1.
   std::vector<double> scales{};
   std::optional<AcceptedScales> fallback{};  ///< Set while `scales` are on trial.
+  double score_factor = 1.0;  ///< The best factor for the chosen penalties; see temperature.hpp.
   bool is_l2_at_bound = false;
   std::vector<LambdaTrial> trials{};  ///< The trials of λ on the present fold.
   std::vector<double>

@@ -5,6 +5,7 @@
 #include <numeric>
 #include <utility>
 
+#include "sgd/refinement/methods/temperature.hpp"
 #include "sgd/refinement/solver/hidden_signal.hpp"
 #include "sgd/refinement/solver/separation.hpp"
 #include "sgd/refinement/solver/width_schedule.hpp"
@@ -29,21 +30,27 @@ void validate_repeated_rows_by_position(Fit& fit) {
   if (!census.has_repeats) return;
 
   // SGD has trained on the new validation rows, so its model must be dropped.
-  fit.set_function({.loss = fit.state().function.loss,
-                    .width = fit.state().function.width,
-                    .validation = Validation::kByPosition});
+  LossFunction function = fit.state().function;
+  function.validation = Validation::kByPosition;
+  fit.set_function(function);
   fit.minimizer().move_to(fit.evaluate_zero_model());
+}
+
+/// Returns the λ at the position 0 of the search's grid. The models that get a score factor seldom
+/// need as large a λ as other models, so their grid lies one step lower, which saves a trial.
+double find_grid_origin(const Fit& fit) {
+  return fit.problem().l2 / (fit.plan().scales_scores ? LambdaSearch::kFactor : 1.0);
 }
 
 /// Returns the λ at the position `step` of the search's geometric grid.
 double to_l2(const Fit& fit, double step) {
-  return fit.problem().l2 * std::pow(LambdaSearch::kFactor, step);
+  return find_grid_origin(fit) * std::pow(LambdaSearch::kFactor, step);
 }
 
 /// Returns the position on the grid that is nearest to `l2`, other than its ends.
 std::int32_t to_inner_step(const Fit& fit, double l2) {
   constexpr double kLimit = LambdaSearch::kMaxStep - 1;
-  const double step = std::log(l2 / fit.problem().l2) / std::log(LambdaSearch::kFactor);
+  const double step = std::log(l2 / find_grid_origin(fit)) / std::log(LambdaSearch::kFactor);
   return static_cast<std::int32_t>(std::round(std::clamp(step, -kLimit, kLimit)));
 }
 
@@ -83,6 +90,7 @@ class FoldSearch {
     const LambdaSearch search = review_trials();
     const double best_step = search.interpolate_best_step();
     warm_start_at(best_step);
+    fit_.state().score_factor = search.interpolate_score_factor();
     fit_.state().is_l2_at_bound |= std::abs(search.best_step()) == LambdaSearch::kMaxStep;
 
     trials_.clear();
@@ -152,7 +160,8 @@ class FoldSearch {
             .loss = fit_.point().validation_loss,
             .training_loss = fit_.point().loss,
             .is_overconfident = fit_.point().is_overconfident,
-            .may_hide_signal = has_passes_left && should_probe_smaller_l2(fit_)};
+            .may_hide_signal = has_passes_left && should_probe_smaller_l2(fit_),
+            .score_factor = fit_.point().score_factor};
   }
 
   /// Returns the grid position of the next trial, or nullopt if the search on this fold is over.
@@ -273,7 +282,9 @@ void train_on_validation_rows(Fit& fit) {
   // The search has chosen a prior of the weights, whose precision is λ·n. The validation rows
   // now raise the number n of training rows, so λ falls in proportion.
   if (!fit.state().best_step_by_fold.empty()) {
-    fit.set_l2(fit.state().l2 * (1.0 - fit.problem().validation->share()));
+    const double share = fit.problem().validation->share();
+    fit.set_l2(fit.state().l2 * (1.0 - share));
+    fit.state().score_factor = extrapolate_score_factor(fit.state().score_factor, share);
   }
 
   // A pass has one factor for all rows, so they can be phased in only from the zero model.

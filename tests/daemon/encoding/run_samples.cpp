@@ -144,6 +144,7 @@ TermStatistics make_terms() {
 Solution make_solution(std::vector<double> weights) {
   return {.weights = {.w = std::move(weights), .bias = {2}, .unit = 3},
           .lambda_ratio = 4,
+          .score_factor = 1.5,
           .passes = 5,
           .gap = 0.25,
           .has_converged = false,
@@ -162,7 +163,8 @@ Solution make_solution(std::vector<double> weights) {
 }
 
 SolverPass make_pass(PassKind kind) {
-  const LossFunction function{.loss = Loss::kLogistic, .width = 0.5, .fold = 2};
+  const LossFunction function{
+      .loss = Loss::kLogistic, .width = 0.5, .fold = 2, .tries_score_factors = true};
   SolverPass pass;
   pass.request = {.kind = kind,
                   .function = function,
@@ -179,7 +181,8 @@ SolverPass make_pass(PassKind kind) {
                 .l2 = 0.25,
                 .scales = {2},
                 .fallback = AcceptedScales{{3}, 4, 5, 6},
-                .trials = {{-1, 7, 8, true, false}},
+                .score_factor = 1.25,
+                .trials = {{-1, 7, 8, true, false, 1.75}},
                 .best_step_by_fold = {1.5},
                 .minimizer = {.descent = Descent{9, {10}, {11}, 12}, .accepted_pass = 13}};
   pass.pairs.push_back({.step = PassVector(count_from(0.0F, kParameters)),

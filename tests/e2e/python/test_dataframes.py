@@ -487,6 +487,18 @@ def test_a_warm_start_keeps_a_useless_column_out_of_the_model():
     assert warm.fit(rows, labels).predict_proba(rows) == pytest.approx(before, abs=0.05)
 
 
+def test_a_warm_start_keeps_a_score_factor():
+    rng = np.random.default_rng(0)
+    labels = rng.integers(8, size=5000)
+    words = rng.integers(400, size=(5000, 6))
+    words[:, :2] = np.where(rng.random((5000, 2)) < 0.95, words[:, :2] // 8 * 8 + labels[:, None], words[:, :2])
+    texts = pd.DataFrame({"text": [" ".join(f"w{slot}x{word}" for slot, word in enumerate(row)) for row in words]})
+
+    model = HogwildClassifier("log_loss", warm_start=True, random_state=0)
+    before = model.fit(texts, labels).score_factor_
+    assert 1 < model.fit(texts, labels).score_factor_ <= before
+
+
 def test_the_warning_about_a_leak_suggests_valid_python():
     frame = pd.DataFrame(np.random.default_rng(1).normal(size=(300, 2)), columns=["a", "b"])
     hints = 'column_kinds={"NAME": "ignored"}.*column_kinds={"NAME": "group"}'

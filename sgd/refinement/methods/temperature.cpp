@@ -1,0 +1,72 @@
+#include "sgd/refinement/methods/temperature.hpp"
+
+#include <algorithm>
+#include <cmath>
+
+#include "sgd/refinement/passes/pass_layout.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+/// Returns the total validation loss for the score factor kScoreFactorRatio^position. It is the
+/// cubic Hermite interpolant of the losses and slopes at the two nearest whole positions.
+double interpolate_validation_loss(std::span<const double> sums, double position) {
+  const std::size_t left = std::min(static_cast<std::size_t>(position), kScoreFactorCount - 2);
+  const auto losses = sums.subspan(GradientLayout::kValidationLoss + left, 2);
+  const auto slopes = sums.subspan(GradientLayout::kOverconfidence + left, 2);
+
+  const double t = position - static_cast<double>(left);
+  const double rise = losses[1] - losses[0];
+  const double spacing = std::log(kScoreFactorRatio);
+  const double bend = std::lerp(spacing * slopes[0] - rise, rise - spacing * slopes[1], t);
+  return losses[0] + t * rise + t * (1.0 - t) * bend;
+}
+
+/// Returns the precision of the Gaussian prior of ln(score factor). In an update, the earlier rows
+/// add to it, so that a few unusual rows cannot overturn their factor. The values are judgements:
+/// far smaller values changed the log loss of real texts by less than 2 %.
+double compute_factor_precision(const Problem& problem) {
+  constexpr double kBasePrecision = 16;  // A standard deviation of 0.25.
+  constexpr double kPrecisionPerRow = 0.1;
+  const double earlier_rows =
+      static_cast<double>(problem.size.rows) * (1.0 / problem.new_share - 1.0);
+  return kBasePrecision + kPrecisionPerRow * earlier_rows;
+}
+
+}  // namespace
+
+ScaledLoss choose_score_factor(std::span<const double> sums, const Problem& problem) {
+  using At = GradientLayout;
+  const double nat = problem.class_dispersion / sums[At::kValidationRows];
+  const double precision = compute_factor_precision(problem);
+  const auto evaluate = [&](double factor) {
+    const double position = std::log(factor) / std::log(kScoreFactorRatio);
+    const double loss = interpolate_validation_loss(sums, position) / sums[At::kValidationWeight];
+    const double prior_nats =
+        precision / 2.0 * std::pow(std::log(factor / problem.score_factor), 2);
+    return ScaledLoss{factor, std::max(loss, 0.0) + nat * prior_nats};
+  };
+
+  // An update never raises the factor. More rows need a smaller factor, whereas repeated rows would
+  // ask for an unlimited factor.
+  const double max_tried = std::pow(kScoreFactorRatio, kScoreFactorCount - 1);
+  const double max_factor =
+      problem.is_update ? std::min(problem.score_factor, max_tried) : max_tried;
+
+  // A scan costs nothing beside a pass. If the sums have overflowed, the factor stays 1.
+  constexpr double kScanRatio = 1.001;
+  ScaledLoss best = evaluate(1.0);
+  for (double factor = max_factor; factor > 1.0; factor /= kScanRatio) {
+    const ScaledLoss candidate = evaluate(factor);
+    if (candidate.loss < best.loss) best = candidate;
+  }
+  return best;
+}
+
+// More rows outweigh the same prior of the weights, so the model becomes less underconfident.
+// ln(factor) is taken to fall like 1/√rows. The exponents 0 and 1 each harmed some texts.
+double extrapolate_score_factor(double factor, double unseen_share) {
+  return std::pow(factor, std::sqrt(1.0 - unseen_share));
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,100 @@
+"""Temperature scaling gives texts with many classes a confident model in few passes."""
+
+import json
+import random
+import signal
+
+import pytest
+
+from support import hogwild, trained
+
+ONE_THREAD = ("--threads", 1)
+
+
+@pytest.fixture(scope="module")
+def texts(tmp_path_factory):
+    """Returns a directory of short texts in 120 classes. A class shares some of its keywords with its neighbours."""
+    rng, directory = random.Random(1), tmp_path_factory.mktemp("texts")
+
+    def draw_rank(limit):
+        return int(limit ** rng.random())
+
+    def draw_line():
+        label = rng.randrange(120)
+        words = [f"key{label // rng.choice([1, 1, 4])}x{draw_rank(40)}" for _ in range(rng.randint(2, 5))]
+        words += [f"word{draw_rank(5000)}" for _ in range(6)]
+        return f"c{label},{' '.join(words)}\n"
+
+    for name, rows in {"train": 6000, "test": 4000, "few": 20, "more": 3000}.items():
+        (directory / f"{name}.csv").write_text("label,text\n" + "".join(draw_line() for _ in range(rows)))
+    return directory
+
+
+def train(texts, name, *options):
+    return trained(texts / f"{name}.csv", "--test", texts / "test.csv", *ONE_THREAD, *options)["result"]
+
+
+@pytest.fixture(scope="module")
+def first(texts):
+    """Trains first.model with the defaults, and returns the result."""
+    return train(texts, "train", "--model", texts / "first.model")
+
+
+def test_many_classes_need_few_passes(first):
+    assert first["exact_passes"] < 30  # 110 without scaling
+    assert first["test_loss"] < 0.83
+    assert first["test_accuracy"] > 0.8
+
+
+def test_the_report_and_the_model_show_the_factor(texts, first):
+    factor, model = first["score_factor"], texts / "first.model"
+    assert json.loads(hogwild("info", model, "--json").stdout)["objective"]["score_factor"] == factor > 1.5
+    assert f"score factor {factor:.3g}" in hogwild("info", model).stdout
+    assert f"score factor {factor:.3g}" in first["convergence"]
+
+
+def test_a_given_lambda_is_not_scaled(texts, first):
+    model = texts / "first.model"
+    chosen = json.loads(hogwild("info", model, "--json").stdout)["objective"]["lambda"]
+    given = train(texts, "train", "--lambda", chosen)
+    assert given["score_factor"] == 1
+    assert train(texts, "few", "--init", model, "--lambda", chosen)["score_factor"] == 1
+
+    # The penalty refers to the unscaled weights, so both models have about the same penalty.
+    assert first["objective"] - first["train_loss"] == pytest.approx(given["objective"] - given["train_loss"], rel=0.1)
+
+
+def test_uneven_class_weights_are_not_scaled(texts):
+    assert train(texts, "train", "--class-weight", "c0=20")["score_factor"] == 1
+
+
+def test_updates_keep_the_confidence(texts, first):
+    second = train(texts, "few", "--init", texts / "first.model", "--model", texts / "second.model")
+    assert second["test_loss"] == pytest.approx(first["test_loss"], rel=0.02)
+
+    third = train(texts, "more", "--init", texts / "second.model")
+    assert 1.5 < third["score_factor"] < second["score_factor"]
+    assert third["test_loss"] < 0.9 * first["test_loss"]
+
+
+def test_an_update_of_an_exported_model_keeps_the_confidence(texts, first):
+    hogwild("export", texts / "first.model", texts / "exported.model")
+    updated = train(texts, "few", "--init", texts / "exported.model")
+    assert updated["test_loss"] == pytest.approx(first["test_loss"], rel=0.05)
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("fatal_pass", [None, 6, 11])
+def test_nodes_scale_their_model_even_if_the_coordinator_dies(swarm, texts, first, fatal_pass):
+    options = ["--split", "--train", texts / "train.csv", "--test", texts / "test.csv", "--log-level", 2]
+    nodes = swarm.start_together(*[options] * 3)
+    if fatal_pass:
+        nodes[0].await_log(rf"event=exact_pass pass={fatal_pass}\b|event=result ")
+        nodes.pop(0).signal(signal.SIGKILL)
+
+    for node in nodes:
+        node.assert_ends()
+    assert len({node.digest() for node in nodes}) == 1
+    result = nodes[0].report()["result"]
+    assert result["score_factor"] > 1
+    assert result["test_loss"] == pytest.approx(first["test_loss"], rel=0.05)
