@@ -70,13 +70,17 @@ def read_source(source: str) -> pd.DataFrame:
         return pd.read_csv(file, dtype=str, na_filter=False).iloc[:, 1:]  # The first column has R's row names.
 
 
-def read_wordnet_topics() -> pd.DataFrame:
-    """Return the definitions of the nouns, labelled by their 26 topics, which are numbered as in lexnames(5WN)."""
+def read_wordnet_lines() -> list[str]:
+    """Return the entries of WordNet's nouns, in the format of wndb(5WN)."""
     paths = [root / "usr/share/wordnet/data.noun" for root in (Path("/"), REPOSITORY / "build/wordnet")]
     if not (path := next(filter(Path.exists, paths), None)):
         raise RunError(f"{paths[0]} is missing; run apt-get install wordnet-base")
-    lines = [line for line in path.read_text().splitlines() if line[0].isdigit()]
-    rows = [(line.partition(" | ")[2].strip(), f"topic-{line.split()[1]}") for line in lines]
+    return [line for line in path.read_text().splitlines() if line[0].isdigit()]
+
+
+def read_wordnet_topics() -> pd.DataFrame:
+    """Return the definitions of the nouns, labelled by their 26 topics, which are numbered as in lexnames(5WN)."""
+    rows = [(line.partition(" | ")[2].strip(), f"topic-{line.split()[1]}") for line in read_wordnet_lines()]
     return pd.DataFrame(rows, columns=["text", "label"])
 
 
