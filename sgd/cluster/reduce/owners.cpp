@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cmath>
 
+#include "sgd/cluster/state/election.hpp"
 #include "sgd/sampling/partition_sampler.hpp"
 
 namespace hogwild::sgd {
