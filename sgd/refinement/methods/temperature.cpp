@@ -47,16 +47,19 @@ ScaledLoss choose_score_factor(std::span<const double> sums, const Problem& prob
     return ScaledLoss{factor, std::max(loss, 0.0) + nat * prior_nats};
   };
 
-  // An update never raises the factor. More rows need a smaller factor, whereas repeated rows would
-  // ask for an unlimited factor.
-  const double max_tried = std::pow(kScoreFactorRatio, kScoreFactorCount - 1);
-  const double max_factor =
-      problem.is_update ? std::min(problem.score_factor, max_tried) : max_tried;
+  // In an update, the new rows may change ln(factor) only by their share of all rows. Otherwise a
+  // few wrong labels would remove the factor, and repeated rows would ask for an unlimited factor.
+  double min_factor = 1.0;
+  double max_factor = std::pow(kScoreFactorRatio, kScoreFactorCount - 1);
+  if (problem.is_update) {
+    max_factor = std::min(max_factor, std::pow(problem.score_factor, 1.0 + problem.new_share));
+    min_factor = std::min(max_factor, std::pow(problem.score_factor, 1.0 - problem.new_share));
+  }
 
-  // A scan costs nothing beside a pass. If the sums have overflowed, the factor stays 1.
+  // A scan is far cheaper than a pass. If the sums have overflowed, the smallest factor is kept.
   constexpr double kScanRatio = 1.001;
-  ScaledLoss best = evaluate(1.0);
-  for (double factor = max_factor; factor > 1.0; factor /= kScanRatio) {
+  ScaledLoss best = evaluate(min_factor);
+  for (double factor = max_factor; factor > min_factor; factor /= kScanRatio) {
     const ScaledLoss candidate = evaluate(factor);
     if (candidate.loss < best.loss) best = candidate;
   }

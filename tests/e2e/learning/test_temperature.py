@@ -77,6 +77,14 @@ def test_updates_keep_the_confidence(texts, first):
     assert third["test_loss"] < 0.9 * first["test_loss"]
 
 
+def test_a_few_wrong_labels_do_not_remove_the_factor(texts, first):
+    lines = (texts / "more.csv").read_text().splitlines()[1:61]
+    wrong = [f"c{i},{line.split(',')[1]}" for i, line in enumerate(lines[:30])]
+    (texts / "noisy.csv").write_text("\n".join(["label,text", *wrong, *lines[30:]]))
+    updated = train(texts, "noisy", "--init", texts / "first.model")
+    assert updated["score_factor"] == pytest.approx(first["score_factor"], rel=0.03)
+
+
 def test_an_update_of_an_exported_model_keeps_the_confidence(texts, first):
     hogwild("export", texts / "first.model", texts / "exported.model")
     updated = train(texts, "few", "--init", texts / "exported.model")
