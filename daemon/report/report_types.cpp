@@ -245,12 +245,12 @@ std::vector<http::HistoryRow> thin_history(std::span<const http::HistoryRow> row
   if (rows.size() <= max_rows) return {rows.begin(), rows.end()};
 
   // Thin out only the rows of SGD. The row of the refinement, if there is one, comes last.
-  const std::size_t finish_rows = rows.back().exact_passes > 0 ? 1 : 0;
-  const std::size_t last_sgd_row = rows.size() - finish_rows - 1;
-  const std::size_t steps = max_rows - finish_rows - 1;
+  const std::size_t refinement_rows = rows.back().exact_passes > 0 ? 1 : 0;
+  const std::size_t last_sgd_row = rows.size() - refinement_rows - 1;
+  const std::size_t steps = max_rows - refinement_rows - 1;
   std::vector<http::HistoryRow> kept;
   for (std::size_t i = 0; i <= steps; ++i) kept.push_back(rows[i * last_sgd_row / steps]);
-  if (finish_rows > 0) kept.push_back(rows.back());
+  if (refinement_rows > 0) kept.push_back(rows.back());
   return kept;
 }
 

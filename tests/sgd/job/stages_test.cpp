@@ -135,7 +135,7 @@ BOOST_AUTO_TEST_CASE(a_bad_model_has_diverged) {
   BOOST_TEST(diverges(kUnknown));
 }
 
-BOOST_AUTO_TEST_CASE(a_cancelled_finish_is_not_done) {
+BOOST_AUTO_TEST_CASE(a_cancelled_refinement_is_not_done) {
   BOOST_TEST(
       skips_a_step(finalize({&set.rows}, {.resources = {.is_cancelled = [] { return true; }}})));
 }
