@@ -18,7 +18,7 @@ from ._data import Rows
 from ._feature_names import FeatureNames
 from ._messages import warn
 from ._model import Model
-from ._options import make_class_options
+from ._options import can_warm_start, make_class_options
 from ._training import TrainingResult
 from ._validation import Features, unwrap_labels
 
@@ -71,7 +71,8 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
         If nonzero, the program's progress is printed.
     warm_start : bool, default=False
         Whether `fit` continues from the previous model. The classes must be the same. An automatic
-        `alpha` keeps its value, except that a small model of a table revises it.
+        `alpha` keeps its value. If it came with a score factor, or with separate penalties for the columns
+        of a table, `fit` trains from scratch to choose them again.
     join : str, default=None
         ``HOST:PORT`` of a node that is waiting for a run. All nodes of its cluster then receive the data and train.
     key_file : str, default=None
@@ -401,17 +402,18 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
             reject_distributed_groups(groups)
             return import_dask_engine().fit(self, X, y, sample_weight)
 
-        initial_model = self._get_model() if self.warm_start and self.__sklearn_is_fitted__() else None
-        rows, y = self._validate_rows(X, y, sample_weight, groups, reset=initial_model is None)
+        previous_model = self._get_model() if self.warm_start and self.__sklearn_is_fitted__() else None
+        rows, y = self._validate_rows(X, y, sample_weight, groups, reset=previous_model is None)
         classes = find_classes(y)
-        options = self._make_fit_options(initial_model)
-
-        if initial_model is None:
-            self._set_classes(ClassEncoding.from_classes(classes))
-        elif classes.tolist() != self.classes_.tolist():
+        if previous_model and classes.tolist() != self.classes_.tolist():
             raise ValueError(
                 f"warm_start needs the same classes: the classes were {self.classes_}, but y has {classes}"
             )
+
+        initial_model = previous_model if previous_model and can_warm_start(self, previous_model) else None
+        options = self._make_fit_options(initial_model)
+        if initial_model is None:
+            self._set_classes(ClassEncoding.from_classes(classes))
         else:
             # X may repeat the rows of the previous fit, so the old model counts only as much as a tenth of X.
             options += [f"--forget={1 + len(y) // 10}", "--force"]

@@ -123,7 +123,7 @@ def _resolve_l1_ratio(estimator: Any) -> float:
 def resolve_alpha(estimator: Any, initial_model: Model | None = None) -> float | None:
     """Return the alpha to train with, or None if the program chooses it.
 
-    With ``alpha="auto"``, the alpha of `initial_model` is kept if that value alone determines its regularization.
+    With ``alpha="auto"``, the alpha of `initial_model` is kept; see `can_warm_start`.
     """
     if estimator.penalty is None:
         return 0
@@ -131,11 +131,17 @@ def resolve_alpha(estimator: Any, initial_model: Model | None = None) -> float |
         return estimator.alpha
     if _resolve_l1_ratio(estimator) > 0:
         return _DEFAULT_L1_ALPHA
-    if initial_model is None or initial_model.has_term_penalties:  # one alpha would replace the terms' own penalties
-        return None
-    if initial_model.score_factor != 1:  # a given alpha would remove the factor
-        return None
-    return initial_model.alpha or None
+    return (initial_model.alpha or None) if initial_model else None
+
+
+def can_warm_start(estimator: Any, model: Model) -> bool:
+    """Return whether `fit` may continue from `model`, instead of training from scratch.
+
+    A warm start often repeats the previous rows. They cannot validate a model that has already seen them, so an
+    automatic alpha must be kept. But a given alpha replaces the penalties of single terms and the score factor.
+    """
+    is_alpha_automatic = resolve_alpha(estimator) is None
+    return not (is_alpha_automatic and (model.has_term_penalties or model.score_factor != 1))
 
 
 def make_learning_options(

@@ -487,7 +487,7 @@ def test_a_warm_start_keeps_a_useless_column_out_of_the_model():
     assert warm.fit(rows, labels).predict_proba(rows) == pytest.approx(before, abs=0.05)
 
 
-def test_a_warm_start_keeps_a_score_factor():
+def test_a_warm_start_on_the_same_rows_does_not_overfit_a_scaled_model():
     rng = np.random.default_rng(0)
     labels = rng.integers(8, size=5000)
     words = rng.integers(400, size=(5000, 6))
@@ -495,8 +495,9 @@ def test_a_warm_start_keeps_a_score_factor():
     texts = pd.DataFrame({"text": [" ".join(f"w{slot}x{word}" for slot, word in enumerate(row)) for row in words]})
 
     model = HogwildClassifier("log_loss", warm_start=True, random_state=0)
-    before = model.fit(texts, labels).score_factor_
-    assert 1 < model.fit(texts, labels).score_factor_ <= before
+    before = model.fit(texts, labels).alpha_, model.score_factor_
+    assert model.score_factor_ > 1
+    assert (model.fit(texts, labels).alpha_, model.score_factor_) == pytest.approx(before, rel=0.05)
 
 
 def test_the_warning_about_a_leak_suggests_valid_python():
