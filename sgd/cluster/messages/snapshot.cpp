@@ -83,8 +83,8 @@ std::uint64_t FinalRecord::id() const {
       mix64(run.bits ^ mix64(coordinator.bits ^ mix64(applied_hash ^ mix64(digest))));
 
   // The shift frees the two highest bits for the flags, and the lowest bit makes the id nonzero.
-  const bool is_finished = result.solution && !result.solution->is_cancelled;
-  return (hash >> 2U) | 1U | (is_finished ? 0 : kUnrefinedBit) |
+  const bool is_refined = result.solution && !result.solution->is_cancelled;
+  return (hash >> 2U) | 1U | (is_refined ? 0 : kUnrefinedBit) |
          (result.is_checked ? 0 : kUncheckedBit);
 }
 

@@ -208,7 +208,7 @@ std::optional<std::string> advise(const RunSpec& spec, const EvaluationReport& r
   if (reason == StopReason::kSumLimit && !result.solution) {
     remedy =
         "SGD ended early, because its gradient sums were full: a smaller penalty allows more "
-        "updates, and --solver auto finishes on all rows";
+        "updates, and --solver auto refines the model on all rows";
   }
   if (const auto warning = describe_poor_figures(metrics)) {
     add(*warning);

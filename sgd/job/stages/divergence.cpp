@@ -57,7 +57,7 @@ double compute_max_refined_ratio(const RunSpec& spec) {
 bool has_diverged(const FinalModel& model, double baseline, const RunSpec& spec) {
   if (!std::isfinite(model.objective)) return true;
   baseline = std::max(baseline, kNegligibleObjective * spec.loss_scale());
-  if (model.is_finished) return model.objective > compute_max_refined_ratio(spec) * baseline;
+  if (model.is_refined) return model.objective > compute_max_refined_ratio(spec) * baseline;
   return !is_short_run(model.updates, spec) && model.objective > kMaxSgdRatio * baseline;
 }
 

@@ -13,7 +13,7 @@ struct FinalModel {
   double objective = 0;  ///< The mean loss on all training rows, plus the regularization.
   /// The number of rows that SGD trained on, on all nodes together, counting repeats.
   std::uint64_t updates = 0;
-  bool is_finished = false;  ///< True if the refinement ran to its end.
+  bool is_refined = false;  ///< True if the refinement ran to its end.
 };
 
 /// Returns true if the objective of `model` is not finite, or is too high for the run `spec`, which

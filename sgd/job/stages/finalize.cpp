@@ -140,10 +140,10 @@ class Finalizer {
   void run_refinement() {
     const ReduceRequest saved = options_.resume != nullptr ? *options_.resume : ReduceRequest();
     report_.solution = saved.model ? saved.model : fit(saved);
-    report_.lacks_memory = request_.lacks_memory && !is_finished();
+    report_.lacks_memory = request_.lacks_memory && !is_refined();
   }
 
-  [[nodiscard]] bool is_finished() const {
+  [[nodiscard]] bool is_refined() const {
     return report_.solution && !report_.solution->is_cancelled;
   }
 
@@ -161,7 +161,7 @@ class Finalizer {
   [[nodiscard]] bool is_worse_than(double baseline, double mean_loss) const {
     const FinalModel model{.objective = compute_penalty() + mean_loss,
                            .updates = request_.sums->updates(),
-                           .is_finished = is_finished()};
+                           .is_refined = is_refined()};
     return has_diverged(model, baseline, spec_);
   }
 

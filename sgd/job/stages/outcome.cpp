@@ -12,9 +12,9 @@ namespace {
 bool has_all_steps(const RunSpec& spec, const EvaluationReport& result, StopReason reason) {
   // With --max-time, the user accepts a partly refined model.
   // An update (--init) has no such model.
-  const bool is_finished = (reason == StopReason::kMaxTime && !spec.initial) ||
-                           (result.solution && !result.solution->is_cancelled);
-  return result.is_checked && (spec.settings.refinement == Refinement::kNone || is_finished);
+  const bool is_refinement_done = (reason == StopReason::kMaxTime && !spec.initial) ||
+                                  (result.solution && !result.solution->is_cancelled);
+  return result.is_checked && (spec.settings.refinement == Refinement::kNone || is_refinement_done);
 }
 
 /// Returns true if the run went on without the test rows that were meant to stop it.

@@ -29,10 +29,10 @@ BOOST_AUTO_TEST_CASE(the_model_of_sgd_may_have_twice_the_baseline) {
 
 BOOST_AUTO_TEST_CASE(a_refined_model_must_reach_the_baseline_even_after_a_short_run) {
   spec.settings.loss = Loss::kHinge;
-  BOOST_TEST(!has_diverged({.objective = 1.02, .is_finished = true}, 1, spec));
+  BOOST_TEST(!has_diverged({.objective = 1.02, .is_refined = true}, 1, spec));
   spec.settings.loss = Loss::kLogistic;
-  BOOST_TEST(!has_diverged({.objective = 1.001, .is_finished = true}, 1, spec));
-  BOOST_TEST(has_diverged({.objective = 1.02, .is_finished = true}, 1, spec));
+  BOOST_TEST(!has_diverged({.objective = 1.001, .is_refined = true}, 1, spec));
+  BOOST_TEST(has_diverged({.objective = 1.02, .is_refined = true}, 1, spec));
 }
 
 BOOST_AUTO_TEST_CASE(a_run_of_less_than_one_epoch_fails_only_if_it_is_not_finite) {
