@@ -194,6 +194,7 @@ function describeRun({ rows, features, lossName, lambda, mode, stopReason, resul
     formatCountOf(features, "feature"),
     `${lossName} loss`,
     isKnown(lambda) && `λ ${formatLambda(lambda)}`,
+    result?.score_factor > 1 && `score factor ${formatNumber(result.score_factor, 3)}`,
     mode,
     stopReason && `stop reason: ${stopReason.replaceAll("_", " ")}`,
     isKnown(result?.sgd_seconds) &&
