@@ -104,7 +104,7 @@ class Model:
 
     @property
     def score_factor(self) -> float:
-        """The factor by which temperature scaling has multiplied the weights and the intercepts."""
+        """The factor that temperature scaling has applied to the weights and the intercepts."""
         return self.settings.score_factor if self.settings else 1.0
 
     @property

@@ -10,6 +10,8 @@
 
 #include "sgd/job/class_dispersion.hpp"
 #include "sgd/job/defaults.hpp"
+#include "sgd/job/earlier_rows.hpp"
+#include "sgd/refinement/methods/temperature.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -18,6 +20,10 @@ namespace {
 constexpr std::uint32_t kLinearPenaltyGroup = 0;
 constexpr std::uint32_t kHashedPenaltyGroup = 1;
 constexpr std::uint32_t kFirstCrossGroup = 2;
+
+bool is_multiclass(const RunSpec& spec) {
+  return spec.layout().outputs() > 1 && !spec.constants.labels.is_multilabel;
+}
 
 /// Returns true if `column` is a text or an embedding, whose many features share a norm of 1.
 bool is_document_column(const Column& column) {
@@ -58,6 +64,32 @@ bool is_few_shot(const RunSpec& spec) {
   return size.rows < 2 * count_separating_features(spec);
 }
 
+std::vector<double> compute_class_priors(const RunSpec& spec) {
+  if (!is_multiclass(spec) || !spec.settings.bias) return {};
+
+  // Adding half a row to each class keeps its prior positive (Krichevsky and Trofimov 1981).
+  const RunConstants& constants = spec.constants;
+  const double rows = std::max(constants.profile.rows, static_cast<double>(constants.rows));
+  const std::vector<ClassWeight> class_weights = spec.class_weights();
+  const double mean_class_weight = compute_mean_class_weight(spec);
+  std::vector<double> priors = constants.positive_shares;
+  for (std::size_t c = 0; c < priors.size(); ++c) {
+    if (!class_weights.empty()) priors[c] *= class_weights[c].positive / mean_class_weight;
+    priors[c] += 0.5 / rows;
+  }
+
+  // If the --init model has no summary of some of its rows, the class frequencies above assume that
+  // these rows resemble the new rows. The model's own priors describe them better.
+  if (spec.initial && spec.initial->model.settings) {
+    const std::vector<double>& earlier_priors = spec.initial->model.settings->class_priors;
+    const double guessed_share = compute_guessed_share(spec);
+    for (std::size_t c = 0; c < earlier_priors.size(); ++c) {
+      priors[c] = std::lerp(priors[c], earlier_priors[c], guessed_share);
+    }
+  }
+  return priors;
+}
+
 Problem make_problem(const RunSpec& spec, const UpdateRule& rule) {
   // Restate the objective of SGD's `rule` for the exact solver. The two normalize the loss
   // differently: SGD divides it by loss_scale, and the solver by unit²·rate (see TargetScale). The
@@ -65,11 +97,12 @@ Problem make_problem(const RunSpec& spec, const UpdateRule& rule) {
   const double scale = rule.loss_scale / (rule.target.unit * rule.target.unit * rule.target.rate);
   return {.size = measure_problem(spec),
           .loss = rule.loss,
-          .is_multiclass = spec.layout().outputs() > 1 && !spec.constants.labels.is_multilabel,
+          .is_multiclass = is_multiclass(spec),
           .has_bias = rule.has_bias,
           .class_weight = rule.class_weight,
           .mean_class_weight = compute_mean_class_weight(spec),
           .class_dispersion = compute_class_dispersion(spec),
+          .log_priors = to_log_priors(compute_class_priors(spec)),
           .mean_weight = spec.constants.mean_weight,
           .target = rule.target,
           .l2 = scale * rule.lambda,

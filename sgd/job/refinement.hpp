@@ -17,6 +17,11 @@ namespace hogwild::sgd {
 /// of separated rows has too little curvature to withstand the λ of the evidence.
 [[nodiscard]] bool is_few_shot(const RunSpec& spec);
 
+/// Returns the frequency of each class in the earlier and the new rows of `spec`, including sample
+/// weights and class weights. The frequencies are smoothed, so all are positive. Returns an empty
+/// vector unless the model is multiclass and has intercepts.
+[[nodiscard]] std::vector<double> compute_class_priors(const RunSpec& spec);
+
 /// Returns the problem that the refinement of `spec` solves. `rule` is spec.rule().
 [[nodiscard]] Problem make_problem(const RunSpec& spec, const UpdateRule& rule);
 

@@ -11,6 +11,7 @@
 
 #include "sgd/base/array.hpp"
 #include "sgd/base/parallel.hpp"
+#include "sgd/job/refinement.hpp"
 #include "sgd/job/stages/pruning.hpp"
 #include "sgd/job/update/continuation.hpp"
 #include "sgd/table/recipe/recipe.hpp"
@@ -224,6 +225,7 @@ LinearModel to_linear_model(ModelState state, const RunSpec& spec, const UpdateR
   LinearModel model = to_linear_model(solution.weights, spec, order, threads, *state.terms);
   model.settings->lambda = spec.final_lambda(&solution);
   model.settings->score_factor = solution.score_factor;
+  if (solution.score_factor != 1.0) model.settings->class_priors = compute_class_priors(spec);
 
   // Keep the summary of the rows from which --init can continue.
   if (solution.expansion) {

@@ -9,6 +9,7 @@
 #include "sgd/job/earlier_rows.hpp"
 #include "sgd/job/refinement.hpp"
 #include "sgd/refinement/methods/laplace_prior.hpp"
+#include "sgd/refinement/methods/temperature.hpp"
 #include "sgd/refinement/passes/pass_layout.hpp"
 
 namespace hogwild::sgd {
@@ -179,15 +180,14 @@ std::vector<double> inherit_penalty_scales(std::vector<double> scales, const Run
   return scales;
 }
 
-/// Divides the `weights` of the initial model by its score factor. The factor passes to `problem`,
-/// unless the user has given a λ or changed the loss.
+/// Removes the score factor from the `weights` of the initial model. The factor passes to
+/// `problem`, unless the user has given a λ or changed the loss.
 void separate_score_factor(const RunSpec& spec, Weights& weights, Problem& problem) {
   const LinearModel& model = spec.initial->model;
   if (!model.settings) return;
 
   const double factor = model.settings->score_factor;
-  for (double& weight : weights.w) weight /= factor;
-  for (double& bias : weights.bias) bias /= factor;
+  scale_scores(1.0 / factor, to_log_priors(model.settings->class_priors), weights);
   if (spec.settings.is_lambda_automatic && problem.loss == model.loss) {
     problem.score_factor = factor;
   }

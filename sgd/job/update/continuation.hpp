@@ -34,7 +34,7 @@ namespace hogwild::sgd {
 /// Adds the rows of the initial model, whose import_weights() are `weights`, to `problem`.
 /// Unless the evidence chooses an automatic λ,
 /// the groups of `problem` also keep their relative penalties.
-/// Divides `weights` by the model's score factor, because the solver works on unscaled weights.
+/// Removes the model's score factor from `weights`, because the solver works on unscaled weights.
 void add_earlier_rows(const RunSpec& spec, Weights& weights, Problem& problem);
 /// Turns the `moments` of the new rows into those of all rows. If the initial model has none, its
 /// rows are taken to resemble the new ones.

@@ -56,7 +56,7 @@ struct Solution {
   /// unless the solver chose the strength. If features differ in strength, it is their mean,
   /// weighted by the squares of the weights.
   double lambda_ratio = 1.0;
-  /// The factor by which temperature scaling has multiplied `weights`, including the intercepts.
+  /// The factor that temperature scaling has applied to `weights`; see temperature.hpp.
   /// The penalty and the expansion refer to the weights without this factor.
   double score_factor = 1.0;
   std::uint64_t passes = 0;  ///< The number of sums over the rows, of any kind.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <numeric>
 
 #include "sgd/refinement/passes/pass_layout.hpp"
 
@@ -70,6 +71,24 @@ ScaledLoss choose_score_factor(std::span<const double> sums, const Problem& prob
 // ln(factor) is taken to fall like 1/√rows. The exponents 0 and 1 each harmed some texts.
 double extrapolate_score_factor(double factor, double unseen_share) {
   return std::pow(factor, std::sqrt(1.0 - unseen_share));
+}
+
+std::vector<double> to_log_priors(std::span<const double> class_priors) {
+  std::vector<double> logs;
+  for (const double prior : class_priors) logs.push_back(std::log(prior));
+
+  const double sum = std::accumulate(logs.begin(), logs.end(), 0.0);
+  for (double& log_prior : logs) log_prior -= sum / static_cast<double>(logs.size());
+  return logs;
+}
+
+void scale_scores(double factor, std::span<const double> log_priors, Weights& weights) {
+  if (factor == 1.0) return;
+  for (double& weight : weights.w) weight = static_cast<float>(factor * weight);
+  for (std::size_t c = 0; c < weights.bias.size(); ++c) {
+    const double log_prior = log_priors.empty() ? 0.0 : log_priors[c];
+    weights.bias[c] = log_prior + factor * (weights.bias[c] - log_prior);
+  }
 }
 
 }  // namespace hogwild::sgd

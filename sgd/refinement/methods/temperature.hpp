@@ -1,18 +1,26 @@
 #pragma once
 
-// Temperature scaling (Guo et al. 2017) multiplies all scores of a classifier by one *score
-// factor*, the inverse of the temperature. That changes the probabilities, but not the predicted
-// classes.
+// Temperature scaling (Guo et al. 2017) makes a classifier more confident by multiplying its scores
+// by a *score factor* f, the inverse of the temperature.
 //
 // λ both shapes a model and sets its confidence. On texts with many classes, the model with the
 // best shape is underconfident. A plain search would keep lowering λ just to enlarge the scores,
 // and L-BFGS converges slowly there. So each candidate is judged at its best score factor instead.
+//
+// By Bayes' rule, the score of a class is its log prior plus the evidence from the row's features.
+// The penalty shrinks only the evidence, so only the evidence is scaled:
+//
+//     scaled score = log prior + f·(score − log prior)
+//
+// Scaling the whole score would raise the prior to the power f, making rare classes far too
+// unlikely.
 //
 // A pass sums the validation loss and its slope at a few fixed factors, because such sums can be
 // added across threads and nodes. The best factor is interpolated from the totals. The solver
 // always works on unscaled weights, and only to_solution() applies the factor.
 
 #include <span>
+#include <vector>
 
 #include "sgd/refinement/passes/problem.hpp"
 
@@ -32,5 +40,13 @@ struct ScaledLoss {
 /// Returns the score factor for a model of all rows, given the best `factor` for a model that was
 /// fitted without the share `unseen_share` of them.
 [[nodiscard]] double extrapolate_score_factor(double factor, double unseen_share);
+
+/// Returns the logarithms of the positive `class_priors`, shifted to a mean of 0.
+[[nodiscard]] std::vector<double> to_log_priors(std::span<const double> class_priors);
+
+/// Applies the score `factor` to the `weights` of a classifier; 1/`factor` undoes it. `log_priors`
+/// has one element per class, or is empty if the whole score is scaled. The weights are rounded to
+/// floats, which take half the space in a message.
+void scale_scores(double factor, std::span<const double> log_priors, Weights& weights);
 
 }  // namespace hogwild::sgd

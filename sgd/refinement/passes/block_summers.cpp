@@ -193,6 +193,16 @@ class GradientSummer final : public BlockSummer {
   PassSums finish() override { return {{context_.finish(gradient_)}, std::move(sums_)}; }
 
  private:
+  /// Returns Problem::log_priors if this pass tries score factors, and otherwise zeros.
+  [[nodiscard]] std::vector<T> select_log_priors() const {
+    std::vector<T> log_priors(outputs_);
+    if (context_.request.function.tries_score_factors) {
+      std::ranges::transform(context_.problem.log_priors, log_priors.begin(),
+                             [](double value) { return static_cast<T>(value); });
+    }
+    return log_priors;
+  }
+
   void add_validation_rows(const LoadedBlock& block) {
     const LossFunction& function = context_.request.function;
     if (function.tries_score_factors && function.validation == Validation::kNone) {
@@ -206,13 +216,14 @@ class GradientSummer final : public BlockSummer {
     }
   }
 
-  /// Adds the loss of one validation row, and Σ ℓ′·score. That sum is the derivative of the loss by
-  /// the logarithm of the score factor, so it is positive if the model is overconfident.
+  /// Adds the loss of one validation row, and Σ ℓ′·(score − log prior). That sum is the derivative
+  /// of the loss by the logarithm of the score factor. It is positive if the model is
+  /// overconfident.
   void add_validation_row(const LoadedBlock& block, std::size_t row, T sample_weight) {
     using At = GradientLayout;
     const auto add_loss = [&](std::size_t k, T loss, const T* gradients, const T* scores) {
-      const T overconfidence =
-          vector_math::sum(outputs_, [&](std::size_t c) { return gradients[c] * scores[c]; });
+      const T overconfidence = vector_math::sum(
+          outputs_, [&](std::size_t c) { return gradients[c] * (scores[c] - log_priors_[c]); });
       sums_[At::kValidationLoss + k] += sample_weight * loss;
       sums_[At::kOverconfidence + k] += sample_weight * overconfidence;
     };
@@ -225,7 +236,10 @@ class GradientSummer final : public BlockSummer {
 
     scaled_scores_.assign(scores, scores + outputs_);
     for (std::size_t k = 1; k < kScoreFactorCount; ++k) {
-      for (T& score : scaled_scores_) score *= static_cast<T>(kScoreFactorRatio);
+      for (std::size_t c = 0; c < outputs_; ++c) {
+        const T evidence = scaled_scores_[c] - log_priors_[c];
+        scaled_scores_[c] = log_priors_[c] + static_cast<T>(kScoreFactorRatio) * evidence;
+      }
       scaled_loss_.evaluate(block.rows.labels(), block.first + row, 1, scaled_scores_.data());
       add_loss(k, scaled_loss_.values()[0], scaled_loss_.gradients(), scaled_scores_.data());
     }
@@ -249,7 +263,8 @@ class GradientSummer final : public BlockSummer {
   std::size_t outputs_ = context_.problem.size.outputs;
   ScoredBlock<T> block_{context_};
   BlockLoss<T> loss_ = context_.make_loss<T>();
-  std::vector<T> scaled_scores_;  ///< The scores of one validation row, times a score factor.
+  std::vector<T> log_priors_ = select_log_priors();
+  std::vector<T> scaled_scores_;  ///< The scores of one validation row at some score factor.
   BlockLoss<T> scaled_loss_ = context_.make_loss<T>();
   ColumnAccumulator<T> gradient_ = context_.make_accumulator<T>(outputs_);
   std::vector<double> sums_ = std::vector<double>(GradientLayout::kCurvatures + outputs_);

@@ -32,7 +32,7 @@ struct GradientLayout {
     kValidationWeight,
     kValidationRows,  ///< The number of validation rows with a positive sample weight.
     kValidationLoss,  ///< One sum for each score factor, beginning with the factor 1.
-    /// ℓ′·score of the validation rows, also for each score factor.
+    /// The slope of the validation loss by ln(score factor), also for each score factor.
     kOverconfidence = kValidationLoss + kScoreFactorCount,
     /// The first of the sums of ℓ″, one for each output.
     kCurvatures = kOverconfidence + kScoreFactorCount,

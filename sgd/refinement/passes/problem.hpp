@@ -58,6 +58,9 @@ struct Problem {
   double mean_class_weight = 1.0;           ///< The mean class weight of the rows.
   /// The weighted loss of a classifier that stands for one nat; see compute_class_dispersion().
   double class_dispersion = 1.0;
+  /// The part of each class's score that a score factor does not scale; see temperature.hpp. Empty
+  /// unless the model is multiclass and has intercepts.
+  std::vector<double> log_priors{};
   double mean_weight = 1.0;  ///< The mean sample weight.
   TargetScale target{};
   double l2 = 0.0;

@@ -5,6 +5,8 @@
 #include <numeric>
 #include <utility>
 
+#include "sgd/refinement/methods/temperature.hpp"
+
 namespace hogwild::sgd {
 namespace {
 
@@ -90,14 +92,6 @@ Weights to_weights(const PassVector& parameters, const Problem& problem, double 
   return weights;
 }
 
-/// Multiplies all scores of a classifier by `factor`. The weights remain exact floats, which take
-/// half the space in a message.
-void scale_scores(double factor, Weights& weights) {
-  if (factor == 1.0) return;
-  for (double& weight : weights.w) weight = static_cast<float>(factor * weight);
-  for (double& bias : weights.bias) bias *= factor;
-}
-
 // Returns the quadratic approximation of the loss around the minimum `point`, or nullopt if it
 // overflows. It is saved with the model, and stands in for these rows in a later run with --init.
 // At a minimum, the slopes of the loss are those that cancel the slopes of the penalty.
@@ -165,7 +159,7 @@ Solution to_solution(const Fit& fit) {
   const bool is_measured =
       fit.state().function.tries_score_factors && fit.point().validation_rows > 0.0;
   solution.score_factor = is_measured ? fit.point().score_factor : fit.state().score_factor;
-  scale_scores(solution.score_factor, solution.weights);
+  scale_scores(solution.score_factor, fit.problem().log_priors, solution.weights);
   return solution;
 }
 

@@ -3,6 +3,7 @@
 import json
 import random
 import signal
+from collections import Counter
 
 import pytest
 
@@ -66,6 +67,29 @@ def test_a_given_lambda_is_not_scaled(texts, first):
 
 def test_uneven_class_weights_are_not_scaled(texts):
     assert train(texts, "train", "--class-weight", "c0=20")["score_factor"] == 1
+
+
+def test_scaling_does_not_penalize_rare_classes(texts):
+    # Every tenth class keeps two training rows, but is as common as any other class in the test rows.
+    header, *lines = (texts / "train.csv").read_text().splitlines()
+    counts, kept = Counter(), [header]
+    for line in lines:
+        label = line.split(",")[0]
+        counts[label] += 1
+        if not label.endswith("0") or counts[label] <= 2:
+            kept.append(line)
+    (texts / "skewed.csv").write_text("\n".join(kept))
+
+    scaled = train(texts, "skewed", "--model", texts / "skewed.model")
+    assert scaled["score_factor"] > 1.5
+    assert scaled["test_loss"] < 1.45  # 1.50 without scaling, and 1.76 if the class priors are scaled too
+
+    # An update must undo the scaling with the same class priors, also if the model has no summary of its rows.
+    hogwild("export", texts / "skewed.model", texts / "skewed-export.model")
+    (texts / "one.csv").write_text("\n".join(kept[:2]))
+    for model in "skewed.model", "skewed-export.model":
+        updated = train(texts, "one", "--init", texts / model)
+        assert updated["test_loss"] == pytest.approx(scaled["test_loss"], rel=0.02)
 
 
 def test_updates_keep_the_confidence(texts, first):

@@ -47,7 +47,8 @@ BOOST_AUTO_TEST_CASE(the_factor_minimizes_the_weighted_validation_loss_of_all_pa
   local.partitions = {{0, 700}, {700, 4'000}};
   local.problem.class_weight.resize(8);
   local.problem.class_weight[0].positive = 5;
-  local.problem.class_dispersion = 0.0;  // Removes the prior.
+  local.problem.class_dispersion = 0.0;  // Removes the prior of the factor.
+  local.problem.log_priors = {1.0, 0.5, 0.0, 0.0, 0.0, 0.0, -0.5, -1.0};
 
   // Each of the 800 keywords votes for its class.
   Eigen::VectorXd model = Eigen::VectorXd::Zero(Eigen::Index(local.problem.size.parameters()));
@@ -57,10 +58,30 @@ BOOST_AUTO_TEST_CASE(the_factor_minimizes_the_weighted_validation_loss_of_all_pa
 
   local.loss.set_function({.validation = Validation::kByContent});
   const auto measure = [&](double ratio) {
-    return local.evaluate(ratio * best.score_factor * model).validation_loss;
+    const double factor = ratio * best.score_factor;
+    Eigen::VectorXd scaled = factor * model;
+    scaled.head(8) = (1.0 - factor) * Eigen::VectorXd::Map(local.problem.log_priors.data(), 8);
+    return local.evaluate(scaled).validation_loss;
   };
   BOOST_TEST(best.validation_loss == measure(1.0), boost::test_tools::tolerance(0.002));
   BOOST_TEST(measure(1.0) < std::min(measure(0.98), measure(1.02)));
+}
+
+BOOST_AUTO_TEST_CASE(scaling_keeps_the_class_priors_and_can_be_undone,
+                     *boost::unit_test::tolerance(1e-12)) {
+  const std::vector<double> log_priors = to_log_priors(std::vector{16.0 / 21, 4.0 / 21, 1.0 / 21});
+  const double ln4 = std::log(4.0);
+
+  // Only the last intercept differs from its log prior.
+  const Weights original{.w = {1.0, -0.5, 0.25}, .bias = {ln4, 0.0, 1.0 - ln4}};
+  Weights weights = original;
+  scale_scores(2.0, log_priors, weights);
+  BOOST_TEST(weights.w == std::vector({2.0, -1.0, 0.5}));
+  BOOST_TEST(weights.bias == std::vector({ln4, 0.0, 2.0 - ln4}), boost::test_tools::per_element());
+
+  scale_scores(0.5, log_priors, weights);
+  BOOST_TEST(weights.w == original.w);
+  BOOST_TEST(weights.bias == original.bias, boost::test_tools::per_element());
 }
 
 BOOST_AUTO_TEST_CASE(a_scaled_model_survives_a_cancellation_and_a_resume_from_any_request) {
