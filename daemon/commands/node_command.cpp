@@ -36,7 +36,7 @@ bool starts_alone(const NodeOptions& options) {
 
 DataResult<JobInputs> load_node_inputs(NodeOptions& options) {
   const StartupWatchdog watchdog(/*may_wait=*/starts_alone(options));
-  return load_job_inputs(options.learn, make_run_options(options).states_job());
+  return load_job_inputs(options.learn, make_run_options(options).defines_job());
 }
 
 /// Loads the checkpoint from the --state directory, or returns nullopt if there is none. Fails if

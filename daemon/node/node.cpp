@@ -46,7 +46,7 @@ std::chrono::nanoseconds total_suspended_time() {
 /// The joiner must not bind such a port: the seed may start a moment later, and would then move to
 /// the next pair, where the joiner does not look for it.
 bool would_displace_seed(const NodeOptions& options) {
-  if (make_run_options(options).states_job() || options.mode == NodeMode::kIdle) return false;
+  if (make_run_options(options).defines_job() || options.mode == NodeMode::kIdle) return false;
 
   for (const HostPort& seed : options.join) {
     if (!seed.is_loopback()) continue;
@@ -165,7 +165,7 @@ void Node::create_core(KeyRing keys) {
   // A node that has --train but only joins takes its settings (the job) from the cluster. They also
   // say how to parse the files, so that node reads its rows only once it knows the job.
   core.run = make_run_options(context_.options);
-  const bool joins_with_own_rows = core.run.brings_rows() && !core.run.states_job();
+  const bool joins_with_own_rows = core.run.brings_rows() && !core.run.defines_job();
   core.run.reads_by_job = joins_with_own_rows && !services_.loader.inputs().loaded;
 
   context_.core = std::make_unique<NodeCore>(std::move(core), context_.started_at);

@@ -101,7 +101,7 @@ CrossValidationReport summarize_folds(std::span<const sgd::EvaluationReport> fol
   } else {
     summarize_class_folds(folds, pooled, report);
   }
-  report.warning = sgd::describe_poor_figures(pooled);
+  report.warning = sgd::describe_poor_metrics(pooled);
   return report;
 }
 

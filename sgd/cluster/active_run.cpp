@@ -65,8 +65,9 @@ ActiveRun::ActiveRun(LocalMember& local, StallDetector& stalls, ReduceCollector&
 
 void ActiveRun::start(const StateSnapshot& snapshot, SnapshotSource source, Instant now,
                       RunOutbox& out) {
-  for (const auto& [id, peer] : local_.peers().in_run()) state_.attendance().note_member(id, peer);
-  state_.attendance().drop_departed(local_.peers());
+  for (const auto& [id, peer] : local_.peers().in_run())
+    state_.participants().note_member(id, peer);
+  state_.participants().drop_departed(local_.peers());
   mode_->start(snapshot, source, now, out);
   adopt_termination(snapshot, now, out);
 
@@ -110,12 +111,12 @@ void ActiveRun::on_members_changed(const Peers::Changes& changes, Instant now, R
     }
   }
 
-  state_.attendance().drop_departed(local_.peers());
+  state_.participants().drop_departed(local_.peers());
   mode_->on_members_changed(now);
 }
 
 void ActiveRun::on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now, RunOutbox& out) {
-  state_.attendance().note_member(from, *local_.peers().find(from));
+  state_.participants().note_member(from, *local_.peers().find(from));
   if (heartbeat.running) anti_entropy_.on_heartbeat(from, *heartbeat.running, now, out);
   reports_.on_heartbeat(from, heartbeat, now, out);  // This also adopts a stop order.
 }
@@ -283,7 +284,7 @@ std::optional<SharedSnapshot> ActiveRun::try_copy_run(Instant now) {
   copy.state.history = state_.evaluator().history();
   copy.state.stop = lifecycle_.stop_order();
   copy.state.refinement = state_.refinement().saved();
-  copy.state.members = state_.attendance().others();
+  copy.state.members = state_.participants().others();
   commits_->save(copy.state);
   return copy;
 }

@@ -217,7 +217,7 @@ void Run::set_members(const std::vector<MemberView>& members, Instant now, RunOu
   // A member with --join must not start a run alone, and meeting any peer normally lifts that ban.
   // But a new job from its own command line may be overruled by the job of a seed (a node that
   // --join names). Such a member waits until the caller has met a seed and calls allow_start().
-  const bool must_wait_for_seed = local_.options().states_job() && !bootstrap_.will_resume();
+  const bool must_wait_for_seed = local_.options().defines_job() && !bootstrap_.will_resume();
   if (!local_.peers().empty() && !must_wait_for_seed) bootstrap_.allow_start(now);
 
   if (run_) run_->on_members_changed(change, now, out);

@@ -26,9 +26,9 @@ std::size_t estimate_snapshot_bytes(const RunPlan& plan) {
 
 /// Returns the strength of a member's claim to a shard that another member has too. A member in a
 /// run beats all others. Next counts whether it states the job, and then whether it has no --join.
-std::array<bool, 3> rank_shard_claim(bool has_run, bool states_job, bool has_seeds) {
+std::array<bool, 3> rank_shard_claim(bool has_run, bool defines_job, bool has_seeds) {
   if (has_run) return {true, true, true};
-  return {false, states_job, !has_seeds};
+  return {false, defines_job, !has_seeds};
 }
 
 }  // namespace
@@ -67,9 +67,9 @@ void Run::check_shard(PeerId from, const Peer& peer, Instant now, RunOutbox& out
   if (!has_same_shard || heartbeat.is_leaving || is_in_other_run || stop_order()) return;
 
   const auto own_claim = rank_shard_claim(
-      /*has_run=*/run_ != nullptr, local_.options().states_job(), local_.options().must_meet_peer);
+      /*has_run=*/run_ != nullptr, local_.options().defines_job(), local_.options().must_meet_peer);
   const auto peer_claim =
-      rank_shard_claim(/*has_run=*/heartbeat.phase >= Phase::kTraining, heartbeat.job.is_stated,
+      rank_shard_claim(/*has_run=*/heartbeat.phase >= Phase::kTraining, heartbeat.job.is_defined,
                        heartbeat.waiting && heartbeat.waiting->has_seeds);
   if (own_claim > peer_claim) return;
   if (own_claim == peer_claim && !local_.is_younger_than(from, peer)) return;

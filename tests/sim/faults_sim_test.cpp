@@ -200,7 +200,7 @@ void repair_as_operator(SimCluster& cluster) {
     cluster.start({cluster.up_nodes().front()});
   }
   // It is possible that no survivor has data, or states the job.
-  cluster.options().states_job = true;
+  cluster.options().defines_job = true;
   cluster.start({cluster.up_nodes().front()});
   // A node may have lost its only seed before it had joined.
   for (const std::size_t node : cluster.up_nodes()) {

@@ -66,7 +66,7 @@ SimProcess make_process(const SimOptions& options, std::size_t index,
 
   if (options.min_loss > 0) job.min_loss = options.min_loss;
   if (options.epochs > 0) job.epochs = options.epochs;
-  if (seeds.empty() || options.states_job) job.expect = options.expect;
+  if (seeds.empty() || options.defines_job) job.expect = options.expect;
   if (options.has_private_test) job.holdout = 0.1;
   if (options.task == SimTask::kOneFeaturePerRow) job.labels = {-1, 1};
   if (options.is_sync) {

@@ -62,7 +62,7 @@ struct SimOptions {
   bool is_regression = false;       ///< `--loss squared`
   /// The segments under `--split`, or 0 for a pipe, of which each node reads all rows.
   std::uint32_t text_segments = 0;
-  bool states_job = false;  ///< True to give `--expect` to every process with seeds.
+  bool defines_job = false;  ///< True to give `--expect` to every process with seeds.
   std::chrono::milliseconds layout_time{0};  ///< Node n takes n times this to lay out its shard.
   std::chrono::milliseconds loss_interval{200};
   std::chrono::milliseconds evaluation_time{3};

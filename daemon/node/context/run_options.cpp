@@ -14,7 +14,7 @@ sgd::RunOptions make_run_options(const NodeOptions& options) {
 
   // A service, or a node without rows, may be started long before its first job.
   run.waits_for_job =
-      !options.join_timeout && !run.states_job() && (run.keeps_serving || !run.brings_rows());
+      !options.join_timeout && !run.defines_job() && (run.keeps_serving || !run.brings_rows());
   return run;
 }
 

@@ -320,7 +320,7 @@ bool Termination::expects_restarts(Instant now) const {
   const std::optional<ResumeInfo>& resumed = state_.resumed();
   if (!resumed || resumed->had_result || lifecycle_.has_left()) return false;
   return now < resumed->at + kMaxRestartWait &&
-         std::ranges::any_of(state_.attendance().others(), [this](const RunMember& member) {
+         std::ranges::any_of(state_.participants().others(), [this](const RunMember& member) {
            return member.confirmed_record == 0 && !peers_.contains(member.id);
          });
 }
@@ -393,7 +393,7 @@ std::size_t Termination::count_vouched_members() const {
 Confirmation Termination::tally_confirmations(bool has_reached_all) const {
   const std::uint64_t record = lifecycle_.final_record()->id();
   Confirmation tally{.confirmed = 1, .lost = {}};  // This member.
-  for (const RunMember& member : state_.attendance().others()) {
+  for (const RunMember& member : state_.participants().others()) {
     const Peer* peer = peers_.find(member.id);
     const bool may_be_in_run = peer != nullptr && (!peer->has_heartbeat || peers_.is_in_run(*peer));
     const bool is_vouched_for = has_reached_all && may_be_in_run;
@@ -421,7 +421,7 @@ std::optional<Wait> Termination::find_wait_to_exit(Instant now) const {
 
   // Restarted joiners resume a finished run only when they see a member in it, so stay for them.
   const bool expects_members = state_.resumed() && state_.resumed()->had_result &&
-                               done_origins_.size() < state_.attendance().others().size();
+                               done_origins_.size() < state_.participants().others().size();
   if (late.empty() && !expects_members) return std::nullopt;
 
   // Stay while these members show progress, but for kTaskTimeout at most.

@@ -106,7 +106,7 @@ void LocalMember::drop_inherited_job() {
 /// Rebuilds job() from the options and from `rows`, which is empty until the rows are loaded.
 void LocalMember::set_job(std::optional<RowIdentity> rows) {
   rows_ = std::move(rows);
-  job_ = options_.states_job() ? state_job(options_.job, rows_) : require_job(options_.job, rows_);
+  job_ = options_.defines_job() ? state_job(options_.job, rows_) : require_job(options_.job, rows_);
 }
 
 }  // namespace hogwild::sgd

@@ -57,7 +57,9 @@ struct RunOptions {
   [[nodiscard]] bool brings_rows() const { return is_trainer && names_training_data; }
   /// Returns true if this member's options define a job, so that it may create a run. Any other
   /// member is a *joiner*, whose options are only checked against the job.
-  [[nodiscard]] bool states_job() const { return brings_rows() && (!must_meet_peer || job.expect); }
+  [[nodiscard]] bool defines_job() const {
+    return brings_rows() && (!must_meet_peer || job.expect);
+  }
 };
 
 /// The parts of this member that outlive any one run: its options, its data, its lifecycle and its

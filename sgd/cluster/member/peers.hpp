@@ -74,7 +74,7 @@ struct Peer {
 /// it uses for flow control and congestion control, so that the cost is independent of cluster
 /// size. The number is a judgement: more witnesses represent the cluster better,
 /// but send more acks.
-inline constexpr std::size_t kMaxWitnesses = 8;
+inline constexpr std::size_t kMaxAckPeers = 8;
 
 /// The table of the other live members, with their newest heartbeats. It also remembers members
 /// that fell silent, measures round-trip times, and chooses which peer to send a request to.

@@ -163,7 +163,7 @@ struct Heartbeat {
   /// Returns true if the run and the sections are those that the phase requires.
   [[nodiscard]] bool fits_phase() const;
   [[nodiscard]] bool has_train() const { return rows == RowState::kReady; }
-  [[nodiscard]] bool states_job() const { return waiting && !is_leaving && job.is_stated; }
+  [[nodiscard]] bool defines_job() const { return waiting && !is_leaving && job.is_defined; }
   [[nodiscard]] bool has_checkpoint() const { return waiting && waiting->has_checkpoint; }
   /// Returns the id under which the sender publishes deltas, or 0 if it holds no run.
   [[nodiscard]] OriginId origin() const { return running ? running->origin : 0; }

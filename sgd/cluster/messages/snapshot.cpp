@@ -485,7 +485,7 @@ void code(Codec& codec, ReduceAnswer& answer, const ReduceRequest& request,
       code(codec, answer.pass, request.pass->request, measure_problem(*format.spec), format.pool);
       break;
     case ReduceKind::kMoments:
-      codec.raw(answer.moments, MomentSummer::count_sums(*format.spec));
+      codec.raw(answer.moments, MomentAccumulator::count_sums(*format.spec));
       break;
     case ReduceKind::kUpdateTest:  // The metrics of the --init model.
     case ReduceKind::kMetrics:

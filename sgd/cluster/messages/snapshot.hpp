@@ -104,7 +104,7 @@ struct PartialSum {
   float elapsed_s = 0;  ///< The time from the decoded task to the total.
 };
 
-/// A name that has entered a run, and the last known state of its process; see Attendance.
+/// A name that has entered a run, and the last known state of its process; see RunParticipants.
 struct RunMember {
   PeerId id = 0;
   std::string name{};

@@ -61,7 +61,7 @@ void Bootstrap::fill_heartbeat(Heartbeat& heartbeat) const {
   heartbeat.run = local_.lifecycle().target_run();
   heartbeat.job_key = accepted_job_;
   heartbeat.reading_key = local_.job().reading_key;
-  if (local_.options().states_job()) heartbeat.job = abridge(local_.job());
+  if (local_.options().defines_job()) heartbeat.job = abridge(local_.job());
   heartbeat.has_test = local_.data() && local_.data()->has_test;
   heartbeat.has_coordinator_task = has_coordinator_task();
   heartbeat.waiting = {.has_checkpoint = will_resume(),
@@ -114,7 +114,7 @@ Bootstrap::Step Bootstrap::step_towards_new_run(Instant now, RunOutbox& out) {
   // If the command line has both a job and --join, the job of the joined node takes precedence. So
   // wait for its first heartbeat before accepting any job.
   const RunOptions& options = local_.options();
-  const bool may_yield = accepted_job_ == 0 && options.must_meet_peer && options.states_job();
+  const bool may_yield = accepted_job_ == 0 && options.must_meet_peer && options.defines_job();
   if (may_yield && local_.data()) {
     if (auto wait = find_wait_for_newcomers(now)) return std::move(*wait);
   }
@@ -158,14 +158,14 @@ bool Bootstrap::is_open(const Heartbeat& heartbeat) const {
   if (heartbeat.run == 0 || has_rejected(heartbeat.run)) return false;
 
   const bool is_new_joiner =
-      !local_.options().states_job() && local_.lifecycle().phase() < Phase::kTraining;
+      !local_.options().defines_job() && local_.lifecycle().phase() < Phase::kTraining;
   if (heartbeat.phase != Phase::kDone || !is_new_joiner) return true;
 
   // A joiner is started to help with work. It enters a finished run only if no member states a new
   // job or has another, unfinished run.
   const auto has_work = [&](const auto& entry) {
     const Heartbeat& other = entry.second.heartbeat;
-    if (other.phase < Phase::kTraining) return other.job.is_stated;
+    if (other.phase < Phase::kTraining) return other.job.is_defined;
     return other.phase != Phase::kDone && other.run != heartbeat.run && !has_rejected(other.run);
   };
   return std::ranges::none_of(local_.peers(), has_work);
@@ -223,9 +223,9 @@ CoordinatorRank Bootstrap::compute_rank(PeerId id) const {
   const Peer* peer = local_.peers().find(id);
   if (peer == nullptr) {  // `id` is this member.
     return {
-        .is_unable = !local_.options().states_job(), .start_time = local_.start_time(), .id = id};
+        .is_unable = !local_.options().defines_job(), .start_time = local_.start_time(), .id = id};
   }
-  return {.is_unable = !peer->heartbeat.job.is_stated, .start_time = peer->start_time, .id = id};
+  return {.is_unable = !peer->heartbeat.job.is_defined, .start_time = peer->start_time, .id = id};
 }
 
 std::vector<PeerId> Bootstrap::list_candidates(const RunSettings& settings) const {
@@ -255,11 +255,11 @@ void Bootstrap::track_expected_members(RunOutbox& out) {
   if (!peers.filter(states_other_job).empty()) local_.drop_inherited_job();
 
   // Find the stated job. There is nothing to track if there is a run to enter.
-  const Job* job = local_.options().states_job() ? &local_.job() : nullptr;
+  const Job* job = local_.options().defines_job() ? &local_.job() : nullptr;
   for (const auto& [id, peer] : local_.peers()) {
     const bool has_run_to_enter = is_open(peer.heartbeat);
     if (has_run_to_enter) return;
-    if (job == nullptr && peer.heartbeat.job.is_stated) job = &peer.heartbeat.job;
+    if (job == nullptr && peer.heartbeat.job.is_defined) job = &peer.heartbeat.job;
   }
 
   if (job == nullptr) {
@@ -303,7 +303,7 @@ void Bootstrap::on_member_departed(PeerId id, const Peer& peer) {
   if (!met_job_ || peer.heartbeat.job_key == hash_job(*met_job_)) return;
   const bool was_never_reached = peer.has_heartbeat && peer.heartbeat.echo_us == 0;
   const bool defines_job =
-      peer.heartbeat.job.is_stated && !find_conflict(peer.heartbeat.job, *met_job_);
+      peer.heartbeat.job.is_defined && !find_conflict(peer.heartbeat.job, *met_job_);
   if (was_never_reached && !defines_job) met_job_.reset();
   for (const MemberView& member : local_.peers().gone()) {
     if (member.id == id && member.has_failed) met_job_.reset();
@@ -450,7 +450,7 @@ std::optional<Wait> Bootstrap::await_creator(const std::vector<PeerId>& readers,
   // both held.
   takeover_timer_.restart(std::min(ranking.last_active_at(), local_.waits().progress_at()));
   // Only a member with rows whose own options define the job can create its run.
-  const bool may_create = is_reader && local_.options().states_job();
+  const bool may_create = is_reader && local_.options().defines_job();
   if (may_create && takeover_timer_.try_take_task(ranking, /*is_capable=*/true,
                                                   local_.timeouts().coordinator_timeout(), now)) {
     return std::nullopt;
@@ -493,7 +493,7 @@ std::vector<PeerId> Bootstrap::list_job_donors(Instant now) const {
   const Peers& peers = local_.peers();
   const auto list_stating = [&](bool has_seeds) {
     return peers.filter([=](const Peer& peer) {
-      return peer.heartbeat.states_job() && peer.heartbeat.waiting->has_seeds == has_seeds;
+      return peer.heartbeat.defines_job() && peer.heartbeat.waiting->has_seeds == has_seeds;
     });
   };
   auto donors = peers.filter([&](const Peer& peer) { return is_joinable(peer.heartbeat, now); });
@@ -584,7 +584,7 @@ std::expected<void, std::string> Bootstrap::validate_run(const RunSpec& spec,
   // Do not return an old result for changed files. With --split, the job hashes only the sizes and
   // a few pieces of its files, and a finished run reads no rows again, so compare the times.
   const bool is_starting_own_job =
-      local_.options().states_job() && local_.lifecycle().phase() < Phase::kTraining;
+      local_.options().defines_job() && local_.lifecycle().phase() < Phase::kTraining;
   if (is_starting_own_job && state.final_record &&
       local_.data()->files_changed_unix_ms > spec.creator_start_time) {
     return std::unexpected("the --train files have changed since the run began");
@@ -631,7 +631,7 @@ void Bootstrap::drop_checkpoint_of_other_shards() {
 
 bool Bootstrap::will_resume() const {
   if (!checkpoint_) return false;
-  if (!checkpoint_->state.final_record || local_.options().states_job()) return true;
+  if (!checkpoint_->state.final_record || local_.options().defines_job()) return true;
 
   // A joiner's command line does not say which job it is started for. It must not exit with the
   // result of an earlier job, so it resumes a finished run only after another member has.
@@ -713,11 +713,11 @@ std::optional<Wait> Bootstrap::find_wait_to_resume(Instant now) const {
 /// checkpoints are skipped, because they check their jobs against their own checkpoints.
 Bootstrap::Step Bootstrap::resume_unless_replaced() const {
   const auto& [spec, state] = *checkpoint_;
-  if (state.final_record || local_.options().states_job()) return Resume{};
+  if (state.final_record || local_.options().defines_job()) return Resume{};
 
   for (const auto& [id, peer] : local_.peers()) {
     const Heartbeat& heartbeat = peer.heartbeat;
-    if (!heartbeat.states_job() || heartbeat.has_checkpoint()) continue;
+    if (!heartbeat.defines_job() || heartbeat.has_checkpoint()) continue;
 
     if (const auto conflict = find_run_conflict(heartbeat.job, spec, /*is_finished=*/false)) {
       return Refusal{

@@ -9,7 +9,7 @@ namespace hogwild::sgd {
 namespace {
 
 /// A job, and the member that states it.
-struct StatedJob {
+struct DefinedJob {
   std::string member;
   const Job* job;
   bool has_seeds;
@@ -17,31 +17,31 @@ struct StatedJob {
 };
 
 /// Returns the stated jobs in the order of their members' names, which keeps the messages stable.
-std::vector<StatedJob> list_stated_jobs(const LocalMember& local) {
-  std::vector<StatedJob> stated;
-  if (const RunOptions& options = local.options(); options.states_job()) {
-    stated.push_back({.member = options.name,
-                      .job = &local.job(),
-                      .has_seeds = options.must_meet_peer,
-                      .is_loaded = local.data() != nullptr});
+std::vector<DefinedJob> list_defined_jobs(const LocalMember& local) {
+  std::vector<DefinedJob> definitions;
+  if (const RunOptions& options = local.options(); options.defines_job()) {
+    definitions.push_back({.member = options.name,
+                           .job = &local.job(),
+                           .has_seeds = options.must_meet_peer,
+                           .is_loaded = local.data() != nullptr});
   }
   for (const auto& [id, peer] : local.peers()) {
     const Heartbeat& heartbeat = peer.heartbeat;
-    if (!heartbeat.states_job()) continue;
-    stated.push_back({.member = peer.name,
-                      .job = &heartbeat.job,
-                      .has_seeds = heartbeat.waiting->has_seeds,
-                      .is_loaded = heartbeat.rows != RowState::kLoading});
+    if (!heartbeat.defines_job()) continue;
+    definitions.push_back({.member = peer.name,
+                           .job = &heartbeat.job,
+                           .has_seeds = heartbeat.waiting->has_seeds,
+                           .is_loaded = heartbeat.rows != RowState::kLoading});
   }
 
-  std::ranges::sort(stated, {}, &StatedJob::member);
-  return stated;
+  std::ranges::sort(definitions, {}, &DefinedJob::member);
+  return definitions;
 }
 
 /// Returns a key that is larger the more a statement says: its training rows, its test rows,
 /// its loss.
-std::tuple<bool, bool, bool> rank_job_completeness(const StatedJob& stated) {
-  const Job& job = *stated.job;
+std::tuple<bool, bool, bool> rank_job_completeness(const DefinedJob& definition) {
+  const Job& job = *definition.job;
   return {job.rows.has_value(), job.rows && job.rows->test, job.loss().has_value()};
 }
 
@@ -49,13 +49,14 @@ std::tuple<bool, bool, bool> rank_job_completeness(const StatedJob& stated) {
 /// the jobs (settings and data) that some members' command lines define, and need not include this
 /// member's. A job lacks `rows` while its member is loading them, or if its shard is empty. So the
 /// most complete job is chosen, provided that all others agree with it.
-JobChoice find_common_job(const std::vector<StatedJob>& stated, const LocalMember& local) {
-  assert(!stated.empty());
-  const StatedJob& most_complete = *std::ranges::max_element(stated, {}, rank_job_completeness);
+JobChoice find_common_job(const std::vector<DefinedJob>& definitions, const LocalMember& local) {
+  assert(!definitions.empty());
+  const DefinedJob& most_complete =
+      *std::ranges::max_element(definitions, {}, rank_job_completeness);
 
   // If two jobs differ, all members wait for the user. Check both ways, because a job without
   // --seed accepts one with a seed, but not the reverse. A Wait's text completes "waiting for …".
-  for (const StatedJob& other : stated) {
+  for (const DefinedJob& other : definitions) {
     auto conflict = find_conflict(*most_complete.job, *other.job);
     if (!conflict) conflict = find_conflict(*other.job, *most_complete.job);
     if (conflict) {
@@ -69,21 +70,21 @@ JobChoice find_common_job(const std::vector<StatedJob>& stated, const LocalMembe
   // leaves.
   if (const auto conflict = find_conflict(local.job(), *most_complete.job)) {
     const std::string hint =
-        local.options().states_job() ? "; a node with --expect must repeat all its settings" : "";
+        local.options().defines_job() ? "; a node with --expect must repeat all its settings" : "";
     return Refusal{conflict->describe("on " + most_complete.member + ", which states the job") +
                    hint};
   }
 
   // If no job has rows yet, a member that is still loading may supply them.
-  const auto loading = std::ranges::find(stated, false, &StatedJob::is_loaded);
-  if (!most_complete.job->rows && loading != stated.end()) {
+  const auto loading = std::ranges::find(definitions, false, &DefinedJob::is_loaded);
+  if (!most_complete.job->rows && loading != definitions.end()) {
     return Wait{Wait::Reason::kPeers, loading->member + " to load its data"};
   }
   return *most_complete.job;
 }
 
 /// Returns the wait of a cluster in which no member states a job.
-Wait wait_for_statement(const LocalMember& local) {
+Wait wait_for_definition(const LocalMember& local) {
   const auto names_data = [](const Peer& peer) { return peer.heartbeat.rows != RowState::kNone; };
   if (!local.options().brings_rows() && local.peers().filter(names_data).empty()) {
     return {Wait::Reason::kTrainingRows, "a node with training data, see --train"};
@@ -97,12 +98,12 @@ Wait wait_for_statement(const LocalMember& local) {
 // Chooses the cluster's job among those that the members' command lines define (state). Returns a
 // Wait or a Refusal if there is none yet, or if they conflict.
 JobChoice choose_job(const LocalMember& local) {
-  std::vector<StatedJob> stated = list_stated_jobs(local);
-  if (stated.empty()) return wait_for_statement(local);
+  std::vector<DefinedJob> definitions = list_defined_jobs(local);
+  if (definitions.empty()) return wait_for_definition(local);
 
   // The members without --join take precedence.
-  std::vector<StatedJob> without_seeds = stated;
-  std::erase_if(without_seeds, [](const StatedJob& one) { return one.has_seeds; });
+  std::vector<DefinedJob> without_seeds = definitions;
+  std::erase_if(without_seeds, [](const DefinedJob& one) { return one.has_seeds; });
   if (!without_seeds.empty()) {
     JobChoice choice = find_common_job(without_seeds, local);
     const auto* job = std::get_if<Job>(&choice);
@@ -110,13 +111,14 @@ JobChoice choose_job(const LocalMember& local) {
 
     // These members have empty shards, so their job has no rows. Complete it from the statements
     // that agree with it.
-    std::erase_if(stated, [&](const StatedJob& one) { return find_conflict(*one.job, *job); });
+    std::erase_if(definitions,
+                  [&](const DefinedJob& one) { return find_conflict(*one.job, *job); });
   }
 
-  JobChoice choice = find_common_job(stated, local);
+  JobChoice choice = find_common_job(definitions, local);
   if (const auto* job = std::get_if<Job>(&choice); job != nullptr && !job->rows) {
     return Wait{Wait::Reason::kJob, "a node with rows that repeats the settings and --expect of " +
-                                        stated.front().member + ", whose shard is empty"};
+                                        definitions.front().member + ", whose shard is empty"};
   }
   return choice;
 }

@@ -15,7 +15,7 @@ struct Refusal {
 /// The job of the next run, or the reason why this member cannot accept one.
 using JobChoice = std::variant<Job, Wait, Refusal>;
 
-/// Returns the job that the members without a run state; see RunOptions::states_job().
+/// Returns the job that the members without a run state; see RunOptions::defines_job().
 ///
 /// The job of a member without --join takes precedence. Other differences between stated jobs are
 /// for the user to resolve, so all members wait. The result depends only on the command lines of

@@ -43,7 +43,7 @@ RunState::RunState(PreparedRun& run, SnapshotSource source, const RunOptions& op
       copier_(options.max_inline_bytes),
       clock_(*replica_, run.state.elapsed_s, now),
       evaluator_(*spec_, now),
-      attendance_(options.name, run.state.members) {
+      participants_(options.name, run.state.members) {
   StateSnapshot& state = run.state;
   if (source == SnapshotSource::kCheckpoint) {
     resumed_ = {.updates = updates(), .had_result = state.final_record.has_value(), .at = now};

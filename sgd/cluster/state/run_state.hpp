@@ -4,7 +4,7 @@
 // share. These objects are created again for each run, and belong to the network thread.
 //
 // * RunState (this file) owns the data: the spec, the Replica, the RunClock, the learning curve
-//   (Evaluator), the participants (Attendance) and the solver's state (RefinementProgress).
+//   (Evaluator), the participants (RunParticipants) and the solver's state (RefinementProgress).
 // * Coverage reports which members can read which training rows.
 // * Election chooses the coordinator.
 // * CommitPolicy hides whether deltas take effect at once or in synchronous rounds.
@@ -14,10 +14,10 @@
 #include <optional>
 
 #include "sgd/cluster/member/local_member.hpp"
-#include "sgd/cluster/state/attendance.hpp"
 #include "sgd/cluster/state/evaluator.hpp"
 #include "sgd/cluster/state/refinement_progress.hpp"
 #include "sgd/cluster/state/run_clock.hpp"
+#include "sgd/cluster/state/run_participants.hpp"
 #include "sgd/cluster/state/sums_copier.hpp"
 #include "sgd/job/stages/stop_rule.hpp"
 
@@ -79,8 +79,8 @@ class RunState {
   [[nodiscard]] const RunClock& clock() const { return clock_; }
   [[nodiscard]] Evaluator& evaluator() { return evaluator_; }
   [[nodiscard]] const Evaluator& evaluator() const { return evaluator_; }
-  [[nodiscard]] Attendance& attendance() { return attendance_; }
-  [[nodiscard]] const Attendance& attendance() const { return attendance_; }
+  [[nodiscard]] RunParticipants& participants() { return participants_; }
+  [[nodiscard]] const RunParticipants& participants() const { return participants_; }
   [[nodiscard]] RefinementProgress& refinement() { return refinement_; }
   [[nodiscard]] const RefinementProgress& refinement() const { return refinement_; }
   /// Copies the next slice of the sums; see SumsCopier.
@@ -116,7 +116,7 @@ class RunState {
   SumsCopier copier_;
   RunClock clock_;
   Evaluator evaluator_;
-  Attendance attendance_;
+  RunParticipants participants_;
   RefinementProgress refinement_;
 };
 

@@ -212,7 +212,7 @@ bool AntiEntropy::may_absent_member_need_deltas(Instant now) const {
       state_.resumed() && now < state_.resumed()->at + kRestartRetention;
   const bool is_lost_member_expected =
       std::ranges::any_of(peers_.gone(), [this](const MemberView& member) {
-        return member.is_lost && state_.attendance().contains(member.id, member.name);
+        return member.is_lost && state_.participants().contains(member.id, member.name);
       });
   if (is_lost_member_expected || is_recently_resumed) return true;
 
@@ -345,7 +345,7 @@ std::uint64_t AntiEntropy::lag() const {
 
   // A peer's lag is (deltas published) − (deltas that it has received, with or without a gap).
   std::vector<std::uint64_t> lags;
-  for (const PeerId id : peers_.successors(local_.id(), kMaxWitnesses, knows_this_origin)) {
+  for (const PeerId id : peers_.successors(local_.id(), kMaxAckPeers, knows_this_origin)) {
     const VersionVectorEntry& entry = peers_.find(id)->version_vector.at(state_.replica().self());
     std::uint64_t received = entry.cumulative_ack;
     for (const SeqRange& range : entry.selective_acks) received += range.last - range.first + 1;

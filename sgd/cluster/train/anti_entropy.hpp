@@ -45,7 +45,7 @@ class AntiEntropy {
   /// from a live member.
   [[nodiscard]] std::uint64_t replica_lag() const;
   /// Returns how many of this member's deltas a typical peer is not known to have. The value is the
-  /// median over the next kMaxWitnesses members in the ring of ids.
+  /// median over the next kMaxAckPeers members in the ring of ids.
   [[nodiscard]] std::uint64_t lag() const;
 
   // ── Snapshots ──

@@ -14,15 +14,15 @@ constexpr std::uint32_t kRequestsBeforeSilent = 3;
 
 }  // namespace
 
-/// Returns the next kMaxWitnesses trainers in the ring of member ids, skipping silent members.
-std::vector<PeerId> SendWindow::witnesses(Instant now) const {
+/// Returns the next kMaxAckPeers trainers in the ring of member ids, skipping silent members.
+std::vector<PeerId> SendWindow::ack_peers(Instant now) const {
   const auto timeout = local_.timeouts().coordinator_timeout();
-  const auto can_witness = [&](PeerId id, const Peer& peer) {
+  const auto can_be_ack_peer = [&](PeerId id, const Peer& peer) {
     const bool is_silent = peer.unanswered_requests >= kRequestsBeforeSilent &&
                            now - std::max(peer.last_heartbeat_at, peer.joined_at) > timeout;
     return !is_silent && coverage_.is_trainer(id, peer, now);
   };
-  return local_.peers().successors(local_.id(), kMaxWitnesses, can_witness);
+  return local_.peers().successors(local_.id(), kMaxAckPeers, can_be_ack_peer);
 }
 
 void SendWindow::add_published(std::uint64_t rows) {
@@ -47,7 +47,7 @@ std::uint64_t SendWindow::update(Instant now) {
   std::vector<std::uint64_t> received{std::numeric_limits<std::uint64_t>::max()};
   // If this member has since switched to a new publisher id, the old deltas need no acks.
   if (origin_ == state_.replica().self()) {
-    for (const PeerId id : witnesses(now)) {
+    for (const PeerId id : ack_peers(now)) {
       received.push_back(local_.peers().find(id)->cumulative_ack(origin_));
     }
   }
@@ -81,10 +81,10 @@ void SendWindow::request_acks(std::uint64_t min_rows, bool is_blocked, Instant n
   const std::uint64_t seq = unacknowledged_.back().last_seq;
   const Bytes request =
       encode(Ack{.run = state_.spec().id, .origin = origin_, .seq = seq, .is_request = true});
-  for (const PeerId id : witnesses(now)) {
-    Peer& witness = *local_.peers().find(id);
-    if (witness.cumulative_ack(origin_) >= seq) continue;
-    ++witness.unanswered_requests;
+  for (const PeerId id : ack_peers(now)) {
+    Peer& ack_peer = *local_.peers().find(id);
+    if (ack_peer.cumulative_ack(origin_) >= seq) continue;
+    ++ack_peer.unanswered_requests;
     out.datagrams.push_back({id, request});
   }
 }

@@ -12,7 +12,7 @@ namespace hogwild::sgd {
 /// have not acknowledged yet. AsyncMode limits this number, as TCP limits its unacknowledged bytes.
 ///
 /// A delta is acknowledged when a majority of this member and its *witnesses* has it and all
-/// earlier ones. The witnesses are the next kMaxWitnesses trainers in the ring of member ids. So a
+/// earlier ones. The witnesses are the next kMaxAckPeers trainers in the ring of member ids. So a
 /// minority of slow or frozen members delays nobody, and acknowledgements cost the same in a
 /// cluster of any size. Heartbeats acknowledge deltas, too, but are too rare for a small window.
 ///
@@ -45,7 +45,7 @@ class SendWindow {
     std::uint64_t rows = 0;
   };
 
-  [[nodiscard]] std::vector<PeerId> witnesses(Instant now) const;
+  [[nodiscard]] std::vector<PeerId> ack_peers(Instant now) const;
 
   LocalMember& local_;
   const RunState& state_;

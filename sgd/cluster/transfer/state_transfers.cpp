@@ -31,7 +31,7 @@ std::optional<FetchResult> StateTransfers::fetch(const std::optional<FetchTarget
 }
 
 std::optional<Job> StateTransfers::decode_job(FetchResult fetched, Instant now) {
-  if (auto job = decode<Job>(fetched.chunks); job && job->is_stated) return job;
+  if (auto job = decode<Job>(fetched.chunks); job && job->is_defined) return job;
   local_.peers().record_response(fetched.from, /*is_success=*/false, now);
   return std::nullopt;
 }

@@ -21,7 +21,8 @@ constexpr std::uint64_t kEntriesPerSlot = 32;
 /// this many slots (48 MiB) at a time, unless the model has more features.
 constexpr std::uint64_t kMaxSpilledSlots = 1U << 21U;
 
-/// Two threads gain nothing from a StripeSummer, because selecting entries costs as much as adding.
+/// Two threads gain nothing from a StripeAccumulator, because selecting entries costs as much as
+/// adding.
 constexpr unsigned kMinStripeThreads = 4;
 
 /// Returns the features in the batches of `rows` in ascending order. All are below `id_count`.
@@ -202,14 +203,14 @@ TotalsTablePlan plan_totals_tables(const RowSelection& rows, unsigned threads) {
 /// The threads divide the features among them, in *stripes* of consecutive ids. Each thread reads
 /// all entries, which is cheap, but looks up and adds only those of its own stripes, which misses
 /// the cache. Every feature is still summed in the order of the rows, as by a single thread.
-class StripeSummer {
+class StripeAccumulator {
  public:
-  /// Creates the summer `number` of `count`, which is a power of two.
-  StripeSummer(const TotalsTablePlan& plan, std::size_t number, std::size_t count,
-               std::span<FeatureTotal> totals)
+  /// Creates the accumulator `number` of `count`, which is a power of two.
+  StripeAccumulator(const TotalsTablePlan& plan, std::size_t number, std::size_t count,
+                    std::span<FeatureTotal> totals)
       : plan_(plan), number_(number), mask_(count - 1), totals_(totals) {}
 
-  /// Adds this summer's entries of the batch `index`, as add_sparse_batch() would.
+  /// Adds this accumulator's entries of the batch `index`, as add_sparse_batch() would.
   void add_batch(const RowSelection& rows, std::size_t index) {
     const RowMatrix& matrix = rows.batches()[index].rows;
     const std::span<const std::uint64_t> starts = matrix.starts();
@@ -249,7 +250,7 @@ class StripeSummer {
     std::uint32_t shuffle_key;
   };
 
-  /// Returns the positions of the `ids` that are in this summer's stripes, and then SIZE_MAX.
+  /// Returns the positions of the `ids` that are in this accumulator's stripes, and then SIZE_MAX.
   [[nodiscard]] Array<std::size_t> find_own_entries(std::span<const std::uint32_t> ids) const {
     Array<std::size_t> positions(ids.size() + 1);
     std::size_t* end = positions.data();
@@ -288,9 +289,9 @@ void add_batches_in_stripes(const RowSelection& rows, std::span<const std::size_
                             const BatchCallback& on_batch, FeatureTotals& sums) {
   std::vector<double> max_norms(batches.size());
   parallel_for(threads, threads, [&](std::size_t thread) {
-    StripeSummer summer(plan, thread, threads, sums.totals.span());
+    StripeAccumulator accumulator(plan, thread, threads, sums.totals.span());
     for (std::size_t i = 0; i < batches.size(); ++i) {
-      summer.add_batch(rows, batches[i]);
+      accumulator.add_batch(rows, batches[i]);
       if (i % threads != thread) continue;
       max_norms[i] = measure_max_norm(rows, batches[i]);
       on_batch(batches[i]);

@@ -156,7 +156,7 @@ bool is_far_from_optimum(const EvaluationReport& result) {
   return result.solution && !result.solution->has_converged;
 }
 
-std::optional<std::string> describe_poor_figures(const Metrics& metrics) {
+std::optional<std::string> describe_poor_metrics(const Metrics& metrics) {
   if (!metrics.is_no_better_than_guessing()) {
     if (!has_poor_log_loss(metrics)) return std::nullopt;
     return "the log loss is no better than that of the best constant";
@@ -210,7 +210,7 @@ std::optional<std::string> advise(const RunSpec& spec, const EvaluationReport& r
         "SGD ended early, because its gradient sums were full: a smaller penalty allows more "
         "updates, and --solver auto refines the model on all rows";
   }
-  if (const auto warning = describe_poor_figures(metrics)) {
+  if (const auto warning = describe_poor_metrics(metrics)) {
     add(*warning);
     if (remedy.empty() && !metrics.is_no_better_than_guessing()) {
       remedy = suggest_for_log_loss(spec.settings);

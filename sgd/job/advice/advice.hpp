@@ -35,7 +35,7 @@ inline constexpr std::string_view kDivergedWarning =
 
 /// Returns a warning that names each figure of `metrics` in which a constant prediction is as good
 /// as the model, or nullopt if there is no such figure.
-[[nodiscard]] std::optional<std::string> describe_poor_figures(const Metrics& metrics);
+[[nodiscard]] std::optional<std::string> describe_poor_metrics(const Metrics& metrics);
 
 /// Returns one line of warnings and remedies for the final model of the job `spec`, or nullopt if
 /// nothing is wrong. `result` is its final evaluation, and `reason` says why it stopped. The line

@@ -49,7 +49,8 @@ std::vector<std::uint32_t> find_feature_terms(const RunSpec& spec, const TermLay
   return terms;
 }
 
-/// Converts the `sums` of a MomentSummer to means, with the features in the units of the input.
+/// Converts the `sums` of a MomentAccumulator to means, with the features in the units of the
+/// input.
 RowMoments average_moment_sums(const RunConstants& constants, std::span<const float> sums) {
   const double total_weight = std::max(sums[0], std::numeric_limits<float>::min());
   const std::size_t features = constants.feature_ids.size();
@@ -346,9 +347,10 @@ void RunRowDecoder::read(const TrainingRows& rows, std::uint64_t row, Buffer& bu
   }
 }
 
-// ── MomentSummer ──
+// ── MomentAccumulator ──
 
-MomentSummer::MomentSummer(const RunSpec& spec) : layout_(*spec.recipe), sums_(count_sums(spec)) {
+MomentAccumulator::MomentAccumulator(const RunSpec& spec)
+    : layout_(*spec.recipe), sums_(count_sums(spec)) {
   if (layout_.pair_moment_count() == 0) return;
   decoder_.emplace(spec.constants, layout_);
   index_cells(spec.constants);
@@ -358,7 +360,7 @@ MomentSummer::MomentSummer(const RunSpec& spec) : layout_(*spec.recipe), sums_(c
 /// cross is a contingency table with one feature per cell (i, j). For each of these features, this
 /// stores the indices of the four sums that it counts for: the cell, its two margins,
 /// and the total.
-void MomentSummer::index_cells(const RunConstants& constants) {
+void MomentAccumulator::index_cells(const RunConstants& constants) {
   const FeatureIndex order = FeatureIndex::make_compact(constants.feature_ids);
   is_cell_.resize(order.size());
   cell_moments_.resize(order.size());
@@ -381,11 +383,11 @@ void MomentSummer::index_cells(const RunConstants& constants) {
   }
 }
 
-std::size_t MomentSummer::count_sums(const RunSpec& spec) {
+std::size_t MomentAccumulator::count_sums(const RunSpec& spec) {
   return 1 + spec.constants.feature_ids.size() + TermLayout(*spec.recipe).pair_moment_count();
 }
 
-void MomentSummer::add(const TrainingRows& rows, RowSpan span, unsigned threads) {
+void MomentAccumulator::add(const TrainingRows& rows, RowSpan span, unsigned threads) {
   const auto add_rows = [&](RowSpan part, std::span<double> sums) {
     add_features(rows, part, sums);
     const bool has_column_pairs = decoder_.has_value();
@@ -411,8 +413,8 @@ void MomentSummer::add(const TrainingRows& rows, RowSpan span, unsigned threads)
 }
 
 /// Adds the sample weights of the rows to sums[0], and their weighted feature j to sums[1 + j].
-void MomentSummer::add_features(const TrainingRows& rows, RowSpan span,
-                                std::span<double> sums) const {
+void MomentAccumulator::add_features(const TrainingRows& rows, RowSpan span,
+                                     std::span<double> sums) const {
   double* const totals = sums.data() + 1;
   for (std::uint64_t row = span.first; row < span.last; ++row) {
     const double sample_weight = rows.weight(row);
@@ -424,7 +426,8 @@ void MomentSummer::add_features(const TrainingRows& rows, RowSpan span,
 
 /// Adds the rows in `span` to `sums`, the contingency tables of the crosses of two columns (pairs).
 /// A cell is the feature for one combination, such as city=Rome × plan=basic.
-void MomentSummer::add_pairs(const TrainingRows& rows, RowSpan span, std::span<double> sums) const {
+void MomentAccumulator::add_pairs(const TrainingRows& rows, RowSpan span,
+                                  std::span<double> sums) const {
   RunRowDecoder::Buffer buffer{DecodedRow(layout_)};
   std::vector<std::uint32_t> cells;
   for (std::uint64_t row = span.first; row < span.last; ++row) {
@@ -455,8 +458,8 @@ void MomentSummer::add_pairs(const TrainingRows& rows, RowSpan span, std::span<d
 
 /// Adds `row` to the `sums` of each pair:
 /// all products of a moment of one side and one of the other.
-void MomentSummer::add_decoded_row(const DecodedRow& row, double sample_weight,
-                                   std::span<double> sums) const {
+void MomentAccumulator::add_decoded_row(const DecodedRow& row, double sample_weight,
+                                        std::span<double> sums) const {
   // Calls visit(moment, value) for the moments of `side` that a row with `level` has.
   const auto for_each_moment = [](const TableSide& side, SideLevel level, const auto& visit) {
     visit(side.constant_moment(), 1.0);
@@ -475,7 +478,7 @@ void MomentSummer::add_decoded_row(const DecodedRow& row, double sample_weight,
   }
 }
 
-std::vector<float> MomentSummer::sums() const {
+std::vector<float> MomentAccumulator::sums() const {
   std::vector<float> rounded(sums_.size());
   std::ranges::transform(sums_, rounded.begin(), to_moment);
   return rounded;

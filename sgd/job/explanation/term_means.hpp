@@ -5,7 +5,7 @@
 //
 // The means are the amounts that the rule of sgd/model/decomposition.hpp moves between the terms:
 //
-//   MomentSummer     sums the features, and the levels of each pair, over the training rows
+//   MomentAccumulator     sums the features, and the levels of each pair, over the training rows
 //   measure_terms()  applies the final weights to the total, on one node
 //   RunTerms         applies the result to the rows of the run, for the shares and the test metrics
 //
@@ -53,10 +53,10 @@ class RunRowDecoder {
 
 /// Adds up the weights of rows, their standardized features, and the moments of the pairs, in this
 /// order. Thread safety: not thread-safe.
-class MomentSummer {
+class MomentAccumulator {
  public:
   /// `spec` must have a recipe, and must outlive this object.
-  explicit MomentSummer(const RunSpec& spec);
+  explicit MomentAccumulator(const RunSpec& spec);
 
   /// Returns the size of sums() for `spec`.
   [[nodiscard]] static std::size_t count_sums(const RunSpec& spec);
@@ -82,7 +82,7 @@ class MomentSummer {
 };
 
 /// Returns the statistics of the model with these `weights`, apart from the shares. `sums` are the
-/// total of MomentSummer::sums() over all partitions of the run `spec`.
+/// total of MomentAccumulator::sums() over all partitions of the run `spec`.
 [[nodiscard]] TermStatistics measure_terms(const RunSpec& spec, const Weights& weights,
                                            std::span<const float> sums);
 

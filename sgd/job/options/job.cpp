@@ -52,9 +52,9 @@ std::optional<OptionValue> find_value(const Job& job, std::uint64_t position, au
 }
 
 /// Returns true if `job` asks for the absence of the option `member`, given that it is unset.
-bool excludes(const Job& job, auto /*member*/) { return job.is_stated; }
+bool excludes(const Job& job, auto /*member*/) { return job.is_defined; }
 bool excludes(const Job& job, std::optional<Loss> JobOptions::* /*member*/) {
-  return job.is_stated && job.rows;
+  return job.is_defined && job.rows;
 }
 
 /// Returns the first option on which the two jobs disagree, if there is one.
@@ -150,7 +150,7 @@ static void code(Codec& codec, RowIdentity& rows) {
 }
 
 Job state_job(const JobOptions& given, std::optional<RowIdentity> rows) {
-  Job job{.options = given.with_defaults(), .is_stated = true, .rows = std::move(rows)};
+  Job job{.options = given.with_defaults(), .is_defined = true, .rows = std::move(rows)};
   job.reading_key = hash_chunk(encode(job.options.reading_options())) | 1U;
   return job;
 }
@@ -246,8 +246,8 @@ std::optional<JobConflict> find_conflict(const Job& job, const Job& other) {
 }
 
 void code(Codec& codec, Job& job) {
-  codec.flags(job.is_stated);
-  if (!job.is_stated) return;
+  codec.flags(job.is_defined);
+  if (!job.is_defined) return;
   code(codec, job.options);
   codec.flags(job.rows);
   if (job.rows) code(codec, *job.rows);

@@ -40,7 +40,7 @@ struct Job {
   JobOptions options{};
   /// True if the options define a whole job, so that an unset one asks for its absence. Otherwise
   /// an unset option agrees with every value.
-  bool is_stated = false;
+  bool is_defined = false;
   std::optional<RowIdentity> rows{};     ///< Unset while the node has no training rows.
   std::vector<OmittedOption> omitted{};  ///< Only after abridge().
   /// If the job is stated, a nonzero hash of JobOptions::reading_options().
@@ -48,7 +48,7 @@ struct Job {
 
   /// Returns the loss, if it is given or follows from the rows.
   [[nodiscard]] std::optional<Loss> loss() const {
-    return is_stated && rows ? rows->loss : options.loss;
+    return is_defined && rows ? rows->loss : options.loss;
   }
 
   friend bool operator==(const Job&, const Job&) = default;

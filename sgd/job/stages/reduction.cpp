@@ -105,19 +105,19 @@ TrainingSums add_initial_sums(const TrainingRows& rows, std::span<const RowSpan>
   return total;
 }
 
-/// Returns the sums of a MomentSummer over the `rows` in `spans`. A sample would not do, because
-/// these sums also tell which categories training has seen.
+/// Returns the sums of a MomentAccumulator over the `rows` in `spans`. A sample would not do,
+/// because these sums also tell which categories training has seen.
 std::vector<float> sum_moments(const RunSpec& spec, const TrainingRows& rows,
                                std::span<const RowSpan> spans, const PassResources& resources,
                                const CancelCheck& is_abandoned) {
   begin_stage(resources.progress, JobStage::kAveraging, count_rows_in_spans(spans));
-  MomentSummer summer(spec);
+  MomentAccumulator accumulator(spec);
   const auto add_part = [&](const TrainingRows& segment, RowSpan span) {
-    if (!is_abandoned || !is_abandoned()) summer.add(segment, span, resources.threads);
+    if (!is_abandoned || !is_abandoned()) accumulator.add(segment, span, resources.threads);
     advance_stage(resources.progress, span.count());
   };
   for (const RowSpan span : spans) for_each_loaded_part(rows, span, add_part);
-  return summer.sums();
+  return accumulator.sums();
 }
 
 /// Adds `terms` to `sums`, element by element. Missing elements count as 0.

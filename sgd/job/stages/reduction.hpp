@@ -26,7 +26,7 @@ enum class ReduceKind : std::uint8_t {
   kStatistics,  ///< The DataSummary, from which the job is planned. The loader computes it.
   kUpdateTest,  ///< The TrainingSums of the --init model, if the rows are read in parts.
   kPass,        ///< One pass of the refinement.
-  kMoments,     ///< The sums of a MomentSummer, if the job has a recipe.
+  kMoments,     ///< The sums of a MomentAccumulator, if the job has a recipe.
   kMetrics,     ///< The TrainingSums, and the results on private test rows.
 };
 

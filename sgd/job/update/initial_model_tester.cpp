@@ -15,11 +15,11 @@ namespace hogwild::sgd {
 namespace {
 
 /// Adds up the losses of consecutive rows, which it evaluates in blocks.
-class LossSummer {
+class LossAccumulator {
  public:
   /// Calls `visit`, unless it is empty, with each weighted loss. `labels` must outlive the summer.
-  LossSummer(const RowLossOptions& options, const RowLabels& labels,
-             std::function<void(std::size_t row, double loss)> visit = {})
+  LossAccumulator(const RowLossOptions& options, const RowLabels& labels,
+                  std::function<void(std::size_t row, double loss)> visit = {})
       : losses_(options), labels_(labels), visit_(std::move(visit)) {}
 
   /// Adds the next row, which has one of `scores` for each output.
@@ -105,8 +105,8 @@ Result<TrainingSums> InitialModelTester::measure_batch(RowBatch& batch,
   const auto labels = encode_labels(batch, labels_);
   if (!labels) return std::unexpected(labels.error());
 
-  LossSummer model_loss(loss_, *labels, visit);
-  LossSummer zero_loss(loss_, *labels);
+  LossAccumulator model_loss(loss_, *labels, visit);
+  LossAccumulator zero_loss(loss_, *labels);
   std::vector<double> scores(zero_scores_.size());
   const auto add_row = [&](const RowPrediction& prediction) {
     std::ranges::transform(prediction.scores, scores.begin(),

@@ -21,7 +21,7 @@
 //   such parameter can reach SGD.
 // * Under the identity link, a regression loss grows with the square of the target's unit.
 //   RunSpec::loss_scale() relies on this, for the training loss and the penalty in has_diverged().
-// * Such a loss also aims at a low RMSE, by which describe_poor_figures() judges the model.
+// * Such a loss also aims at a low RMSE, by which describe_poor_metrics() judges the model.
 
 #include <array>
 #include <cstddef>

@@ -7,7 +7,7 @@
 
 #include "sgd/base/parallel.hpp"
 #include "sgd/learn/kernels/row_block.hpp"
-#include "sgd/refinement/passes/block_summers.hpp"
+#include "sgd/refinement/passes/block_accumulators.hpp"
 #include "sgd/refinement/passes/census.hpp"
 #include "sgd/refinement/passes/pass_layout.hpp"
 
@@ -42,11 +42,11 @@ class ParallelPass {
 
     std::vector<PassSums> parts(count_ranges(size, count));
     parallel_for(parts.size(), resources_.threads, [&](std::size_t i) {
-      const std::unique_ptr<BlockSummer> summer =
-          make_summer(sweep, request_, problem_, resources_);
+      const std::unique_ptr<BlockAccumulator> accumulator =
+          make_block_accumulator(sweep, request_, problem_, resources_);
       const RowSpan range{count * i / parts.size(), count * (i + 1) / parts.size()};
-      add_range(sample, range, size.outputs, *summer);
-      parts[i] = summer->finish();
+      add_range(sample, range, size.outputs, *accumulator);
+      parts[i] = accumulator->finish();
     });
     return add_parts(std::move(parts));
   }
@@ -99,13 +99,13 @@ class ParallelPass {
     return std::bit_floor(count_affordable(/*min_work_per_sum=*/20, max_fixed_ranges));
   }
 
-  /// Passes the rows at the positions `range` of the concatenated `sample` to `summer`.
+  /// Passes the rows at the positions `range` of the concatenated `sample` to `accumulator`.
   void add_range(std::span<const RowSpan> sample, RowSpan range, std::size_t outputs,
-                 BlockSummer& summer) const {
+                 BlockAccumulator& accumulator) const {
     for (const RowSpan span : sample) {
       const RowSpan within{std::min(range.first, span.count()), std::min(range.last, span.count())};
       const bool is_complete =
-          add_rows({span.first + within.first, span.first + within.last}, outputs, summer);
+          add_rows({span.first + within.first, span.first + within.last}, outputs, accumulator);
       if (!is_complete) return;
 
       // Make the rest of the range relative to the start of the next span.
@@ -113,8 +113,9 @@ class ParallelPass {
     }
   }
 
-  /// Passes the rows of `span` to `summer`, block by block. Returns false if the pass is cancelled.
-  bool add_rows(RowSpan span, std::size_t outputs, BlockSummer& summer) const {
+  /// Passes the rows of `span` to `accumulator`, block by block. Returns false if the pass is
+  /// cancelled.
+  bool add_rows(RowSpan span, std::size_t outputs, BlockAccumulator& accumulator) const {
     constexpr std::uint64_t kRowsPerReport = 8192;
     std::uint64_t row = span.first;
     std::uint64_t reported_row = row;
@@ -127,7 +128,7 @@ class ParallelPass {
       while (first < last) {
         if (resources_.is_cancelled && resources_.is_cancelled()) return false;
         const std::size_t count = std::min<std::uint64_t>(block_rows, last - first);
-        summer.add({.rows = *segment, .first = first, .count = count, .position = row});
+        accumulator.add({.rows = *segment, .first = first, .count = count, .position = row});
         first += count;
         row += count;
 

@@ -84,7 +84,7 @@ JobOptions make_options() {
 
 Job make_job() {
   return {.options = make_options(),
-          .is_stated = true,
+          .is_defined = true,
           .rows = RowIdentity{Loss::kHuber, 1, 2, "abc", 3},
           .omitted = {{.position = 4, .hash = 5}},
           .reading_key = 6};

@@ -141,7 +141,7 @@ def test_a_service_serves_its_model_after_a_reboot_and_a_restarted_worker_waits_
 
 @pytest.mark.extended
 @pytest.mark.parametrize(("expect", "code"), [(1, 0), (3, 4)], ids=["trained", "never_started"])
-def test_a_service_keeps_its_model_and_its_piped_key_when_another_job_is_stated(swarm, expect, code):
+def test_a_service_keeps_its_model_and_its_piped_key_when_another_job_is_defined(swarm, expect, code):
     key = swarm.write("key", run("keygen").stdout)
     piped = ["bash", "-c", f'exec "$0" "$@" --key-file <(cat {key})', HOGWILD]
     service = swarm.start("service", "--on-finish", "serve", "--state", swarm.directory / "state", program=piped)

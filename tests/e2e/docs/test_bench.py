@@ -184,7 +184,7 @@ def machines(bench):
 
 @pytest.mark.slow
 @needs_root
-def test_imitated_machines_are_measured_once_and_in_one_setup(machines, tmp_path):
+def test_emulated_machines_are_measured_once_and_in_one_setup(machines, tmp_path):
     machines("--hogwild", HOGWILD, "--runs", "1")
     stored = (tmp_path / "results.jsonl").read_text()
     results = list(map(json.loads, stored.splitlines()))
@@ -316,7 +316,7 @@ def test_a_missing_result_leaves_all_documents_unchanged(document, tmp_path):
     assert read_documents(tmp_path) == read_documents(REPOSITORY)
 
 
-def test_all_published_figures_come_from_one_commit():
+def test_all_published_measurements_come_from_one_commit():
     documents = [*REPOSITORY.glob("*.md"), *REPOSITORY.glob("docs/**/*.md"), REPOSITORY / "bench/README.md"]
     named = {commit for path in documents for commit in re.findall(r"[Cc]ommits? ([0-9a-f]{7})", path.read_text())}
     assert named == {result["setup"]["commit"] for result in read_results()}

@@ -100,7 +100,7 @@ BOOST_AUTO_TEST_CASE(each_flag_round_trips_on_its_own) {
   }
 }
 
-BOOST_AUTO_TEST_CASE(a_stated_job_round_trips_in_one_datagram_even_with_long_values) {
+BOOST_AUTO_TEST_CASE(a_defined_job_round_trips_in_one_datagram_even_with_long_values) {
   JobOptions options{
       .threshold = 0.5, .positive = std::string(100, 'p'), .init = "0123456789abcdef"};
   options.epochs = options.max_time_s = options.holdout = 0.5;

@@ -65,17 +65,17 @@ BOOST_AUTO_TEST_CASE(rows_are_in_flight_until_a_majority_has_them) {
   BOOST_TEST(sender.window.update(sender.now) == 0U);
 }
 
-BOOST_AUTO_TEST_CASE(only_eight_witnesses_get_ack_requests_and_unanswered_requests_are_repeated) {
+BOOST_AUTO_TEST_CASE(only_eight_ack_peers_get_ack_requests_and_unanswered_requests_are_repeated) {
   Sender sender(100);
   sender.publish(100);
   BOOST_TEST((sender.request_acks() == std::vector<PeerId>{2, 3, 4, 5, 6, 7, 8, 9}));
   BOOST_TEST(sender.request_acks().empty());
-  for (const PeerId witness : {2, 3, 4}) sender.receive_ack(witness, 1);
+  for (const PeerId ack_peer : {2, 3, 4}) sender.receive_ack(ack_peer, 1);
   sender.now += sender.local.timeouts().retry_interval();
   BOOST_TEST((sender.request_acks() == std::vector<PeerId>{5, 6, 7, 8, 9}));
 }
 
-BOOST_AUTO_TEST_CASE(a_silent_witness_stops_counting_but_not_because_this_process_was_paused) {
+BOOST_AUTO_TEST_CASE(a_silent_ack_peer_stops_counting_but_not_because_this_process_was_paused) {
   Sender sender(2);
   sender.publish(100);
   sender.now += 1min;

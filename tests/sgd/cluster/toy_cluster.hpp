@@ -45,7 +45,7 @@ struct ToyCluster : ToyMember {
     heartbeat.number = ++heartbeat_number;
     change(heartbeat);
     local.peers().record_heartbeat(from, heartbeat, now);
-    run.attendance().note_member(from, *local.peers().find(from));
+    run.participants().note_member(from, *local.peers().find(from));
   }
   /// Applies the delta number `seq` of `origin`, which only counts `updates` updates.
   void train(OriginId origin, std::uint64_t seq, std::int64_t updates) {

@@ -32,7 +32,7 @@ bool has_given_settings(const sgd::RunSpec& spec, const SimNode& node) {
 }
 
 /// Returns true if `node` states a job, and `spec` is that job.
-bool is_stated_by(const sgd::RunSpec& spec, const SimNode& node) {
+bool is_defined_by(const sgd::RunSpec& spec, const SimNode& node) {
   const sgd::RunSettings stated = sgd::resolve_settings(node.process.run.job);
   // The plan fills in these settings, unless the user gave them.
   sgd::RunSettings planned = stated;
@@ -42,7 +42,7 @@ bool is_stated_by(const sgd::RunSpec& spec, const SimNode& node) {
   planned.refinement = spec.settings.refinement;
   planned.is_loss_automatic = spec.settings.is_loss_automatic;
   planned.seed = spec.settings.seed;
-  return node.process.run.states_job() && planned == spec.settings &&
+  return node.process.run.defines_job() && planned == spec.settings &&
          has_given_settings(spec, node) &&
          (node.data.description().test_fingerprint == spec.constants.test_fingerprint ||
           (!node.is_up && spec.constants.test_fingerprint == 0));
@@ -52,9 +52,10 @@ void check_settings(SimCluster& cluster, const SimNode& node) {
   const sgd::RunSpec& spec = *node.core.run().spec();
   guarantee(has_given_settings(spec, node), node,
             "succeeds without the settings that it was given");
-  bool is_stated = false;
-  for (std::size_t i = 0; i < cluster.size(); ++i) is_stated |= is_stated_by(spec, cluster.node(i));
-  guarantee(is_stated, node, "succeeds with a job that no node has stated");
+  bool is_defined = false;
+  for (std::size_t i = 0; i < cluster.size(); ++i)
+    is_defined |= is_defined_by(spec, cluster.node(i));
+  guarantee(is_defined, node, "succeeds with a job that no node has stated");
 }
 
 /// Returns how often the workers of all processes of `run` have trained on each row of each file.

@@ -250,13 +250,13 @@ void ScriptRunner::start(const std::string& name) {
       arguments.push_back(word == "--state" ? "--state=state" : word);
     }
   }
-  const bool states_job = daemon::make_run_options(parse_node_options(arguments)).states_job();
-  if (variant_.is_sync && states_job && std::ranges::count(arguments, "--mode") == 0) {
+  const bool defines_job = daemon::make_run_options(parse_node_options(arguments)).defines_job();
+  if (variant_.is_sync && defines_job && std::ranges::count(arguments, "--mode") == 0) {
     arguments.emplace_back("--mode=sync");
   }
   const daemon::NodeOptions& options = parse_node_options(arguments);
   process.run = daemon::make_run_options(options);
-  process.run.reads_by_job = process.run.brings_rows() && !states_job;
+  process.run.reads_by_job = process.run.brings_rows() && !defines_job;
   if (process.run.is_trainer) {
     process.files = {
         find_file(options.learn.train), find_file(options.learn.test),

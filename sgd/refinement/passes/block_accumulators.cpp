@@ -1,4 +1,4 @@
-#include "sgd/refinement/passes/block_summers.hpp"
+#include "sgd/refinement/passes/block_accumulators.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -12,7 +12,7 @@
 namespace hogwild::sgd {
 namespace {
 
-/// The arguments of make_summer().
+/// The arguments of make_block_accumulator().
 struct PassContext {
   const PassRequest& request;
   const Problem& problem;
@@ -162,9 +162,9 @@ class ScoredBlock {
 
 /// Sums the loss ℓ and its gradient ℓ′·x over the rows x; see GradientLayout.
 template <class T>
-class GradientSummer final : public BlockSummer {
+class GradientAccumulator final : public BlockAccumulator {
  public:
-  explicit GradientSummer(const PassContext& context) : context_(context) {}
+  explicit GradientAccumulator(const PassContext& context) : context_(context) {}
 
   /// Adds the rows of `block` to the sums of the loss and its gradient. ℓ′ (`gradients`) and ℓ″
   /// (`curvatures`) are the derivatives of a row's loss by its scores.
@@ -272,9 +272,9 @@ class GradientSummer final : public BlockSummer {
 
 /// Sums ℓ″·x and ℓ″·x² over the rows x: the Hessian's rows for the intercepts, and its diagonal.
 template <class T>
-class DiagonalSummer final : public BlockSummer {
+class DiagonalAccumulator final : public BlockAccumulator {
  public:
-  explicit DiagonalSummer(const PassContext& context) : context_(context) {}
+  explicit DiagonalAccumulator(const PassContext& context) : context_(context) {}
 
   void add(const LoadedBlock& block) override {
     block_.assign(block);
@@ -306,9 +306,9 @@ class DiagonalSummer final : public BlockSummer {
 /// Only the scores have the precision T, because a head that was rounded to floats might not be
 /// positive definite.
 template <class T>
-class HeadSummer final : public BlockSummer {
+class HeadAccumulator final : public BlockAccumulator {
  public:
-  explicit HeadSummer(const PassContext& context) : context_(context) {}
+  explicit HeadAccumulator(const PassContext& context) : context_(context) {}
 
   /// Adds the rows of `block` to the dense part of the Hessian. Each row x contributes x·xᵀ times
   /// score_hessian_, which is its sample weight times the Hessian of its loss by its scores.
@@ -471,9 +471,9 @@ class HeadSummer final : public BlockSummer {
 
 /// Sums x·(xᵀ·directions), x and x² over the rows x.
 template <class T>
-class CovarianceSummer final : public BlockSummer {
+class CovarianceAccumulator final : public BlockAccumulator {
  public:
-  explicit CovarianceSummer(const PassContext& context) : context_(context) {}
+  explicit CovarianceAccumulator(const PassContext& context) : context_(context) {}
 
   void add(const LoadedBlock& block) override {
     load_block_sample_weights(block, context_.problem, sample_weights_);
@@ -516,9 +516,9 @@ class CovarianceSummer final : public BlockSummer {
 /// Builds a histogram of the absolute residuals of the validation rows, or of all rows if there is
 /// no validation; see ResidualLayout.
 template <class T>
-class ResidualSummer final : public BlockSummer {
+class ResidualAccumulator final : public BlockAccumulator {
  public:
-  explicit ResidualSummer(const PassContext& context) : context_(context) {}
+  explicit ResidualAccumulator(const PassContext& context) : context_(context) {}
 
   void add(const LoadedBlock& block) override {
     block_.assign(block);
@@ -550,9 +550,9 @@ class ResidualSummer final : public BlockSummer {
 };
 
 /// Sums the buckets of a Census.
-class CensusSummer final : public BlockSummer {
+class CensusAccumulator final : public BlockAccumulator {
  public:
-  explicit CensusSummer(const ProblemSize& size) : size_(size) {}
+  explicit CensusAccumulator(const ProblemSize& size) : size_(size) {}
 
   void add(const LoadedBlock& block) override {
     add_to_census(block.rows, {block.first, block.first + block.count}, size_, sums_.data());
@@ -567,31 +567,33 @@ class CensusSummer final : public BlockSummer {
 
 /// Returns the summer for `sweep` that computes in the precision T.
 template <class T>
-std::unique_ptr<BlockSummer> make_summer_in(Sweep sweep, const PassContext& context) {
+std::unique_ptr<BlockAccumulator> make_block_accumulator_in(Sweep sweep,
+                                                            const PassContext& context) {
   switch (sweep) {
     case Sweep::kGradient:
-      return std::make_unique<GradientSummer<T>>(context);
+      return std::make_unique<GradientAccumulator<T>>(context);
     case Sweep::kDiagonal:
-      return std::make_unique<DiagonalSummer<T>>(context);
+      return std::make_unique<DiagonalAccumulator<T>>(context);
     case Sweep::kHead:
-      return std::make_unique<HeadSummer<T>>(context);
+      return std::make_unique<HeadAccumulator<T>>(context);
     case Sweep::kCovariance:
-      return std::make_unique<CovarianceSummer<T>>(context);
+      return std::make_unique<CovarianceAccumulator<T>>(context);
     case Sweep::kResiduals:
-      return std::make_unique<ResidualSummer<T>>(context);
+      return std::make_unique<ResidualAccumulator<T>>(context);
     case Sweep::kCensus:
-      return std::make_unique<CensusSummer>(context.problem.size);
+      return std::make_unique<CensusAccumulator>(context.problem.size);
   }
   std::unreachable();
 }
 
 }  // namespace
 
-std::unique_ptr<BlockSummer> make_summer(Sweep sweep, const PassRequest& request,
-                                         const Problem& problem, const PassResources& resources) {
+std::unique_ptr<BlockAccumulator> make_block_accumulator(Sweep sweep, const PassRequest& request,
+                                                         const Problem& problem,
+                                                         const PassResources& resources) {
   const PassContext context{request, problem, resources};
-  return request.computes_in_floats ? make_summer_in<float>(sweep, context)
-                                    : make_summer_in<double>(sweep, context);
+  return request.computes_in_floats ? make_block_accumulator_in<float>(sweep, context)
+                                    : make_block_accumulator_in<double>(sweep, context);
 }
 
 }  // namespace hogwild::sgd

@@ -17,23 +17,23 @@ struct LoadedBlock {
 };
 
 /// Adds up the terms of one sweep over rows, block by block. Thread safety: not thread-safe.
-class BlockSummer {
+class BlockAccumulator {
  public:
-  virtual ~BlockSummer() = default;
+  virtual ~BlockAccumulator() = default;
 
   virtual void add(const LoadedBlock& block) = 0;
   /// Returns the sums, in the precision in which they were computed. Call it once.
   [[nodiscard]] virtual PassSums finish() = 0;
 };
 
-/// Selects what a BlockSummer adds up. PassKind::kCurvature takes two sweeps, whose sums follow
-/// each other, and each other kind takes one.
+/// Selects what a BlockAccumulator adds up. PassKind::kCurvature takes two sweeps, whose sums
+/// follow each other, and each other kind takes one.
 enum class Sweep : std::uint8_t { kGradient, kDiagonal, kHead, kCovariance, kResiduals, kCensus };
 
 /// Returns a summer for one `sweep` of `request`. All arguments must outlive it.
 /// REQUIRES: the vectors of `request` have the precision of PassRequest::computes_in_floats.
-[[nodiscard]] std::unique_ptr<BlockSummer> make_summer(Sweep sweep, const PassRequest& request,
-                                                       const Problem& problem,
-                                                       const PassResources& resources);
+[[nodiscard]] std::unique_ptr<BlockAccumulator> make_block_accumulator(
+    Sweep sweep, const PassRequest& request, const Problem& problem,
+    const PassResources& resources);
 
 }  // namespace hogwild::sgd

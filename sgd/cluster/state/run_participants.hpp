@@ -13,10 +13,10 @@ namespace hogwild::sgd {
 /// report names the lost members, and a restarted member waits briefly for the others.
 ///
 /// Thread safety: network thread only.
-class Attendance {
+class RunParticipants {
  public:
   /// `members` come from the snapshot from which this member, called `name`, enters the run.
-  Attendance(std::string name, const std::vector<RunMember>& members);
+  RunParticipants(std::string name, const std::vector<RunMember>& members);
 
   /// Records the member `id`, if its heartbeat says that it holds the state of the run. Drops
   /// it if it leaves without a result.
