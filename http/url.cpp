@@ -7,7 +7,11 @@
 #include <boost/asio/ip/address.hpp>
 #include <boost/asio/ip/network_v4.hpp>
 #include <boost/asio/ip/network_v6.hpp>
-#include <charconv>
+#include <boost/url/encode.hpp>
+#include <boost/url/parse.hpp>
+#include <boost/url/parse_path.hpp>
+#include <boost/url/rfc/pchars.hpp>
+#include <boost/url/rfc/unreserved_chars.hpp>
 #include <initializer_list>
 
 #include "http/util/format.hpp"
@@ -17,6 +21,7 @@ namespace hogwild::http {
 namespace {
 
 namespace ip = boost::asio::ip;
+namespace urls = boost::urls;
 
 constexpr std::size_t kMaxHostLength = 253;        // RFC 1035
 constexpr std::uint16_t kDefaultProxyPort = 1080;  // The same as in curl.
@@ -32,26 +37,18 @@ std::optional<ip::address> parse_ip_address(const std::string& host) {
   return address;
 }
 
-/// Decodes %XX escapes. Returns std::nullopt for a malformed escape or a control character.
-std::optional<std::string> percent_decode(std::string_view text) {
-  std::string out;
-  while (!text.empty()) {
-    auto byte = static_cast<unsigned char>(text.front());
-    text.remove_prefix(1);
-
-    if (byte == '%') {
-      constexpr std::size_t kEscapeDigits = 2;
-      if (text.size() < kEscapeDigits) return std::nullopt;
-      const char* const digits_end = text.data() + kEscapeDigits;
-      const auto parsed = std::from_chars(text.data(), digits_end, byte, /*base=*/16);
-      if (parsed.ptr != digits_end) return std::nullopt;
-      text.remove_prefix(kEscapeDigits);
+/// Percent-encodes the characters that RFC 3986 forbids in a path or a query. Browsers and curl
+/// send some of them unencoded, such as '|', '[' and UTF-8, but Boost.URL would reject them.
+std::string encode_forbidden_characters(std::string_view target) {
+  std::string encoded;
+  for (const char c : target) {
+    if (urls::pchars(c) || c == '/' || c == '?' || c == '%') {
+      encoded += c;
+    } else {
+      encoded += urls::encode(std::string_view(&c, 1), urls::unreserved_chars);
     }
-
-    out += static_cast<char>(byte);
-    if (is_control(out.back())) return std::nullopt;
   }
-  return out;
+  return encoded;
 }
 
 }  // namespace
@@ -74,6 +71,8 @@ bool HostPort::is_any_address() const {
   return address && address->is_unspecified();
 }
 
+// Boost.URL 1.81 is not reliable here. It reads the port 99999 as 34463, ignores the x in "[::1]x",
+// and takes the start of a name such as 10.0.0.1.nip.io for an IPv4 address.
 std::expected<HostPort, std::string> parse_host_port(std::string_view text,
                                                      std::optional<std::uint16_t> default_port) {
   constexpr const char* kExpectedFormat = "expected HOST:PORT, such as 10.0.0.5:7420 or [::1]:7420";
@@ -139,12 +138,7 @@ std::string Url::authority() const {
 }
 
 std::string Url::target(std::string_view name) const {
-  std::string out = path + '/';
-  for (const char c : name) {
-    const bool is_unreserved = is_name_char(c) || c == '~';
-    out += is_unreserved ? std::string(1, c) : fmt::format("%{:02X}", static_cast<std::uint8_t>(c));
-  }
-  return out;
+  return path + '/' + urls::encode(name, urls::unreserved_chars);
 }
 
 std::string Url::link(std::string_view name) const {
@@ -152,10 +146,6 @@ std::string Url::link(std::string_view name) const {
 }
 
 std::expected<Url, std::string> parse_url(std::string_view text) {
-  if (!std::ranges::all_of(text, is_visible)) {
-    return std::unexpected("it must be printable ASCII without spaces");
-  }
-
   const UrlParts parts(text);
   if (!parts.is_http()) return std::unexpected("it must begin with http:// or https://");
   if (text.contains('?') || text.contains('#')) {
@@ -168,6 +158,9 @@ std::expected<Url, std::string> parse_url(std::string_view text) {
 
   const auto server = parse_destination(parts.authority, default_port_for(parts.is_tls()));
   if (!server) return std::unexpected(server.error());
+  if (!urls::parse_path(parts.rest)) {
+    return std::unexpected("spaces and special characters in its path must be percent-encoded");
+  }
 
   const auto trimmed_path = parts.rest.substr(0, parts.rest.find_last_not_of('/') + 1);
   return Url{.is_tls = parts.is_tls(), .server = *server, .path = std::string(trimmed_path)};
@@ -190,21 +183,17 @@ std::optional<RequestTarget> parse_target(std::string_view text) {
     return std::nullopt;
   }
 
-  const auto path = percent_decode(take_until(text, '?'));
-  if (!path) return std::nullopt;
-  target.path = path->empty() ? "/" : *path;
+  // An absolute URL may have an empty path, which means "/".
+  const std::string encoded =
+      (text.starts_with('/') ? "" : "/") + encode_forbidden_characters(text);
+  const auto url = urls::parse_origin_form(encoded);
+  if (!url || std::ranges::any_of(url->path() + url->query(), is_control)) return std::nullopt;
+  target.path = url->path();
 
-  // The rest is the query, "name=value&name=value". In a value, '+' stands for a space.
-  while (!text.empty()) {
-    std::string_view parameter = take_until(text, '&');
-    if (parameter.empty()) continue;
-
-    auto name = percent_decode(take_until(parameter, '='));
-    std::string encoded_value(parameter);
-    std::ranges::replace(encoded_value, '+', ' ');
-    auto value = percent_decode(encoded_value);
-    if (!name || !value) return std::nullopt;
-    target.query.emplace_back(std::move(*name), std::move(*value));
+  const urls::encoding_opts form_encoding(/*space_as_plus=*/true);
+  for (const auto& parameter : url->encoded_params()) {
+    if (parameter.key.empty() && !parameter.has_value) continue;
+    target.query.emplace_back(parameter.key.decode(), parameter.value.decode(form_encoding));
   }
   return target;
 }
@@ -288,9 +277,10 @@ std::expected<Proxy, std::string> parse_proxy(const UrlParts& url) {
   if (!server) return std::unexpected(server.error());
   if (at == std::string_view::npos) return Proxy{*server};
 
-  const std::string credentials(url.authority.substr(0, at));
-  return Proxy{*server,
-               "Basic " + encode_base64(percent_decode(credentials).value_or(credentials))};
+  // Like curl, accept a password that is not percent-encoded.
+  std::string credentials(url.authority.substr(0, at));
+  if (const auto encoded = urls::make_pct_string_view(credentials)) credentials = encoded->decode();
+  return Proxy{*server, "Basic " + encode_base64(credentials)};
 }
 
 }  // namespace

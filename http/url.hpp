@@ -8,7 +8,8 @@
 #include <utility>
 #include <vector>
 
-// Parsers for HOST:PORT addresses, URLs and request targets.
+// Parsers for HOST:PORT addresses, URLs and request targets. Boost.URL parses paths and queries,
+// and does the percent-encoding.
 namespace hogwild::http {
 
 /// A host name or an IP address, and a port. An IPv6 address is stored without brackets.

@@ -113,6 +113,7 @@ unpack_packages() (
 boost_version=
 if grep -qsx 'VERSION_CODENAME=bookworm' /etc/os-release; then boost_version=1.81; fi
 boost_packages="libboost$boost_version-dev libboost-json$boost_version-dev libboost-test$boost_version-dev"
+boost_packages="$boost_packages libboost-url$boost_version-dev"
 debian_chart_js=usr/share/javascript/chart.js/chart.min.js
 
 # compiles HEADER [CONDITION]: succeeds if the compiler finds the header, and the preprocessor condition then holds.
@@ -124,7 +125,7 @@ compiles() {
 has_boost() {
   [ ! -d "$build/boost" ] || return 0
   compiles boost/version.hpp 'BOOST_VERSION >= 108100' || return 1
-  for library in json unit_test_framework; do
+  for library in json unit_test_framework url; do
     [ -e "$(${CXX:-c++} "-print-file-name=libboost_$library.so")" ] || return 1
   done
 }

@@ -70,6 +70,7 @@ BOOST_AUTO_TEST_CASE(url_is_parsed_and_formatted) {
                    "http://Host.example:8080/a/b/x"),
         {"HTTPS://transfer.sh", "transfer.sh:443", "https://transfer.sh/x"},
         {"http://h:80/", "h:80", "http://h/x"},
+        {"http://10.0.0.1.nip.io", "10.0.0.1.nip.io:80", "http://10.0.0.1.nip.io/x"},
         {"http://h:443", "h:443", "http://h:443/x"},
         {"http://[2001:db8::1]:81/p", "[2001:db8::1]:81", "http://[2001:db8::1]:81/p/x"},
         {"http://[::1]", "[::1]:80", "http://[::1]/x"}}) {
@@ -80,7 +81,7 @@ BOOST_AUTO_TEST_CASE(url_is_parsed_and_formatted) {
   for (const std::string text :
        {"", "host", "ftp://host/", "http:/host", "http://", "http:///a", "http://:80", "http://h:0",
         "http://h:", "http://u@h/", "http://h/?a", "http://h/#a", "http://h/a b", "http://[::1]x",
-        "http://h\r\n/", "http://h/\x80"}) {
+        "http://h\r\n/", "http://h/\x80", "http://h:99999", "http://h/%zz"}) {
     BOOST_TEST(!parse_url(text).has_value(), text);
   }
 }
@@ -93,6 +94,11 @@ BOOST_AUTO_TEST_CASE(path_and_query_are_split_and_decoded) {
   const RequestTarget absolute = parse_target("HTTP://host:80/livez?verbose").value();
   BOOST_TEST((absolute.authority == "host:80" && absolute.path == "/livez"));
   for (const char* text : {"http://h", "http://h?a=b"}) BOOST_TEST(parse_target(text)->path == "/");
+}
+
+BOOST_AUTO_TEST_CASE(characters_that_clients_leave_unencoded_are_accepted_in_a_target) {
+  const RequestTarget target = parse_target("/a[1]?reason=caf\xc3\xa9|{x}").value();
+  BOOST_TEST((target.path == "/a[1]" && target.find("reason") == "caf\xc3\xa9|{x}"));
 }
 
 BOOST_AUTO_TEST_CASE(target_without_a_path_or_with_invalid_encoding_is_rejected) {

@@ -19,8 +19,9 @@ mkdir -p "$arm_build"
 if ! [ -e "$root" ]; then
   rm -rf "$root.part"
   mmdebstrap --quiet --architectures=arm64 --variant=extract --include=libboost1.81-dev,libboost-json1.81-dev,\
-libboost-test1.81-dev,libabsl-dev,libeigen3-dev,libfast-float-dev,libspdlog-dev,libfmt-dev,liblzma-dev,libutf8proc-dev,\
-libssl-dev,libtomlplusplus-dev,zlib1g-dev,libbz2-dev,libxxhash-dev,libzstd-dev bookworm "$root.part"
+libboost-test1.81-dev,libboost-url1.81-dev,libabsl-dev,libeigen3-dev,libfast-float-dev,libspdlog-dev,libfmt-dev,\
+liblzma-dev,libutf8proc-dev,libssl-dev,libtomlplusplus-dev,zlib1g-dev,libbz2-dev,libxxhash-dev,libzstd-dev \
+    bookworm "$root.part"
   mv "$root.part" "$root"
 fi
 
