@@ -1,7 +1,8 @@
 #include "http/url.hpp"
 
+#include <absl/strings/ascii.h>
+#include <absl/strings/escaping.h>
 #include <fmt/format.h>
-#include <openssl/evp.h>
 
 #include <algorithm>
 #include <boost/asio/ip/address.hpp>
@@ -187,7 +188,8 @@ std::optional<RequestTarget> parse_target(std::string_view text) {
   const std::string encoded =
       (text.starts_with('/') ? "" : "/") + encode_forbidden_characters(text);
   const auto url = urls::parse_origin_form(encoded);
-  if (!url || std::ranges::any_of(url->path() + url->query(), is_control)) return std::nullopt;
+  if (!url || std::ranges::any_of(url->path() + url->query(), absl::ascii_iscntrl))
+    return std::nullopt;
   target.path = url->path();
 
   const urls::encoding_opts form_encoding(/*space_as_plus=*/true);
@@ -201,15 +203,6 @@ std::optional<RequestTarget> parse_target(std::string_view text) {
 // ── Proxies ──
 
 namespace {
-
-std::string encode_base64(std::string_view text) {
-  // Base64 turns each group of up to 3 bytes into 4 characters.
-  std::string out(4 * ((text.size() + 2) / 3), '\0');
-  EVP_EncodeBlock(reinterpret_cast<unsigned char*>(out.data()),
-                  reinterpret_cast<const unsigned char*>(text.data()),
-                  static_cast<int>(text.size()));
-  return out;
-}
 
 /// Returns true if `host` is an IP address inside a CIDR block such as 10.0.0.0/8.
 bool is_in_cidr_block(const std::string& host, const std::string& block) {
@@ -280,7 +273,7 @@ std::expected<Proxy, std::string> parse_proxy(const UrlParts& url) {
   // Like curl, accept a password that is not percent-encoded.
   std::string credentials(url.authority.substr(0, at));
   if (const auto encoded = urls::make_pct_string_view(credentials)) credentials = encoded->decode();
-  return Proxy{*server, "Basic " + encode_base64(credentials)};
+  return Proxy{*server, "Basic " + absl::Base64Escape(credentials)};
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-sgd_deps = [threads, boost, boost_json, fmt, zlib, bzip2, zstd, lzma, utf8proc, xxhash]
+sgd_deps = [threads, absl, boost, boost_json, fmt, zlib, bzip2, zstd, lzma, utf8proc, xxhash]
 loop_args = [
   '-fno-math-errno', '-fno-trapping-math',  # an operation that may set errno or trap prevents vectorization
   '-falign-loops=32',  # a short loop that crosses a cache line can take twice as long
@@ -140,7 +140,7 @@ sgd_learn_sources = files(
 )
 
 sgd_loops_lib = static_library('hogwild_sgd_loops', sgd_rows_sources, sgd_learn_sources,
-  include_directories: root_include, dependencies: [sgd_deps, absl_time, eigen],
+  include_directories: root_include, dependencies: [sgd_deps, eigen],
   # The bits of the weights must not depend on whether the compiler uses fused multiply-add.
   cpp_args: loop_args + vectorize_args + ['-ffp-contract=off', '-DHOGWILD_DENSE_KERNELS=kPortableDenseKernels'])
 

@@ -1,5 +1,6 @@
 #include "daemon/serving/json_input.hpp"
 
+#include <absl/strings/ascii.h>
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -148,7 +149,7 @@ std::expected<void, std::string> append_svmlight_row(const sgd::JsonRows& rows, 
     const std::string& key = rows.keys[field.key].name;
 
     // In an array, a feature's id is its position, from 1. In an object, the id is the key.
-    const bool is_id = is_dense || (!key.empty() && std::ranges::all_of(key, http::is_digit));
+    const bool is_id = is_dense || (!key.empty() && std::ranges::all_of(key, absl::ascii_isdigit));
     keys.add(key, is_id);
     if (!is_id) continue;
     auto added = append_svmlight_entry(is_dense ? std::to_string(i + 1) : key, field,

@@ -1,5 +1,7 @@
 // Generates the OpenAPI document: paths from the route table, and schemas from the response types.
 
+#include <absl/strings/ascii.h>
+
 #include <algorithm>
 #include <boost/json.hpp>
 #include <utility>
@@ -358,7 +360,7 @@ std::string make_operation_id(const Route& route) {
   for (const char c : request) {
     if (c == '{' || c == '}') continue;
     const bool is_separator = c == '/' || c == '.' || c == '-';
-    id += is_separator ? '_' : ascii_lower(c);
+    id += is_separator ? '_' : absl::ascii_tolower(c);
   }
   return id;
 }
@@ -415,7 +417,7 @@ std::string make_openapi_document(std::span<const Route> routes) {
   json::object paths;
   for (const Route& route : routes) {
     std::string method(route.method);
-    std::ranges::transform(method, method.begin(), ascii_lower);
+    absl::AsciiStrToLower(&method);
     paths[route.pattern].emplace_object()[method] = describe_operation(route);
   }
   document.as_object()["paths"] = std::move(paths);

@@ -1,5 +1,6 @@
 #include "http/api/routes.hpp"
 
+#include <absl/strings/ascii.h>
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -245,7 +246,7 @@ std::optional<RowFormat> select_row_format(const ApiCall& call) {
 
   std::string_view header = call.request["Content-Type"];
   std::string type(trim_ascii(take_until(header, ';')));
-  std::ranges::transform(type, type.begin(), ascii_lower);
+  absl::AsciiStrToLower(&type);
 
   if (type == kJsonType || type.ends_with("+json")) return RowFormat::kJson;
   if (type == "text/csv" || type == "text/tab-separated-values") return RowFormat::kCsv;

@@ -1,5 +1,6 @@
 #include "http/client/uploader.hpp"
 
+#include <absl/strings/ascii.h>
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -50,7 +51,7 @@ bool is_link(std::string_view text) {
   constexpr std::size_t kMaxLinkBytes = 2048;
   const UrlParts parts(text);
   return parts.is_http() && !parts.authority.empty() && text.size() <= kMaxLinkBytes &&
-         std::ranges::all_of(text, is_visible);
+         std::ranges::all_of(text, absl::ascii_isgraph);
 }
 
 /// Returns true if the body of the response is probably HTML. The Content-Type alone does not

@@ -1,10 +1,10 @@
 #include "http/util/format.hpp"
 
+#include <absl/time/time.h>
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <cmath>
-#include <ctime>
 #include <span>
 #include <utility>
 
@@ -54,13 +54,10 @@ std::string format_two_units(std::int64_t seconds, std::string_view gap, std::st
   return parts(seconds / 86400, "d", seconds / 3600 % 24, "h");
 }
 
-/// Formats `time` in UTC, with a `format` of strftime().
+/// Formats `time` in UTC, with a `format` of absl::FormatTime().
 std::string format_utc(WallTime time, const char* format) {
-  const std::time_t seconds = floor<std::chrono::seconds>(time).time_since_epoch().count();
-  std::tm parts{};
-  char text[64];
-  const std::size_t length = std::strftime(text, sizeof text, format, ::gmtime_r(&seconds, &parts));
-  return {text, length};
+  const absl::Time instant = absl::FromUnixMillis(time.time_since_epoch().count());
+  return absl::FormatTime(format, instant, absl::UTCTimeZone());
 }
 
 }  // namespace
@@ -156,19 +153,13 @@ std::string format_milliseconds(double seconds) {
 
 std::string format_http_date(WallTime time) { return format_utc(time, "%a, %d %b %Y %T GMT"); }
 
-std::string format_iso_8601(WallTime time) {
-  const auto fraction = time - floor<std::chrono::seconds>(time);
-  return fmt::format("{}.{:03}Z", format_utc(time, "%FT%T"), fraction.count());
-}
+std::string format_iso_8601(WallTime time) { return format_utc(time, "%Y-%m-%dT%H:%M:%E3SZ"); }
 
 std::optional<WallTime> parse_iso_8601(const std::string& text) {
-  std::tm parts{};
-  const char* const rest = ::strptime(text.c_str(), "%Y-%m-%dT%T.", &parts);
-  if (rest == nullptr) return std::nullopt;
-
-  const std::chrono::seconds seconds(::timegm(&parts));
-  const int milliseconds = parse_integer(std::string_view(rest).substr(0, 3), 0, 999).value_or(0);
-  return WallTime(seconds) + std::chrono::milliseconds(milliseconds);
+  absl::Time time;
+  if (!absl::ParseTime(absl::RFC3339_full, text, &time, /*err=*/nullptr)) return std::nullopt;
+  if (time == absl::InfiniteFuture() || time == absl::InfinitePast()) return std::nullopt;
+  return WallTime(std::chrono::milliseconds(absl::ToUnixMillis(time)));
 }
 
 }  // namespace hogwild::http

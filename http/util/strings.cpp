@@ -1,5 +1,8 @@
 #include "http/util/strings.hpp"
 
+#include <absl/strings/ascii.h>
+#include <absl/strings/match.h>
+
 #include <boost/locale/utf.hpp>
 
 namespace hogwild::http {
@@ -43,12 +46,23 @@ std::size_t count_characters(std::string_view text) {
 /// Returns true if a table cell looks like a number or is "-". Versions and IP addresses do not
 /// count. REQUIRES: `text` is not empty.
 bool is_number(std::string_view text) {
-  return (is_digit(text.front()) || text.front() == '-') &&
+  return (absl::ascii_isdigit(text.front()) || text.front() == '-') &&
          text.find_first_not_of("0123456789.e+-") == std::string_view::npos &&
          std::ranges::count(text, '.') <= 1;
 }
 
 }  // namespace
+
+bool is_name_char(char c) { return absl::ascii_isalnum(c) || c == '-' || c == '_' || c == '.'; }
+
+bool ascii_iequal(std::string_view a, std::string_view b) {
+  return absl::EqualsIgnoreCase({a.data(), a.size()}, {b.data(), b.size()});
+}
+
+std::string_view trim_ascii(std::string_view text) {
+  const auto trimmed = absl::StripAsciiWhitespace(absl::string_view(text.data(), text.size()));
+  return {trimmed.data(), trimmed.size()};
+}
 
 std::string sanitize_utf8(std::string_view text) {
   return sanitize(text, /*replace_controls=*/false);

@@ -2,7 +2,7 @@
 
 // http/util: text helpers for the HTTP API and for the output of the commands.
 //
-//   strings.hpp  ASCII character classes, trimming, splitting, UTF-8 sanitizing and text tables
+//   strings.hpp  ASCII comparison, trimming, splitting, UTF-8 sanitizing and text tables
 //   format.hpp   formatting and parsing of numbers, timestamps, durations and bandwidths
 //   json.hpp     conversion between structs and JSON, driven by BOOST_DESCRIBE_STRUCT
 //
@@ -21,35 +21,18 @@
 
 namespace hogwild::http {
 
-// Characters
+// ASCII text
 
-/// Converts an ASCII letter to lower case, and returns any other byte unchanged.
-[[nodiscard]] constexpr char ascii_lower(char c) {
-  return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-}
-[[nodiscard]] constexpr bool is_digit(char c) { return c >= '0' && c <= '9'; }
-/// Returns true if `c` is an ASCII control character (below 0x20, or DEL).
-[[nodiscard]] constexpr bool is_control(char c) {
-  return static_cast<unsigned char>(c) < 0x20 || c == 0x7f;
-}
-/// Returns true if `c` is a printable ASCII character other than the space.
-[[nodiscard]] constexpr bool is_visible(char c) { return c > 0x20 && c < 0x7f; }
 /// Returns true if `c` may appear in a host or node name: [A-Za-z0-9._-].
-[[nodiscard]] constexpr bool is_name_char(char c) {
-  return (ascii_lower(c) >= 'a' && ascii_lower(c) <= 'z') || is_digit(c) || c == '-' || c == '_' ||
-         c == '.';
-}
-/// Returns true if `a` and `b` are equal when the case of ASCII letters is ignored.
-[[nodiscard]] constexpr bool ascii_iequal(std::string_view a, std::string_view b) {
-  return std::ranges::equal(a, b, {}, ascii_lower, ascii_lower);
-}
+[[nodiscard]] bool is_name_char(char c);
 
-/// Returns `text` without leading and trailing spaces, tabs, carriage returns and newlines.
-[[nodiscard]] constexpr std::string_view trim_ascii(std::string_view text) {
-  constexpr std::string_view kSpace = " \t\r\n";
-  text.remove_prefix(std::min(text.find_first_not_of(kSpace), text.size()));
-  return text.substr(0, text.find_last_not_of(kSpace) + 1);
-}
+// The next two functions adapt those of Abseil, whose string_view is a separate type on Debian 12.
+
+/// Returns true if `a` and `b` are equal when the case of ASCII letters is ignored.
+[[nodiscard]] bool ascii_iequal(std::string_view a, std::string_view b);
+/// Returns `text` without leading and trailing ASCII whitespace.
+[[nodiscard]] std::string_view trim_ascii(std::string_view text);
+
 /// Returns the part of `text` before the first `separator`, or all of it if there is none. Removes
 /// that part and the separator from `text`.
 [[nodiscard]] constexpr std::string_view take_until(std::string_view& text, char separator) {

@@ -1,5 +1,7 @@
 #include "sgd/base/strings.hpp"
 
+#include <absl/strings/ascii.h>
+
 #include <algorithm>
 #include <charconv>
 #include <numeric>
@@ -27,9 +29,7 @@ std::string_view trim_any(std::string_view text) {
 }
 
 std::string to_lower(std::string_view text) {
-  std::string lower(text);
-  for (char& c : lower) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-  return lower;
+  return absl::AsciiStrToLower({text.data(), text.size()});
 }
 
 std::string decode_percent_escapes(std::string_view text) {

@@ -1,3 +1,5 @@
+#include <absl/strings/ascii.h>
+
 #include <boost/json.hpp>
 #include <boost/test/unit_test.hpp>
 #include <cmath>
@@ -94,6 +96,11 @@ BOOST_AUTO_TEST_CASE(dates_follow_rfc_9110_and_iso_8601) {
              "Sun, 06 Nov 1994 08:49:37 GMT");
   BOOST_TEST(format_iso_8601(WallTime(-1ms)) == "1969-12-31T23:59:59.999Z");
   BOOST_TEST(format_iso_8601(WallTime(7ms)) == "1970-01-01T00:00:00.007Z");
+
+  BOOST_CHECK(parse_iso_8601("1970-01-01T00:00:01.007Z") == WallTime(1007ms));
+  for (const char* text : {"", "1970-01-01", "1970-01-01T00:00:01.007Zx", "infinite-future"}) {
+    BOOST_TEST(!parse_iso_8601(text), text);
+  }
 }
 
 BOOST_AUTO_TEST_CASE(tables_count_characters_and_right_align_numbers) {
@@ -152,7 +159,7 @@ BOOST_AUTO_TEST_CASE(random_bytes_become_printable_text_and_valid_json) {
   for (int i = 0; i < 2'000; ++i) {
     std::string bytes(random() % 20, '\0');
     for (char& byte : bytes) byte = static_cast<char>(random());
-    BOOST_TEST_REQUIRE(std::ranges::none_of(to_printable(bytes), is_control));
+    BOOST_TEST_REQUIRE(std::ranges::none_of(to_printable(bytes), absl::ascii_iscntrl));
     const auto value = parse_json(format_json_value(boost::json::string(bytes)));
     BOOST_TEST_REQUIRE(std::string(value.as_string()) == sanitize_utf8(bytes));
   }
