@@ -42,7 +42,7 @@ def scratch_directory(parent: Path | None = None) -> Iterator[Path]:
 def synthetic_text(hogwild: Path, part: str, rows: int) -> Path:
     """Return a cached svmlight file with the part "train" or "test" of synth:rcv1."""
     source = f"synth:rcv1?part={part}&n={rows}"
-    return cached_file(f"rcv1-{rows}.{part}.svm", lambda path: run([hogwild, "data", "synth", source, path]))
+    return cached_file(f"rcv1-{rows}.{part}.svm", lambda path: run([hogwild, "data", "convert", source, path]))
 
 
 def make_row_file(hogwild: Path, source: str | Path, path: Path) -> Path:

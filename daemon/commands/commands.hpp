@@ -41,7 +41,7 @@ int run_serve(const ServeOptions& options);
 int run_export(const ExportOptions& options);
 /// Runs `hogwild info`, which describes a saved model. Returns the exit code.
 int run_info(const InfoOptions& options);
-/// Runs `hogwild data info`, `data convert` or `data synth`. Returns the exit code.
+/// Runs `hogwild data info` or `data convert`. Returns the exit code.
 int run_data(const DataOptions& options);
 /// Runs `hogwild status`, `members`, `stop` or `leave` against one node. Returns the exit code.
 int run_client(ClientOptions options);

@@ -299,7 +299,7 @@ DataResult<void> describe_or_convert(const DataOptions& options, ProgressDisplay
     return {};
   }
 
-  // `data convert` and `data synth` read all rows, and then write them.
+  // `data convert` reads all rows, and then writes them.
   const auto batches = sgd::read_all_rows(**source, input.path, sgd::RowStore(limits),
                                           {threads, display.progress()});
   if (!batches) return bad_data(batches.error());
@@ -312,8 +312,8 @@ DataResult<void> describe_or_convert(const DataOptions& options, ProgressDisplay
 
 }  // namespace
 
-// Runs `hogwild data info`, which describes a data set, or `data convert` or `data synth`, which
-// write a data set as svmlight text or as a binary row file (.hwd).
+// Runs `hogwild data info`, which describes a data set, or `data convert`, which writes a data set
+// as svmlight text or as a binary row file (.hwd).
 int run_data(const DataOptions& options) {
   ProgressDisplay display(choose_display(options.log));
   const DataResult<void> done = describe_or_convert(options, display);

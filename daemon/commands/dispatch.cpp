@@ -159,7 +159,6 @@ int run(Options& options) {
       return with_memory_watchdog(run_info, std::get<InfoOptions>(options));
     case kDataInfoCommand:
     case kDataConvertCommand:
-    case kDataSynthCommand:
       return with_memory_watchdog(run_data, std::get<DataOptions>(options));
     case kStatusCommand:
     case kMembersCommand:

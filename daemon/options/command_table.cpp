@@ -29,12 +29,8 @@ constexpr OptionSpec kDataArgument =
 constexpr OptionSpec kInfoArguments[] = {kDataArgument};
 constexpr OptionSpec kConvertArguments[] = {
     positional({"IN", ValueKind::kData}, kDataArgument.help, kDataArgument.target, kData),
-    positional(kOutValue, "Output file: .hwd (fastest to load), .svm or .svm.gz.",
+    positional(kOutValue, "Output: .hwd (fastest to load), .svm, .svm.gz or -.",
                member_target<&DataOptions::output>(), kData)};
-constexpr OptionSpec kSynthArguments[] = {
-    positional(kDataValue, "synth:rcv1[?n=ROWS&seed=S&part=train|test].",
-               parsed_target<parse_synthetic_source, &InputOptions::data>(), kData),
-    positional(kOutValue, "Output file [standard output].", member_target<&DataOptions::output>())};
 constexpr OptionSpec kExportArguments[] = {
     positional({"MODEL", ValueKind::kFile}, "Model file; may be compressed.",
                member_target<&ModelOptions::model>(), kExportCommand),
@@ -158,10 +154,6 @@ constexpr CommandSpec kCommands[] = {
      "hogwild data convert test.csv test.svm --recipe fit.model\n",
      {},
      "label from columns model recipe"},
-    {kDataSynthCommand, make_options<DataOptions>, "data synth",
-     "Generate a synthetic data set in svmlight format", kSynthArguments,
-     "hogwild data synth 'synth:rcv1?n=100000' train.svm\n"
-     "hogwild data synth 'synth:rcv1?n=10000&part=test' test.svm\n"},
     {kStatusCommand, make_options<ClientOptions>, "status", "Show the status of a node",
      kClientArguments,
      "hogwild status\n"

@@ -32,7 +32,7 @@
 namespace hogwild::daemon {
 
 /// The commands that begin with `data`.
-inline constexpr CommandMask kData = kDataInfoCommand | kDataConvertCommand | kDataSynthCommand;
+inline constexpr CommandMask kData = kDataInfoCommand | kDataConvertCommand;
 /// The value of an option or argument that names a data source.
 inline constexpr ValueSpec kDataValue{"DATA", ValueKind::kData};
 
@@ -571,11 +571,6 @@ inline ParseResult<void> add_node(const OptionSpec&, std::string_view text, Opti
 
   client.nodes.push_back(*node);
   return {};
-}
-
-/// Validates that the source for `data synth` begins with `synth:`.
-inline ParseResult<std::string> parse_synthetic_source(const OptionSpec&, std::string_view text) {
-  return accept_if(text.starts_with("synth:"), text, "synth:rcv1[?n=ROWS&seed=S&part=P]");
 }
 
 }  // namespace hogwild::daemon

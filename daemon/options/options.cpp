@@ -48,7 +48,7 @@ std::unexpected<std::string> usage_error(std::span<const std::string> errors,
 }
 
 std::string describe_unknown_command(std::string_view word) {
-  if (word == "data") return "data: expected info, convert or synth after it";
+  if (word == "data") return "data: expected info or convert after it";
   std::vector<std::string_view> names;
   for (const CommandSpec& command : command_table()) names.push_back(command.name);
   const auto meant = find_intended_name(word, names);

@@ -60,18 +60,17 @@ enum Command : CommandMask {
   kPredictCommand = 1U << 2U,
   kDataInfoCommand = 1U << 3U,
   kDataConvertCommand = 1U << 4U,
-  kDataSynthCommand = 1U << 5U,
-  kStatusCommand = 1U << 6U,
-  kMembersCommand = 1U << 7U,
-  kStopCommand = 1U << 8U,
-  kLeaveCommand = 1U << 9U,
-  kKeygenCommand = 1U << 10U,
-  kWatchCommand = 1U << 11U,
-  kReportCommand = 1U << 12U,
-  kLocalCommand = 1U << 13U,
-  kExportCommand = 1U << 14U,
-  kServeCommand = 1U << 15U,
-  kInfoCommand = 1U << 16U,
+  kStatusCommand = 1U << 5U,
+  kMembersCommand = 1U << 6U,
+  kStopCommand = 1U << 7U,
+  kLeaveCommand = 1U << 8U,
+  kKeygenCommand = 1U << 9U,
+  kWatchCommand = 1U << 10U,
+  kReportCommand = 1U << 11U,
+  kLocalCommand = 1U << 12U,
+  kExportCommand = 1U << 13U,
+  kServeCommand = 1U << 14U,
+  kInfoCommand = 1U << 15U,
 };
 
 /// The commands that run nodes, and all commands that train.
@@ -276,9 +275,9 @@ struct InfoOptions : CommonOptions {
   std::filesystem::path model;
 };
 
-/// The options of `data info`, `data convert` and `data synth`.
+/// The options of `data info` and `data convert`.
 struct DataOptions : CommonOptions, InputOptions {
-  std::filesystem::path output;  ///< Standard output if empty.
+  std::filesystem::path output;  ///< The output of `data convert`; "-" is standard output.
   std::filesystem::path model;   ///< The file for the fitted recipe; may be empty.
   unsigned threads = 0;          ///< At least 1 after parsing.
 };

@@ -110,8 +110,8 @@ BOOST_AUTO_TEST_CASE(help_and_version_take_precedence_over_usage_errors) {
         parse_or_fail<PrintOptions>(line).text.contains("--advertise") == line.contains("help"),
         line);
   }
-  BOOST_TEST(parse_or_fail<PrintOptions>("data synth --help")
-                 .text.starts_with("usage: hogwild data synth"));
+  BOOST_TEST(parse_or_fail<PrintOptions>("data convert --help")
+                 .text.starts_with("usage: hogwild data convert"));
   for (const std::string line : {"version", "--version", "-V"}) {
     BOOST_TEST(parse_or_fail<PrintOptions>(line).text.starts_with("hogwild "), line);
   }
@@ -262,7 +262,6 @@ BOOST_AUTO_TEST_CASE(file_commands_parse_their_options) {
   auto got = parse_or_fail<DataOptions>("data info --json -- --odd");
   BOOST_TEST((got.command == kDataInfoCommand && got.data == "--odd" &&
               got.format == OutputFormat::kJson));
-  BOOST_TEST(parse_or_fail<DataOptions>("data synth synth:rcv1?n=10").output.empty());
   BOOST_CHECK(parse_or_fail<DataOptions>("data convert --hash 9 in.csv out.svm").table.hash_bits ==
               9U);
   got = parse_or_fail<DataOptions>(

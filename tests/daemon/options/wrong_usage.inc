@@ -1,9 +1,9 @@
 R"~(
 # Commands, flags and positional arguments
 $ data
-data: expected info, convert or synth after it
+data: expected info or convert after it
 $ data x
-data: expected info, convert or synth after it
+data: expected info or convert after it
 $ node --epoch 3
 --epoch: unknown, did you mean --epochs?
 $ node --epoch=3
@@ -212,7 +212,7 @@ $ train a --weights-csv w.json
 --weights-csv 'w.json': cannot write this format; use .csv
 $ predict m a --output p.json.gz
 --output 'p.json.gz': cannot write this format
-$ data synth synth:rcv1 rows.hwd.gz
+$ data convert synth:rcv1 rows.hwd.gz
 'rows.hwd.gz': cannot write this format
 $ node --train a --model m.JSON
 --model 'm.JSON': cannot write this format; use .model

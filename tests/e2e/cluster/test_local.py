@@ -204,7 +204,7 @@ def test_rows_from_standard_input_reach_all_nodes(swarm):
 
 
 def test_an_inherited_child_process_is_not_mistaken_for_a_node(swarm):
-    command = f"exec hogwild local async 2 --epochs 1 --out {swarm.directory}/out --train <(hogwild data synth synth:rcv1?n=3000)"
+    command = f"exec hogwild local async 2 --epochs 1 --out {swarm.directory}/out --train <(hogwild data convert synth:rcv1?n=3000 -)"
     assert "identical on both nodes" in shell(f"bash -c '{command} --solver sgd --max-time 1s --rate 2000'")
 
 

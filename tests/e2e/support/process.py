@@ -143,19 +143,19 @@ def shell(command):
     return completed.stdout
 
 
-def _generate(subcommand, source, name):
-    """Returns the path of the file that `hogwild data SUBCOMMAND SOURCE NAME` writes. Runs the command only once."""
+def _generate(source, name):
+    """Returns the path of the file that `hogwild data convert SOURCE NAME` writes. Runs the command only once."""
     path = GENERATED / name
     with open(f"{path}.lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not path.exists():
-            hogwild("data", subcommand, source, path)
+            hogwild("data", "convert", source, path)
     return path
 
 
 def synthetic_file(count, part="train"):
     """Returns the path of an svmlight file with `count` rows of synth:rcv1. All tests share the file."""
-    return _generate("synth", f"synth:rcv1?n={count}&part={part}", f"{part}-{count}.svm")
+    return _generate(f"synth:rcv1?n={count}&part={part}", f"{part}-{count}.svm")
 
 
 def synthetic_rows(count, part="train"):
@@ -167,7 +167,7 @@ def synthetic_rows(count, part="train"):
 
 def make_row_file(source, name):
     """Converts `source` to a row file and returns its path. All tests share the file, so `name` must be unique."""
-    return str(_generate("convert", source, name))
+    return str(_generate(source, name))
 
 
 # Small enough to be quick, large enough to train on.

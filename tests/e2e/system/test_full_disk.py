@@ -77,7 +77,7 @@ def test_train_waits_a_while_for_room_and_then_saves_its_model_elsewhere(swarm):
 def test_rows_that_fit_neither_on_disk_nor_in_memory_are_read_again(swarm):
     full = mount_full_disk(swarm, "tmp").parent
     text = swarm.directory / "rows.svm"
-    hogwild("data", "synth", "synth:rcv1?n=80000&part=train", text)  # the rows take 49 MiB
+    hogwild("data", "convert", "synth:rcv1?n=80000&part=train", text)  # the rows take 49 MiB
     arguments = ["--split", "--train", text, *SGD, "--epochs", 2, "--mode", "sync", "--broadcast-interval", "5000i"]
     normal = swarm.launch("normal", *arguments)
     normal.assert_ends()
