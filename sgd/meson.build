@@ -4,7 +4,7 @@ loop_args = [
   '-falign-loops=32',  # a short loop that crosses a cache line can take twice as long
 ]
 # With this, -O2 also vectorizes loops of unknown length.
-vectorize_args = meson.get_compiler('cpp').get_supported_arguments('-fvect-cost-model=cheap')
+vectorize_args = cpp.get_supported_arguments('-fvect-cost-model=cheap')
 
 # The code that reads, converts, predicts and replicates, once for each row or delta.
 sgd_rows_sources = files(

@@ -1,0 +1,128 @@
+# The compiler options of the whole project, workarounds for particular compilers, and static linking.
+# The top-level meson.build reads this file after it has found the dependencies, and before it defines any target.
+
+is_gcc = cpp.get_id() == 'gcc'
+is_gcc_16_or_newer = is_gcc and cpp.version().version_compare('>=16')
+has_sanitizer = get_option('b_sanitize') != 'none'
+
+# ---- Language and warnings ------------------------------------------------------------------------------------------
+
+# Meson 1.0 does not accept cpp_std=c++23, although g++ 12 supports the features that we use, such as std::expected.
+project_args = ['-std=c++23', '-Wconversion', '-Wshadow']
+
+# These warnings give false positives in the std::string and std::vector of g++ 12 (GCC bugs 105329 and 105762).
+project_args += ['-Wno-restrict', '-Wno-stringop-overflow']
+
+if get_option('unity') == 'on'
+  # These warnings give false positives if one translation unit includes several source files.
+  project_args += ['-Wno-subobject-linkage', '-Wno-shadow', '-Wshadow=local']
+endif
+
+if cpp.get_id() == 'clang'
+  # Clang 16 calls the standard c++2b. It supports the concepts that std::expected needs, but its feature macro is too low.
+  project_args += ['-std=c++2b', '-U__cpp_concepts', '-D__cpp_concepts=202002L', '-Wno-builtin-macro-redefined',
+    '-Wno-unknown-warning-option']
+endif
+
+# These versions inline the operator delete of Asio's coroutines but not their operator new, and then report a mismatch.
+asio_code_args = is_gcc_16_or_newer ? ['-Wno-mismatched-new-delete'] : []
+
+# ---- Optimization and compile time ----------------------------------------------------------------------------------
+
+# Most of the compile time is spent on the standard library's templates, which are instantiated again in each
+# translation unit. The program therefore consists of a few libraries, each of which is one unit in a unity build. They
+# group the files by the headers and the optimization level that they need. For the logical structure of the code, see
+# tests/layers.txt. `python3 -m bench build` prints the cost of each unit.
+#
+# Loops over rows and weights are fully optimized. Warm code runs once for each message, request or chunk of rows; -O1
+# compiles it in three quarters of the time. All other code is cold, and -Og compiles it in two thirds of the time.
+# -O0 would be slower than -Og, because it generates code for every tiny function of the standard library.
+warm_code_options = get_option('optimization') == '2' ? ['optimization=1'] : []
+cold_code_options = get_option('optimization') == '2' ? ['optimization=g'] : []
+
+# These alias analyses take another 4 % of the compile time at -O1, and gain little outside of loops.
+warm_code_args = cpp.get_supported_arguments('-fno-tree-pta', '-fno-ipa-modref')
+
+if is_gcc and get_option('unity_size') >= 100
+  # GCC skips garbage collection below this heap size in KiB, which saves 5 %. The large units exceed it anyway.
+  project_args += '--param=ggc-min-heapsize=1600000'
+endif
+
+if meson.version().version_compare('>=1.4') and get_option('buildtype') == 'release'
+  # With b_ndebug=false, these versions also turn on libstdc++'s bounds checks, which would slow down the inner loops.
+  project_args += '-U_GLIBCXX_ASSERTIONS'
+endif
+
+# The implementation of Asio is compiled only once, in http/asio.cpp.
+project_args += ['-DBOOST_ASIO_SEPARATE_COMPILATION', '-DBOOST_ASIO_NO_DEPRECATED']
+
+# ---- Reproducibility ------------------------------------------------------------------------------------------------
+
+# Make __FILE__ relative to the repository, so that the program does not depend on the directory in which it is built.
+# Before Meson 1.12, unity files include their sources through the build directory.
+source_prefix = meson.version().version_compare('>=1.12') ? meson.project_source_root() : meson.project_build_root() / '..'
+project_args += '-fmacro-prefix-map=' + source_prefix + '/='
+
+if host_machine.cpu_family() != 'x86_64'
+  # Fused multiply-add rounds differently. Without it, the portable kernels give identical results on every processor.
+  project_args += '-ffp-contract=off'
+endif
+
+eigen = declare_dependency(dependencies: eigen, compile_args: [
+  # Without these two options, the order of the additions would depend on the size of the CPU's caches, and for tiny
+  # products on the alignment of the result.
+  '-DEIGEN_NO_CPUID', '-DEIGEN_GEMM_TO_COEFFBASED_THRESHOLD=0',
+  # Temporary blocks up to this size are placed on the stack, so that workers do not allocate memory.
+  '-DEIGEN_STACK_ALLOCATION_LIMIT=524288'])
+
+# ---- Sanitizers and hardening ---------------------------------------------------------------------------------------
+
+# With sanitizers, optimizing Asio and Beast takes minutes, and causes false warnings.
+asio_code_options = has_sanitizer ? ['optimization=0', 'werror=false'] : []
+
+if has_sanitizer
+  # Instrumented code gives false positives, as GCC's manual warns. The release build keeps this warning.
+  project_args += '-Wno-maybe-uninitialized'
+else
+  # The program is hardened because it parses untrusted input. Training is not measurably slower; see
+  # docs/reference/security.md.
+  project_args += cpp.get_supported_arguments('-fstack-protector-strong', '-fstack-clash-protection', '-fcf-protection')
+  if get_option('optimization') not in ['0', 'g', 'plain']
+    project_args += ['-U_FORTIFY_SOURCE', '-D_FORTIFY_SOURCE=2']
+  endif
+  add_project_link_arguments('-Wl,-z,relro', '-Wl,-z,now', '-Wl,-z,noexecstack', language: 'cpp')
+endif
+
+if get_option('b_sanitize').contains('thread')
+  # Asio's reference counts use fences, which ThreadSanitizer does not model.
+  project_args += '-DBOOST_ASIO_DISABLE_STD_ATOMIC'
+endif
+
+if get_option('prefer_static')
+  project_args += '-DHOGWILD_STATIC'
+endif
+add_project_arguments(project_args, language: 'cpp')
+
+# ---- Static linking and installation --------------------------------------------------------------------------------
+
+program_directory = get_option('bindir')  # python/meson.build overrides this for a wheel
+program_link_args = []
+
+if get_option('prefer_static')
+  # A static program needs only a Linux kernel. The linker warns that getaddrinfo may load the host's libraries, but
+  # http/resolver.cpp prevents that. --no-warnings also hides undefined symbols; linking hogwild-other-version reports them.
+  program_link_args = ['-static-pie'] + cpp.get_supported_link_arguments('-Wl,--no-warnings')
+
+  # Debian has no static builds of fmt, spdlog and toml++, so they are compiled from their headers. spdlog and toml++
+  # are each included by only one file.
+  fmt_headers = fmt.partial_dependency(includes: true)
+  if fmt.version().split('.')[0] in ['9', '10']  # the versions that static_fmt.cpp supports
+    fmt = declare_dependency(dependencies: fmt_headers,
+      link_with: static_library('static_fmt', 'static_fmt.cpp', dependencies: fmt_headers,
+        override_options: warm_code_options))
+  else
+    fmt = declare_dependency(dependencies: fmt_headers, compile_args: '-DFMT_HEADER_ONLY')
+  endif
+  spdlog = declare_dependency(compile_args: '-DSPDLOG_FMT_EXTERNAL', dependencies: [spdlog.partial_dependency(includes: true), fmt])
+  tomlplusplus = tomlplusplus.partial_dependency(includes: true)
+endif
