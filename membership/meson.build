@@ -17,3 +17,7 @@ membership_sources = files(
   'view/view_push_pull.cpp',
   'view/view_suspicion.cpp',
 )
+
+# The same files as a standalone library, which needs only the standard library. See membership_test in tests/meson.build.
+membership_lib = static_library('hogwild_membership', membership_sources, include_directories: root_include,
+  build_by_default: false)
