@@ -1,4 +1,4 @@
-"""From the files to the model on imitated machines: the measurements of docs/internals/experiments.md.
+"""From the files to the model on emulated machines: the measurements of docs/internals/experiments.md.
 
 speed    `train`, and eight nodes with --split
 vw       Vowpal Wabbit on eight machines, until it has hogwild's test loss

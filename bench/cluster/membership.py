@@ -1,4 +1,4 @@
-"""Detection times, overhead and false deaths, beside serf.
+"""Detection times, overhead and false deaths, compared with serf.
 
 times    seconds until all other nodes see a start, a late join, a leave, kill -9, SIGSTOP and a restart
 idle     CPU time, memory and gossip traffic of a node that gets no HTTP requests

@@ -20,7 +20,7 @@ WIDTH_PIXELS, MARGIN_PIXELS, PIXEL_RATIO = 1160, 12, 1.5
 
 
 def prepare_data(hogwild, directory):
-    """Generates the rows once, so that a node starts at once. Returns the options that name them."""
+    """Generates the rows once, so that a node starts immediately. Returns the options that name them."""
     options = []
     for name, source in DATA.items():
         options += [f"--{name}", make_row_file(hogwild, source, directory / f"{name}.hwd")]

@@ -7,7 +7,7 @@ More machines divide the work on the rows, and add an overhead that more cores d
             + (machines - 1) * machine_seconds
 
 `fit_costs` takes the constants from the paths alone, so that the other data can test them. The deltas of the paths are
-too small for a term of their own. Those of a large job are not, so `Job.has_full_deltas` adds them.
+too small to need a separate term. A large job's deltas do need one, so `Job.has_full_deltas` adds them.
 
 All times are for whole cores: ten seconds with a quota of 0.2 cores count as two.
 """
@@ -28,7 +28,7 @@ BYTES_PER_DELTA_ENTRY = 2  # see sgd/replica/delta.hpp
 
 
 class Job(NamedTuple):
-    """The figures of a run of `train`, and whether to assume that every delta changes every weight."""
+    """The measurements of a run of `train`, and whether to assume that every delta changes every weight."""
 
     cpu_seconds: float
     passes: float
@@ -61,7 +61,7 @@ class Costs(NamedTuple):
     tree_seconds, tree_bytes : float
         The time, and the traffic of the busiest link, per weight, pass and level.
     machine_seconds : float
-        The time that each further machine adds to a run.
+        The time that each additional machine adds to a run.
     delta_byte_seconds : float
         The CPU time of a network thread during SGD, per received byte.
     """

@@ -1,4 +1,4 @@
-"""Measures hogwild on imitated machines."""
+"""Measures hogwild on emulated machines."""
 
 import contextlib
 import json

@@ -110,7 +110,7 @@ class Cluster:
 
     def run_commands(self, commands: list[Command]) -> float:
         """Run each command on a machine, and return the elapsed time."""
-        # The parser's thread and the learner's need the least CPU time if they share a core, and seldom take turns.
+        # The parser's thread and the learner's need the least CPU time if they share a core, and rarely take turns.
         # With the batch policy, a thread that wakes up does not interrupt the other.
         pin = "chrt", "--batch", 0, "taskset", "--cpu-list"
         host_cores = itertools.cycle(os.sched_getaffinity(0))

@@ -22,7 +22,7 @@ def train(lines: str, model: str, settings: str) -> None:
 
 
 def score(model: str, corpus: str, output: str) -> None:
-    """Write the id, the likeliest class and its probability for each document."""
+    """Write the id, the most likely class and its probability for each document."""
     predict = fasttext.load_model(model).f.predict  # the C++ function, without the slower wrapper in Python
     with io.BufferedReader(zstandard.open(corpus), BUFFER_BYTES) as lines, open(output, "w") as file:
         file.write("id,class,probability\n")

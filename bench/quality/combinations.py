@@ -1,4 +1,4 @@
-"""The automatic λ under drawn combinations of options, beside a grid of given ones and a constant.
+"""The automatic λ under drawn combinations of options, compared with a grid of given ones and a constant.
 
 Each seed draws 500 to about 4,000 rows of a real table, a loss, and some of these: class weights, a rare class, row
 weights, downsampling, L1, groups, automatic features, --min-count, and updates. The grid repeats the job with values of

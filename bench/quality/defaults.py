@@ -3,8 +3,8 @@
 weights   With a given --lambda or --l1, the weights must be within 1 % of an exact solver's.
 time      `train` on 1,000 rows of 20 numbers must take at most 15 ms.
 few-shot  With 8 to 100 rows in each of 2 to 5 classes, the mean log loss of 80 jobs must be at most 1.05 times that of
-          LogisticRegressionCV, which is scored by log loss. The rows are texts or their embeddings. Those of Banking77
-          are from a sentence model, and those of WordNet from latent semantic analysis.
+          LogisticRegressionCV, which is scored by log loss. The rows are texts or their embeddings. Banking77's embeddings
+          come from a sentence model, and WordNet's from latent semantic analysis.
 
 The exit code is 1 if a limit is missed.
 
@@ -57,7 +57,7 @@ NUMERIC_TABLES = "cells", "spam", "caravan", "olives", "concrete", "meats", "rid
 
 @dataclass(frozen=True)
 class Training:
-    """The facts about one run of hogwild. `passes` is 0 without refinement, and `gap` is NaN without a bound."""
+    """The results of one run of hogwild. `passes` is 0 without refinement, and `gap` is NaN without a bound."""
 
     passes: int
     gap: float

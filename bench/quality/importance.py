@@ -1,4 +1,4 @@
-"""The shares of the columns in "relies on", beside their permutation importance on real tables.
+"""The shares of the columns in "relies on", compared with their permutation importance on real tables.
 
 A column's permutation importance is the rise of the model's loss on the test rows when that column is shuffled.
 Columns with a common share are shuffled together. The overlap is the sum, over all columns, of the smaller of the two

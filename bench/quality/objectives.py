@@ -1,4 +1,4 @@
-"""Distance from the optimum, beside LIBLINEAR and scikit-learn.
+"""Distance from the optimum, compared with LIBLINEAR and scikit-learn.
 
 All trainers get the same rows and minimise l2/2*|w|^2 + l1*|w|_1 + mean(class weight * loss), without an intercept.
 This script computes each objective itself, in double precision, from the trained weights.

@@ -1,4 +1,4 @@
-"""The model of a cluster beside that of `train`, however the rows are divided.
+"""A cluster's model compared with the model of `train`, however the rows are divided.
 
 The test loss (log loss, or RMSE) must be within 0.1 % of that of `train` for small models, and within 2 % for others.
 No run may need more than 60 passes, the choice of lambda included. The exit code is 1 if a limit is missed.

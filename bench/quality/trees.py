@@ -1,4 +1,4 @@
-"""--auto-features on real tables and texts, beside hogwild's defaults and LightGBM with early stopping.
+"""--auto-features on real tables and texts, compared with hogwild's defaults and LightGBM with early stopping.
 
 Each table has one split, and each error is the RMSE or the log loss on its test rows, relative to LightGBM's.
 The split is random, except that the tables named later-* are tested on their last years.
@@ -103,7 +103,7 @@ def fit_lightgbm(loss: str, x: pd.DataFrame, y: pd.Series) -> Fit:
 
 
 def summarize(results: pd.DataFrame) -> dict[str, object]:
-    """Return the figures of a group of tables, by their titles."""
+    """Return the summary statistics of a group of tables, by their titles."""
     errors = results["auto-features"]
     return {
         "tables": len(results),

@@ -1,1 +1,1 @@
-"""Speed on one machine, beside other programs."""
+"""Speed on one machine, compared with other programs."""

@@ -9,7 +9,7 @@ predict  `predict` on the 7 million paths with their labels, by a model of a ten
 fit      Python's `fit` on a DataFrame with a tenth of the paths
 
 A gain is the time with one thread over the time with --threads. The programs take turns, and figures are medians.
-Peak memory is that of the largest process.
+Peak memory is measured for the largest process.
 
 For an estimate, all threads share one core in short slices, and the time is the critical path through the scheduler's
 events. Estimates cannot see memory bandwidth, contended cache lines or NUMA, so real machines may gain less.

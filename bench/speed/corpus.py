@@ -1,4 +1,4 @@
-"""Scoring a compressed corpus and classifying real texts, beside a tuned fastText.
+"""Scoring a compressed corpus and classifying real texts, compared with a tuned fastText.
 
   scoring      MB of JSON Lines per CPU second, from a .jsonl.zst file to a file of ids, classes and probabilities
   memory       the peak memory of scoring 2 GB, over that for 200 MB

@@ -1,4 +1,4 @@
-"""Data larger than the memory, beside Vowpal Wabbit.
+"""Data larger than the memory, compared with Vowpal Wabbit.
 
 train    `hogwild train`, with two threads and otherwise default options
 cluster  four nodes with --split and one thread each. The coordinator is killed once a node logs 10 % of SGD, and

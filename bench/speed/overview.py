@@ -1,4 +1,4 @@
-"""Speed on one machine: from real files to a model with default options, beside the best peers.
+"""Speed on one machine: from real files to a model with default options, compared with the best peers.
 
 flights   New York's flights of 2013, with numbers and categories. Is a flight over 15 minutes late?
 wordnet   the definitions of WordNet's nouns. Does one describe a living thing?
@@ -7,7 +7,7 @@ paths     every tenth path of a file in Debian 12, with random test rows. Does i
 packages  the same paths, with the test rows from other packages. hogwild is told that the package is the group
 images    Fashion-MNIST, with 784 pixels and ten classes
 
-All programs minimize the log loss, and may use all cores. Every time starts at the raw file. hogwild's is that of the
+All programs minimize the log loss, and may use all cores. Every time starts at the raw file. hogwild's covers the
 whole `hogwild train`, which also infers the columns and chooses lambda. A peer's covers the conversion and one fit, but
 not the start of Python or the imports. The conversion reads with polars, and then either encodes with scikit-learn, or
 shuffles, tokenizes and writes the text format of Vowpal Wabbit or fastText. Vowpal Wabbit also runs

@@ -1,4 +1,4 @@
-"""Requests per second of `hogwild serve`, beside FastAPI.
+"""Requests per second of `hogwild serve`, compared with FastAPI.
 
 Both servers get the same JSON, and answer with the labels and probabilities of a logistic regression. One model is
 trained on generated reviews of 60 words, and one on docs/examples/penguins.csv. FastAPI runs in uvicorn with one worker

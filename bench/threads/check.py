@@ -34,7 +34,7 @@ def check_shape(method: Method, program: Path, shape: str, threads: int) -> bool
 
 
 def check_method(method: Method, threads: int) -> None:
-    """Print the known gains beside those that `method` finds. Raise RunError if they differ too much."""
+    """Print the known gains next to the gains that `method` finds. Raise RunError if they differ too much."""
     require_tool("g++")
     threads = min(threads, MAX_THREADS)
     with scratch_directory() as directory:

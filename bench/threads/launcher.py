@@ -42,7 +42,7 @@ def request_short_slices() -> None:
 
 
 def disable_yielding() -> None:
-    """Make sched_yield() return at once. A thread that waits by yielding is never woken, which hides its dependency."""
+    """Make sched_yield() return immediately. A thread that waits by yielding is never woken, which hides the wait."""
     rules = [  # operation, rules to skip if true and if false, operand
         (BPF_LOAD_WORD, 0, 0, 0),  # the number of the system call
         (BPF_JUMP_IF_EQUAL, 0, 1, SYS_SCHED_YIELD),

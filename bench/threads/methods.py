@@ -19,7 +19,7 @@ MIN_LINUX = 6, 12  # lets a process choose the length of its slices
 
 
 class Result(NamedTuple):
-    """The figures of one run."""
+    """The measurements of one run."""
 
     seconds: float
     peak_mib: float  # of the largest process

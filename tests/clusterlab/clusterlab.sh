@@ -72,7 +72,7 @@ END
 mkdir "$work/state"
 slurmctld-wlm
 
-# Each further host is a network namespace on the bridge, with its own host name, slurmd and sshd.
+# Each additional host is a network namespace on the bridge, with its own host name, slurmd and sshd.
 number=1
 for host in beta gamma delta; do
   number=$((number + 1))

@@ -141,7 +141,7 @@ class RawSocket {
   std::string unread_;
 };
 
-/// A scripted TCP server. It serves its n-th connection with the n-th script, and all further
+/// A scripted TCP server. It serves its n-th connection with the n-th script, and all later
 /// connections with the last script.
 class RawServer {
  public:

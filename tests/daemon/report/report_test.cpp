@@ -151,7 +151,7 @@ BOOST_AUTO_TEST_CASE(settings_have_their_types_and_seeds_and_digests_are_text) {
 BOOST_FIXTURE_TEST_CASE(only_logs_without_a_report_are_kept_as_crash_logs, TemporaryDirectory) {
   write("all_logs.txt", "last words");
   BOOST_TEST(archive_earlier_files(path()).has_value());
-  write("all_logs.txt", "left in good order");
+  write("all_logs.txt", "left gracefully");
   write("report.json", "{}");
   BOOST_TEST(archive_earlier_files(path()).has_value());
   BOOST_TEST(read_file_to_string(path() / "all_logs.txt.crashed") == "last words");

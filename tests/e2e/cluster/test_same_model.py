@@ -9,7 +9,7 @@ from support import synthetic_rows, trained
 
 
 def make_trips(count, seed, to_label):
-    """Returns svmlight rows whose label depends on the difference of two similar columns, which SGD hardly finds."""
+    """Returns svmlight rows whose label depends on the difference of two similar columns, which SGD barely finds."""
     rng = random.Random(seed)
     trips = [(rng.uniform(0, 200), rng.uniform(0, 6)) for _ in range(count)]
     return [f"{to_label(trip + rng.gauss(0, 1))} 1:{start:.3f} 2:{start + trip:.3f}\n" for start, trip in trips]

@@ -1,4 +1,4 @@
-"""Every test result stands beside that of a constant, and the advice claims only what it has compared."""
+"""Every test result is compared with a constant prediction, and the advice claims only what it has compared."""
 
 import json
 import math

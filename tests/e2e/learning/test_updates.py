@@ -1,4 +1,4 @@
-"""Updates that must be refused, and what the first file must not decide for ever."""
+"""Updates that must be refused, and what the first file must not decide forever."""
 
 import json
 import random
@@ -172,7 +172,7 @@ def test_the_options_of_the_first_day_may_be_repeated_but_not_changed(swarm):
         assert "another --hash" in hogwild("train", day, "--init", model, "--hash", bits, code=2).stderr
 
 
-# ---- The first file decides nothing for ever -------------------------------------------------------------------------
+# ---- The first file decides nothing forever -------------------------------------------------------------------------
 
 
 def write_shop_days(swarm, name_shop, count=10):

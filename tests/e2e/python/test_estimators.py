@@ -26,7 +26,7 @@ def make_three_classes():
 
 
 ROWS, LABELS = make_three_classes()
-# For labels that follow from the rows without noise, which looks like a leak.
+# For labels that are computed from the rows without noise, which looks like a leak.
 has_exact_labels = pytest.mark.filterwarnings("ignore:the labels are predicted almost")
 
 WEIGHT_CHECKS = [f"check_sample_weight_equivalence_on_{rows}_data" for rows in ("dense", "sparse")]

@@ -60,7 +60,7 @@ class Job:
     route: str  # One of TRAINING_ROUTES.
     ending: str  # One of TEXT_ENDINGS, for the training files of all routes but Parquet.
     mode: str  # The --mode of any nodes.
-    batches: list[pa.Table]  # The first batch trains a model, and each further batch updates it.
+    batches: list[pa.Table]  # The first batch trains a model, and each later batch updates it.
     test: pa.Table
 
     @property

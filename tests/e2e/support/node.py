@@ -299,7 +299,7 @@ class Swarm:
         nodes = []
         for number, arguments in enumerate(arguments_per_node, 1):
             join = ["--join", nodes[0].gossip] if nodes else []
-            # A node with --expect states the job, so it needs all the settings.
+            # A node with --expect defines the job, so it needs all the settings.
             has_all_flags = all(flag in arguments for flag in arguments_per_node[0] if str(flag).startswith("--"))
             expect = ["--expect", len(arguments_per_node)] if has_all_flags else []
             nodes.append(self.start(f"node-{number}", *arguments, *expect, *join))

@@ -46,7 +46,7 @@ def terminal_shows(terminal, excerpt):
 
 
 class Reader:
-    """Runs examples in the current directory, which must be that of `swarm`, and checks their output and exit codes."""
+    """Runs examples in the current directory, which must be `swarm.directory`, and checks their output and exit codes."""
 
     def __init__(self, swarm):
         self.swarm = swarm

@@ -8,7 +8,7 @@ namespace hogwild::sgd {
 
 BOOST_AUTO_TEST_SUITE(spline)
 
-// Then the L2 penalty is that of one ramp per segment.
+// Then the L2 penalty is the same as with one ramp per segment.
 BOOST_AUTO_TEST_CASE(squared_distance_of_two_knots_is_proportional_to_the_segments_between_them) {
   for (std::vector<double> knots{1, 2, 4}; knots.size() <= kMaxKnots;
        knots.push_back(2 * knots.back())) {

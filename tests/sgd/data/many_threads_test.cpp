@@ -14,8 +14,8 @@ BOOST_AUTO_TEST_SUITE(many_threads)
 
 namespace {
 
-/// Returns uneven batches that fill three tasks. Row n has the class n % 3, a sample
-/// weight, a feature that all rows have, and one of `features` others.
+/// Returns uneven batches that fill three tasks. Row n has the class n % 3, a sample weight, a
+/// feature that all rows have, and one of `features` others.
 Batches make_long_batches(std::uint32_t features) {
   Batches batches;
   std::uint32_t number = 0;

@@ -11,7 +11,7 @@
 
 namespace hogwild::sgd {
 
-/// Encoded rows, with the facts about them that tests of the learner need.
+/// Encoded rows, with the statistics that tests of the learner need.
 struct TrainingSet {
   TrainingRows rows{};
   Encoding encoding{};

@@ -1,4 +1,4 @@
-// Checks that the constants from merged summaries are those of the same rows as one data set.
+// Checks that merged summaries give the same constants as a single data set with the same rows.
 #include <algorithm>
 #include <boost/test/unit_test.hpp>
 #include <cmath>

@@ -126,7 +126,7 @@ BOOST_AUTO_TEST_CASE(predicting_the_majority_class_scores_no_better_than_chance)
   BOOST_TEST(std::isnan(m.log_loss));
 }
 
-// The figures are those of sklearn.metrics 1.9: accuracy_score, balanced_accuracy_score, and
+// The expected values come from sklearn.metrics 1.9: accuracy_score, balanced_accuracy_score, and
 // precision_score, recall_score and f1_score with average="macro" and zero_division=0.
 BOOST_AUTO_TEST_CASE(unseen_classes_count_as_in_scikit_learn) {
   struct Case {
