@@ -18,13 +18,13 @@
 
 namespace hogwild::sgd {
 
-/// A copy of a run that shares its large parts, so that taking it is cheap.
+/// A snapshot of a run that is cheap to take, because its large parts are shared, not copied.
 struct SharedSnapshot {
   std::shared_ptr<const RunSpec> spec;
-  StateSnapshot state;  ///< Its gradient sums are in `sums` instead.
+  StateSnapshot state;  ///< Excludes the gradient sums, which are stored in `sums`.
   std::shared_ptr<const SumsSnapshot> sums;
 
-  /// Returns the bytes of the Snapshot. Takes O(cells) time; any thread may call it.
+  /// Serializes this object as a Snapshot. Takes O(cells) time, and may be called on any thread.
   [[nodiscard]] Bytes encode() const;
 };
 
@@ -34,11 +34,12 @@ struct SharedSnapshot {
                                                                const Coverage& coverage,
                                                                Rounds* rounds);
 
-/// This member's participation in one run. It creates the run's state and protocol steps, connects
-/// them, and calls them in the right order. No step refers back to this object.
+/// This member's participation in one run. ActiveRun creates the run state and the components that
+/// implement the protocol steps, connects them, and calls them in the right order. No component
+/// refers back to this object.
 ///
-/// Invariants: the replica is not frozen while workers train, and it matches the final record from
-/// Phase::kConfirmed on.
+/// Invariants: the replica is never frozen while the workers are training, and it matches the final
+/// record in Phase::kConfirmed and later.
 /// Thread safety: network thread only.
 class ActiveRun {
  public:
@@ -47,7 +48,7 @@ class ActiveRun {
             SnapshotSource source, Instant now);
   ActiveRun(const ActiveRun&) = delete;
   ActiveRun& operator=(const ActiveRun&) = delete;
-  /// Continues from the `snapshot` of the prepared run. Call it once, before any input.
+  /// Starts the run from the prepared `snapshot`. Call it once, before passing in any input.
   void start(const StateSnapshot& snapshot, SnapshotSource source, Instant now, RunOutbox& out);
 
   // ── Inputs, which Run dispatches ──
@@ -56,45 +57,45 @@ class ActiveRun {
   void on_members_changed(const Peers::Changes& changes, Instant now, RunOutbox& out);
   /// Handles a `heartbeat` from a live member of this run.
   void on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now, RunOutbox& out);
-  /// Warns, once per run, if a `heartbeat` from another run belongs to a different job.
+  /// Logs a warning, once per run, if `heartbeat` comes from another run with a different job.
   void warn_of_other_job(PeerId from, const Heartbeat& heartbeat, RunOutbox& out);
-  /// Receives a broadcast or retransmitted delta. The replica adds it to the sums immediately in an
-  /// asynchronous run, and keeps it until its commit in a synchronous run.
+  /// Handles a broadcast or retransmitted delta. In an asynchronous run, the replica adds the delta
+  /// to the sums immediately. In a synchronous run, it buffers the delta until it is committed.
   void on_delta(std::span<const std::byte> payload, Instant now, RunOutbox& out);
   /// Repairs the local state from another member's `snapshot`, if it belongs to this run.
   void catch_up(Snapshot& snapshot, PeerId from, Instant now, RunOutbox& out);
   void on_evaluated(const EvaluationReport& report, Instant now, RunOutbox& out);
   void request_stop(std::string note, Instant now, RunOutbox& out);
-  /// Runs the timers of the current state, and returns what this member waits for, if anything.
-  /// `is_fetching` is true while a snapshot may be on its way.
+  /// Runs the timers for the current state, and returns what this member is waiting for, if
+  /// anything. `is_fetching` is true while a snapshot download may be in progress.
   [[nodiscard]] std::optional<Wait> tick(bool is_fetching, Instant now, RunOutbox& out);
   /// Frees old deltas and block counts; see AntiEntropy::collect_garbage().
   void collect_garbage(bool should_keep_deltas, Instant now);
 
-  // ── Copies. For a large model, each call copies one slice; repeat it until it has a result. ──
+  // ── Copying. Large models are copied one slice per call, so repeat until there is a result. ──
   /// Copies the final model if it has been confirmed, and otherwise the current model.
   [[nodiscard]] std::optional<ModelState> try_copy_model();
   /// Copies the run for a checkpoint.
   [[nodiscard]] std::optional<SharedSnapshot> try_copy_checkpoint(Instant now);
-  /// Copies the run for another member.
+  /// Copies the run, to be sent to another member as a snapshot.
   [[nodiscard]] std::optional<SharedSnapshot> try_copy_snapshot(Instant now);
 
   // ── Queries ──
   /// Sets the fields of `heartbeat` that depend on the run, except for the version vector.
   void fill_heartbeat(Heartbeat& heartbeat, Instant now) const;
   [[nodiscard]] std::chrono::nanoseconds heartbeat_period(Instant now) const;
-  /// Returns true during the short handshakes at the end of the run, or while this member leaves.
+  /// Returns true during the short handshakes at the end of a run, or while this member is leaving.
   [[nodiscard]] bool is_ending() const;
   [[nodiscard]] RunStatus status(Instant now) const;
   /// Returns whether the job was completed as specified. REQUIRES: there is a final record.
   [[nodiscard]] Outcome outcome() const;
   void check_invariants() const;
 
-  // ── Parts. Run passes an input directly to a part if it concerns no other part. ──
+  // ── Components. Run calls a component directly if an input affects no other component. ──
   [[nodiscard]] RunState& state() { return state_; }
   [[nodiscard]] const RunState& state() const { return state_; }
   [[nodiscard]] const Coverage& coverage() const { return coverage_; }
-  /// Returns null in an asynchronous run.
+  /// Returns the state machine for synchronous rounds, or null in an asynchronous run.
   [[nodiscard]] const Rounds* rounds() const { return rounds_.get(); }
   [[nodiscard]] const CommitPolicy& commits() const { return *commits_; }
   [[nodiscard]] Election& election() { return election_; }
@@ -121,7 +122,7 @@ class ActiveRun {
   Lifecycle& lifecycle_ = local_.lifecycle();
   StallDetector& stalls_;
 
-  // Each part depends only on parts above it.
+  // Each component depends only on the components declared above it.
   RunState state_;
   Coverage coverage_{local_, state_};
   std::unique_ptr<Rounds> rounds_;

@@ -214,15 +214,16 @@ void Run::set_members(const std::vector<MemberView>& members, Instant now, RunOu
     bootstrap_.on_member_departed(id, peer);
   }
 
-  // A member with --join must not start a run alone, and meeting any peer normally lifts that ban.
-  // But a new job from its own command line may be overruled by the job of a seed (a node that
-  // --join names). Such a member waits until the caller has met a seed and calls allow_start().
+  // A member with --join must not start a run alone. Normally, contact with any peer lifts that
+  // restriction. However, a new job from its own command line may be overridden by the job of a
+  // seed (a node listed in --join). Such a member therefore waits until the caller has contacted a
+  // seed and calls allow_start().
   const bool must_wait_for_seed = local_.options().defines_job() && !bootstrap_.will_resume();
   if (!local_.peers().empty() && !must_wait_for_seed) bootstrap_.allow_start(now);
 
   if (run_) run_->on_members_changed(change, now, out);
 
-  // Greet new members at once. That heartbeat may be lost, so keep the period short for a while.
+  // Send new members a heartbeat immediately. It may be lost, so keep the period short for a while.
   if (!change.joined.empty()) {
     send_heartbeat_to(change.joined, now, out);
     heartbeats_.reset_idle_period(now);
@@ -288,8 +289,8 @@ void Run::on_datagram(PeerId from, std::span<const std::byte> payload, Instant n
 }
 
 /// Passes `payload` to the handler that its first byte selects. Returns false if it has no known
-/// type, or does not decode. The handlers of deltas and round messages decode
-/// and reject by themselves.
+/// type, or does not decode. The handlers of deltas and round messages decode and reject by
+/// themselves.
 bool Run::dispatch_datagram(PeerId from, std::span<const std::byte> payload, Instant now,
                             RunOutbox& out) {
   if (payload.empty()) return false;
@@ -338,7 +339,8 @@ void Run::on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now, Run
   const bool is_another_origin = peer->heartbeat.origin() != heartbeat.origin();
   const bool has_news = is_first || heartbeat.job_key != peer->heartbeat.job_key ||
                         heartbeat.phase != peer->heartbeat.phase;
-  // Schedule a tick: at once for news, and otherwise later, so that many heartbeats share it.
+  // Schedule a tick: immediately if something changed, and otherwise later, so that one tick
+  // handles many heartbeats.
   on_input(has_news ? now : now + kIdleTickInterval);
 
   // A new pass shows that the coordinator is working, so there is no need to take over.
@@ -409,7 +411,8 @@ std::weak_ptr<RpcStream> Run::on_request(PeerId from, std::span<const std::byte>
   const auto [kind, run, offset] = *request;
   if (kind != TransferKind::kJob && run != run_id()) return {};
 
-  // A row file exists already, and is sent at once. A later tick answers the other requests.
+  // A row file already exists, so it is sent immediately. Other requests are answered on a later
+  // tick.
   const auto rpc_stream = make_rpc_stream(local_, now);
   const bool is_row_file = kind >= TransferKind::kTrain;
   if (is_row_file) {

@@ -1,7 +1,8 @@
 #pragma once
 
-// sgd/cluster/ is the protocol by which the members of a cluster train one model together. A *run*
-// is one such training, from its creation to the agreed result. This file is the entry point.
+// sgd/cluster/ implements the protocol that the members of a cluster use to train one model
+// together. A *run* is one such training session, from its creation until the members agree on the
+// result. This file is the entry point.
 //
 //   member/     state that lives as long as the process; member/lifecycle.hpp is the state machine
 //   state/      the state of one run, and the election of its coordinator
@@ -12,14 +13,15 @@
 //   transfer/   downloads of snapshots, reports and rows over TCP
 //   messages/   the messages between members, and the events for the caller
 //
-// Run owns the parts that outlive a run, and ActiveRun (active_run.hpp) owns the parts of one run.
+// Run owns the components that outlive a run. ActiveRun (active_run.hpp) owns the components that
+// belong to a single run.
 //
 // Start with the delta broadcast (train/async_mode.hpp), the synchronous rounds (train/rounds.hpp)
 // or the election of the coordinator (state/election.hpp).
 //
-// Run is deterministic and has no sockets, clocks or threads, so the daemon and the simulator drive
-// the same code. The caller passes in the time and each input, and then carries out the RunOutbox
-// that the call has filled. In outline:
+// Run is deterministic and uses no sockets, clocks or threads, so the daemon and the simulator can
+// drive the same code. The caller passes in each input with the current time, and then processes
+// the messages and commands that the call has added to the RunOutbox. In outline:
 //
 //   Run run(options, id, start_time, seed, now);
 //   run.on_data_loaded(data, now, out);
@@ -27,16 +29,17 @@
 //     wait for an input, but no longer than until run.next_deadline():
 //       membership change:  run.set_members(members, now, out);
 //       datagram:           run.on_datagram(from, payload, now, out);
-//       TCP request:        carry the RpcStream of run.on_request(from, head, now);
-//       finished job:       completion(now, out);
+//       TCP request:        transfer the RpcStream from run.on_request(from, head, now);
+//       finished RunJob:    completion(now, out);
 //       deadline:           run.on_tick(now, out);
 //     while the workers run: run.drive_workers(workers, link, now, out);
 //     send out.datagrams, out.broadcasts and out.requests; store out.chunks; start out.jobs;
-//     carry out the commands in out.events (messages/events.hpp); clear `out`;
+//     execute the commands in out.events (messages/events.hpp); clear `out`;
 //   }
 //
-// No call takes time in proportion to the size of the model, except for installing a snapshot into
-// a running replica. Such work is done in slices, or in a RunJob on another thread.
+// No call takes time proportional to the model size, except for installing a snapshot into a
+// running replica. All other work on the whole model is either split into slices or done in a
+// background job (RunJob) on another thread.
 
 #include <cassert>
 #include <cstdint>
@@ -59,21 +62,21 @@ namespace hogwild::sgd {
 /// model state, and agrees with the other members on the result. It does no I/O; the comment at the
 /// top of this file shows how to drive it.
 ///
-/// Run dispatches each input to the part that handles it, and enters and leaves runs. Each input
-/// other than training traffic is followed by a tick, which either makes a transition or records
-/// what this member is waiting for.
+/// Run dispatches each input to the component that handles it, and is responsible for entering and
+/// leaving runs. Every input except training traffic is followed by a tick, which either makes a
+/// state transition or records what this member is waiting for.
 ///
 /// Invariants, which check_invariants() asserts before each send:
-/// * No delta is published from kStopped on.
-/// * kDone is reached only with the state that the final record names.
+/// * No delta is published in kStopped or any later state.
+/// * A member reaches kDone only if its model state matches the final record.
 ///
 /// Thread safety: network thread only.
 /// Source: replicated counters with anti-entropy, and a barrier over the live members at the end.
 class Run {
  public:
-  /// Creates member `self`, which is in no run yet. `start_time` is the start of its process as
-  /// Unix time in milliseconds. `seed` initializes all random choices,
-  /// and must differ between members.
+  /// Creates the state machine for member `self`, which is not in a run yet. `start_time` is the
+  /// process start time in Unix milliseconds. `seed` seeds the random number generator, and must
+  /// differ between members.
   Run(RunOptions options, PeerId self, std::uint64_t start_time, std::uint64_t seed, Instant now);
 
   // ── Inputs ──
@@ -88,19 +91,21 @@ class Run {
   /// replies and resulting events to `out`.
   void on_datagram(PeerId from, std::span<const std::byte> payload, Instant now, RunOutbox& out);
   /// Handles the `head` of a TCP request (a TransferRequest) from member `from`. Returns the
-  /// RpcStream for its body and its response, which has expired if the request is refused.
+  /// RpcStream that carries the request body and the response, or an expired pointer if the request
+  /// is refused.
   [[nodiscard]] std::weak_ptr<RpcStream> on_request(PeerId from, std::span<const std::byte> head,
                                                     Instant now);
-  /// Returns the downloads and offers of row files. REQUIRES: joined().
+  /// Returns the object that downloads and serves row files. REQUIRES: joined().
   [[nodiscard]] RowTransfers& row_transfers() { return active_run().rows(); }
-  /// Runs all timers of the protocol. Call it when next_deadline() is reached. Adds the heartbeats,
-  /// other messages and events that are due to `out`.
+  /// Runs all protocol timers, and adds any heartbeats, other messages and events that are due to
+  /// `out`. Call it when next_deadline() is reached.
   void on_tick(Instant now, RunOutbox& out);
   /// Returns the time at which on_tick() must be called next. Any input may make it earlier.
   [[nodiscard]] Instant next_deadline() const;
-  /// Gives the `workers` rows, and publishes their updates as far as `link` allows. Returns the
-  /// time at which to call it again. Also call it after every input, and when the workers wake the
-  /// caller. REQUIRES: is_training().
+  /// Feeds rows to the `workers`, and publishes their updates as fast as `link` allows. Returns the
+  /// time of the next required call. Also call it after every input, and whenever the workers wake
+  /// the caller.
+  /// REQUIRES: is_training().
   [[nodiscard]] Instant drive_workers(WorkerChannel& workers, const LinkState& link, Instant now,
                                       RunOutbox& out);
   /// Reports that the `workers` have exited, and publishes their remaining updates.
@@ -110,39 +115,43 @@ class Run {
   void on_workers_not_started(Instant now) { local_.lifecycle().on_workers_stopped(now); }
   /// Handles the result of an Evaluate command. Reports for outdated requests are ignored.
   void on_evaluated(const EvaluationReport& report, Instant now, RunOutbox& out);
-  /// Starts a sum for the final evaluation with the EvaluationRequest::number `evaluation`, unless
-  /// that is outdated. A ContinueEvaluation command brings the total.
+  /// Starts a reduction for the final evaluation whose EvaluationRequest::number is `evaluation`.
+  /// Does nothing if that evaluation is outdated. The total is delivered in a ContinueEvaluation
+  /// command.
   void start_reduction(std::uint64_t evaluation, ReduceRequest request, Instant now);
-  /// Orders all members to stop training and finish the run. `note` has the words of
-  /// the user. If a partition has no reader, the run then ends as incomplete. If training has
-  /// already stopped, it cancels the refinement instead. REQUIRES: joined().
+  /// Orders all members to stop training and finish the run. `note` is the user's message. If some
+  /// partition has no reader, the run ends as incomplete. If training has already stopped, this
+  /// call cancels the refinement instead.
+  /// REQUIRES: joined().
   void request_stop(std::string note, Instant now, RunOutbox& out) {
     active_run().request_stop(std::move(note), now, out);
   }
-  /// Lets the run end without the partitions that have no reader. REQUIRES: joined().
+  /// Allows the run to end without the partitions that no member can read. REQUIRES: joined().
   void give_up_on_rows() { active_run().final_reductions().stop_waiting(); }
-  /// Reports that this node is getting on with a long task, such as loading or finishing. Call it
-  /// about once per second then, so that the members that wait for it do not give up.
+  /// Reports that this node is making progress on a long task, such as loading data or finalizing
+  /// the run. Call it about once per second during the task, so that waiting members do not time
+  /// out.
   void note_progress(Instant now) { local_.note_progress(now); }
   /// Sets Heartbeat::is_overloaded.
   void set_overloaded(bool is_overloaded) { is_overloaded_ = is_overloaded; }
   /// Starts a graceful departure. This member stops training, and the run continues without it.
   /// Keep driving this object until has_left() is true and is_ending_alone() is false.
   void leave(Instant now, RunOutbox& out);
-  /// Returns true if this member waits for allow_start().
+  /// Returns true if this member is waiting for a call to allow_start().
   [[nodiscard]] bool needs_seed() const { return !run_ && bootstrap_.needs_seed(); }
-  /// Allows a member with --join to accept a job and create its run. Call it when one of the --join
-  /// addresses belongs to a member, or if they all resolve only to this member.
+  /// Allows a member that was started with --join to accept a job and create a run for it. Call it
+  /// when one of the --join addresses is known to belong to a member, or when all of them resolve
+  /// only to this member.
   void allow_start(Instant now) {
     bootstrap_.allow_start(now);
     on_input(now);
   }
 
-  // ── Copies. For a large model, each call copies one slice; repeat it until it has a result. ──
-  /// Returns the model to export or to serve. Once the final record is confirmed, that is the model
-  /// that it names, and otherwise the current state. REQUIRES: joined().
+  // ── Copying. Large models are copied one slice per call, so repeat until there is a result. ──
+  /// Returns the model to export or serve: the final model if the final record has been confirmed,
+  /// and the current model otherwise. REQUIRES: joined().
   [[nodiscard]] std::optional<ModelState> try_copy_model() { return active_run().try_copy_model(); }
-  /// Returns the run as it goes into a checkpoint. REQUIRES: joined().
+  /// Returns a snapshot of the run to save as a checkpoint. REQUIRES: joined().
   [[nodiscard]] std::optional<SharedSnapshot> try_copy_checkpoint(Instant now) {
     return active_run().try_copy_checkpoint(now);
   }
@@ -151,11 +160,11 @@ class Run {
   /// Returns the current status metrics. Takes O(members) time.
   [[nodiscard]] RunStatus status(Instant now) const;
   [[nodiscard]] ReplicaStatus replica_status() const;
-  /// Returns nullopt unless this member is in a synchronous run.
+  /// Returns the status of the synchronous rounds, or nullopt if not in a synchronous run.
   [[nodiscard]] std::optional<RoundStatus> round_status() const {
     return run_ ? run_->mode().round_status() : std::nullopt;
   }
-  /// Returns nullopt unless `id` is another live member.
+  /// Returns the status of peer `id`, or nullopt if `id` is not another live member.
   [[nodiscard]] std::optional<PeerStatus> peer_status(PeerId id, Instant now) const;
   [[nodiscard]] std::vector<PeerStatus> list_peers(Instant now) const;
 
@@ -165,7 +174,7 @@ class Run {
   [[nodiscard]] Phase phase() const { return lifecycle().phase(); }
   /// Returns true from the StartWorkers command until on_workers_stopped().
   [[nodiscard]] bool is_training() const { return lifecycle().has_workers(); }
-  /// Returns true if the other members no longer need this member, after leave().
+  /// Returns true once leave() has been called and the other members no longer need this member.
   [[nodiscard]] bool has_left() const { return lifecycle().has_left(); }
   /// Returns true if this member was the last to leave, and has not reached ExportModel yet.
   [[nodiscard]] bool is_ending_alone() const {
@@ -175,10 +184,10 @@ class Run {
   [[nodiscard]] bool can_exit(Instant now) const {
     return run_ && run_->termination().can_exit(now);
   }
-  /// Returns what this member waited for at its last tick, if anything.
+  /// Returns what this member was waiting for at the last tick, if anything.
   [[nodiscard]] const std::optional<Wait>& wait() const { return local_.waits().current(); }
 
-  // ── The run. Each result is null, empty or 0 if this member is in no run. ──
+  // ── The current run. These return null, empty or 0 if this member is not in a run. ──
   [[nodiscard]] const ActiveRun* joined() const { return run_.get(); }
   [[nodiscard]] const RunState* state() const { return run_ ? &run_->state() : nullptr; }
   [[nodiscard]] const RunSpec* spec() const { return run_ ? &run_->state().spec() : nullptr; }
@@ -196,7 +205,7 @@ class Run {
   [[nodiscard]] const Solution* solution() const;
   /// Returns which members hold the result, once the run is done.
   [[nodiscard]] const Confirmation& confirmation() const;
-  /// Returns whether the job was done as stated, once the run is done.
+  /// Returns whether the job was completed as specified. Available once the run is done.
   [[nodiscard]] std::optional<Outcome> outcome() const;
 
  private:
@@ -208,9 +217,9 @@ class Run {
   /// Schedules the tick that follows an input.
   void on_input(Instant now) { local_.ticks().wake_at(now); }
   void check_invariants() const;
-  /// Runs `job`, which processes about `bytes` bytes, immediately if it is small, and otherwise
-  /// adds it to `out`. Until it has completed, no other run is entered and nothing else is
-  /// downloaded.
+  /// Runs `job` inline if its input size `bytes` is small, and otherwise adds it to `out` as a
+  /// background job. Until the job completes, this member does not enter another run or start
+  /// another download.
   void start_input_job(std::size_t bytes, RunJob job, Instant now, RunOutbox& out);
 
   // The functions below are documented at their definitions.
@@ -254,8 +263,9 @@ class Run {
   std::unique_ptr<ActiveRun> run_;
   /// A run that replaces `run_` as soon as the workers have stopped.
   std::optional<PreparedRun> next_run_;
-  std::size_t input_jobs_ = 0;   ///< Number of running jobs; see start_input_job().
-  bool has_overflowed_ = false;  ///< True if the workers have failed, so the model is worthless.
+  std::size_t input_jobs_ = 0;  ///< Number of running jobs; see start_input_job().
+  /// True if the workers overflowed, which makes the model unusable.
+  bool has_overflowed_ = false;
   bool is_overloaded_ = false;
   Instant next_cleanup_at_;
 };

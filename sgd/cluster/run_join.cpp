@@ -24,8 +24,9 @@ std::size_t estimate_snapshot_bytes(const RunPlan& plan) {
   return kBytesPerCell * cells;
 }
 
-/// Returns the strength of a member's claim to a shard that another member has too. A member in a
-/// run beats all others. Next counts whether it states the job, and then whether it has no --join.
+/// Returns a member's priority for a shard that another member also has. A member that is in a run
+/// has the highest priority. Otherwise, a member that defines the job is preferred, and then a
+/// member without --join.
 std::array<bool, 3> rank_shard_claim(bool has_run, bool defines_job, bool has_seeds) {
   if (has_run) return {true, true, true};
   return {false, defines_job, !has_seeds};

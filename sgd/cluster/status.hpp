@@ -14,19 +14,22 @@ namespace hogwild::sgd {
 
 /// Status metrics for this member and its run. Without a run, most fields keep their defaults.
 struct RunStatus {
-  Instant waiting_since{};           ///< When the reason of Run::wait() last changed.
+  Instant waiting_since{};           ///< When the reason in Run::wait() last changed.
   bool has_background_work = false;  ///< True while other threads train, evaluate or decode.
   /// The member that commits the rounds, or the elected member of an asynchronous run; 0 if none.
   PeerId coordinator = 0;
-  bool lacks_coordinator = false;  ///< True if the rounds stall because no member commits them.
-  bool is_progressing = false;     ///< True during SGD, unless the coordinator is missing.
-  bool lacks_memory = false;       ///< True if this member is too small to lead the refinement.
-  double local_rate = 0;           ///< This member's updates per second.
-  double cluster_rate = 0;         ///< Updates per second of all members, while `is_progressing`.
-  std::optional<double> rate_limit{};  ///< This member's own or inherited limit; see RowFeeder.
+  /// True if the rounds are stalled because they have no coordinator.
+  bool lacks_coordinator = false;
+  bool is_progressing = false;  ///< True during SGD, unless the coordinator is missing.
+  bool lacks_memory = false;  ///< True if this member has too little memory to lead the refinement.
+  double local_rate = 0;      ///< This member's updates per second.
+  double cluster_rate = 0;    ///< Cluster-wide updates per second. Set only while `is_progressing`.
+  /// This member's own or inherited rate limit; see RowFeeder.
+  std::optional<double> rate_limit{};
   double elapsed_s = kUnknown;
   double remaining_s = kUnknown;  ///< Estimated time until SGD reaches its first limit.
-  std::optional<std::uint64_t> rows_missing{};  ///< Rows in the shards whose nodes are gone.
+  /// Number of rows in shards that have no live node.
+  std::optional<std::uint64_t> rows_missing{};
   RejectionCounts rejections{};  ///< Invalid messages since the process started, by reason.
   SnapshotCounters snapshots{};
 };
@@ -36,8 +39,8 @@ struct ReplicaStatus {
   std::uint64_t digest = 0;  ///< Hash of the gradient sums.
   std::uint64_t updates = 0;
   std::uint64_t published_seq = 0;  ///< Sequence number of this member's last delta.
-  std::uint64_t lag = 0;            ///< Missing deltas that a live member can still retransmit.
-  std::uint64_t log_bytes = 0;      ///< Size of the deltas kept for retransmission.
+  std::uint64_t lag = 0;  ///< Number of missing deltas that a live member can still retransmit.
+  std::uint64_t log_bytes = 0;  ///< Size of the deltas kept for retransmission.
   ReplicaCounters counters{};
 
   // How evenly the completed epochs have covered the rows; see BlockCounts.
@@ -50,14 +53,15 @@ struct ReplicaStatus {
 /// Status of another live member, according to its newest heartbeat.
 struct PeerStatus {
   std::string name;
-  bool has_run = false;    ///< True if it is in any run, or is joining one.
-  bool is_in_run = false;  ///< True if that run is this member's run.
-  bool has_rows = false;   ///< True if it has training data, or is loading them.
+  bool has_run = false;    ///< True if the peer is in any run, or is joining one.
+  bool is_in_run = false;  ///< True if the peer is in the same run as this member.
+  bool has_rows = false;   ///< True if the peer has training data, or is loading it.
   bool is_overloaded = false;
-  bool is_training = false;      ///< True if it takes part in this run's SGD, and is responsive.
-  bool writes_model = false;     ///< True if it can be expected to write this run's final model.
-  std::optional<double> rate{};  ///< Updates per second, if it holds the state of this run.
-  std::uint64_t refinement_pass = 0;  ///< Its last pass of this run's refinement, or 0.
+  bool is_training = false;   ///< True if the peer is training in this run and is responsive.
+  bool writes_model = false;  ///< True if the peer is expected to write this run's final model.
+  /// Updates per second. Set only if the peer holds this run's state.
+  std::optional<double> rate{};
+  std::uint64_t refinement_pass = 0;  ///< The peer's latest refinement pass in this run, or 0.
 };
 
 }  // namespace hogwild::sgd

@@ -105,8 +105,9 @@ struct FaultInjector {
     cluster.heal();
   }
 
-  /// Starts a node with other data and options, which meets the cluster through `seed_node`. It may
-  /// have a run of its own by then. Checks that it takes no node out of its run.
+  /// Starts a node with different data and options, which contacts the cluster through `seed_node`.
+  /// It may have created its own run by then. Checks that it does not cause any node to leave its
+  /// run.
   void start_stranger(SimCluster& cluster, std::size_t seed_node) {
     if (cluster.find([&](std::size_t node) { return cluster.run(node).spec() == nullptr; })) return;
     const SimOptions usual = cluster.options();
@@ -195,11 +196,11 @@ void for_each_seed(const std::vector<std::uint64_t>& seeds,
 void repair_as_operator(SimCluster& cluster) {
   cluster.options().drop = std::min(cluster.options().drop, 0.2);
   cluster.run_for(5s);                                // Let the leaving nodes exit.
-  if (cluster.up_nodes().empty()) cluster.start({});  // Several nodes may have left at once.
+  if (cluster.up_nodes().empty()) cluster.start({});  // Several nodes may have left together.
   while (cluster.up_nodes().size() < cluster.options().expect) {
     cluster.start({cluster.up_nodes().front()});
   }
-  // It is possible that no survivor has data, or states the job.
+  // It is possible that no survivor has data or defines the job.
   cluster.options().defines_job = true;
   cluster.start({cluster.up_nodes().front()});
   // A node may have lost its only seed before it had joined.

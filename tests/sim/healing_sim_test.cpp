@@ -23,7 +23,7 @@ constexpr std::array kLosses{sgd::Loss::kHinge, sgd::Loss::kSquaredHinge, sgd::L
 /// A partition that begins after 6 % of a run.
 struct Outage {
   std::vector<std::uint64_t> sides;  ///< Each mask is passed to SimCluster::partition().
-  double end;                        ///< The share of the run that the fastest side trains alone.
+  double end;  ///< The fraction of the run that the fastest side trains alone.
 };
 
 /// Returns the options of a run that learns with `loss`, on `regression_task` if that applies.

@@ -1,5 +1,6 @@
-// Tests clusters that lack CPU time, bandwidth or buffers. Overload may slow a run, but must never
-// break it: all nodes reach the update limit with one model that is as good as a single node's.
+// Tests clusters with too little CPU time, bandwidth or buffer space. Overload may slow a run, but
+// must never break it: all nodes reach the update limit with one model that is as good as a single
+// node's.
 //
 // HOGWILD_SIM_SEEDS=N runs N seeds. HOGWILD_SIM_SEED=S runs only the seed S, to replay a failure.
 // With 100 seeds or more, the largest clusters have 100 nodes. --log_level=message prints the
@@ -167,7 +168,8 @@ std::size_t slow_down_coordinator(SimCluster& cluster, int factor) {
   return coordinator;
 }
 
-/// Runs for `time`, and returns the committed updates over those of workers that never wait.
+/// Runs for `time`, and returns the number of committed updates as a fraction of what the workers
+/// would achieve if they never waited.
 double measure_efficiency(SimCluster& cluster, std::chrono::seconds time) {
   const std::size_t observer = cluster.size() - 1;
   const std::uint64_t before = cluster.applied_updates(observer);

@@ -147,7 +147,8 @@ SimData::SimData(const SimFiles& files, const sgd::RunSettings& settings) : file
     return;
   }
 
-  // A shard must wait for the summaries of the others. A node with all rows encodes them at once.
+  // A shard must wait for the other shards' summaries. A node with all rows encodes them
+  // immediately.
   description_.summary = std::make_shared<const sgd::DataSummary>(summary);
   if (settings.is_sharded) {
     description_.shard = {summary.fingerprint, summary.rows()};

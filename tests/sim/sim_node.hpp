@@ -80,7 +80,7 @@ struct SimOptions {
   std::function<void(sgd::JobOptions&)> configure{};
   /// Selects the training data. Nodes with different values have different rows.
   std::uint64_t data_variant = 0;
-  /// The shard of the next process. By default, each process has a shard of its own.
+  /// The shard of the next process. By default, each process has its own shard.
   std::optional<std::size_t> shard{};
   bool is_shard_empty = false;    ///< True if the next process names a shard without rows.
   bool has_private_test = false;  ///< `--shard --test N%`

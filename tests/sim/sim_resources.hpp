@@ -30,7 +30,7 @@ struct CpuCosts {
   Duration tcp_message{0};   ///< Per TCP request or response, at each end.
   Duration turn{0};          ///< Per turn of the event loop.
 
-  /// Returns costs like those of the daemon on loopback: 5 to 15 µs to receive a datagram.
+  /// Returns costs similar to the daemon's on loopback: 5 to 15 µs to receive a datagram.
   [[nodiscard]] static constexpr CpuCosts typical() {
     using namespace std::chrono_literals;
     return {.receive = 5us,

@@ -15,8 +15,7 @@
 
 namespace hogwild::sim {
 
-/// Simulates daemon::Trainer: one worker, and the state that it shares with the network
-/// thread.
+/// Simulates daemon::Trainer: one worker, and the state that it shares with the network thread.
 ///
 /// step() follows sgd::Worker::run(), but returns wherever that function would block or take time.
 /// With training rows, a production Worker learns from them. Without rows, the worker adds random

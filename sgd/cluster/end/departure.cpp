@@ -4,8 +4,8 @@
 
 namespace hogwild::sgd {
 
-// Decides whether this leaving member may go. If no member stays to keep the model, this member is
-// the "last one out", and must save the model itself.
+// Decides whether this member may finish leaving. If no other member is staying to keep the model,
+// this member is the last to leave, and must save the model itself.
 DepartureOutcome decide_departure(const LocalMember& local, const RunState& state,
                                   const CommitPolicy& commits, Instant now) {
   assert(local.lifecycle().presence() == Lifecycle::Presence::kLeaving &&

@@ -5,19 +5,20 @@
 
 namespace hogwild::sgd {
 
-/// How a member's leave can end.
+/// The possible outcomes when a member tries to leave.
 enum class DepartureOutcome : std::uint8_t {
-  kPending,     ///< It must wait for other members.
-  kHandedOver,  ///< A member that stays holds the model.
+  kPending,     ///< This member must keep waiting for other members.
+  kHandedOver,  ///< Another member is staying and holds the model.
   kLastOut,     ///< No member is known to stay, so this member must save the model itself.
 };
 
-/// Decides whether this leaving member may go, and whether it is the last one out.
+/// Decides whether this member may finish leaving, and whether it is the last member to leave.
 ///
-/// Members that leave at the same time must not each rely on the other. So a member counts as
-/// staying only if it says so in a heartbeat that it sent after it had learned of this leave. Of
-/// two members, at least one then sees that the other leaves. If all members leave, they first
-/// exchange their last deltas, so that they save the same model.
+/// Two members that leave at the same time must not rely on each other to keep the model. A peer
+/// therefore counts as staying only if it reports this in a heartbeat sent after it learned that
+/// this member is leaving. This guarantees that at least one of the two sees that the other is
+/// leaving. If all members leave, they first exchange their last deltas, so that they save the same
+/// model.
 /// REQUIRES: this member is leaving, and has no workers.
 [[nodiscard]] DepartureOutcome decide_departure(const LocalMember& local, const RunState& state,
                                                 const CommitPolicy& commits, Instant now);

@@ -39,8 +39,8 @@ std::optional<Wait> FinalReductions::on_tick(Instant now, RunOutbox& out) {
   if (!reduction_) return std::nullopt;
 
   if (should_yield_refinement()) {
-    // Another member should lead the refinement. Once the evaluation here is cancelled,
-    // Termination elects a leader anew, who continues from the solver's last saved pass.
+    // Another member should lead the refinement. Once the evaluation here is cancelled, Termination
+    // elects a leader anew, who continues from the solver's last saved pass.
     rival_passes_.clear();
     state_.evaluator().cancel();
     abandon(out);
@@ -140,15 +140,16 @@ bool FinalReductions::should_interrupt(Instant now) {
     return true;
   }
 
-  // After a user's interruption, a pass ends at once, and a measurement of the model gets a moment.
+  // After the user interrupts the run, a pass ends immediately, but an evaluation of the model is
+  // allowed a short grace period.
   const bool is_stopped = cancelled_at_ && now - *cancelled_at_ >= kInterruptedReduceTimeout;
   if (!is_stopped && !local_.lifecycle().has_left()) return false;
   return reduction_->is_pass || now - reduction_->started_at >= kInterruptedReduceTimeout;
 }
 
-/// Returns true while the first reduction should wait for members that still encode their rows. A
-/// job that updates an --init model gets here at once. These members get the time of any straggler,
-/// before the others parse their segments again.
+/// Returns true while the first reduction should wait for members that are still encoding their
+/// rows. A job that updates an --init model reaches this point immediately. These members are
+/// allowed as much time as any straggler before other members parse their segments again.
 bool FinalReductions::awaits_owners(Instant now) const {
   const auto is_encoding = [](const Peer& peer) {
     return peer.heartbeat.rows == RowState::kEncoding;

@@ -8,14 +8,14 @@
 
 namespace hogwild::sgd {
 
-/// Runs the reductions of this member's final evaluation,
-/// and decides when one ends without a total:
+/// Runs the reductions for this member's final evaluation, and decides when to abort a reduction
+/// without a total:
 ///
-/// * --max-time ends a pass of the refinement. Other reductions still measure the model so far.
-/// * A signal does so too, but gives the other reductions only kInterruptedReduceTimeout.
-/// * `hogwild stop` acts like a signal after that timeout, so that it spares a nearly done
-/// refinement.
-/// * --join-timeout ends the wait for a partition without a working reader.
+/// * --max-time aborts a refinement pass. Other reductions still evaluate the current model.
+/// * A signal has the same effect, but limits the other reductions to kInterruptedReduceTimeout.
+/// * `hogwild stop` acts like a signal, but only after that timeout, so that a nearly finished
+///   refinement can complete.
+/// * --join-timeout limits the wait for a partition that has no working reader.
 ///
 /// Thread safety: network thread only.
 class FinalReductions {
@@ -27,17 +27,17 @@ class FinalReductions {
   /// Starts a reduction, which ends with a ContinueEvaluation command.
   /// REQUIRES: no reduction is under way.
   void start(ReduceRequest request, Instant now);
-  /// Advances the current reduction, if any. Returns a wait if some partition
-  /// has no working reader.
+  /// Advances the current reduction, if any. Returns a wait if some partition has no working
+  /// reader.
   [[nodiscard]] std::optional<Wait> on_tick(Instant now, RunOutbox& out);
   /// Ends the current reduction, if any, without a total.
   void abandon(RunOutbox& out);
 
-  /// Makes each reduction from now on end without a total where it would otherwise wait.
+  /// Makes the current and all later reductions abort without a total instead of waiting.
   void stop_waiting() { may_wait_ = false; }
   [[nodiscard]] bool may_wait() const { return may_wait_; }
-  /// Interrupts the refinement at a user's request. Heartbeats pass that on to whichever member
-  /// leads.
+  /// Interrupts the refinement at the user's request. Heartbeats forward the request to the member
+  /// that leads the refinement.
   void cancel(Instant now);
   [[nodiscard]] bool is_cancelled() const { return cancelled_at_.has_value(); }
   /// Returns the last pass that this member has started as a coordinator, or 0.
@@ -70,9 +70,9 @@ class FinalReductions {
   std::optional<CurrentReduction> reduction_;
   bool may_wait_ = true;
   std::uint64_t led_pass_ = 0;
-  /// For each member that has ranked first while this one led, its led_pass() at that time.
+  /// For each member that ranked first while this member was leading, its led_pass() at that time.
   std::map<PeerId, std::uint64_t> rival_passes_;
-  std::optional<Instant> first_started_at_;  ///< The time of the first start().
+  std::optional<Instant> first_started_at_;  ///< When start() was first called.
   std::optional<Instant> cancelled_at_;
   bool has_run_out_of_time_ = false;
 };

@@ -8,9 +8,9 @@
 
 namespace hogwild::sgd {
 
-/// Keeps the run's results in step between members: the learning curve, the solver's saved pass and
-/// the final record. Heartbeats carry only recent points of the curve and the id of the record. If
-/// they show that this member is missing more, it downloads a RunReport.
+/// Synchronizes the run's results between members: the learning curve, the solver's saved pass and
+/// the final record. Heartbeats carry only the most recent points of the curve and the record's id.
+/// If a heartbeat shows that this member is missing more than that, it downloads a RunReport.
 ///
 /// Invariant: once this member has a final record, only a better record can change its results.
 class ReportExchange {
@@ -20,14 +20,15 @@ class ReportExchange {
                  Termination& termination)
       : local_(local), state_(state), stop_rules_(stop_rules), termination_(termination) {}
 
-  /// Adopts the stop order and the results in a `heartbeat` of this run, and records whether a
-  /// report is needed.
+  /// Adopts the stop order and the results from a `heartbeat` of this run, and records whether a
+  /// report must be downloaded.
   void on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now, RunOutbox& out);
   /// Returns the report to download and the members that have it, or nullopt if none is needed.
   [[nodiscard]] std::optional<FetchTarget> find_target() const;
-  /// Returns a job that decodes and adopts a downloaded report. This object must outlive the job.
+  /// Returns a background job that decodes and adopts a downloaded report. This object must outlive
+  /// the job.
   [[nodiscard]] RunJob make_decoder(TransferKind kind, FetchResult fetched);
-  /// Returns the encoder of this member's own report.
+  /// Returns an encoder for this member's own report.
   [[nodiscard]] Encoder make_encoder(TransferKind kind) const;
 
  private:

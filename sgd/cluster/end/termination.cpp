@@ -101,7 +101,8 @@ bool Termination::can_lead_refinement() const {
 }
 
 /// Returns true if the coordinator's refinement has shown no progress for --join-timeout. Each
-/// further successor waits one more coordinator timeout, so that they do not all take over at once.
+/// later successor waits one additional coordinator timeout, so that they do not all take over at
+/// the same time.
 bool Termination::is_coordinator_overdue(Instant now) const {
   const WaitTimer& waits = local_.waits();
   const int earlier_successors = std::max(0, election_.ranking().members_ahead() - 1);

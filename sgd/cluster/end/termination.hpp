@@ -1,12 +1,13 @@
 #pragma once
 
-// sgd/cluster/end/ takes a run from the stop order to its result, and a member out of its run.
+// sgd/cluster/end/ handles the end of a run, from the stop order to the agreed result. It also
+// handles members that leave a run.
 //
 // * Termination agrees on the final state, and decides when this member may exit.
 // * FinalReductions decides how long the reductions of the final evaluation may take.
 // * ReportExchange fetches the results that other members have, and merges them into the local
 // state.
-// * decide_departure() decides when a leaving member may go, and whether it is the last one.
+// * decide_departure() decides when a member may finish leaving, and whether it is the last member.
 
 #include <cstdint>
 #include <optional>
@@ -18,18 +19,19 @@
 
 namespace hogwild::sgd {
 
-/// Says which members hold the result of a run, as far as this member knows.
+/// Summarizes which members are known to hold the result of a run.
 struct Confirmation {
-  std::size_t confirmed = 0;  ///< The members that hold the final state, including this member.
-  /// The names of the members that have neither confirmed the result nor left in good order.
+  /// Number of members that hold the final state, including this member.
+  std::size_t confirmed = 0;
+  /// The names of the members that have neither confirmed the result nor left gracefully.
   std::vector<std::string> lost;
 };
 
 /// Ends a run after the stop order, so that all members export the same model.
 ///
-/// It waits until all live members have stopped with the same deltas. The coordinator then
-/// evaluates that state, which includes the refinement if the run has one, and creates the
-/// FinalRecord, and every member confirms that it holds the recorded state.
+/// Termination first waits until all live members have stopped with the same deltas. The
+/// coordinator then evaluates that state, runs the refinement if there is one, and creates the
+/// FinalRecord. Finally, every member confirms that it holds the recorded state.
 ///
 /// Thread safety: network thread only.
 class Termination {
@@ -45,34 +47,35 @@ class Termination {
         feeder_(feeder),
         reductions_(reductions) {}
 
-  // ── The ticks. Each returns what this member waits for, if anything. ──
-  /// Leads the final evaluation, or waits for its coordinator.
-  /// REQUIRES: kStopped, without a record.
+  // ── Ticks. Each returns what this member is waiting for, if anything. ──
+  /// Leads the final evaluation, or waits for the coordinator to complete it.
+  /// REQUIRES: the state is kStopped, and there is no final record.
   std::optional<Wait> await_record(Instant now, RunOutbox& out);
-  /// Confirms the final record once this member has its state. `is_fetching` is true while a
-  /// snapshot is being downloaded. REQUIRES: kStopped, with a record.
+  /// Confirms the final record once this member holds the matching state. `is_fetching` is true
+  /// while a snapshot is being downloaded.
+  /// REQUIRES: the state is kStopped, and there is a final record.
   std::optional<Wait> await_final_state(bool is_fetching, Instant now, RunOutbox& out);
   /// Enters kDone when all live members have confirmed, or that wait times out.
   /// REQUIRES: kConfirmed.
   std::optional<Wait> await_confirmations(Instant now, RunOutbox& out);
-  /// Returns the wait for the members that still need the result. REQUIRES: kDone.
+  /// Returns a Wait for the members that still need the result, if any. REQUIRES: kDone.
   [[nodiscard]] std::optional<Wait> find_wait_to_exit(Instant now) const;
 
-  /// Adopts the ending section of `heartbeat`, which is from this run. REQUIRES: it has one.
+  /// Adopts the ending section of a `heartbeat` from this run. REQUIRES: the section is present.
   void on_heartbeat(const Heartbeat& heartbeat, Instant now, RunOutbox& out);
-  /// Handles the result of the final evaluation. `report` has the metrics that the caller
-  /// computed, and `outcome` has the evaluated state and its history row. Creates the final
-  /// record, adopts it, and adds the resulting events to `out`.
+  /// Handles the result of the final evaluation. `report` has the metrics that the caller computed,
+  /// and `outcome` has the evaluated state and its history row. Creates the final record, adopts
+  /// it, and adds the resulting events to `out`.
   void on_evaluated(const EvaluationReport& report, Evaluator::Outcome outcome, Instant now,
                     RunOutbox& out);
-  /// Adopts `record` as the run's agreed outcome, unless the current record wins over it or the
-  /// local state is clearly ahead of it. A partition can produce two records, of which an exported
-  /// record wins, or else the record with more updates. Adds HistoryChanged to `out`, and the
-  /// events of stopping and confirming if they follow.
+  /// Adopts `record` as the run's agreed outcome, unless the current record takes precedence or the
+  /// local state is clearly ahead of `record`. A network partition can produce two records. In that
+  /// case, an exported record wins, and otherwise the record with more updates wins. Adds
+  /// HistoryChanged to `out`, along with any resulting stop and confirmation events.
   void adopt(const FinalRecord& record, Instant now, RunOutbox& out);
-  /// Enters kConfirmed if this member has stopped, and its state equals that of the final record.
+  /// Enters kConfirmed if this member has stopped and its state matches the final record.
   void confirm_if_equal(Instant now, RunOutbox& out);
-  /// Ends the run without the other members, because this member is the last one out.
+  /// Ends the run without the other members, because this member is the last to leave.
   void end_alone(Instant now, RunOutbox& out);
 
   /// Returns true if all live members have stopped with the same deltas (in kStopped), or all
@@ -80,7 +83,7 @@ class Termination {
   [[nodiscard]] bool is_barrier_complete() const;
   /// Returns true if the sender of `heartbeat` has a final record that this member should adopt.
   [[nodiscard]] bool needs_report_from(const Heartbeat& heartbeat) const;
-  /// Returns which members hold the result. It is empty before kDone.
+  /// Returns which members hold the result. The value is empty before kDone.
   [[nodiscard]] const Confirmation& confirmation() const { return confirmation_; }
   /// Returns true if the run is done and this process may exit, because no other member needs
   /// anything from it or the wait has timed out.
@@ -99,7 +102,7 @@ class Termination {
   [[nodiscard]] std::optional<Wait> await_coordinator(Instant now, RunOutbox& out);
   /// Returns true if a live member has exported the model of the final record with the id `record`.
   [[nodiscard]] bool is_exported(std::uint64_t record) const;
-  /// Returns true if the final record with `updates` and `id` should replace that of this member.
+  /// Returns true if the final record with `updates` and `id` should replace the local record.
   [[nodiscard]] bool prefers_record(std::uint64_t updates, std::uint64_t id) const;
   [[nodiscard]] bool expects_restarts(Instant now) const;
   [[nodiscard]] std::vector<PeerId> list_unconfirmed_members(Instant now) const;
@@ -117,12 +120,12 @@ class Termination {
   RowFeeder& feeder_;
   FinalReductions& reductions_;
   Confirmation confirmation_;
-  std::set<OriginId> done_origins_;  ///< The processes that have been seen with a result.
-  /// True if all live members had confirmed when this one finished.
+  std::set<OriginId> done_origins_;  ///< The origins of the processes that have reported a result.
+  /// True if all live members had confirmed by the time this member finished.
   bool has_reached_all_ = false;
-  /// The id of a final record that was rejected or whose state no member has.
+  /// The id of a final record that was rejected, or abandoned because no member holds its state.
   std::uint64_t abandoned_record_id_ = 0;
-  /// The time since which no live member has held the final state.
+  /// Start of the current period in which no live member holds the final state.
   std::optional<Instant> orphaned_since_;
 };
 

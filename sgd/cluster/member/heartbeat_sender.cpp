@@ -6,8 +6,8 @@
 namespace hogwild::sgd {
 namespace {
 
-// The counts in this file are judgements, which trade the size and number of heartbeats against the
-// time until every member has heard of a change.
+// The counts in this file were chosen by hand. They balance the size and number of heartbeats
+// against the time that a change takes to reach every member.
 
 /// A heartbeat has version vector entries for this many other origins of live and departed members.
 constexpr std::size_t kLiveOriginsPerHeartbeat = 16;

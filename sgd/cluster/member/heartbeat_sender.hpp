@@ -11,11 +11,11 @@
 
 namespace hogwild::sgd {
 
-/// Schedules this member's heartbeats, and completes them for each receiver. A *sweep* sends one
-/// heartbeat to every peer. Sweeps are periodic, but a change of state triggers an early sweep.
+/// Schedules this member's heartbeats, and fills in the fields that differ per receiver. A *sweep*
+/// sends one heartbeat to every peer. Sweeps are periodic, but a state change triggers an early
+/// sweep.
 ///
-/// Invariants: heartbeat numbers increase strictly, and the traffic of early sweeps is
-/// rate-limited.
+/// Invariants: heartbeat numbers are strictly increasing, and early sweeps are rate-limited.
 class HeartbeatSender {
  public:
   using Duration = std::chrono::nanoseconds;
@@ -24,20 +24,20 @@ class HeartbeatSender {
   explicit HeartbeatSender(LocalMember& local) : local_(local) {}
 
   /// Sends `heartbeat` to the live members `to`. Each copy echoes the receiver's last timestamp,
-  /// and has a rotating part of the version vector of `replica`, which is null before the first
-  /// run.
+  /// and includes a rotating subset of the version vector of `replica`. `replica` is null before
+  /// the first run.
   void send(Heartbeat heartbeat, std::span<const PeerId> to, Replica* replica, Instant now,
             RunOutbox& out);
 
   /// Returns when the next sweep is due, given the current `period` between sweeps.
   [[nodiscard]] Instant next_sweep_at(Duration period, Instant now);
-  /// Records a sweep, and returns its receivers for send().
+  /// Records the start of a sweep, and returns the receivers to pass to send().
   [[nodiscard]] std::vector<PeerId> begin_sweep(Duration period, Instant now);
 
-  /// Returns the period for a member without a run. Such a member may wait for months, so it slows
-  /// down in two steps while nothing changes.
+  /// Returns the heartbeat period for a member that is not in a run. Such a member may wait for
+  /// months, so the period increases in two steps while nothing changes.
   [[nodiscard]] Duration idle_period(Instant now) const;
-  /// Returns idle_period() to its shortest value for a while.
+  /// Temporarily resets idle_period() to its minimum.
   void reset_idle_period(Instant now) { last_change_at_ = now; }
 
  private:
@@ -46,12 +46,12 @@ class HeartbeatSender {
   std::uint64_t sweep_count_ = 0;
   Instant last_sweep_at_{};
   Instant last_change_at_{};
-  /// Limits the heartbeats of early sweeps. The burst is enough for a run with 100 members.
+  /// Rate limit for heartbeats in early sweeps. The burst size is enough for 100 members.
   TokenBucket early_budget_{/*per_second=*/100, /*burst=*/1000};
 };
 
-/// Returns the heartbeat period of a coordinator. It must send several heartbeats per coordinator
-/// timeout, because some may be lost. Six per shortest timeout are always enough.
+/// Returns the coordinator's heartbeat period. The coordinator must send several heartbeats per
+/// coordinator timeout, because some may be lost. Six per minimum timeout are always enough.
 [[nodiscard]] inline std::chrono::nanoseconds coordinator_period(const Timeouts& timeouts) {
   return std::max<std::chrono::nanoseconds>(kMinCoordinatorTimeout / 6,
                                             timeouts.coordinator_heartbeat_interval());

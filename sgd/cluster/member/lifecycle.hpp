@@ -1,7 +1,7 @@
 #pragma once
 
-// The life of a member: its states, and all transitions between them. docs/internals/protocol.md
-// shows the same diagram.
+// The lifecycle of a member: its states and all transitions between them. The same diagram appears
+// in docs/internals/protocol.md.
 //
 //                    aim_at            enter_run              start_workers
 //         kWaiting ──────────► kJoining ────────► kFollowing ───────────────► kTraining
@@ -16,10 +16,11 @@
 //                                 └──────────────────┘
 //                                     adopt_record
 //
-// enter_run() also leads from kFollowing and kStopped to kFollowing, when a member gives up its run
-// for another run of the same job.
+// enter_run() also moves a member from kFollowing or kStopped to kFollowing. This happens when the
+// member abandons its run for another run of the same job.
 //
-// A member may leave in any state, so its presence in the cluster is a second, smaller machine:
+// A member can leave the cluster in any state, so a second, smaller state machine tracks its
+// presence:
 //
 //                   begin_leave            complete_leave
 //         kStaying ────────────► kLeaving ───────────────► kGone
@@ -27,7 +28,8 @@
 //                                    └───────────────────► kLastOut
 //                                       leave_as_last
 //
-// The last member out goes on alone through kStopped to kDone, so that its model is not lost.
+// The last member to leave continues alone through kStopped to kDone, so that the model is not
+// lost.
 
 #include <algorithm>
 #include <cstdint>
@@ -37,28 +39,28 @@
 
 namespace hogwild::sgd {
 
-/// Tracks when Run must next run its timers, and whether a heartbeat is due early.
+/// Tracks when Run must next run its timers, and whether a heartbeat should be sent early.
 class TickSchedule {
  public:
   explicit TickSchedule(Instant now) : deadline_(now) {}
 
   /// Returns the time at which Run::on_tick() must be called next.
   [[nodiscard]] Instant deadline() const { return deadline_; }
-  /// Forgets the deadline. Call it at the start of a tick.
+  /// Clears the deadline. Call it at the start of a tick.
   void clear_deadline() { deadline_ = Instant::max(); }
-  /// Makes sure that the next tick comes no later than `time`.
+  /// Ensures that the next tick happens no later than `time`.
   void wake_at(Instant time) { deadline_ = std::min(deadline_, time); }
 
   /// Records that this member's state has changed, so that the next tick sends heartbeats early.
   void note_change() { has_change_ = true; }
-  /// Like note_change(), but also schedules that tick at once.
+  /// Like note_change(), but also schedules an immediate tick.
   void announce_change(Instant now) {
     note_change();
     wake_at(now);
   }
   /// Returns true if a change has not been sent in heartbeats yet.
   [[nodiscard]] bool has_change() const { return has_change_; }
-  /// Records that heartbeats have carried all changes so far.
+  /// Records that all changes so far have been sent in heartbeats.
   void clear_change() { has_change_ = false; }
 
  private:
@@ -66,79 +68,83 @@ class TickSchedule {
   bool has_change_ = false;
 };
 
-/// The state machine of one member. It holds the state, and the facts on which transitions depend:
-/// the run to join, the stop order and the final record. The steps of the protocol decide when a
-/// transition is due. Each transition asserts the state that it starts from and the invariants of
-/// the next state, and adds the commands and notices that it implies to `out`.
+/// A member's state machine. It stores the current state and the data that transitions depend on:
+/// the run to join, the stop order and the final record. Other protocol components decide when to
+/// make a transition. Each transition asserts that it starts from a valid state and that the
+/// invariants of the new state hold, and adds the resulting commands and notices to `out`.
 ///
 /// Thread safety: network thread only.
 class Lifecycle {
  public:
   enum class State : std::uint8_t {
-    kWaiting,    ///< Has no run. Waits for its data, for other members, or for their run.
-    kJoining,    ///< Has no run yet. Fetches, creates or restores a snapshot of target_run().
+    kWaiting,    ///< Not in a run. Waiting for its data, other members or their run.
+    kJoining,    ///< Not in a run yet. Fetching, creating or restoring a snapshot of target_run().
     kFollowing,  ///< Holds the run's state and applies deltas, but has no workers.
-    kTraining,   ///< Its workers train.
-    kDraining,   ///< Its workers have been told to stop, but have not exited yet.
-    kStopped,    ///< Has published its last delta, and waits for the final record or its state.
-    kConfirmed,  ///< Holds exactly the state that the final record names.
-    kDone,       ///< Has stopped waiting for the others to confirm. The model is final.
+    kTraining,   ///< The workers are training.
+    kDraining,   ///< The workers have been asked to stop, but have not exited yet.
+    kStopped,    ///< Has published its last delta. Waiting for the final record or final state.
+    kConfirmed,  ///< Holds exactly the state that the final record identifies.
+    kDone,       ///< No longer waiting for other members to confirm. The model is final.
   };
   enum class Presence : std::uint8_t {
     kStaying,
-    kLeaving,  ///< Hands its last deltas over, and finds out whether another member stays.
+    kLeaving,  ///< Handing over its last deltas, and checking whether another member is staying.
     kGone,     ///< Has left. Another member holds the model, or there is no model to keep.
-    kLastOut,  ///< Has left, and no other member stays. It ends the run alone.
+    kLastOut,  ///< Has left, and no other member is staying, so it finishes the run alone.
   };
 
-  /// Creates a member in kWaiting. `ticks` must outlive it.
+  /// Creates a lifecycle in state kWaiting. `ticks` must outlive this object.
   Lifecycle(TickSchedule& ticks, Instant now) : ticks_(ticks), state_since_(now) {}
 
   // ── Entering a run ──
-  /// Makes `run` the run to enter. kWaiting → kJoining. A member that is in a run stays in it.
+  /// Sets `run` as the run to enter. kWaiting → kJoining. If this member is already in a run, it
+  /// stays in that run.
   void aim_at(RunId run, Instant now);
-  /// Gives up the attempt to enter target_run(), if there is one. kJoining → kWaiting.
+  /// Abandons the attempt to enter target_run(), if any. kJoining → kWaiting.
   void drop_target(Instant now);
   /// Enters target_run(). kJoining, kFollowing or kStopped → kFollowing.
   void enter_run(SnapshotSource source, Instant now, RunOutbox& out);
 
   // ── Training ──
-  /// kFollowing → kTraining.
+  /// Starts the workers. kFollowing → kTraining.
   void start_workers(Instant now, RunOutbox& out);
-  /// kTraining → kDraining.
+  /// Asks the workers to stop. kTraining → kDraining.
   void stop_workers(Instant now, RunOutbox& out);
-  /// kDraining → kStopped if there is a stop order, and otherwise → kFollowing.
+  /// Records that the workers have exited. kDraining → kStopped if there is a stop order, and
+  /// kDraining → kFollowing otherwise.
   void on_workers_stopped(Instant now);
 
   // ── Ending the run ──
-  /// Adopts `order` unless the known order takes precedence. The first order leads from kTraining
-  /// to kDraining, and from kFollowing to kStopped.
+  /// Adopts the stop order `order`, unless the current order takes precedence. The first order
+  /// causes the transition kTraining → kDraining or kFollowing → kStopped.
   void adopt_stop(const StopOrder& order, Instant now, RunOutbox& out);
-  /// Replaces the final record. kConfirmed → kStopped. REQUIRES: a stop order, and not kDone.
+  /// Replaces the final record. kConfirmed → kStopped.
+  /// REQUIRES: there is a stop order, and the state is not kDone.
   void adopt_record(FinalRecord record, Instant now);
-  /// Drops the final record, because no member has its state. kStopped → kStopped.
+  /// Discards the final record, because no member holds the matching state. kStopped → kStopped.
   void abandon_record(Instant now);
-  /// kStopped → kConfirmed.
+  /// Records that the local state matches the final record. kStopped → kConfirmed.
   void confirm(Instant now, RunOutbox& out);
-  /// kConfirmed → kDone.
+  /// Finishes the run. kConfirmed → kDone.
   void finish(Instant now, RunOutbox& out);
 
   // ── Leaving ──
-  /// kStaying → kLeaving. Also stops the workers.
+  /// Starts leaving the cluster, and stops the workers. kStaying → kLeaving.
   void begin_leave(Instant now, RunOutbox& out);
-  /// kLeaving → kGone.
+  /// Finishes leaving the cluster. kLeaving → kGone.
   void complete_leave();
-  /// kLeaving → kLastOut. Stops the run with the order `interruption`, unless it has stopped.
+  /// Leaves as the last member. kLeaving → kLastOut. If the run has not stopped yet, stops it with
+  /// the order `interruption`.
   void leave_as_last(const StopOrder& interruption, Instant now, RunOutbox& out);
 
-  /// Asserts that the target, the stop order, the final record and the presence suit the state.
+  /// Asserts that the target run, stop order, final record and presence are valid for the state.
   void check_invariants() const;
 
   // ── Accessors ──
   [[nodiscard]] State state() const { return state_; }
-  /// Returns the time of the last transition between states.
+  /// Returns the time of the last state transition.
   [[nodiscard]] Instant state_since() const { return state_since_; }
-  /// Returns the coarser form of state() that heartbeats carry.
+  /// Returns the phase, a coarser version of state() that is sent in heartbeats.
   [[nodiscard]] Phase phase() const;
   /// Returns true from start_workers() until on_workers_stopped().
   [[nodiscard]] bool has_workers() const {
@@ -155,9 +161,9 @@ class Lifecycle {
   [[nodiscard]] bool is_staying() const { return presence_ == Presence::kStaying; }
   /// Returns true if this member no longer takes part in the cluster.
   [[nodiscard]] bool has_left() const { return presence_ > Presence::kLeaving; }
-  /// Returns the time at which the leave began, or at which the workers exited if that is later.
+  /// Returns when this member started leaving or when its workers exited, whichever is later.
   [[nodiscard]] Instant leaving_since() const { return std::max(leave_began_at_, drained_at_); }
-  /// Returns true if this member left as the last one before the run had an agreed result.
+  /// Returns true if this member was the last to leave, and the run had no agreed result by then.
   [[nodiscard]] bool is_interrupted() const { return is_interrupted_; }
 
  private:

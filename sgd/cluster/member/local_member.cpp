@@ -58,8 +58,8 @@ void LocalMember::note_progress(Instant now) {
   }
 }
 
-// Adopts `job`, whose defining node is gone, as if this member's command line had its options, so
-// that this member can create the run. Returns false if it lacks an input that the job needs.
+// Adopts `job`, whose defining node is gone, as if its options had been on this member's command
+// line, so that this member can create the run. Returns false if a required input is missing here.
 bool LocalMember::try_inherit_job(const Job& job) {
   if (!rows_ || !options_.brings_rows() || job.options.init != options_.job.init) return false;
 

@@ -10,7 +10,7 @@
 // * HeartbeatSender schedules the heartbeats of this member.
 // * WaitTimer (wait.hpp) records what this member is waiting for, and since when.
 // * StallDetector decides when a wait has lasted too long.
-// * timeouts.hpp defines every time constant of the protocol.
+// * timeouts.hpp defines all of the protocol's intervals and timeouts.
 
 #include <algorithm>
 #include <cassert>
@@ -27,33 +27,39 @@
 
 namespace hogwild::sgd {
 
-/// The configuration of one node for Run, which comes from its command line.
+/// A node's configuration for Run, taken from its command line.
 struct RunOptions {
-  /// The options that the user gave. This node refuses to join a run with different values.
+  /// The job options that the user specified. This node refuses to join a run with different
+  /// values.
   JobOptions job{};
-  /// True if the node has seeds (--join), and so creates no run until it has met one of them.
+  /// True if the node has seeds (--join). It then does not create a run until it has contacted a
+  /// seed.
   bool must_meet_peer = false;
   bool is_trainer = true;  ///< False if this member only replicates the state.
-  /// True if the user named training data for this member, even if they turn out to be empty.
+  /// True if the user specified training data for this member, even if the data turns out to be
+  /// empty.
   bool names_training_data = true;
-  double rate_limit = 0;  ///< The maximum number of updates per second; 0 if the user gave none.
-  /// The capacity of the log of deltas that are kept for retransmission.
+  double rate_limit = 0;  ///< The maximum number of updates per second, or 0 if not specified.
+  /// Capacity of the log that keeps deltas for retransmission.
   std::size_t delta_log_bytes = std::size_t{64} << 20U;
-  /// The number of origins without a live owner that stay active; see Replica. Their deltas can
-  /// still be retransmitted, so it exceeds the number of members that may be cut off at once.
+  /// The number of origins without a live owner that are kept active; see Replica. The deltas of an
+  /// active origin can still be retransmitted, so this value should exceed the number of members
+  /// that may be unreachable at the same time.
   std::size_t max_ended_origins = 512;
   std::string name{};          ///< This member's name.
-  std::uint64_t name_key = 0;  ///< A hash of this member's name, which selects its rows.
-  /// The most bytes that one call copies, encodes or decodes on the network thread, which takes a
-  /// few milliseconds. Larger states are copied in slices, and coded in a RunJob.
+  std::uint64_t name_key = 0;  ///< Hash of this member's name, used to assign rows to it.
+  /// The maximum number of bytes that one call may copy, encode or decode on the network thread.
+  /// The default takes a few milliseconds. Larger states are copied in slices, and are encoded or
+  /// decoded in a RunJob.
   std::size_t max_inline_bytes = std::size_t{1} << 20U;
-  /// The time without progress after which this member gives up a wait (--join-timeout).
+  /// How long this member waits without progress before it gives up (--join-timeout).
   std::optional<std::chrono::nanoseconds> join_timeout{};
-  bool keeps_serving = false;  ///< True if this member stays after the run (--on-finish serve).
-  bool waits_for_job = false;  ///< True if `join_timeout` applies only in a run.
+  /// True if this member keeps running after the run (--on-finish serve).
+  bool keeps_serving = false;
+  bool waits_for_job = false;  ///< True if `join_timeout` applies only while in a run.
   bool reads_by_job = false;  ///< True if this member reads its rows only after a LoadRows command.
 
-  /// Returns true if this member is meant to train on rows of its own.
+  /// Returns true if this member is configured to train on its own rows.
   [[nodiscard]] bool brings_rows() const { return is_trainer && names_training_data; }
   /// Returns true if this member's options define a job, so that it may create a run. Any other
   /// member is a *joiner*, whose options are only checked against the job.
@@ -68,8 +74,8 @@ struct RunOptions {
 /// Thread safety: network thread only.
 class LocalMember {
  public:
-  /// `start_time` is the start of the process, as Unix time in milliseconds. `seed` initializes all
-  /// random choices, and must differ between members.
+  /// `start_time` is the process start time in Unix milliseconds. `seed` seeds the random number
+  /// generator, and must differ between members.
   LocalMember(RunOptions options, PeerId id, std::uint64_t start_time, std::uint64_t seed,
               Instant now)
       : id_(id),
@@ -85,7 +91,7 @@ class LocalMember {
 
   [[nodiscard]] PeerId id() const { return id_; }
   [[nodiscard]] std::uint64_t start_time() const { return start_time_; }
-  /// Returns true if the process of the member `id`, described by `peer`, started before this one.
+  /// Returns true if member `id`, described by `peer`, started before this member.
   [[nodiscard]] bool is_younger_than(PeerId id, const Peer& peer) const {
     return std::pair(peer.start_time, id) < std::pair(start_time_, id_);
   }
@@ -96,11 +102,11 @@ class LocalMember {
   [[nodiscard]] bool will_train() const { return options_.is_trainer && data_ && data_->has_train; }
   /// Replaces the description of the loaded data. The first call completes settings() and job().
   void set_data(LocalData data);
-  /// Adds `command`, which the caller of Run answers with new data, to `out`.
+  /// Adds `command` to `out`. The caller of Run responds to the command by supplying new data.
   /// REQUIRES: !awaits_data().
   void request_data(RunEvent command, RunOutbox& out);
-  /// Drops the data, and requests them anew as `job` reads them.
-  /// REQUIRES: !awaits_data(), and no run.
+  /// Discards the loaded data, and requests a reload with the input options of `job`.
+  /// REQUIRES: !awaits_data(), and this member is not in a run.
   void load_rows(Job job, RunOutbox& out);
   /// Returns the Job::reading_key of the last load_rows(), if there was one.
   [[nodiscard]] std::optional<std::uint64_t> reading_key() const {
@@ -108,9 +114,9 @@ class LocalMember {
   }
   /// Returns true from request_data() until set_data().
   [[nodiscard]] bool awaits_data() const { return awaits_data_; }
-  /// Adds `job` to `out`. Its completion is an input, so a tick follows it.
+  /// Adds the background job `job` to `out`. Its completion counts as an input and triggers a tick.
   void start_job(RunJob job, RunOutbox& out);
-  /// Records that a long task makes progress, so that no member gives up its wait for that task.
+  /// Records progress on a long task, so that members waiting for the task do not time out.
   void note_progress(Instant now);
   /// Returns the number of calls to note_progress().
   [[nodiscard]] std::uint64_t progress() const { return progress_; }
@@ -122,12 +128,13 @@ class LocalMember {
   }
   /// Returns the settings of a run that this member creates, before apply_defaults().
   [[nodiscard]] const RunSettings& settings() const { return settings_; }
-  /// Returns the job that this member states. For a joiner, returns what it requires of a job.
+  /// Returns the job that this member defines. For a joiner, returns the requirements that a job
+  /// must satisfy.
   [[nodiscard]] const Job& job() const { return job_; }
-  /// Makes this joiner state `job`, as if its command line had those options. Returns false, and
-  /// changes nothing, if it lacks the rows or another input of that job.
+  /// Makes this joiner define `job`, as if the job's options had been on its command line. Returns
+  /// false and changes nothing if the job's rows or another required input are not available here.
   bool try_inherit_job(const Job& job);
-  /// Undoes try_inherit_job(), if that has succeeded.
+  /// Undoes a successful call to try_inherit_job(), if there was one.
   void drop_inherited_job();
 
   [[nodiscard]] Lifecycle& lifecycle() { return lifecycle_; }
@@ -152,7 +159,7 @@ class LocalMember {
   RunOptions options_;
   RunSettings settings_ = resolve_settings(options_.job);
   Job job_;
-  /// The values of `options_.job` and `settings_` that an inherited job has replaced.
+  /// The original `options_.job` and `settings_`, saved while an inherited job replaces them.
   std::optional<std::pair<JobOptions, RunSettings>> own_options_;
   std::optional<RowIdentity> rows_;
   std::shared_ptr<const LocalData> data_;

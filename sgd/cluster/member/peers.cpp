@@ -8,8 +8,8 @@ namespace hogwild::sgd {
 namespace {
 
 /// Moves the `entries` of a heartbeat, which cover only some origins, into the version vector of
-/// `peer`. A full vector takes no new origins, which limits the memory that a
-/// faulty peer can claim.
+/// `peer`. A full vector takes no new origins, which limits the memory that a faulty peer can
+/// claim.
 void merge_into_version_vector(std::vector<VersionVectorEntry>& entries, Peer& peer) {
   for (VersionVectorEntry& entry : entries) {
     const OriginId origin = entry.origin;

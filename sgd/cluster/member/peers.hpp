@@ -21,12 +21,12 @@ namespace hogwild::sgd {
 /// SWIM's view of one other member, as passed to Run::set_members().
 struct MemberView {
   PeerId id = 0;
-  /// The start of the member's process, as Unix time in milliseconds.
+  /// The member's process start time, in Unix milliseconds.
   std::uint64_t start_time = 0;
-  /// A hash of the member's name. It selects the member's rows in synchronous
-  /// runs and with --split.
+  /// Hash of the member's name, used to assign rows to it in synchronous runs and with --split.
   std::uint64_t name_key = 0;
-  /// True if the member was declared dead only for its silence, so it may just be partitioned.
+  /// True if the member was declared dead only because it stopped responding, so it may just be cut
+  /// off by a network partition.
   bool is_lost = false;
   /// True if the member has left the cluster, or has been removed from it.
   bool has_left = false;
@@ -36,10 +36,10 @@ struct MemberView {
 
 /// The protocol state that this member tracks for one other live member.
 struct Peer {
-  std::uint64_t start_time = 0;  ///< The start of the process, as Unix time in milliseconds.
-  std::uint64_t name_key = 0;    ///< A hash of the peer's name, which selects its rows.
+  std::uint64_t start_time = 0;  ///< The peer's process start time, in Unix milliseconds.
+  std::uint64_t name_key = 0;    ///< Hash of the peer's name, used to assign rows to it.
   std::string name;
-  Instant joined_at{};  ///< The time at which this member learned of the peer.
+  Instant joined_at{};  ///< When this member first learned of the peer.
   bool has_heartbeat = false;
   /// The newest heartbeat, without its history rows and version vector. It has no sections until
   /// `has_heartbeat` is true.
@@ -47,19 +47,19 @@ struct Peer {
   /// The deltas that the peer is known to have, collected from heartbeats and acks.
   std::map<OriginId, VersionVectorEntry> version_vector;
   Instant last_heartbeat_at{};
-  Instant last_active_at{};  ///< When the peer last reported work on a coordinator's task.
-  /// The arrival of the first heartbeat that named a run.
+  Instant last_active_at{};  ///< When the peer last reported working on a coordinator task.
+  /// When the first heartbeat that contained a run id arrived.
   std::optional<Instant> first_seen_in_run_at;
-  /// The start of the current series of failed TCP requests.
+  /// When TCP requests to the peer started failing, if they are still failing.
   std::optional<Instant> failing_since;
-  Instant retry_at{};  ///< Until this time, the peer's heartbeats cause no attempt to join its run.
+  Instant retry_at{};  ///< Earliest time at which this member may retry joining the peer's run.
   /// The shortest round-trip time that was measured to the peer.
   std::chrono::nanoseconds best_round_trip = std::chrono::nanoseconds::max();
-  /// The sequence number for which the peer awaits an Ack; 0 if there is none.
+  /// The sequence number that the peer has requested an Ack for, or 0 if there is none.
   std::uint64_t requested_ack = 0;
   /// The number of ack requests sent since the peer's last ack or heartbeat.
   std::uint32_t unanswered_requests = 0;
-  /// Limits the deltas per second that are retransmitted to the peer. A correct peer needs fewer.
+  /// Rate limit for retransmitting deltas to the peer. A well-behaved peer stays below it.
   TokenBucket retransmit_limit{/*per_second=*/10'000, /*burst=*/2'000};
 
   /// Returns the sequence number up to which the peer is known to have all deltas of `origin`.
@@ -70,15 +70,15 @@ struct Peer {
   void acknowledge(OriginId origin, std::uint64_t seq);
 };
 
-/// The maximum number of witnesses. A member's witnesses are the few peers whose acknowledgements
-/// it uses for flow control and congestion control, so that the cost is independent of cluster
-/// size. The number is a judgement: more witnesses represent the cluster better,
-/// but send more acks.
+/// The maximum number of ack peers. A member's ack peers are the few peers whose acknowledgements
+/// it uses for flow control and congestion control, which keeps the cost independent of the cluster
+/// size. The value was chosen by hand: more ack peers represent the cluster better, but send more
+/// acks.
 inline constexpr std::size_t kMaxAckPeers = 8;
 
-/// The table of the other live members, with their newest heartbeats. It also remembers members
-/// that fell silent, measures round-trip times, and chooses which peer to send a request to.
-/// Iteration yields (PeerId, Peer) pairs in the order of the ids.
+/// The table of other live members and their newest heartbeats. It also remembers members that
+/// stopped responding, measures round-trip times, and chooses which peer to send a request to.
+/// Iteration yields (PeerId, Peer) pairs, sorted by id.
 ///
 /// Thread safety: network thread only.
 class Peers {
@@ -94,8 +94,8 @@ class Peers {
   /// Records that this member has entered `run`.
   /// REQUIRES: `initial_members` is sorted.
   void enter_run(RunId run, std::vector<PeerId> initial_members);
-  /// Records that this process has been suspended until `now`. Round trips that span the suspension
-  /// are not measured, because they say nothing about the network.
+  /// Records that this process was suspended until `now`. Round trips that span the suspension are
+  /// ignored, because they do not reflect network delays.
   void note_stall(Instant now) { stalled_until_ = now; }
   [[nodiscard]] Instant stalled_until() const { return stalled_until_; }
   /// Forgets all live members, because this member has left the cluster.
@@ -122,7 +122,7 @@ class Peers {
   /// Returns true if the last heartbeat of `peer` is less than 2 seconds old (more under load).
   [[nodiscard]] bool is_fresh(const Peer& peer, Instant now) const;
 
-  /// Returns true if the newest heartbeat of `peer` names the run that this member is in.
+  /// Returns true if `peer` is in the same run as this member, according to its newest heartbeat.
   [[nodiscard]] bool is_in_run(const Peer& peer) const {
     return run_ != 0 && peer.has_heartbeat && peer.heartbeat.run == run_;
   }
@@ -132,10 +132,10 @@ class Peers {
     return live_ |
            std::views::filter([this](const auto& entry) { return is_in_run(entry.second); });
   }
-  /// Returns the running section of the newest heartbeat of `id`, or null unless it holds the state
-  /// of this run.
+  /// Returns the running section of the newest heartbeat from `id`, or null if that member does not
+  /// hold the state of this run.
   [[nodiscard]] const RunningSection* find_running(PeerId id) const;
-  /// Returns the updates per second of `id`, or 0 unless it is known to be training at present.
+  /// Returns the updates per second of member `id`, or 0 if it is not known to be training now.
   [[nodiscard]] double find_current_rate(PeerId id, Instant now) const;
   /// Returns true if member `id` is one of the run's initial members but has not yet reported that
   /// it holds the run's state.
@@ -172,22 +172,22 @@ class Peers {
   }
   /// Returns true if every peer in the run is known to have the deltas of `origin` up to `seq`.
   [[nodiscard]] bool have_acknowledged(OriginId origin, std::uint64_t seq) const;
-  /// Returns the lost and the departed members of the last call to set_members().
+  /// Returns the lost and departed members from the last call to set_members().
   [[nodiscard]] const std::vector<MemberView>& gone() const { return gone_; }
   /// Returns the name of the last member that announced `shard`, or "" if none did.
   [[nodiscard]] std::string find_shard_holder(const ShardKey& shard) const;
   /// Returns the names of the live members `ids` as a phrase, such as "a, b, c and 4 others".
   [[nodiscard]] std::string format_names(const std::vector<PeerId>& ids) const;
-  /// Returns the wait for `object` from one of the live members `donors`.
+  /// Returns a Wait for downloading `object` from one of the live members `donors`.
   [[nodiscard]] Wait wait_for_transfer(const std::string& object,
                                        const std::vector<PeerId>& donors) const;
 
   /// Chooses a random member of `candidates` to send a request to, or returns 0 if the list is
-  /// empty. It prefers peers whose last request did not fail,
-  /// and among them peers with a recent heartbeat.
+  /// empty. It prefers peers whose last request did not fail, and among them peers with a recent
+  /// heartbeat.
   [[nodiscard]] PeerId choose_source(std::vector<PeerId> candidates, std::mt19937_64& random) const;
-  /// Records the success or failure of a TCP request to `from`. After a failure, attempts to join
-  /// that peer's run back off by a quarter of the time for which its requests have been failing.
+  /// Records the success or failure of a TCP request to `from`. After a failure, the next attempt
+  /// to join that peer's run is delayed by a quarter of the time that requests have been failing.
   void record_response(PeerId from, bool is_success, Instant now);
   /// Returns true if the member that publishes as `origin` is alive and has a recent heartbeat.
   [[nodiscard]] bool has_fresh_owner(OriginId origin, Instant now) const;
@@ -202,7 +202,7 @@ class Peers {
   void update_origin(PeerId id, Peer& peer, OriginId origin);
 
   std::map<PeerId, Peer> live_;
-  /// The live member that announces each origin in its heartbeats.
+  /// Maps each origin to the live member that announces it in heartbeats.
   std::map<OriginId, PeerId> owners_;
   Timeouts timeouts_;
   Instant stalled_until_{};

@@ -19,8 +19,8 @@ class StallDetector {
   StallDetector(LocalMember& local, Instant now) : local_(local), last_tick_at_(now) {}
 
   // ── Frozen process ──
-  /// Checks whether the tick that was `due` is so late that this process must have been frozen. If
-  /// so, returns the time since the last tick, which should not count as training time.
+  /// Checks whether the tick scheduled for `due` is so late that this process must have been
+  /// frozen. If so, returns the time since the last tick, which should not count as training time.
   std::optional<std::chrono::nanoseconds> detect_freeze(Instant due, RunId run, Instant now);
   [[nodiscard]] Instant last_tick_at() const { return last_tick_at_; }
 
@@ -30,13 +30,13 @@ class StallDetector {
   /// Resets is_paused() at the start of a tick.
   void clear_pause() { is_paused_ = false; }
   [[nodiscard]] bool is_paused() const { return is_paused_; }
-  /// Returns a Wait for the other trainers if there has been no update for kStallDelay, counting
-  /// from `entered_at` at the earliest.
+  /// Returns a Wait for the other trainers if no update has arrived for kStallDelay. Time before
+  /// `entered_at` is not counted.
   [[nodiscard]] std::optional<Wait> find_wait_for_updates(Instant entered_at, Instant now) const;
 
   // ── Waits ──
-  /// Restarts --join-timeout if `heartbeat` shows progress over the previous heartbeat of `peer`.
-  /// Returns true if the progress is a new pass of the refinement, which implies `run` != 0.
+  /// Restarts --join-timeout if `heartbeat` shows progress compared with the previous heartbeat
+  /// from `peer`. Returns true if the progress is a new refinement pass, which implies `run` != 0.
   bool note_heartbeat(const Peer& peer, const Heartbeat& heartbeat, RunId run, Instant now);
   /// Records the `wait` of this tick, and adds a DataMissing notice to `out` when one is due.
   void record_wait(std::optional<Wait> wait, RunId run, Instant now, RunOutbox& out);

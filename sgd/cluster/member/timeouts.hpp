@@ -1,8 +1,9 @@
 #pragma once
 
-// Every time constant of the protocol in sgd/cluster/, each with its reason. The values apply to a
-// small, healthy cluster. Timeouts, at the end of this file, adapts them to the cluster's size and
-// delays: a constant that is marked "extended" goes through Timeouts::extended().
+// All intervals and timeouts used by the protocol in sgd/cluster/, with the rationale for each. The
+// values apply to a small, healthy cluster. The Timeouts class at the end of this file adapts them
+// to the cluster's size and delays. Constants marked "Extended" are lengthened by
+// Timeouts::extended().
 
 #include <array>
 #include <chrono>
@@ -10,66 +11,69 @@
 
 namespace hogwild::sgd {
 
-// Times without a derivation, here and in timeouts.cpp, are judgements. A shorter interval reacts
-// sooner, but costs more messages. A shorter timeout recovers from a failure sooner, but gives up
-// on a slow, healthy member more often.
+// Unless a derivation is given, the values here and in timeouts.cpp were chosen by hand. A shorter
+// interval reacts sooner, but costs more messages. A shorter timeout recovers from a failure
+// sooner, but is more likely to give up on a member that is slow but healthy.
 
 // ── Heartbeats and ticks ──
 
-/// The time between heartbeats. A stop or a lost last delta is noticed within this time.
+/// The time between heartbeats. A stop order or a lost final delta is detected within this time.
 inline constexpr std::chrono::milliseconds kMinHeartbeatInterval{100};
-/// The interval grows by this much per member, so that a member sends at most 100 per second.
+/// The heartbeat interval grows by this much per member, so that a member sends at most 100
+/// heartbeats per second.
 inline constexpr std::chrono::milliseconds kHeartbeatIntervalPerMember{10};
-/// The interval before there is a run. Changes are sent early,
-/// so regular heartbeats only repeat them.
+/// The heartbeat interval before a run exists. It can be long, because changes are sent early and
+/// regular heartbeats only repeat them.
 inline constexpr std::chrono::seconds kIdleHeartbeatInterval{1};
-/// The interval during kWarmUpTime. Heartbeats acknowledge deltas, and so raise the send rate.
+/// The heartbeat interval during kWarmUpTime. It is short because heartbeats acknowledge deltas,
+/// which raises the send rate.
 inline constexpr std::chrono::milliseconds kWarmUpHeartbeatInterval{10};
-/// The time after entering a run in which congestion control is still finding the send rate.
+/// The period after entering a run during which congestion control is still ramping up.
 inline constexpr std::chrono::seconds kWarmUpTime{1};
-/// The interval at the end of a run, where each step takes one heartbeat.
+/// The heartbeat interval at the end of a run, where each protocol step takes one heartbeat.
 inline constexpr std::chrono::milliseconds kEndingHeartbeatInterval{20};
-/// The two short intervals grow by this much per pair of members, until they equal the normal one.
+/// The warm-up and ending intervals grow by this much per pair of members, up to the normal
+/// heartbeat interval.
 inline constexpr std::chrono::microseconds kFastHeartbeatIntervalPerPair{100};
 /// The minimum time between two sweeps of heartbeats, so that simultaneous changes share a sweep.
 inline constexpr std::chrono::milliseconds kMinSweepInterval{5};
-/// The age up to which a heartbeat counts as recent: 20 lost ones mean a broken link. Extended.
+/// The maximum age of a recent heartbeat. Losing 20 in a row indicates a broken link. Extended.
 inline constexpr std::chrono::seconds kHeartbeatFreshness{2};
 /// The time between ticks of a member without workers, which only has long timers to check.
 inline constexpr std::chrono::milliseconds kIdleTickInterval{100};
-/// The minimum time between two ticks, per other member. A tick looks at all members, so a tick for
-/// each of their messages would have quadratic cost.
+/// The minimum time between two ticks, per other member. A tick iterates over all members, so
+/// ticking on every message would have quadratic cost.
 inline constexpr std::chrono::microseconds kMinTickIntervalPerMember{20};
-/// The minimum time before a small request is repeated, which covers a scheduling delay.
+/// The minimum time before a small request is retried. It allows for a scheduling delay.
 inline constexpr std::chrono::milliseconds kMinRetryInterval{20};
-/// Longer round trips are clamped, so that a faulty member cannot stall the timers.
+/// Round-trip times are clamped to this value, so that a faulty member cannot stall the timers.
 inline constexpr std::chrono::seconds kMaxRoundTrip{10};
 
 // ── The coordinator ──
 
-/// The wait for an inactive coordinator before a takeover.
-/// It outlasts a busy host's scheduling pauses.
+/// How long to wait for an inactive coordinator before taking over. This is longer than the
+/// scheduling pauses on a busy host.
 inline constexpr std::chrono::milliseconds kMinCoordinatorTimeout{1500};
-/// The longest wait for another member's task that this member can do without, or do itself, such
-/// as an evaluation. It keeps a faulty member from blocking the run forever.
+/// The maximum time to wait for another member's task, such as an evaluation, if this member can
+/// skip the task or do it itself. This prevents a faulty member from blocking the run forever.
 inline constexpr std::chrono::minutes kTaskTimeout{10};
 
 // ── Entering a run ──
 
-/// The wait for the first heartbeat of a live member, which may have a run. Extended.
+/// How long to wait for the first heartbeat from a live member, which may be in a run. Extended.
 inline constexpr std::chrono::seconds kMaxSilenceWait{10};
-/// The wait of a member with a checkpoint for its seeds, which may have a newer state or job.
+/// How long a member with a checkpoint waits for its seeds, which may have a newer state or job.
 inline constexpr std::chrono::seconds kMaxSeedWait{2};
 /// The time within which all fragments of a member's first heartbeat are expected to arrive.
 inline constexpr std::chrono::milliseconds kHeartbeatFragmentWait{200};
 /// A joiner waits this long before it requests a snapshot, so that its kJoining heartbeat arrives
 /// first and the other members keep the later deltas.
 inline constexpr std::chrono::milliseconds kSnapshotRequestDelay{10};
-/// How long a new run expects its missing initial members, and keeps all deltas for them. Extended.
+/// How long a new run waits for missing initial members, and keeps all deltas for them. Extended.
 inline constexpr std::chrono::seconds kInitialMemberTimeout{10};
 /// The default of --join-timeout. It allows for a reboot, or for a new pod on another machine.
 inline constexpr std::chrono::minutes kDefaultJoinTimeout{10};
-/// Missing data are reported only after this time, because a member with data may be about to join.
+/// Delay before warning about missing data, because a member with data may be about to join.
 inline constexpr std::chrono::seconds kMissingDataWarningDelay{5};
 
 // ── Training ──
@@ -77,83 +81,92 @@ inline constexpr std::chrono::seconds kMissingDataWarningDelay{5};
 /// The broadcast interval grows by this much per member, so that a member sends at most 4,000
 /// timer-driven batches of deltas per second.
 inline constexpr std::chrono::microseconds kBroadcastIntervalPerMember{250};
-/// The time between asynchronous deltas grows with the age of a run up to this time, which bounds
-/// the work that a crash loses.
+/// Upper bound on the time between asynchronous deltas, which grows with the age of the run. This
+/// limits the work lost in a crash.
 inline constexpr std::chrono::duration<double> kMaxBatchingTime{1};
-/// A run without any update for this time counts as waiting, and a member without progress on a sum
-/// or a transfer is replaced. A dead member is noticed sooner. Extended.
+/// A run that receives no updates for this long is considered to be waiting, and a member that
+/// makes no progress on a reduction or transfer for this long is replaced. Dead members are
+/// detected sooner. Extended.
 inline constexpr std::chrono::seconds kStallDelay{30};
-/// The time between refills of the workers' queue under --rate, which is too short to notice.
+/// The time between refills of the workers' queue with --rate. It is too short to be noticeable.
 inline constexpr std::chrono::milliseconds kRateLimitedFeedInterval{20};
-/// The training time that the workers' queue holds. It bridges a delay of the network thread.
+/// How much work the workers' queue holds, so that they stay busy if the network thread is delayed.
 inline constexpr std::chrono::duration<double> kMaxQueuedTime{0.2};
-/// A member that the others have overtaken still finishes its partition if that takes less than
-/// this time, because redistributing the rows would take as long.
+/// A member that has fallen behind the others still finishes its partition if that takes less than
+/// this time, because redistributing the rows would take just as long.
 inline constexpr std::chrono::duration<double> kMaxRemainingTime{0.02};
 
 // ── Synchronous rounds ──
 
-/// The training time of a round by default. It is long beside a round trip in a local network.
+/// The default training time per round. It is long compared with a round trip on a local network.
 inline constexpr std::chrono::milliseconds kDefaultRoundTime{20};
-/// Slow messages lengthen rounds up to this time, so that the model still changes steadily.
+/// Rounds grow longer when messages are slow, but only up to this limit, so that the model is still
+/// updated regularly.
 inline constexpr std::chrono::milliseconds kMaxRoundTime{500};
-/// The minimum extra time that a round waits for stragglers, which covers a scheduling delay.
+/// The minimum extra time that a round waits for stragglers. It allows for a scheduling delay.
 inline constexpr std::chrono::milliseconds kMinStragglerGrace{10};
 /// The maximum time that the first round waits for the initial members. Extended.
 inline constexpr std::chrono::seconds kFirstRoundTimeout{10};
-/// A coordinator with a longer queueing delay is slow. The delay is worth several default rounds.
+/// A coordinator is considered slow if its queueing delay exceeds this value, which equals several
+/// rounds of the default length.
 inline constexpr std::chrono::milliseconds kMaxCoordinatorDelay{100};
-/// A slow coordinator hands over after this time, so that it costs about as much as a silent one.
+/// A slow coordinator hands over after this time, so that it delays the run about as much as an
+/// unresponsive coordinator would.
 inline constexpr std::chrono::milliseconds kSlowCoordinatorTimeout = kMinCoordinatorTimeout;
 /// Rounds count as stalled after this time without a coordinator. A normal takeover is faster.
 inline constexpr std::chrono::seconds kStalledRoundsDelay{1};
 
 // ── Repair ──
 
-/// The bounds of the delay between two snapshots. The delay doubles while snapshots do not help.
+/// Bounds on the delay between two snapshot downloads. The delay doubles each time a snapshot does
+/// not help.
 inline constexpr std::chrono::milliseconds kMinSnapshotBackoff{500};
 inline constexpr std::chrono::seconds kMaxSnapshotBackoff{30};
-/// The wait for a snapshot that loses no work, before one member accepts a loss. Extended.
+/// How long to wait for a snapshot that loses no work before one member accepts a loss. Extended.
 inline constexpr std::chrono::seconds kLosslessMergeTimeout{4};
 /// A resumed member keeps all deltas for this time, because other members may restart later.
 inline constexpr std::chrono::minutes kRestartRetention{10};
 
 // ── Transfers ──
 
-/// Members that start a download within this time of the first member share its snapshot, so that
-/// many joiners cost the memory of one.
+/// Members that start a download within this time of the first request share the same snapshot, so
+/// the donor needs memory for only one copy.
 inline constexpr std::chrono::seconds kSnapshotSharingWindow{1};
-/// The minimum time between the starts of two downloads, so that failures do not loop.
+/// The minimum time between starting two downloads, so that failures do not cause a busy loop.
 inline constexpr std::chrono::milliseconds kMinFetchInterval{100};
 
 // ── The end of a run ──
 
-/// The coordinator's wait for all members to stop with the same deltas. It outlasts the detection
-/// of a dead member. Extended.
+/// How long the coordinator waits for all members to stop with the same deltas. This is longer than
+/// it takes to detect a dead member. Extended.
 inline constexpr std::chrono::seconds kMaxBarrierWait{10};
-/// The minimum wait for a slow member's part of a sum before others do it. It outlasts a busy
-/// host's scheduling pauses.
+/// The minimum time to wait for a slow member's share of a reduction before reassigning it. This is
+/// longer than the scheduling pauses on a busy host.
 inline constexpr std::chrono::seconds kMinReduceStragglerWait{1};
-/// The speeds of members are compared over at least this much summing, which spans several of a
-/// scheduler's time slices, and of the periods of a CPU quota.
+/// The minimum amount of reduction time over which member speeds are compared. It spans several
+/// scheduler time slices and several CPU quota periods.
 inline constexpr std::chrono::milliseconds kMinPaceWindow{250};
-/// The time that a sum gets to measure the model after a user has interrupted the refinement. With
-/// kLeaveTimeout, it fits into the 10 s that `docker stop` allows.
+/// The time allowed for a reduction to evaluate the model after the user interrupts the refinement.
+/// Together with kLeaveTimeout, it fits within the 10 s that `docker stop` allows.
 inline constexpr std::chrono::seconds kInterruptedReduceTimeout{3};
-/// The wait for the others to confirm the final state, which may take a snapshot. Extended.
+/// How long to wait for the other members to confirm the final state, which may require them to
+/// download a snapshot. Extended.
 inline constexpr std::chrono::seconds kMaxConfirmationWait{15};
-/// The silence after which a member first asks another donor for the result. It doubles each time,
-/// for slow links. Two donors may stall before the others stop waiting for this member.
+/// The initial timeout for downloading the result from a silent donor, after which another donor is
+/// tried. The timeout doubles on each retry, to allow for slow links. Two donors can stall before
+/// the other members stop waiting for this member.
 inline constexpr std::chrono::seconds kMinReportPatience = kMaxConfirmationWait / 4;
-/// A confirmed member's wait for a member without a run to join. A short run may end before that
-/// member has learned of it. Extended.
+/// How long a confirmed member waits for a member that has not joined the run yet. A short run may
+/// end before that member has learned of it. Extended.
 inline constexpr std::chrono::seconds kMaxJoinWait{2};
-/// A finished member's wait for members that still need the result, but show no progress. Extended.
+/// How long a finished member waits for members that still need the result but are making no
+/// progress. Extended.
 inline constexpr std::chrono::seconds kMaxExitWait{5};
-/// The time in which the other members of a resumed run are expected back, perhaps with a result.
+/// How long to wait for the other members of a resumed run to restart, since they may have a
+/// result.
 inline constexpr std::chrono::seconds kMaxRestartWait{10};
-/// A leaving member's wait for the others to take its deltas. It covers a change of coordinator,
-/// and leaves most of the 10 s that `docker stop` allows. Extended.
+/// How long a leaving member waits for the others to receive its deltas. This allows for a change
+/// of coordinator, and leaves most of the 10 s that `docker stop` allows. Extended.
 inline constexpr std::chrono::seconds kLeaveTimeout{3};
 
 /// Computes the intervals and timeouts of a run from the cluster's size and its measured delays.
@@ -162,13 +175,13 @@ inline constexpr std::chrono::seconds kLeaveTimeout{3};
 /// replace their coordinator and fetch snapshots, which adds to the load. Here every timer has a
 /// minimum for small, healthy clusters, and grows with two inputs:
 ///
-/// * The number of members. Heartbeats and deltas go to all of them, so their intervals grow
-///   linearly, and each member sends and receives a bounded number per second.
+/// * The number of members. Heartbeats and deltas are sent to every member, so their intervals grow
+///   linearly, which bounds the number of messages that each member sends and receives per second.
 /// * The queueing delay: how much longer round trips take than they do at best. It is high when
 ///   links, receive buffers or CPUs are overloaded, but not when members are merely far apart.
 ///
-/// Delays are medians of the latest heartbeats. So one slow member does not slow down the others,
-/// and the timers shrink again a few heartbeats after the overload has ended.
+/// Delays are medians over the latest heartbeats. As a result, one slow member does not slow down
+/// the others, and the timers shrink again a few heartbeats after the overload has ended.
 ///
 /// Thread safety: network thread only.
 /// Source: round trips as in RTCP (RFC 3550, 6.4.1); queueing delay as in LEDBAT (RFC 6817).
@@ -176,21 +189,22 @@ class Timeouts {
  public:
   using Duration = std::chrono::nanoseconds;
 
-  /// Sets the number of live members, this one included.
+  /// Sets the number of live members, including this member.
   void set_member_count(std::size_t count) { member_count_ = count; }
-  /// Records a round trip to a member. `best` is the shortest one that was measured to that member.
+  /// Records a round-trip time to a member. `best` is the shortest time measured to that member.
   void add_round_trip(Duration measured, Duration best);
 
   /// Returns the median of the recent round-trip times to other members.
   [[nodiscard]] Duration round_trip() const { return round_trip_; }
-  /// Returns the median amount by which recent round trips exceeded the best to the same member.
+  /// Returns the median amount by which recent round-trip times exceeded the shortest time measured
+  /// to the same member.
   [[nodiscard]] Duration queueing_delay() const { return queueing_delay_; }
 
   /// Returns the time between two heartbeats to the same member.
   [[nodiscard]] Duration heartbeat_interval() const;
-  /// Returns heartbeat_interval() without the effect of delays. Coordinators use it, because the
-  /// others would replace a coordinator that alone measures long delays and
-  /// therefore sends less often.
+  /// Returns heartbeat_interval() without the adjustment for delays. Coordinators use this
+  /// interval. Otherwise, a coordinator that was alone in measuring long delays would send
+  /// heartbeats less often, and the other members would replace it.
   [[nodiscard]] Duration coordinator_heartbeat_interval() const;
   /// Returns the time between two heartbeats at the start and the end of a run, when members wait
   /// for each other's state. `minimum` applies to small, healthy clusters.
@@ -202,12 +216,12 @@ class Timeouts {
   [[nodiscard]] Duration broadcast_interval(Duration minimum) const;
   /// Returns how long to wait for a response before a small request is sent again.
   [[nodiscard]] Duration retry_interval() const;
-  /// Returns how long this member waits before it takes over a task that the coordinator leaves
-  /// undone. The wait is multiplied by the number of members before it in the order of succession.
+  /// Returns how long this member waits before taking over a task from an inactive coordinator. The
+  /// timeout is multiplied by the number of members that rank ahead of this member.
   [[nodiscard]] Duration coordinator_timeout() const;
-  /// Returns `timeout`, lengthened for a large or overloaded cluster by the amount by which
-  /// coordinator_timeout() exceeds its minimum.
-  /// Use it for every wait that takes several heartbeats.
+  /// Returns `timeout` plus the amount by which coordinator_timeout() exceeds its minimum, which
+  /// lengthens it in a large or overloaded cluster. Use it for every wait that spans several
+  /// heartbeats.
   [[nodiscard]] Duration extended(Duration timeout) const {
     return timeout + (coordinator_timeout() - kMinCoordinatorTimeout);
   }

@@ -1,7 +1,7 @@
 #pragma once
 
-// The events that Run passes to its caller, in the order in which they must be handled. The caller
-// must carry out each command. A notice only informs, and goes to the log.
+// The events that Run passes to its caller, which must handle them in order. The caller must
+// execute each command. Notices are informational, and are written to the log.
 
 #include <cstdint>
 #include <functional>
@@ -35,7 +35,8 @@ enum class SnapshotSource : std::uint8_t {
 
 namespace command {
 
-/// Read the local rows by `options`, dropping any earlier ones, then call Run::on_data_loaded().
+/// Read the local rows using `options`, replacing any earlier rows, then call
+/// Run::on_data_loaded().
 struct LoadRows {
   JobOptions options{};
 };
@@ -43,14 +44,14 @@ struct LoadRows {
 struct ReadSegments {
   std::vector<std::uint32_t> segments;  ///< Ascending positions in LocalData::segment_bytes.
 };
-/// Compute the DataSummary of exactly these `segments`, or that of the local shard with the answer
-/// to `request`; see shard_statistics.hpp. Then call Run::on_data_loaded().
+/// Compute the DataSummary for exactly these `segments`, or compute the local shard's DataSummary
+/// and its response to `request`; see shard_statistics.hpp. Then call Run::on_data_loaded().
 struct ComputeStatistics {
   std::vector<std::uint32_t> segments;  ///< Ascending positions in LocalData::segment_bytes.
   std::shared_ptr<const ShardStatistics> request{};
   std::vector<std::uint64_t> segment_starts{};  ///< See ReduceRequest::segment_starts.
 };
-/// Encode the local rows by the run's constants, then call Run::on_data_loaded().
+/// Encode the local rows using the run's constants, then call Run::on_data_loaded().
 struct EncodeRows {};
 /// Download the run's rows (RowTransfers::start_download()), then call Run::on_data_loaded().
 struct ObtainRows {};
@@ -58,8 +59,8 @@ struct ObtainRows {};
 struct StartWorkers {};
 /// Stop the workers, then call Run::on_workers_stopped().
 struct StopWorkers {};
-/// Compute the metrics that `request` asks for, then call Run::on_evaluated(). Pass each sum that a
-/// final evaluation needs to Run::start_reduction(); see StepwiseEvaluation.
+/// Compute the metrics that `request` asks for, then call Run::on_evaluated(). Pass each reduction
+/// that a final evaluation needs to Run::start_reduction(); see StepwiseEvaluation.
 struct Evaluate {
   EvaluationRequest request;
   std::shared_ptr<const ReduceRequest> resume{};  ///< See EvaluationOptions::resume.
@@ -68,12 +69,12 @@ struct Evaluate {
 struct ContinueEvaluation {
   std::shared_ptr<std::optional<ReduceAnswer>> total;  ///< Never null. The caller may move from it.
 };
-/// Call `compute` with the local rows on another thread, and then `on_done`, even after a failure.
+/// Call `compute` with the local rows on another thread. Then call `on_done`, even if it failed.
 struct ComputeReduction {
   std::function<void(const JobRows&, const PassResources&)> compute;
   std::function<void(Instant now)> on_done;
 };
-/// Write the model, which is final now.
+/// Write the model, which is now final.
 struct ExportModel {};
 /// Leave the cluster, because this node's options or data conflict with the run.
 struct LeaveRefused {
@@ -81,7 +82,7 @@ struct LeaveRefused {
 };
 /// Leave the cluster, because the workers computed a value that is too large.
 struct LeaveOverflowed {};
-/// Leave the cluster, because a wait has shown no progress for RunOptions::join_timeout.
+/// Leave the cluster, because this member has waited without progress for RunOptions::join_timeout.
 struct LeaveTimedOut {
   std::string reason;
 };
@@ -90,9 +91,9 @@ struct LeaveTimedOut {
 
 namespace notice {
 
-/// A problem that only the log needs to know. docs/reference/operations.md explains each `name`.
+/// A problem that only needs to be logged. docs/reference/operations.md explains each `name`.
 struct Warning {
-  /// The log shows a PeerId as the name of that member.
+  /// A field value. A PeerId is logged as the member's name.
   using Value = std::variant<std::string, std::uint64_t, PeerId>;
   std::string_view name;
   std::vector<std::pair<std::string_view, Value>> fields;
@@ -112,7 +113,7 @@ struct StopOrdered {
   PeerId peer;
   std::string reason;
 };
-/// This member holds the final state, whose record `coordinator` created.
+/// This member holds the final state. `coordinator` is the member that created the final record.
 struct StateConfirmed {
   PeerId coordinator;
 };
@@ -120,7 +121,8 @@ struct StateConfirmed {
 struct FellBehind {
   PeerId source;
 };
-/// An object from `source` does not decode. If `source` is this member, it does not encode.
+/// An object from `source` could not be decoded, or could not be encoded if `source` is this
+/// member.
 struct InvalidObject {
   PeerId source;
   const char* kind;  ///< For example "snapshot".

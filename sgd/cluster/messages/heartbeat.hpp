@@ -1,17 +1,18 @@
 #pragma once
 
-// sgd/cluster/messages/ defines the messages that the members of a run exchange, and the output of
-// one step of the protocol. It holds only values and their wire encoding, and no protocol logic.
+// sgd/cluster/messages/ defines the messages that the members of a run exchange, and the output
+// that Run returns to its caller. It contains only data types and their wire encoding, and no
+// protocol logic.
 //
-// * heartbeat.hpp: Heartbeat, the UDP message in which a member repeats its whole protocol state.
-//   Ack and Nack acknowledge deltas and request their retransmission.
-// * round_messages.hpp: RoundCommit and RoundReport, the UDP messages of synchronous rounds.
-// * snapshot.hpp: the large messages that travel over TCP. Snapshot is a whole run, for joiners and
-//   checkpoints. FinalRecord names the result of a run, and RunReport carries it. ReduceTask
-//   asks a member for its part of a sum over all partitions.
+// * heartbeat.hpp: Heartbeat, the periodic UDP message that contains a member's full protocol
+//   state. Also Ack, which acknowledges deltas, and Nack, which requests their retransmission.
+// * round_messages.hpp: RoundCommit and RoundReport, the UDP messages for synchronous rounds.
+// * snapshot.hpp: the large messages, which are sent over TCP. Snapshot is a complete copy of a
+//   run, used for joining and for checkpoints. FinalRecord identifies the result of a run, and is
+//   sent in a RunReport. ReduceTask asks a member to compute its part of a sum over all partitions.
 // * rpc_stream.hpp: RpcStream, which carries the bodies of one TCP request and its response.
 // * outbox.hpp: RunOutbox, in which Run returns datagrams, TCP requests and events to its caller.
-// * events.hpp: those events, which are commands and notices.
+// * events.hpp: the event types, which are either commands or notices.
 //
 // Deltas, which carry the training updates, are defined in sgd/replica/delta.hpp.
 //
@@ -33,15 +34,15 @@
 
 namespace hogwild::sgd {
 
-/// The stage that a member has reached in its run, as far as it concerns the other members.
-/// sgd/cluster/member/lifecycle.hpp has the finer states and the transitions.
+/// A member's stage in its run, as reported to the other members. See
+/// sgd/cluster/member/lifecycle.hpp for the more detailed local states and their transitions.
 enum class Phase : std::uint8_t {
-  kNoRun = 0,      ///< Waits for members, for data, or for a member that has a run.
-  kJoining = 1,    ///< Waits for a snapshot. Other members keep the later deltas for it.
-  kTraining = 2,   ///< Holds the state. Trains, or only applies deltas if it has no data.
+  kNoRun = 0,      ///< Waiting for other members, for data, or for a member that has a run.
+  kJoining = 1,    ///< Waiting for a snapshot. Other members retain the newer deltas for it.
+  kTraining = 2,   ///< Holds the run state. Trains, or only applies deltas if it has no data.
   kStopped = 3,    ///< Has published its last delta.
-  kConfirmed = 4,  ///< Holds exactly the state that the final record names.
-  kDone = 5,       ///< Knows that all live members have confirmed, or has stopped waiting for them.
+  kConfirmed = 4,  ///< Holds exactly the state that the final record identifies.
+  kDone = 5,  ///< All live members have confirmed, or this member has stopped waiting for them.
 };
 
 /// Returns true if `updates` exceeds 1.25 × `other_updates` + 1,000. When two runs or states
@@ -50,16 +51,16 @@ enum class Phase : std::uint8_t {
   return static_cast<double>(updates) > 1.25 * static_cast<double>(other_updates) + 1000;
 }
 
-/// An instruction to all members to stop training, which spreads through heartbeats. If several
+/// An instruction to all members to stop training, propagated through heartbeats. If several
 /// members issue an order, all members adopt the order with the smallest (updates, peer).
 struct StopOrder {
   std::uint64_t updates = 0;  ///< The run's update count when the order was issued.
   PeerId peer = 0;            ///< The member that issued the order.
   StopReason reason = StopReason::kEpochs;
-  std::string note{};  ///< For kRequested, the words of the user; at most kMaxNoteBytes.
+  std::string note{};  ///< For kRequested, the user's message. At most kMaxNoteBytes long.
 
   static constexpr std::size_t kMaxNoteBytes = 200;
-  /// Returns the reason as logs and reports show it.
+  /// Returns the stop reason as text for logs and reports.
   [[nodiscard]] std::string text() const {
     return reason == StopReason::kRequested ? note : std::string(to_string(reason));
   }
@@ -70,47 +71,48 @@ struct StopOrder {
   friend bool operator==(const StopOrder&, const StopOrder&) = default;
 };
 
-/// Says how far a member is from training on rows.
+/// The state of a member's training rows.
 enum class RowState : std::uint8_t {
-  kNone,      ///< Has no training rows, and its user has named none.
-  kLoading,   ///< Loads the training data that its user has named.
-  kEmpty,     ///< Has loaded these data, but has no rows for the job.
-  kEncoding,  ///< Converts its rows to the feature order of its run.
-  kReady,     ///< Has rows, and is willing to train on them.
+  kNone,      ///< No training rows, and the user did not specify any.
+  kLoading,   ///< Loading the training data that the user specified.
+  kEmpty,     ///< The data is loaded, but contains no rows for the job.
+  kEncoding,  ///< Converting the rows to the run's feature order.
+  kReady,     ///< The member has rows and is ready to train on them.
 };
 
-/// The section of a Heartbeat from a member that holds no run yet.
+/// The Heartbeat section sent by a member that is not in a run yet.
 struct WaitingSection {
   bool has_checkpoint = false;    ///< True if the sender is about to resume a checkpoint.
-  bool has_seeds = false;         ///< True if the sender has --join.
+  bool has_seeds = false;         ///< True if the sender was started with --join.
   bool has_lost_members = false;  ///< See Bootstrap::has_lost_members().
 };
 
-/// The section of a Heartbeat from a member that holds the state of a run.
+/// The Heartbeat section sent by a member that holds the state of a run.
 struct RunningSection {
-  OriginId origin = 0;        ///< The id under which the sender publishes deltas. Never 0.
-  bool has_workers = false;   ///< True if the sender's workers run, so that more deltas may follow.
+  OriginId origin = 0;  ///< The id under which the sender publishes deltas. Never 0.
+  /// True if the sender's workers are running, so more deltas may follow.
+  bool has_workers = false;
   bool lacks_memory = false;  ///< See lacks_memory().
   bool is_slow = false;       ///< See Election::is_slow().
-  bool is_stalled = false;    ///< True if the sender is not training at its last `rate`.
-  bool awaits_download = false;        ///< See Coverage::awaits_download().
-  std::uint64_t updates = 0;           ///< The updates of all members in the sender's replica.
-  std::uint64_t last_seq = 0;          ///< The sequence number of the sender's last delta.
-  std::uint64_t rate = 0;              ///< The sender's recent updates per second; 0 if unknown.
-  std::optional<double> rate_limit{};  ///< See RowFeeder::rate_limit().
-  std::uint64_t first_epoch = 0;       ///< The first epoch in which the sender owns rows.
-  std::uint64_t applied_hash = 0;      ///< See Replica::applied_hash().
-  std::uint64_t digest = 0;            ///< See Replica::digest().
-  std::uint64_t history_size = 0;      ///< The number of rows in the evaluation history.
-  std::vector<HistoryPoint> recent_rows{};  ///< The last few of these rows.
+  bool is_stalled = false;    ///< True if the sender is no longer training at the reported `rate`.
+  bool awaits_download = false;  ///< See Coverage::awaits_download().
+  std::uint64_t updates = 0;     ///< Number of updates from all members in the sender's replica.
+  std::uint64_t last_seq = 0;    ///< The sequence number of the sender's last delta.
+  std::uint64_t rate = 0;        ///< The sender's recent updates per second; 0 if unknown.
+  std::optional<double> rate_limit{};       ///< See RowFeeder::rate_limit().
+  std::uint64_t first_epoch = 0;            ///< The first epoch in which the sender owns rows.
+  std::uint64_t applied_hash = 0;           ///< See Replica::applied_hash().
+  std::uint64_t digest = 0;                 ///< See Replica::digest().
+  std::uint64_t history_size = 0;           ///< The number of rows in the evaluation history.
+  std::vector<HistoryPoint> recent_rows{};  ///< The last few rows of the evaluation history.
   /// The deltas that the sender has received, for a subset of the origins; see
   /// HeartbeatSender::send().
   std::vector<VersionVectorEntry> version_vector{};
 };
 
-/// The section of a Heartbeat from a member that knows of an order to stop its run.
+/// The Heartbeat section sent by a member that has a stop order for its run.
 struct EndingSection {
-  StopOrder stop{};  ///< The earliest order that the sender knows.
+  StopOrder stop{};  ///< The earliest stop order known to the sender.
   /// In kStopped, true if the sender knows that all live members have stopped with the same deltas.
   /// In kDone, true if all live members have confirmed the final state. Receivers trust this flag,
   /// so a broken link between two members does not delay the end of the run.
@@ -123,57 +125,64 @@ struct EndingSection {
   std::uint64_t final_record_id = 0;     ///< FinalRecord::id(), or 0 without a final record.
 };
 
-/// The UDP message in which a member periodically sends its protocol state to every other member.
-/// It is a header, and the sections that its phase allows. It carries state and no events, so the
-/// next heartbeat makes up for a lost heartbeat. Timeouts::heartbeat_interval() gives the period.
+/// The UDP message that a member periodically sends to every other member to report its protocol
+/// state. It consists of a header and optional sections that depend on the phase. A heartbeat
+/// carries state rather than events, so if one is lost, the next one makes up for it. The period is
+/// Timeouts::heartbeat_interval().
 struct Heartbeat {
-  /// Increases with each heartbeat. Fragments of one heartbeat share it.
+  /// Sequence number, which increases with each heartbeat. All fragments of a heartbeat have the
+  /// same number.
   std::uint64_t number = 0;
   std::uint64_t sent_us = 0;  ///< The sender's clock, as returned by to_timestamp().
   /// The latest `sent_us` from the receiver, plus the time since the sender received it. The
-  /// receiver subtracts this value from its clock to get the round-trip time. 0 if the sender has
-  /// had no heartbeat from the receiver.
+  /// receiver subtracts this value from its clock to compute the round-trip time. 0 if the sender
+  /// has not yet received a heartbeat from the receiver.
   std::uint64_t echo_us = 0;
   std::uint64_t progress = 0;  ///< See LocalMember::progress().
   Phase phase = Phase::kNoRun;
   RunId run = 0;  ///< The run that the sender is in or is joining; 0 in kNoRun.
-  /// RunState::job_key(), or before kTraining the hash of the job that the sender accepts, or 0.
+  /// RunState::job_key(). Before kTraining, the hash of the job that the sender has accepted, or 0
+  /// if there is none.
   std::uint64_t job_key = 0;
-  std::uint64_t reading_key = 0;  ///< Job::reading_key of the sender's run, or else of its `job`.
-  /// The job that the sender states, if any, after abridge(). Not stated in a run.
+  /// Job::reading_key of the sender's run, or of `job` if the sender is not in a run.
+  std::uint64_t reading_key = 0;
+  /// The job that the sender defines, if any, shortened by abridge(). A member that is in a run
+  /// does not define a job.
   Job job{};
   RowState rows = RowState::kNone;
   std::optional<ShardKey> shard{};  ///< The partition that only the sender can read, if any.
-  bool is_summing = false;          ///< True while the sender computes its share of a reduction.
-  /// True if the sender's receive queue has just overflowed, so losses are no fault of its link.
+  bool is_summing = false;  ///< True while the sender is computing its share of a reduction.
+  /// True if the sender's receive queue recently overflowed, in which case packet loss should not
+  /// be blamed on the network link.
   bool is_overloaded = false;
   bool has_test = false;  ///< True if the sender has test rows to evaluate the model on.
-  /// True if the sender is creating, evaluating or finishing the run, or is waiting to take over
-  /// the finishing. Members behind it in the ranking then do not take over
-  /// (sgd/cluster/state/election.hpp).
+  /// True if the sender is creating, evaluating or finalizing the run, or is waiting to take over
+  /// the finalization. While this is set, lower-ranked members do not take over; see
+  /// sgd/cluster/state/election.hpp.
   bool has_coordinator_task = false;
   bool is_leaving = false;             ///< True if the sender is about to leave the cluster.
   bool knows_receiver_leaves = false;  ///< True if the sender has seen the receiver's `is_leaving`.
 
-  std::optional<WaitingSection> waiting{};  ///< Present exactly before kTraining.
-  std::optional<RunningSection> running{};  ///< Present exactly from kTraining on.
-  /// Present from kStopped on, and in kTraining while the workers obey a stop order.
+  std::optional<WaitingSection> waiting{};  ///< Present if and only if phase < kTraining.
+  std::optional<RunningSection> running{};  ///< Present if and only if phase >= kTraining.
+  /// Present in kStopped and later, and in kTraining while the workers are stopping after a stop
+  /// order.
   std::optional<EndingSection> ending{};
 
-  /// Returns true if the run and the sections are those that the phase requires.
+  /// Returns true if `run` and the optional sections are consistent with `phase`.
   [[nodiscard]] bool fits_phase() const;
   [[nodiscard]] bool has_train() const { return rows == RowState::kReady; }
   [[nodiscard]] bool defines_job() const { return waiting && !is_leaving && job.is_defined; }
   [[nodiscard]] bool has_checkpoint() const { return waiting && waiting->has_checkpoint; }
-  /// Returns the id under which the sender publishes deltas, or 0 if it holds no run.
+  /// Returns the id under which the sender publishes deltas, or 0 if it is not in a run.
   [[nodiscard]] OriginId origin() const { return running ? running->origin : 0; }
   [[nodiscard]] std::uint64_t saved_pass() const { return ending ? ending->saved_pass : 0; }
   /// Returns the FinalRecord::id() of the sender's final record, or 0 if it has none.
   [[nodiscard]] std::uint64_t final_record_id() const {
     return ending ? ending->final_record_id : 0;
   }
-  /// Returns true if the sender has confirmed that it holds the run's final state, as named by the
-  /// FinalRecord whose id() is `record_id`.
+  /// Returns true if the sender has confirmed that it holds the final state identified by the
+  /// FinalRecord with id `record_id`.
   [[nodiscard]] bool has_confirmed(std::uint64_t record_id) const {
     return phase >= Phase::kConfirmed && final_record_id() == record_id;
   }

@@ -28,8 +28,8 @@ struct PeerRequest {
 enum class TransferKind : std::uint8_t {
   kSnapshot,     ///< A Snapshot, for a member that joins or has fallen behind.
   kReport,       ///< A RunReport, with the history and the final record.
-  kBriefReport,  ///< A RunReport for a member that holds the refined model already.
-  kJob,          ///< The unabridged Job, for a joiner with rows of its own.
+  kBriefReport,  ///< A RunReport for a member that already holds the refined model.
+  kJob,          ///< The unabridged Job, for a joiner that has its own rows.
   kReduction,    ///< The PartialSum for the ReduceTask in the body of the request.
   kTrain,        ///< The run's training rows, as a row file.
   kTest,         ///< The run's test rows, as a row file.
@@ -45,7 +45,7 @@ enum class TransferKind : std::uint8_t {
   return split == DataSplit::kTrain ? TransferKind::kTrain : TransferKind::kTest;
 }
 
-/// The next part of the row file that this member downloads.
+/// The next part of the row file that this member is downloading.
 struct FetchedRows {
   DataSplit split = DataSplit::kTrain;
   std::vector<Bytes> chunks;
@@ -53,7 +53,7 @@ struct FetchedRows {
 };
 
 struct RunOutbox;
-/// The end of a RunJob, which the caller of Run must call on the network thread.
+/// The completion callback of a RunJob. The caller of Run must invoke it on the network thread.
 using JobCompletion = std::move_only_function<void(Instant now, RunOutbox& out)>;
 /// Work that takes too long for the network thread, such as decoding a large snapshot. The caller
 /// of Run runs it on any other thread, and then calls the function that it returns.
@@ -63,12 +63,12 @@ using RunJob = std::move_only_function<JobCompletion()>;
 /// chunks, handles the events, starts the jobs, and then clears the outbox.
 struct RunOutbox {
   std::vector<PeerDatagram> datagrams;
-  /// New deltas, each of which goes to every member in `broadcast_to`.
+  /// New deltas, to be sent to every member in `broadcast_to`.
   DatagramBatch broadcasts;
   std::vector<PeerId> broadcast_to;
   std::vector<PeerRequest> requests;
-  /// Fetched chunks of the run's data sets, which the caller must store,
-  /// and then report to RowTransfers::on_chunk_stored().
+  /// Downloaded chunks of the run's datasets. The caller must store them, and then call
+  /// RowTransfers::on_chunk_stored().
   std::vector<FetchedRows> chunks;
   std::vector<RunEvent> events;
   std::vector<RunJob> jobs;
@@ -79,7 +79,7 @@ struct RunOutbox {
   }
 };
 
-/// Returns the job that calls `work()` on another thread, and then `on_done(result, now, out)` on
+/// Returns a RunJob that calls `work()` on another thread, and then `on_done(result, now, out)` on
 /// the network thread.
 [[nodiscard]] RunJob make_job(auto work, auto on_done) {
   return [work = std::move(work), on_done = std::move(on_done)]() mutable -> JobCompletion {

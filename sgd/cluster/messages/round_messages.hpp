@@ -24,19 +24,19 @@ struct RosterEntry {
 /// The coordinator's message that ends a synchronous round. It lists, for each member, the deltas
 /// that make up the state from which all members train next.
 ///
-/// Commits merge. A member that applies two commits, in either order, has every delta that either
-/// commit includes. Two simultaneous coordinators are therefore harmless, and members follow the
-/// commit with the higher number.
+/// Commits can be merged: a member that applies two commits, in either order, ends up with every
+/// delta that either commit includes. Two simultaneous coordinators are therefore harmless, and
+/// members follow the commit with the higher number.
 struct RoundCommit {
-  /// Increases with each broadcast, including the coordinator's keep-alives.
+  /// Sequence number, which increases with each broadcast, including keep-alives.
   std::uint64_t number = 0;
   /// Counts the changes of coordinator, for display. Unlike a term in Raft, it confers no
   /// authority: is_newer_than() ignores it, and two coordinators may have the same term.
   std::uint64_t term = 0;
   std::uint64_t round = 0;     ///< The number of the round that this commit ends.
   std::uint64_t round_us = 0;  ///< The training time of the next round, in microseconds.
-  bool has_started = false;    ///< False while the first round still waits for the initial members.
-  /// The members of the rounds. The first entry is the coordinator.
+  bool has_started = false;    ///< False while the first round is waiting for the initial members.
+  /// The members that take part in the rounds. The first entry is the coordinator.
   std::vector<RosterEntry> roster;
 
   /// Returns the member that coordinates the next round, or 0 if the roster is empty.
@@ -45,14 +45,14 @@ struct RoundCommit {
   [[nodiscard]] bool is_newer_than(const RoundCommit& other) const {
     return std::pair(number, coordinator()) > std::pair(other.number, other.coordinator());
   }
-  /// Returns the entry of the member that publishes its deltas as `origin`,
-  /// or null if there is none.
+  /// Returns the entry of the member that publishes its deltas as `origin`, or null if there is
+  /// none.
   [[nodiscard]] const RosterEntry* find(OriginId origin) const;
   friend bool operator==(const RoundCommit&, const RoundCommit&) = default;
 };
 
-/// A member's report of its progress in the synchronous rounds. It goes to the coordinator, either
-/// directly or relayed by another member.
+/// A member's report of its progress in the synchronous rounds. It is sent to the coordinator,
+/// either directly or through another member.
 struct RoundReport {
   PeerId peer = 0;
   OriginId origin = 0;
@@ -72,7 +72,7 @@ struct RoundMessage {
   RunId run = 0;
   std::uint8_t fragment_count = 0;  ///< The number of fragments of the commit; 0 for a report.
   std::uint8_t fragment_index = 0;
-  RoundCommit commit{};  ///< Has only this fragment's slice of the roster. Unused in a report.
+  RoundCommit commit{};  ///< Contains only this fragment's slice of the roster. Unused in a report.
   RoundReport report{};  ///< Used only if fragment_count is 0.
 };
 

@@ -11,28 +11,29 @@
 
 namespace hogwild::sgd {
 
-/// The maximum size of the chunks in which a Body travels.
+/// The maximum chunk size used to transfer a Body.
 inline constexpr std::size_t kMaxChunkBytes = 256U << 10U;
 
-/// The content of a request or response, which need not be in memory. It returns some bytes from
-/// `offset` on, which are valid until the next call, or no bytes at its end.
+/// A function that supplies the content of a request or response, which does not have to be in
+/// memory. It returns some bytes starting at `offset`, or an empty span at the end of the content.
+/// The bytes remain valid until the next call.
 using Body = std::function<std::span<const std::byte>(std::uint64_t offset)>;
 
-/// Returns the Body that consists of `first`, followed by `shared` if that is not null.
+/// Returns a Body that consists of `first`, followed by `shared` if it is not null.
 [[nodiscard]] Body make_body(Bytes first, std::shared_ptr<const Bytes> shared = nullptr);
 
 /// One end of a TCP request and its response. Each end sends one Body and receives one, of any size
 /// and at any time.
 ///
 /// The protocol owns the RpcStream, and destroys it to cancel or refuse the request. The transport
-/// moves the bytes through a weak_ptr. It reads only while there is room, so TCP's flow control
-/// holds the sender back.
+/// accesses it through a weak_ptr. The transport reads only while there is buffer space, so TCP
+/// flow control applies backpressure to the sender.
 ///
 /// Thread safety: network thread only.
 class RpcStream {
  public:
   using Instant = std::chrono::steady_clock::time_point;
-  /// The capacity for a body that is collected in memory. A longer body stalls.
+  /// The capacity used for a body that is buffered entirely in memory. A longer body stalls.
   static constexpr std::uint64_t kMaxCapacity = std::uint64_t{1} << 36U;
 
   /// `wake_protocol` is called when a chunk has arrived, and on close().
@@ -43,18 +44,20 @@ class RpcStream {
   ~RpcStream() { wake_transport_(); }
 
   // ── For the protocol ──
-  /// Sends `body` from `offset` on. REQUIRES: !has_body().
+  /// Sends `body`, starting at `offset`. REQUIRES: !has_body().
   void send(Body body, std::uint64_t offset = 0);
-  /// Makes the transport read until more than `bytes` wait for take_chunks(). The default is 0.
+  /// Sets the buffer capacity, which is initially 0. The transport reads until more than `bytes`
+  /// bytes are waiting for take_chunks().
   void set_capacity(std::uint64_t bytes, Instant now);
   /// Returns the chunks that have arrived since the last call.
   [[nodiscard]] std::vector<Bytes> take_chunks();
   [[nodiscard]] std::uint64_t buffered_bytes() const { return buffered_bytes_; }
-  /// Returns true if the body of the other end is complete.
+  /// Returns true if the other end's body has been received completely.
   [[nodiscard]] bool has_arrived() const { return has_arrived_; }
   /// Returns true once the response has been transferred, or the connection has failed.
   [[nodiscard]] bool is_closed() const { return is_closed_; }
-  /// Returns the last time at which a chunk moved, or set_capacity() found the sender held back.
+  /// Returns when a chunk was last transferred, or when set_capacity() last found the sender
+  /// blocked by a full buffer.
   [[nodiscard]] Instant active_at() const { return active_at_; }
 
   // ── For the transport ──
@@ -74,7 +77,7 @@ class RpcStream {
   std::function<void()> wake_transport_ = [] {};
   Body body_;
   std::uint64_t offset_ = 0;           ///< The position of the next chunk in `body_`.
-  std::span<const std::byte> unsent_;  ///< The rest of the last result of `body_`.
+  std::span<const std::byte> unsent_;  ///< The unsent part of the last span returned by `body_`.
   std::vector<Bytes> chunks_;
   std::uint64_t buffered_bytes_ = 0;  ///< The total size of `chunks_`.
   std::uint64_t capacity_ = 0;
@@ -83,9 +86,9 @@ class RpcStream {
   Instant active_at_;
 };
 
-/// A TCP request or response, as the transport gets it.
+/// A TCP request or response, as passed to the transport.
 struct RpcMessage {
-  Bytes head{};  ///< The short part, which is sent at once. A server sends no empty head.
+  Bytes head{};  ///< A short header, which is sent immediately. Never empty in a response.
   std::weak_ptr<RpcStream> rpc_stream{};  ///< Carries the bodies. Membership messages have none.
 };
 

@@ -22,7 +22,7 @@ struct ShardResult {
   ShardKey shard;
   std::string holder;       ///< The name of the last node that had the shard; empty if unknown.
   double epochs = 0;        ///< The number of passes over its rows.
-  bool is_missing = false;  ///< True if the run has ended for lack of this shard.
+  bool is_missing = false;  ///< True if the run ended because this shard was missing.
 };
 
 /// The agreed outcome of a run. It identifies the final state and holds the metrics of the final
@@ -42,7 +42,7 @@ struct FinalRecord {
   EvaluationReport result;
   /// The whole evaluation history. Its last row is the final state.
   std::vector<HistoryPoint> history{};
-  /// The number of epochs for which the counts of missed and repeated rows are final.
+  /// The number of epochs whose counts of missed and repeated rows are final.
   std::uint64_t closed_epochs = 0;
   std::vector<ShardResult> shards{};  ///< Empty unless the run uses --shard.
 
@@ -50,25 +50,26 @@ struct FinalRecord {
   [[nodiscard]] std::uint64_t rows_missing() const;
   /// Returns a nonzero hash that identifies this record in heartbeats.
   [[nodiscard]] std::uint64_t id() const;
-  /// Returns true if another final record of the same run wins over this record. The record with
-  /// more updates wins, and the lower id breaks a tie.
+  /// Returns true if another final record of the same run takes precedence over this record. The
+  /// record with more updates wins, and the lower id breaks a tie.
   [[nodiscard]] bool is_superseded_by(std::uint64_t other_updates, std::uint64_t other_id) const {
     if (other_updates != updates) return other_updates > updates;
     return other_id < id();
   }
 };
 
-/// Some of the partitions of a job.
+/// A subset of a job's partitions.
 struct PartitionSet {
   std::vector<std::uint32_t> indices;  ///< Positions in the list of all partitions, ascending.
 };
 
-/// The run whose model a sum concerns, which determines the shape of requests and answers. Both
-/// pointers are null before a run, when the only kinds are kReading and kStatistics.
+/// Describes the model that a reduction applies to, which determines the shape of requests and
+/// answers. Both pointers are null before a run exists, when the only reduction kinds are kReading
+/// and kStatistics.
 struct ReduceFormat {
   std::shared_ptr<const RunSpec> spec{};
   std::shared_ptr<const UpdateRule> rule{};
-  ArrayPool pool{};  ///< Provides the vectors of decoded requests and answers.
+  ArrayPool pool{};  ///< Allocates the vectors for decoded requests and answers.
 
   [[nodiscard]] RunId run() const { return spec ? spec->id : 0; }
 };
@@ -79,38 +80,41 @@ struct Share {
   PartitionSet partitions;
 };
 
-/// The shares of a member, which comes first, and of the members below it in the tree of a sum.
+/// The shares of a member and of its descendants in the reduction tree. The member's own share
+/// comes first.
 using Subtree = std::vector<Share>;
 
-/// A subtree's part of a sum. The sender encodes the request only once for all its children.
+/// The part of a reduction assigned to one subtree. The sender encodes the request only once for
+/// all of its children.
 struct ReduceTask {
   Subtree shares;
   ReduceRequest request;
 };
 
-/// The time that one member took for its share of a sum, without its waits for other members.
+/// The time that one member spent on its share of a reduction, excluding waits for other members.
 struct ShareTime {
   PeerId member = 0;
-  PeerId parent = 0;  ///< The member that has asked it, or 0 if the root has.
+  PeerId parent = 0;  ///< The member that sent the task, or 0 if the root sent it.
   float computing_s = 0;
-  float transfer_s = 0;  ///< The time in which its task and its answer were coded or under way.
+  float transfer_s = 0;  ///< Time spent encoding, transferring and decoding the task and answer.
 };
 
-/// The response to a ReduceTask, which lacks the shares of members that have failed.
+/// The response to a ReduceTask. It omits the shares of members that failed.
 struct PartialSum {
   PartitionSet covered;
   ReduceAnswer sums;
   std::vector<ShareTime> times{};
-  float elapsed_s = 0;  ///< The time from the decoded task to the total.
+  float elapsed_s = 0;  ///< The time from decoding the task to completing the total.
 };
 
-/// A name that has entered a run, and the last known state of its process; see RunParticipants.
+/// A named member that has entered a run, and the last known state of its process; see
+/// RunParticipants.
 struct RunMember {
   PeerId id = 0;
   std::string name{};
   std::uint64_t confirmed_record = 0;  ///< The FinalRecord::id() that it has confirmed, or 0.
 };
-/// The maximum number of names that a run remembers.
+/// The maximum number of member names recorded for a run.
 inline constexpr std::size_t kMaxRunMembers = 4096;
 
 /// A copy of everything that changes during a run. It is sent to members that join or have fallen
@@ -121,11 +125,12 @@ struct StateSnapshot {
   std::vector<HistoryPoint> history;
   std::optional<StopOrder> stop;
   std::shared_ptr<const ReduceRequest> refinement;  ///< See RefinementProgress::saved().
-  /// In a checkpoint, present only if the run cannot be continued.
+  /// The final record, if any. A checkpoint includes it only if the run cannot be continued.
   std::optional<FinalRecord> final_record;
   /// In a synchronous run, the commit that produced this state.
   std::optional<RoundCommit> commit;
-  /// The members of the run. A checkpoint leaves out its author, who may return under a new name.
+  /// The members of the run. A checkpoint omits the member that wrote it, because that member may
+  /// restart under a new name.
   std::vector<RunMember> members;
 };
 
@@ -135,8 +140,8 @@ struct Snapshot {
   StateSnapshot state;
 };
 
-/// A member's evaluation history and its knowledge of the run's outcome. Other members fetch it
-/// over TCP when a heartbeat shows that they miss history rows, exact passes or the final record.
+/// A member's evaluation history and the run's outcome, if known. Other members fetch it over TCP
+/// when a heartbeat shows that they are missing history rows, exact passes or the final record.
 struct RunReport {
   std::vector<HistoryPoint> history;
   std::optional<FinalRecord> final_record;
@@ -144,16 +149,16 @@ struct RunReport {
 };
 
 /// Serializes a run's fixed description `spec` and its changing `state` as one Snapshot, without
-/// copying them. `sums` replaces the sums of `state`.
-/// Returns no bytes if decoding would reject the snapshot.
+/// copying them. `sums` is used in place of the sums in `state`. Returns an empty buffer if the
+/// decoder would reject the snapshot.
 [[nodiscard]] Bytes encode_snapshot(const RunSpec& spec, const StateSnapshot& state,
                                     const SumsSnapshot& sums);
 /// Encodes or decodes a message, depending on the direction of `codec`. Decoding fails if the sizes
 /// or digests in the message do not match the run's spec.
 void code(Codec& codec, Snapshot& snapshot);
-/// Encodes or decodes `report`, depending on the direction of `codec`. Decoding fails if it does
-/// not match the run that `spec` describes. If the final record has the model `known`, only its
-/// hash is sent, and decoding fails unless the receiver passes an equal model.
+/// Encodes or decodes `report`, depending on the direction of `codec`. Decoding fails if the report
+/// does not match the run that `spec` describes. If the final record's model is `known`, only the
+/// model's hash is sent, and decoding fails unless the receiver passes an equal model.
 void code(Codec& codec, RunReport& report, const RunSpec& spec,
           const std::shared_ptr<const Solution>& known = nullptr);
 /// Encodes or decodes all fields of `result` except its number, depending on the direction of
@@ -163,7 +168,7 @@ void code(Codec& codec, EvaluationReport& result, const RunSpec& spec,
           const std::shared_ptr<const Solution>& known = nullptr);
 /// Encodes or decodes `shares`. The receiver must check that it can read the first share.
 void code(Codec& codec, Subtree& shares);
-/// Encodes or decodes `request`, which must suit `format`.
+/// Encodes or decodes `request`, which must match `format`.
 void code(Codec& codec, ReduceRequest& request, const ReduceFormat& format);
 /// Encodes or decodes `task`.
 void code(Codec& codec, ReduceTask& task, const ReduceFormat& format);
@@ -172,7 +177,7 @@ void code(Codec& codec, ReduceTask& task, const ReduceFormat& format);
 /// Encodes or decodes `answer`, which must have the shape that `request` asks for.
 void code(Codec& codec, ReduceAnswer& answer, const ReduceRequest& request,
           const ReduceFormat& format);
-/// Encodes or decodes `sum`. The receiver must check that it has asked for the covered partitions.
+/// Encodes or decodes `sum`. The receiver must check that it requested the covered partitions.
 void code(Codec& codec, PartialSum& sum, const ReduceRequest& request, const ReduceFormat& format);
 
 }  // namespace hogwild::sgd

@@ -9,8 +9,8 @@
 namespace hogwild::sgd {
 namespace {
 
-// The factors and counts in this file are judgements, which trade waiting for a slow member against
-// repeating its work elsewhere.
+// The factors and counts in this file were chosen by hand. They balance waiting for a slow member
+// against repeating its work elsewhere.
 
 /// A member is a straggler if it takes this many times as long as usual. The factor exceeds 2,
 /// because the faster half of the members would need twice the time for the work of all.
@@ -167,8 +167,8 @@ std::optional<ReduceAnswer> ReduceCollector::on_tick(const std::vector<PeerId>& 
   return std::nullopt;
 }
 
-/// Returns true if totals must depend neither on the speed of the members,
-/// nor on which member leads.
+/// Returns true if totals must depend neither on the speed of the members, nor on which member
+/// leads.
 bool ReduceCollector::is_reproducible() const {
   return (format_.spec ? format_.spec->settings : local_.settings()).is_reproducible();
 }
@@ -232,11 +232,12 @@ void ReduceCollector::assign_partitions(const std::vector<PeerId>& readers, Inst
 
   TreeSum& sum = reduction_->sum;
   const std::set<PeerId> idle = find_idle_readers(readers);
-  // Parsing is handed out in small batches. Otherwise a member gets all of its partitions at once.
+  // Parsing work is assigned in small batches. For other reductions, a member is assigned all of
+  // its partitions in a single task.
   const bool is_reading = sum.request()->kind == ReduceKind::kReading;
   std::vector<Share> shares = is_reading ? take_batches(idle, readers.size()) : take_shares(idle);
 
-  // Some members get a branch of their own. The others are divided into kTreeDegree subtrees.
+  // Some members are given their own branch. The others are divided into kTreeDegree subtrees.
   std::vector<Subtree> subtrees;
   std::vector<Share> relayed;
   for (Share& share : shares) {
@@ -336,8 +337,8 @@ std::vector<Share> ReduceCollector::take_batches(const std::set<PeerId>& idle,
   return batches;
 }
 
-/// Starts the work on `shares`: by a request to their first member,
-/// or locally if that is this member.
+/// Starts the work on `shares`: by a request to their first member, or locally if that is this
+/// member.
 Branch ReduceCollector::start_branch(Subtree shares, Instant now, RunOutbox& out) {
   TreeSum& sum = reduction_->sum;
   if (shares.front().member != local_.id()) return sum.connect(std::move(shares), now, out);

@@ -3,25 +3,30 @@
 // sgd/cluster/reduce/ computes a reduction (sgd/job/stages/reduction.hpp) over the network.
 //
 // * ReduceCollector (this file) runs a reduction on the coordinator.
-// * ReduceServer answers tasks on every member.
+// * ReduceServer runs on every member, and executes the tasks that it receives.
 // * TreeSum is one node of the tree, and adds up the answers of its children.
 // * ReduceOwners decides which member sums each partition.
-// * PaceMonitor finds the members that stay slow.
+// * PaceMonitor detects members that are persistently slow.
 //
-// The coordinator gives each partition to one of its readers, and arranges their *shares* in a
-// tree. The shares of a subtree and the request make up a *task*, which is one TCP request. Its
-// receiver sums its own share, passes the others on, and responds with the total and the partitions
-// that it covers. Only the coordinator reacts to failures, by asking again for what is missing. No
-// tree outlives its reduction, so unlike in an all-reduce, no member has state to recover. Source:
-// treeAggregate of Apache Spark.
+// The coordinator assigns each partition to a member that can read it. The partitions assigned to
+// one member are its *share*, and the shares are arranged in a tree. A *task* consists of the
+// request and the shares of one subtree, and is sent as a single TCP request. The receiver sums its
+// own share, forwards the remaining shares to its children, and responds with the total and the
+// list of partitions covered. Only the coordinator handles failures, by requesting the missing
+// partitions again. Each tree is used for only one reduction, so unlike in an all-reduce, members
+// have no state to recover.
+// Source: treeAggregate in Apache Spark.
 //
-// A member that fails or is overdue loses its partitions to other readers. It still gets its task,
-// but as a *trial*, for which no reduction waits. Once it answers a trial, it has its partitions
-// back. So a joiner parses its share while the previous owners go on summing it.
+// If a member fails or is overdue, its partitions are reassigned to other readers. The member still
+// receives its task, but only as a *trial*, which the reduction does not wait for. Once it answers
+// a trial, its partitions are returned to it. This also allows a joiner to parse its share while
+// the previous owners continue to sum it.
 //
-// A member that stays slow loses its partitions for good, as after its death, once the wait for it
-// has cost more than reading them elsewhere will. However many passes remain, that loses at most
-// twice as much as the better choice. Source: the ski rental rule (Karlin et al., 1988).
+// If a member is persistently slow, its partitions are reassigned permanently, as if it had died.
+// This happens once the time lost waiting for it exceeds the time that other members would need to
+// read its partitions. However many passes remain, this rule costs at most twice as much as the
+// optimal choice.
+// Source: the ski rental rule (Karlin et al., 1988).
 
 #include <chrono>
 #include <map>
@@ -36,24 +41,25 @@
 
 namespace hogwild::sgd {
 
-/// Collects one reduction at a time for this member: the statistics for a new run, or a reduction
-/// of its final evaluation. It never gives up; its caller decides how long to wait.
+/// Runs one reduction at a time on behalf of this member, either to collect the statistics for a
+/// new run or as part of the final evaluation. It never times out; the caller decides how long to
+/// wait.
 ///
-/// Invariant: each partition is unassigned, in one branch of the TreeSum, or in its total. The
-/// total is returned only when it has all of them.
+/// Invariant: each partition is either unassigned, in one branch of the TreeSum, or included in the
+/// total. The total is returned only when it includes every partition.
 ///
 /// Thread safety: network thread only.
 class ReduceCollector {
  public:
-  /// Both arguments must outlive this object. `server` computes the tasks of this member.
+  /// Both arguments must outlive this object. `server` computes this member's own share.
   ReduceCollector(LocalMember& local, ReduceServer& server)
       : local_(local), server_(server), owners_(local, std::vector<Partition>()) {}
 
-  /// Cancels the current reduction, and sets the format and the partitions of the next ones.
+  /// Cancels the current reduction, and sets the format and partitions for later reductions.
   void reset(ReduceFormat format, ReduceOwners owners);
   /// Starts a reduction. REQUIRES: no reduction is under way.
   void start(std::shared_ptr<const ReduceRequest> request);
-  /// Ends the current reduction, if there is one, without a total.
+  /// Aborts the current reduction, if any, without producing a total.
   void cancel();
   /// Assigns the missing partitions to the live `readers`, and adds their answers.
   /// Returns the total once it is complete. REQUIRES: a reduction is under way.
@@ -61,9 +67,9 @@ class ReduceCollector {
                                                     RunOutbox& out);
 
   [[nodiscard]] const std::vector<Partition>& partitions() const { return owners_.partitions(); }
-  /// Returns true if this member itself was so slow that the others have taken over its rows.
+  /// Returns true if this member was so slow that its own rows have been reassigned.
   [[nodiscard]] bool has_relieved_itself() const { return owners_.is_relieved(local_.id()); }
-  /// Returns true if the current reduction needs a member to which connections keep failing.
+  /// Returns true if the current reduction depends on a member whose connections keep failing.
   [[nodiscard]] bool has_broken_link() const;
 
   // ── The state of the reduction after on_tick(). REQUIRES: a reduction is under way. ──
@@ -71,9 +77,9 @@ class ReduceCollector {
   [[nodiscard]] bool lacks_reader() const;
   /// Returns the members whose answers are missing, which may include this member.
   [[nodiscard]] std::vector<PeerId> list_awaited_members() const;
-  /// Returns the awaited members that fail or stall, and that no other reader can replace.
+  /// Returns the awaited members that are failing or stalled and that no other reader can replace.
   [[nodiscard]] std::vector<PeerId> list_failing_members() const;
-  /// Returns the longest time for which one member has kept failing, whatever progress it showed.
+  /// Returns the longest time that any member has been failing, even if it has reported progress.
   [[nodiscard]] std::chrono::nanoseconds failing_time() const;
 
  private:
@@ -103,8 +109,10 @@ class ReduceCollector {
   ReduceOwners owners_;
   PaceMonitor pace_{local_.id()};
   std::shared_ptr<Reduction> reduction_;  ///< Null between two reductions.
-  std::map<PeerId, Branch> trials_;       ///< A trial may outlast its reduction.
-  std::set<PeerId> unreached_;  ///< The members from which another parent once got no answer.
+  /// Test requests that check whether a failed or overdue member has recovered. They may outlive
+  /// the reduction.
+  std::map<PeerId, Branch> trials_;
+  std::set<PeerId> unreached_;  ///< Members that have failed to answer another parent in the tree.
 };
 
 }  // namespace hogwild::sgd

@@ -10,26 +10,28 @@
 
 namespace hogwild::sgd {
 
-/// Decides which member sums each partition. Without faults, that is its owner by assign_owners().
-/// A *suspect*, which has failed or is overdue, gets only partitions that no other member can read.
-/// A *relieved* member was slow for long, and gets partitions only if all others are suspects.
+/// Decides which member sums each partition. When there are no failures, assign_owners() determines
+/// the owner. A *suspect* is a member that has failed or is overdue, and is assigned only
+/// partitions that no other member can read. A *relieved* member has been persistently slow, and is
+/// assigned partitions only if all other members are suspects.
 ///
 /// Thread safety: network thread only.
 class ReduceOwners {
  public:
-  /// Divides `partitions` for the statistics before a run. `local` must outlive this object.
+  /// Assigns `partitions` for collecting statistics before a run. `local` must outlive this object.
   ReduceOwners(const LocalMember& local, std::vector<Partition> partitions)
       : local_(&local), partitions_(std::move(partitions)) {}
-  /// Divides the partitions of the run `spec`.
+  /// Assigns the partitions of the run `spec`.
   ReduceOwners(const LocalMember& local, const RunSpec& spec);
 
   /// Sets the live members that have rows. Call it first on each tick.
   void set_readers(const std::vector<PeerId>& readers);
   void set_suspect(PeerId member, bool is_suspect);
-  /// Records that `member` has parsed `partitions`. Before a run, it thereby becomes their owner.
+  /// Records that `member` has parsed `partitions`. Before a run, this also makes it their owner.
   void note_loaded(PeerId member, const PartitionSet& partitions);
-  /// Moves the partitions of `member` to the others for good. Returns false instead if more than
-  /// half of the readers would then be idle, which could happen if noise slows each in turn.
+  /// Permanently reassigns the partitions of `member` to the other readers. Returns false instead
+  /// if that would leave more than half of the readers idle, which could happen if random noise
+  /// slows down each reader in turn.
   [[nodiscard]] bool try_relieve(PeerId member);
 
   [[nodiscard]] const std::vector<Partition>& partitions() const { return partitions_; }
@@ -37,12 +39,12 @@ class ReduceOwners {
   [[nodiscard]] PeerId owner(std::uint32_t index) const { return owners_[index]; }
   [[nodiscard]] bool is_suspect(PeerId member) const { return suspects_.contains(member); }
   [[nodiscard]] bool is_relieved(PeerId member) const { return relieved_.contains(member); }
-  /// Returns the partitions that each suspect has lost to other members.
+  /// Returns, for each suspect, the partitions that have been reassigned to other members.
   [[nodiscard]] std::map<PeerId, PartitionSet> find_lost_shares() const;
-  /// Returns the fraction of all rows that each owner has.
+  /// Returns the fraction of all rows assigned to each owner.
   [[nodiscard]] std::map<PeerId, double> compute_loads() const;
-  /// Returns the seconds in which the others would read the partitions of `members`, or nothing if
-  /// they cannot take them over.
+  /// Returns the estimated number of seconds that the other readers would need to read the
+  /// partitions of `members`, or nullopt if they cannot take them over.
   [[nodiscard]] std::optional<double> estimate_move_s(const std::set<PeerId>& members) const;
 
  private:
@@ -56,12 +58,12 @@ class ReduceOwners {
   double reading_s_per_byte_ = 0;          ///< The cost of a member's first access to a segment.
   std::optional<std::size_t> max_owners_;  ///< Set if all members train on all rows.
   std::vector<PeerId> initial_members_;
-  std::vector<PeerId> given_readers_;  ///< The argument of set_readers().
+  std::vector<PeerId> given_readers_;  ///< The last argument of set_readers().
   std::vector<PeerId> readers_;  ///< This member, and then the others in the order of succession.
   std::set<PeerId> suspects_;
   std::set<PeerId> relieved_;
   std::vector<PeerId> owners_ = std::vector<PeerId>(partitions_.size());  ///< divide(suspects_)
-  /// Pairs of a member and a partition that it has parsed.
+  /// The (member, partition) pairs for which the member has parsed the partition.
   std::set<std::pair<PeerId, std::uint32_t>> loaded_;
 };
 

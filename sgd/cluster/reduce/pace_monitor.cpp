@@ -77,7 +77,7 @@ double PaceMonitor::estimate_time_without_slowest_s(const Loads& loads) const {
 /// `window_s_` has the seconds that each member has spent on the recent passes over the rows. A
 /// member is slow if it exceeds its fair time in several windows in a row.
 std::map<PeerId, double> PaceMonitor::close_window(const Loads& loads) {
-  // Both values are judgements: lower ones relieve a slow member sooner, but also react to noise.
+  // Both values are heuristics. Lower values relieve a slow member sooner, but also react to noise.
   constexpr double kMargin = 1.25;  // Partitions cannot be divided evenly.
   constexpr int kMinLateWindows = 3;
 

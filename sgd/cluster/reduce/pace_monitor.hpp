@@ -7,12 +7,12 @@
 
 namespace hogwild::sgd {
 
-/// Finds the members that keep delaying the reductions, because of their CPU or their link.
+/// Detects members that keep delaying the reductions because of a slow CPU or network link.
 ///
-/// It adds up each member's times over a *window* of at least kMinPaceWindow. A member is *late* if
-/// the others would clearly have been faster without it, even with its rows on top of their own. It
-/// is *slow* once it has been late in three consecutive windows. So neither one pause counts, nor
-/// noise that hits all members in turn.
+/// Each member's times are summed over a *window* of at least kMinPaceWindow. A member is *late* if
+/// the others would clearly have finished sooner without it, even after taking on its rows. It is
+/// *slow* once it has been late in three consecutive windows. This rule ignores a single pause, as
+/// well as noise that affects each member in turn.
 ///
 /// Thread safety: network thread only.
 class PaceMonitor {
@@ -23,14 +23,14 @@ class PaceMonitor {
   /// `root` is the member that collects the reductions.
   explicit PaceMonitor(PeerId root) : root_(root) {}
 
-  /// Records the `times` of one reduction. If that ends a window, returns the slow members, and for
-  /// each the seconds that it has cost since it was last on time.
+  /// Records the `times` of one reduction. If this completes a window, returns each slow member
+  /// with the number of seconds of delay that it has caused since it was last on time.
   [[nodiscard]] std::map<PeerId, double> add(std::span<const ShareTime> times, const Loads& loads);
 
  private:
   struct Lateness {
     int windows = 0;    ///< The number of consecutive windows in which the member was late.
-    double lost_s = 0;  ///< The time that it has cost in these windows.
+    double lost_s = 0;  ///< The total delay that the member caused in those windows.
   };
 
   [[nodiscard]] double estimate_time_without_slowest_s(const Loads& loads) const;

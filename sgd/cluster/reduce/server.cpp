@@ -121,13 +121,13 @@ void ReduceServer::on_tick(Instant now, RunOutbox& out) {
   compute_next(now, out);
 }
 
-/// Decodes the task of `parent` on another thread, and then starts it,
-/// or drops it if it is invalid.
+/// Decodes the task of `parent` on another thread, and then starts it, or drops it if it is
+/// invalid.
 void ReduceServer::decode_task(PeerId parent, RunOutbox& out) {
   const std::shared_ptr<Task>& task = tasks_.at(parent);
   auto read = [chunks = task->rpc_stream->take_chunks(), format = format_]() mutable {
     auto decoded = decode<ReduceTask>(std::exchange(chunks, {}), format);
-    // Only a further pass can reuse the spare vectors. The refined model needs their memory.
+    // Only another pass can reuse the pooled vectors. Otherwise, free them for the refined model.
     if (!decoded || decoded->request.kind != ReduceKind::kPass) format.pool.release();
     return decoded;
   };

@@ -8,32 +8,32 @@
 
 namespace hogwild::sgd {
 
-/// Answers the tasks of reductions: it computes this member's share, and passes the other shares on
-/// to its children; see collector.hpp.
+/// Executes reduction tasks. It computes this member's share, and forwards the remaining shares to
+/// its children in the tree; see collector.hpp.
 ///
-/// It keeps one task for each member that asks, so two members that both lead do not starve each
-/// other. Dropping a task interrupts its computation, and closes its connections.
+/// It keeps one task per requesting member, so that two simultaneous coordinators do not starve
+/// each other. Dropping a task interrupts its computation and closes its connections.
 ///
 /// Thread safety: network thread only.
 class ReduceServer {
  public:
   /// Creates a server for the statistics before a run. `local` must outlive it.
   explicit ReduceServer(LocalMember& local) : local_(local) {}
-  /// Drops all tasks, and serves the reductions of a run. The arguments must live until the next
-  /// call.
+  /// Drops all tasks, and starts serving the reductions of a run. The arguments must remain valid
+  /// until the next call.
   void enter_run(RunState& state, const Coverage& coverage);
 
-  /// Keeps `rpc_stream`, which brings the next task of `parent`,
-  /// unless this member cannot answer it.
+  /// Accepts `rpc_stream`, which carries the next task from `parent`. The stream is dropped if this
+  /// member cannot answer the task.
   void accept(PeerId parent, std::shared_ptr<RpcStream> rpc_stream, Instant now);
   /// Queues the sum over this member's `partitions` for `parent`, which may be this member.
   [[nodiscard]] std::shared_ptr<OwnAnswer> start_computation(
       PeerId parent, PartitionSet partitions, std::shared_ptr<const ReduceRequest> request);
-  /// Drops the task and the computation of `parent`, if it has any.
+  /// Drops any task and computation that `parent` has requested.
   void drop(PeerId parent);
   void drop_all();
 
-  /// Sends the answer that is ready, and adds the command that computes the next one to `out`.
+  /// Sends any completed answer, and adds the command for the next computation to `out`.
   void on_tick(Instant now, RunOutbox& out);
   [[nodiscard]] bool is_computing() const { return computing_ != nullptr; }
 
@@ -53,8 +53,9 @@ class ReduceServer {
   RunState* state_ = nullptr;  ///< Null before the first run, like `coverage_`.
   const Coverage* coverage_ = nullptr;
   ReduceFormat format_;
-  std::map<PeerId, std::shared_ptr<Task>> tasks_;                ///< By parent.
-  std::map<PeerId, std::shared_ptr<Computation>> computations_;  ///< By parent; not yet done.
+  std::map<PeerId, std::shared_ptr<Task>> tasks_;  ///< Tasks, keyed by parent.
+  /// Unfinished computations, keyed by parent.
+  std::map<PeerId, std::shared_ptr<Computation>> computations_;
   /// The computation that is running, which may have been dropped since it began.
   std::shared_ptr<Computation> computing_;
 };

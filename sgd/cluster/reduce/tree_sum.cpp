@@ -192,8 +192,8 @@ std::vector<BranchResult> TreeSum::on_tick(Instant now, RunOutbox& out) {
 }
 
 /// Sends the children their tasks, and lets their answers in. To limit the memory, only the answers
-/// that are next to be added are read in full. Statistics are exempt,
-/// because they are all kept anyway.
+/// that are next to be added are read in full. Statistics are exempt, because they are all kept
+/// anyway.
 void TreeSum::advance_children(Instant now, RunOutbox& out) {
   const bool is_statistics = !state_->format.spec;
   std::size_t answers_ahead = adding_;

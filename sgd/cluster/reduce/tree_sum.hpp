@@ -22,13 +22,14 @@ struct Branch {
   Instant started_at;
   std::shared_ptr<OwnAnswer> own{};         ///< Set for this member's share.
   std::shared_ptr<RpcStream> rpc_stream{};  ///< Set for a child.
-  /// The time for which the answer was awaited, without the time for which it was held back.
+  /// Time spent waiting for the answer, excluding any time in which this member held it back.
   double waited_s = 0;
-  std::optional<Instant> waits_since = started_at;  ///< The end of `waited_s`, while it grows.
+  /// The time up to which `waited_s` has been counted. Set only while `waited_s` is growing.
+  std::optional<Instant> waits_since = started_at;
 
   /// Returns the member at the top of this branch.
   [[nodiscard]] PeerId member() const { return shares.front().member; }
-  /// Returns true if the whole answer is here.
+  /// Returns true if the complete answer has arrived.
   [[nodiscard]] bool is_answered() const {
     return own ? own->is_done && own->answer : rpc_stream->has_arrived();
   }
@@ -36,52 +37,54 @@ struct Branch {
   [[nodiscard]] bool is_computed() const {
     return is_answered() || (rpc_stream && rpc_stream->buffered_bytes() > 0);
   }
-  /// Returns true if no answer will come: the computation or the connection has failed, the member
-  /// is gone, or the answer has stalled after its first bytes.
+  /// Returns true if no answer will arrive, because the computation or connection failed, the
+  /// member is gone, or the answer stalled after its first bytes.
   [[nodiscard]] bool has_failed(const Peers& peers, Instant now) const;
   /// Brings `waited_s` up to date. Call it after each change of the stream.
   void update_wait(Instant now);
 };
 
-/// The shares of a Branch that has ended, in their original order.
+/// The shares of a finished Branch, in their original order.
 struct BranchResult {
   Subtree added;
   Subtree missing;
 };
 
-/// Cuts `shares` into at most `count` subtrees of nearly equal size.
+/// Splits `shares` into at most `count` subtrees of nearly equal size.
 [[nodiscard]] std::vector<Subtree> split_into_subtrees(std::span<const Share> shares,
                                                        std::size_t count);
 
-/// One member's node in the tree of a reduction, be it the root, an inner node or a leaf. It sends
-/// the request to its children, and adds up the answers. It never asks twice.
+/// One member's node in a reduction tree, which may be the root, an inner node or a leaf. It sends
+/// the request to its children and adds up their answers. It never retries a request.
 ///
-/// Answers are added in the order of their branches, so equal trees give equal bits.
+/// Answers are added in branch order, so identical trees produce bit-identical results.
 ///
 /// Thread safety: network thread only.
 class TreeSum {
  public:
-  /// Decides whether a child's answer for some shares counts. It runs in one job at a time.
+  /// Decides whether to accept a child's answer for the given shares. It is called from only one
+  /// background job at a time.
   using Validator = std::function<bool(const Subtree&, const ReduceAnswer&)>;
 
   /// `local` must outlive this object.
   TreeSum(LocalMember& local, ReduceFormat format, std::shared_ptr<const ReduceRequest> request,
           Validator is_valid = {});
 
-  /// Connects to the first member of `shares`. Its answer counts if the result is passed to add().
+  /// Connects to the first member of `shares`. The member's answer is included in the total only if
+  /// the returned branch is passed to add().
   [[nodiscard]] Branch connect(Subtree shares, Instant now, RunOutbox& out);
-  /// Sends its task to `branch`, if that is due and the request has been encoded.
+  /// Sends the task for `branch`, if it is due and the request has been encoded.
   void send_task(const Branch& branch, RunOutbox& out);
   void add(Branch branch) { branches_.push_back(std::move(branch)); }
-  /// Removes and returns the branches that satisfy `predicate`. Their answers will not count.
+  /// Removes and returns the branches that satisfy `predicate`. Their answers will be ignored.
   [[nodiscard]] std::vector<Branch> remove_if(const std::function<bool(const Branch&)>& predicate);
-  /// Sends the tasks, and adds the answers. Returns the branches that have ended since last time.
+  /// Sends tasks and adds up answers. Returns the branches that have finished since the last call.
   std::vector<BranchResult> on_tick(Instant now, RunOutbox& out);
 
   [[nodiscard]] const std::shared_ptr<const ReduceRequest>& request() const;
   /// Returns the branches whose answers are not yet being added.
   [[nodiscard]] const std::vector<Branch>& branches() const { return branches_; }
-  /// Returns true if on_tick() has reported the end of all branches.
+  /// Returns true if on_tick() has reported all branches as finished.
   [[nodiscard]] bool is_idle() const { return branches_.empty() && adding_ == 0; }
   /// Moves the total out of this object. REQUIRES: is_idle().
   [[nodiscard]] PartialSum take_total();
@@ -93,9 +96,9 @@ class TreeSum {
   void add_answers(RunOutbox& out);
 
   LocalMember& local_;
-  std::shared_ptr<State> state_;  ///< Shared with the jobs, which may outlive this object.
+  std::shared_ptr<State> state_;  ///< Shared with background jobs, which may outlive this object.
   std::vector<Branch> branches_;
-  std::size_t adding_ = 0;  ///< The number of answers that a job is adding.
+  std::size_t adding_ = 0;  ///< The number of answers that a background job is currently adding.
   bool is_encoding_started_ = false;
 };
 

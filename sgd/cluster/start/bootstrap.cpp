@@ -87,7 +87,7 @@ Bootstrap::Step Bootstrap::step(Instant now, RunOutbox& out) {
     return local_.peers().wait_for_transfer("the job", donors);
   }
 
-  // An existing run has a job of its own, which is checked when its snapshot arrives.
+  // An existing run already has a job, which is checked when the run's snapshot arrives.
   if (auto wait = find_wait_for_run()) return is_loading() ? wait_for_own_data() : *wait;
   return step_towards_new_run(now, out);
 }
@@ -161,8 +161,8 @@ bool Bootstrap::is_open(const Heartbeat& heartbeat) const {
       !local_.options().defines_job() && local_.lifecycle().phase() < Phase::kTraining;
   if (heartbeat.phase != Phase::kDone || !is_new_joiner) return true;
 
-  // A joiner is started to help with work. It enters a finished run only if no member states a new
-  // job or has another, unfinished run.
+  // A joiner is started to help with training. It enters a finished run only if no member defines a
+  // new job or has another, unfinished run.
   const auto has_work = [&](const auto& entry) {
     const Heartbeat& other = entry.second.heartbeat;
     if (other.phase < Phase::kTraining) return other.job.is_defined;
@@ -217,8 +217,8 @@ std::optional<Wait> Bootstrap::find_wait_for_newcomers(Instant now) const {
 
 // ── Creating a run ──
 
-/// Returns the rank of the member `id` in the election of the run's creator, which the oldest
-/// member that states the job wins. All such members would plan the same run.
+/// Returns the rank of member `id` in the election of the run's creator. The oldest member that
+/// defines the job wins. All members that define the job would plan the same run.
 CoordinatorRank Bootstrap::compute_rank(PeerId id) const {
   const Peer* peer = local_.peers().find(id);
   if (peer == nullptr) {  // `id` is this member.
@@ -243,18 +243,18 @@ bool Bootstrap::has_expected_members(const Job& job) const {
   return list_candidates(settings).size() + (counts_self ? 1 : 0) >= settings.expect;
 }
 
-/// Keeps the job in `met_job_` once as many nodes as its --expect demands are present. If all
-/// members that state the job (define it on their command lines) are gone later, this member
-/// inherits it, so that the run can still start.
+/// Stores the job in `met_job_` once its --expect count has been reached. If all members that
+/// define the job later leave or die, this member inherits the job, so that the run can still
+/// start.
 void Bootstrap::track_expected_members(RunOutbox& out) {
-  // An inherited job yields to a different job that a live member states.
+  // Drop an inherited job if a live member defines a different job.
   const Peers& peers = local_.peers();
   const auto states_other_job = [&](const Peer& peer) {
     return find_conflict(peer.heartbeat.job, local_.job()).has_value();
   };
   if (!peers.filter(states_other_job).empty()) local_.drop_inherited_job();
 
-  // Find the stated job. There is nothing to track if there is a run to enter.
+  // Find the defined job. There is nothing to track if there is a run to enter.
   const Job* job = local_.options().defines_job() ? &local_.job() : nullptr;
   for (const auto& [id, peer] : local_.peers()) {
     const bool has_run_to_enter = is_open(peer.heartbeat);
@@ -341,8 +341,8 @@ Bootstrap::Readiness Bootstrap::group_by_readiness(const RunSettings& settings,
   }
   if (const auto shard = local_.data()->shard) members.shards.insert(*shard);
 
-  // Visit the youngest first, so that of two peers with the same shard, the younger counts. It is
-  // either the restarted successor of the older, or will be refused soon.
+  // Visit the youngest peers first, so that if two peers have the same shard, the younger one is
+  // counted. It is either a restart of the older peer, or will be refused soon.
   const Peers& peers = local_.peers();
   std::vector<PeerId> candidates = list_candidates(settings);
   std::ranges::sort(candidates, std::greater{},
@@ -375,7 +375,8 @@ std::expected<std::vector<PeerId>, Wait> Bootstrap::count_members(
   const bool awaits_shard = !members.shards.empty() && !are_all_ready;
   if (members.ready.size() >= settings.expect && !awaits_shard) return members.ready;
 
-  // If enough members are present, some must be unready. Name those that lack the same step.
+  // If enough members are present, some of them are not ready. Name the members that have the same
+  // step pending.
   const Peers& peers = local_.peers();
   const std::size_t present = members.ready.size() + members.unready_count;
   if (was_expect_met || present >= settings.expect) {
@@ -390,8 +391,8 @@ std::expected<std::vector<PeerId>, Wait> Bootstrap::count_members(
   return std::unexpected(Wait{Wait::Reason::kMoreNodes, std::move(text)});
 }
 
-/// Returns the plan for a run of the agreed `job` with `members`,
-/// still without an id and statistics.
+/// Returns the plan for a run of the agreed `job` with `members`, still without an id and
+/// statistics.
 RunPlan Bootstrap::draft_plan(const Job& job, const std::vector<PeerId>& members) const {
   RunPlan plan{.settings = local_.settings(),
                .initial_members = {},
@@ -399,7 +400,7 @@ RunPlan Bootstrap::draft_plan(const Job& job, const std::vector<PeerId>& members
                .creator_start_time = local_.start_time(),
                .job = local_.job()};
 
-  // This member's own version of the job may lack the --seed or the identity of the rows, so
+  // This member's own version of the job may be missing the --seed or the identity of the rows, so
   // take both from the agreed job.
   plan.settings.seed = job.options.seed.value_or(plan.settings.seed);
   plan.job.options.seed = job.options.seed;
@@ -473,8 +474,8 @@ std::optional<Wait> Bootstrap::await_creator(const std::vector<PeerId>& readers,
 
 // ── Joining the run of another member ──
 
-/// Returns true if this member may fetch the run of `heartbeat` now. For a finished run, it first
-/// hears the new members, which may state a job that replaces that run.
+/// Returns true if this member may fetch the run of `heartbeat` now. Before fetching a finished
+/// run, it waits to hear from new members, which may define a job that replaces that run.
 bool Bootstrap::is_joinable(const Heartbeat& heartbeat, Instant now) const {
   return heartbeat.running && is_open(heartbeat) &&
          (heartbeat.phase != Phase::kDone || !has_newcomers(now));
@@ -547,8 +548,8 @@ void Bootstrap::set_checkpoint(Snapshot checkpoint) {
   RunSpec& spec = checkpoint.spec;
 
   if (const auto& record = checkpoint.state.final_record) {
-    // A spare node is restarted for the next job. If it resumed a finished run,
-    // it would exit at once.
+    // A spare node is restarted to work on the next job. If it resumed a finished run, it would
+    // exit immediately.
     if (options.waits_for_job && !options.keeps_serving) {
       reject_run(spec.id, "this node has finished that run");
       return;
@@ -597,7 +598,7 @@ std::expected<void, std::string> Bootstrap::validate_checkpoint() {
   auto valid = validate_run(checkpoint_->spec, checkpoint_->state);
   if (valid || !checkpoint_->state.final_record) return valid;
 
-  // The checkpoint is a finished run of another job, which is no error.
+  // The checkpoint is a finished run of another job, which is not an error.
   reject_run(take_checkpoint().spec.id, std::move(valid.error()));
   return {};
 }
@@ -641,13 +642,13 @@ bool Bootstrap::will_resume() const {
   return !local_.peers().filter(is_in_saved_run).empty();
 }
 
-// Returns true if the local checkpoint has work that `peer` lacks. This member then resumes the
-// checkpoint instead of downloading the peer's state.
+// Returns true if the local checkpoint has updates that `peer` is missing. This member then resumes
+// the checkpoint instead of downloading the peer's state.
 bool Bootstrap::is_checkpoint_ahead_of(const Peer& peer) const {
   if (!checkpoint_ || !peer.heartbeat.running) return false;
 
-  // If the peer has another run of the same job, resume,
-  // and let RunPriority choose between the two.
+  // If the peer has another run of the same job, resume, and let RunPriority choose between the
+  // two.
   if (peer.heartbeat.run != checkpoint_->spec.id) {
     return will_resume() && peer.heartbeat.job_key == compute_job_key(checkpoint_->spec);
   }
@@ -661,9 +662,10 @@ bool Bootstrap::is_checkpoint_ahead_of(const Peer& peer) const {
     return true;
   }
 
-  // It is also ahead if it has a delta that the peer lacks. A version vector tells how many deltas
-  // of each publishing process (origin) a state has. But a long vector drops (retires) ended
-  // origins, so an absent origin proves nothing if the peer has trained at least as far.
+  // The checkpoint is also ahead if it has a delta that the peer is missing. A version vector
+  // records how many deltas a state contains from each publishing process (origin). However, ended
+  // origins are dropped (retired) from a long vector, so a missing origin proves nothing if the
+  // peer has trained at least as far.
   const ReplicaSnapshot& saved = checkpoint_->state.replica;
   const bool may_have_retired = peer.version_vector.size() >= local_.options().max_ended_origins &&
                                 peer.heartbeat.running->updates >= saved.sums.updates();
@@ -709,7 +711,7 @@ std::optional<Wait> Bootstrap::find_wait_to_resume(Instant now) const {
 }
 
 /// Returns Resume, unless this member's command line defines no job, and its unfinished run would
-/// displace a different job that another member's command line defines (states). Members with
+/// displace a different job that another member's command line defines. Members with
 /// checkpoints are skipped, because they check their jobs against their own checkpoints.
 Bootstrap::Step Bootstrap::resume_unless_replaced() const {
   const auto& [spec, state] = *checkpoint_;
@@ -725,7 +727,7 @@ Bootstrap::Step Bootstrap::resume_unless_replaced() const {
                       "remove the checkpoint to join that job",
                       conflict->option, peer.name)};
     }
-    // The stated job is complete only when its rows are loaded.
+    // A job definition is complete only once its rows are loaded.
     if (heartbeat.rows == RowState::kLoading) {
       return Wait{Wait::Reason::kPeers, peer.name + " to load its data"};
     }

@@ -1,11 +1,12 @@
 #pragma once
 
-// sgd/cluster/start/ takes a member from its command line into a run.
+// sgd/cluster/start/ handles a member's startup, until the member has entered a run.
 //
 // * Bootstrap decides whether this member creates a run, joins a run or resumes a checkpoint.
-// * choose_job() finds the job that the members state.
-// * compatibility.hpp checks whether this member's options and data fit into a run.
-// * StatisticsExchange collects the statistics of divided rows, and agrees on their recipe.
+// * choose_job() selects the job from the definitions on the members' command lines.
+// * compatibility.hpp checks whether this member's options and data are compatible with a run.
+// * StatisticsExchange collects statistics when the rows are divided among members, and makes the
+//   members agree on one recipe.
 // * build_first_snapshot() builds a new run.
 
 #include <cstdint>
@@ -26,9 +27,10 @@ namespace hogwild::sgd {
 /// Decides which run this member enters. It can create a new run, join the run of another member,
 /// or resume its checkpoint.
 ///
-/// Each member accepts the job of choose_job() in its heartbeats, or leaves. When --expect members
-/// have accepted it, one of the members that state it creates the run. --expect need only be met
-/// once: if members then die, the survivors go on without them, unless the job uses --shard.
+/// Each member either accepts the job from choose_job(), which it announces in its heartbeats, or
+/// leaves. When --expect members have accepted the job, one of the members that define it creates
+/// the run. The --expect count only has to be reached once: if members die afterwards, the
+/// survivors continue without them, unless the job uses --shard.
 ///
 /// Thread safety: network thread only.
 class Bootstrap {
@@ -37,14 +39,15 @@ class Bootstrap {
   Bootstrap(LocalMember& local, ReduceCollector& collector)
       : local_(local), statistics_(local, collector) {}
 
-  /// Tells the caller of step() to resume the run of take_checkpoint().
+  /// Instructs the caller of step() to resume the run returned by take_checkpoint().
   struct Resume {};
-  /// The next step of a member without a run. A RunPlan tells it to create that run.
+  /// The next step for a member that is not in a run. A RunPlan means that it should create the
+  /// run.
   using Step = std::variant<Wait, Refusal, Resume, RunPlan>;
 
   /// Returns what this member must do or wait for. Call it on every tick in kWaiting.
   [[nodiscard]] Step step(Instant now, RunOutbox& out);
-  /// Allows this member to start a run, because it has met a seed or there is none to meet.
+  /// Allows this member to start a run, because it has contacted a seed or has no seed to contact.
   void allow_start(Instant now);
   [[nodiscard]] bool needs_seed() const { return needs_seed_; }
   /// Clears the statistics and the checkpoint, because this member has entered a run.
@@ -54,48 +57,51 @@ class Bootstrap {
 
   // ── Creating a run ──
 
-  /// Returns true if --expect has been met, and fewer members are there now.
+  /// Returns true if --expect was reached earlier, but fewer members are present now.
   [[nodiscard]] bool has_lost_members() const {
     return met_job_ && !has_expected_members(*met_job_);
   }
-  /// Returns true if this member collects the statistics for a new run from responsive members.
+  /// Returns true if this member is collecting statistics for a new run, and the readers respond.
   [[nodiscard]] bool has_coordinator_task() const { return statistics_.is_collecting(); }
-  /// Handles the departure of `peer`, which was the member `id`.
+  /// Handles the departure of member `id`, whose last known state is `peer`.
   void on_member_departed(PeerId id, const Peer& peer);
-  /// Records that `shards` cannot be combined with the local shard, so their members do not count.
+  /// Records that `shards` cannot be combined with the local shard, so their members do not count
+  /// towards --expect.
   void reject_shards(const std::vector<ShardKey>& shards) {
     unfit_shards_.insert(shards.begin(), shards.end());
   }
 
   // ── Joining the run of another member ──
-  /// Returns the members that can send the job by which this member must read its rows. Returns
-  /// none if it needs no job now.
+  /// Returns the members that can send the job definition, which this member needs in order to read
+  /// its rows. Returns an empty list if the definition is not needed now.
   [[nodiscard]] std::vector<PeerId> list_job_donors(Instant now) const;
-  /// Returns true if this member should aim at the run that `peer` announces. That run must take
-  /// precedence over the previous target and over this member's `current` run, which is null if it
-  /// is in none.
+  /// Returns true if this member should try to join the run that `peer` announces. That run must
+  /// take precedence over both the previous target and this member's `current` run. `current` is
+  /// null if this member is not in a run.
   [[nodiscard]] bool should_join(const Peer& peer, const RunState* current, Instant now) const;
-  /// Checks that the run `spec` with `state`, from a donor or the checkpoint, is this member's job.
+  /// Checks that the run described by `spec` and `state`, which comes from a donor or the
+  /// checkpoint, matches this member's job.
   [[nodiscard]] std::expected<void, std::string> validate_run(const RunSpec& spec,
                                                               const StateSnapshot& state) const;
-  /// Records that this member does not fit into `run`, for the given `reason`.
+  /// Records that this member is incompatible with `run`, for the given `reason`.
   void reject_run(RunId run, std::string reason) { rejected_runs_.emplace(run, std::move(reason)); }
   [[nodiscard]] bool has_rejected(RunId run) const { return rejected_runs_.contains(run); }
 
   // ── Resuming a checkpoint ──
   /// Stores a saved run for this member to resume.
   void set_checkpoint(Snapshot checkpoint);
-  /// Returns true if there is a checkpoint, and this member means to resume it.
+  /// Returns true if there is a checkpoint and this member intends to resume it.
   [[nodiscard]] bool will_resume() const;
-  /// Checks the checkpoint against this member's job, once its data are loaded. Drops a finished
-  /// run of another job. Returns a message for the user if an unfinished run has another job.
+  /// Checks the checkpoint against this member's job, once the data is loaded. If the checkpoint
+  /// belongs to a different job, it is dropped if its run has finished. Otherwise an error message
+  /// for the user is returned.
   [[nodiscard]] std::expected<void, std::string> validate_checkpoint();
-  /// Returns true if `peer` trains the checkpoint's job, and lacks work that the checkpoint
-  /// has. This member then resumes its checkpoint instead of fetching a snapshot, so that no work
-  /// is lost.
+  /// Returns true if `peer` is training the same job as the checkpoint, but is missing some of the
+  /// checkpoint's updates. This member then resumes its checkpoint instead of fetching a snapshot,
+  /// so that no work is lost.
   [[nodiscard]] bool is_checkpoint_ahead_of(const Peer& peer) const;
-  /// Moves the checkpoint out of this object, to resume it.
-  /// REQUIRES: there is one.
+  /// Moves the checkpoint out of this object, so that the caller can resume it.
+  /// REQUIRES: there is a checkpoint.
   [[nodiscard]] Snapshot take_checkpoint();
 
  private:
@@ -109,11 +115,12 @@ class Bootstrap {
   [[nodiscard]] bool has_newcomers(Instant now) const;
   [[nodiscard]] std::optional<Refusal> find_refusal() const;
   [[nodiscard]] Step resume_unless_replaced() const;
-  /// Returns the wait for the members that have a run which this member may still enter.
+  /// Returns a Wait for the members whose run this member may still enter, if any.
   [[nodiscard]] std::optional<Wait> find_wait_for_run() const;
-  /// Returns the wait for the first heartbeat of new members, which may have a run or another job.
+  /// Returns a Wait for the first heartbeats of new members, which may have a run or a different
+  /// job.
   [[nodiscard]] std::optional<Wait> find_wait_for_newcomers(Instant now) const;
-  /// Returns the peers that may count for --expect, whether or not they are ready.
+  /// Returns the peers that may count towards --expect, whether or not they are ready.
   [[nodiscard]] std::vector<PeerId> list_candidates(const RunSettings& settings) const;
   [[nodiscard]] bool has_expected_members(const Job& job) const;
   void track_expected_members(RunOutbox& out);
@@ -136,7 +143,7 @@ class Bootstrap {
   StatisticsExchange statistics_;
   bool needs_seed_ = local_.options().must_meet_peer;
   std::uint64_t accepted_job_ = 0;
-  std::optional<Job> met_job_;  ///< The stated job, once its --expect has been met.
+  std::optional<Job> met_job_;  ///< The defined job, set once its --expect count has been reached.
   std::map<RunId, std::string> rejected_runs_;
   TakeoverTimer takeover_timer_;
   std::set<ShardKey> unfit_shards_;

@@ -1,7 +1,7 @@
 #pragma once
 
-// The checks by which a member finds out whether it fits into a run. Each returns a message for the
-// user that describes the first difference.
+// Checks that determine whether a member is compatible with a run. On failure, each returns a
+// message for the user that describes the first difference.
 
 #include <cstdint>
 #include <expected>
@@ -12,18 +12,18 @@
 
 namespace hogwild::sgd {
 
-/// Returns the entry, if any, in which `job` contradicts the run `spec`.
+/// Returns the conflict between `job` and the run `spec`, if there is one.
 [[nodiscard]] std::optional<JobConflict> find_run_conflict(Job job, const RunSpec& spec,
                                                            bool is_finished);
 
-/// Checks that this member may enter the run `spec`, which has the `state`. `local` supplies its
-/// job and the description of its data. REQUIRES: these data are loaded.
+/// Checks that this member may enter the run described by `spec` and `state`. `local` supplies the
+/// member's job and data description. REQUIRES: the member's data is loaded.
 [[nodiscard]] std::expected<void, std::string> validate_compatibility(const LocalMember& local,
                                                                       const RunSpec& spec,
                                                                       const StateSnapshot& state);
 
-/// Checks that the local test data with `fingerprint` are the test data of the run `spec`. Succeeds
-/// if this member has no test data (fingerprint 0).
+/// Checks that the local test data, identified by `fingerprint`, matches the test data of the run
+/// `spec`. Succeeds if this member has no test data (fingerprint 0).
 [[nodiscard]] std::expected<void, std::string> validate_test_data(std::uint64_t fingerprint,
                                                                   const RunSpec& spec);
 

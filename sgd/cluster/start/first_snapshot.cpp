@@ -25,7 +25,7 @@ std::expected<Snapshot, std::string> build_first_snapshot(const RunPlan& plan) {
   auto spec = derive_spec(plan.settings, *plan.data, plan.summaries);
   if (!spec) return std::unexpected(spec.error());
 
-  // Add the facts that only a cluster has, and then apply the defaults.
+  // Add the properties that exist only in a cluster, and then apply the defaults.
   for (SegmentSummary& segment : spec->constants.segments) {
     segment.parsed_by = plan.partitions.at(segment.index).parsed_by;
   }

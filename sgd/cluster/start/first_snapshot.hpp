@@ -9,7 +9,7 @@
 
 namespace hogwild::sgd {
 
-/// Everything from which a new run is built. It is cheap to copy, whatever the size of the model.
+/// All inputs needed to build a new run. It is cheap to copy, regardless of the model size.
 struct RunPlan {
   RunId id = 0;
   RunSettings settings;
@@ -19,14 +19,15 @@ struct RunPlan {
   std::vector<std::shared_ptr<const DataSummary>> summaries{};
   std::uint64_t creator_start_time = 0;  ///< See RunSpec::creator_start_time.
   Job job{};
-  std::vector<RunMember> members{};     ///< All members that have accepted the job.
-  std::vector<Partition> partitions{};  ///< They record which member has parsed each segment.
-  std::uint64_t reading_time_ms = 0;    ///< See RunSpec::reading_time_ms.
+  std::vector<RunMember> members{};  ///< All members that have accepted the job.
+  /// The partitions, which record the member that parsed each segment.
+  std::vector<Partition> partitions{};
+  std::uint64_t reading_time_ms = 0;  ///< See RunSpec::reading_time_ms.
 };
 
-/// Builds the snapshot with which a new run begins. It merges the summaries, applies the defaults,
-/// and sets the sums to zero. Returns a message for the user if the data or
-/// the settings make a run impossible. Takes O(cells) time; any thread may call it.
+/// Builds the initial snapshot of a new run. It merges the summaries, applies the defaults, and
+/// sets the sums to zero. Returns a message for the user if the data or the settings make a run
+/// impossible. Takes O(cells) time, and may be called on any thread.
 [[nodiscard]] std::expected<Snapshot, std::string> build_first_snapshot(const RunPlan& plan);
 
 /// Returns the shards in `plan` that cannot be combined with the local shard. Returns none if the

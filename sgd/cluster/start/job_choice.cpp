@@ -8,7 +8,7 @@
 namespace hogwild::sgd {
 namespace {
 
-/// A job, and the member that states it.
+/// A job, and the member that defines it.
 struct DefinedJob {
   std::string member;
   const Job* job;
@@ -16,7 +16,7 @@ struct DefinedJob {
   bool is_loaded;
 };
 
-/// Returns the stated jobs in the order of their members' names, which keeps the messages stable.
+/// Returns the defined jobs, sorted by member name so that messages are stable.
 std::vector<DefinedJob> list_defined_jobs(const LocalMember& local) {
   std::vector<DefinedJob> definitions;
   if (const RunOptions& options = local.options(); options.defines_job()) {
@@ -38,17 +38,18 @@ std::vector<DefinedJob> list_defined_jobs(const LocalMember& local) {
   return definitions;
 }
 
-/// Returns a key that is larger the more a statement says: its training rows, its test rows,
-/// its loss.
+/// Returns a sort key that is larger for a more complete job definition. It compares whether the
+/// definition includes training rows, test rows and a loss, in that order.
 std::tuple<bool, bool, bool> rank_job_completeness(const DefinedJob& definition) {
   const Job& job = *definition.job;
   return {job.rows.has_value(), job.rows && job.rows->test, job.loss().has_value()};
 }
 
-/// Returns the job for the cluster to run, or else why this member must wait or leave. `stated` has
-/// the jobs (settings and data) that some members' command lines define, and need not include this
-/// member's. A job lacks `rows` while its member is loading them, or if its shard is empty. So the
-/// most complete job is chosen, provided that all others agree with it.
+/// Returns the job for the cluster to run, or the reason why this member must wait or leave.
+/// `definitions` holds the jobs (settings and data) defined on some members' command lines, and
+/// need not include this member's job. A job has no `rows` while its member is loading them, or if
+/// its shard is empty. The most complete job is therefore chosen, provided that all others agree
+/// with it.
 JobChoice find_common_job(const std::vector<DefinedJob>& definitions, const LocalMember& local) {
   assert(!definitions.empty());
   const DefinedJob& most_complete =
@@ -66,8 +67,8 @@ JobChoice find_common_job(const std::vector<DefinedJob>& definitions, const Loca
     }
   }
 
-  // The stated jobs agree. If this member's own settings contradict them, it alone is wrong, and
-  // leaves.
+  // The job definitions agree. If this member's own settings contradict them, only this member is
+  // misconfigured, so it leaves.
   if (const auto conflict = find_conflict(local.job(), *most_complete.job)) {
     const std::string hint =
         local.options().defines_job() ? "; a node with --expect must repeat all its settings" : "";
@@ -83,7 +84,7 @@ JobChoice find_common_job(const std::vector<DefinedJob>& definitions, const Loca
   return *most_complete.job;
 }
 
-/// Returns the wait of a cluster in which no member states a job.
+/// Returns the Wait used when no member defines a job.
 Wait wait_for_definition(const LocalMember& local) {
   const auto names_data = [](const Peer& peer) { return peer.heartbeat.rows != RowState::kNone; };
   if (!local.options().brings_rows() && local.peers().filter(names_data).empty()) {
@@ -95,8 +96,8 @@ Wait wait_for_definition(const LocalMember& local) {
 
 }  // namespace
 
-// Chooses the cluster's job among those that the members' command lines define (state). Returns a
-// Wait or a Refusal if there is none yet, or if they conflict.
+// Chooses the cluster's job from the definitions on the members' command lines. Returns a Wait or a
+// Refusal if there is no definition yet, or if the definitions conflict.
 JobChoice choose_job(const LocalMember& local) {
   std::vector<DefinedJob> definitions = list_defined_jobs(local);
   if (definitions.empty()) return wait_for_definition(local);
@@ -109,8 +110,8 @@ JobChoice choose_job(const LocalMember& local) {
     const auto* job = std::get_if<Job>(&choice);
     if (job == nullptr || job->rows) return choice;
 
-    // These members have empty shards, so their job has no rows. Complete it from the statements
-    // that agree with it.
+    // These members have empty shards, so their job has no rows. Complete it from the other
+    // definitions that agree with it.
     std::erase_if(definitions,
                   [&](const DefinedJob& one) { return find_conflict(*one.job, *job); });
   }

@@ -15,11 +15,11 @@ struct Refusal {
 /// The job of the next run, or the reason why this member cannot accept one.
 using JobChoice = std::variant<Job, Wait, Refusal>;
 
-/// Returns the job that the members without a run state; see RunOptions::defines_job().
+/// Returns the job defined by the members that are not in a run; see RunOptions::defines_job().
 ///
-/// The job of a member without --join takes precedence. Other differences between stated jobs are
-/// for the user to resolve, so all members wait. The result depends only on the command lines of
-/// the live members, and neither on their order nor on their clocks.
+/// A job defined by a member without --join takes precedence. Any other conflict between job
+/// definitions must be resolved by the user, so all members wait. The result depends only on the
+/// command lines of the live members, not on their start order or their clocks.
 [[nodiscard]] JobChoice choose_job(const LocalMember& local);
 
 }  // namespace hogwild::sgd

@@ -11,10 +11,10 @@ namespace hogwild::sgd {
 namespace {
 
 /// Returns true if segments should be handed out in batches, so that fast `readers` parse more of
-/// them. A small share is read so quickly that network delays would decide,
-/// and not the readers' speed.
+/// them. A small share is read so quickly that network delays would decide, and not the readers'
+/// speed.
 bool should_balance_reading(const LocalMember& local, std::size_t readers) {
-  // The size from which balancing repays its round trips is a judgement.
+  // The size above which balancing is worth its extra round trips. The value is a heuristic.
   constexpr std::uint64_t kMinShareBytes = 8U << 20U;
   const std::vector<std::uint64_t>& bytes = local.data()->segment_bytes;
   return readers > 1 && !local.settings().is_reproducible() &&
@@ -43,8 +43,8 @@ void StatisticsExchange::complete_plan(Instant now, RunPlan& plan) const {
 }
 
 /// Returns the partitions whose statistics must be collected: the segments of the input, or the
-/// shards of the `readers`. Returns none if this member has read all rows,
-/// and so has their statistics.
+/// shards of the `readers`. Returns none if this member has read all rows, and so has their
+/// statistics.
 std::vector<Partition> StatisticsExchange::list_partitions(
     const std::vector<PeerId>& readers) const {
   std::vector<Partition> partitions;
@@ -64,8 +64,8 @@ std::vector<Partition> StatisticsExchange::list_partitions(
 /// Collects the statistics of all partitions from the `readers`, which takes up to three
 /// reductions. Returns nothing once `total_` is complete or is not needed.
 ///
-/// A reduction is one request to all readers. start_reduction() clears `total_`, and the
-/// collector returns a value for it once all answers are in.
+/// A reduction is one request to all readers. start_reduction() clears `total_`, and the collector
+/// returns a value for it once all answers are in.
 std::optional<Wait> StatisticsExchange::await_statistics(const std::vector<PeerId>& readers,
                                                          Instant now, RunOutbox& out) {
   std::vector<Partition> partitions = list_partitions(readers);

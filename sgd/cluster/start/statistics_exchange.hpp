@@ -12,10 +12,11 @@
 
 namespace hogwild::sgd {
 
-/// Gets the statistics of all rows for the member that creates a run.
+/// Collects statistics over all rows for the member that creates a run.
 ///
-/// The scales and the defaults of a run follow from all rows, but with divided rows no member reads
-/// them all. The creator therefore asks the *readers*, the members with training rows:
+/// A run's scales and defaults are derived from all rows, but when the rows are divided, no single
+/// member reads them all. The creator therefore queries the *readers*, which are the members with
+/// training rows:
 ///
 /// * With --split, each reader parses some segments of the input, and answers with their summary.
 /// * With --shard, each reader answers with the summary of its shard. Tables and texts take several
@@ -33,17 +34,18 @@ class StatisticsExchange {
   StatisticsExchange(LocalMember& local, ReduceCollector& collector)
       : local_(local), collector_(collector) {}
 
-  /// Sends the requests that are due to the `readers`, and takes in their answers. Returns nothing
-  /// once the statistics are complete. Call it on every tick in which this member is the creator.
+  /// Sends any requests that are due to the `readers`, and processes their answers. Returns nullopt
+  /// once the statistics are complete. Call it on every tick while this member is the creator.
   [[nodiscard]] std::optional<Obstacle> step(const std::vector<PeerId>& readers, Instant now,
                                              RunOutbox& out);
-  /// Adds the statistics, the partitions and the time of reading to `plan`.
-  /// REQUIRES: the last step() has returned nothing.
+  /// Adds the statistics, the partitions and the reading time to `plan`.
+  /// REQUIRES: the last call to step() returned nullopt.
   void complete_plan(Instant now, RunPlan& plan) const;
 
-  /// Returns true if this member waits for answers, and no reader fails to respond.
+  /// Returns true if this member is waiting for answers and all readers are responsive.
   [[nodiscard]] bool is_collecting() const { return is_collecting_; }
-  /// Makes is_collecting() false until a later step() waits for answers. Keeps the answers so far.
+  /// Clears is_collecting() until a later step() waits for answers. Answers received so far are
+  /// kept.
   void pause() { is_collecting_ = false; }
   /// Frees the statistics, which a member in a run no longer needs.
   void drop_total() { total_.reset(); }
@@ -64,9 +66,9 @@ class StatisticsExchange {
   std::vector<Partition> partitions_;  ///< The last result of list_partitions().
   Instant reading_since_{};            ///< When the members were asked to read `partitions_`.
   std::optional<ReduceAnswer> total_;  ///< The statistics of all `partitions_`.
-  /// The merged statistics that the current request has sent to the shards, if any.
+  /// The merged statistics that were sent to the shards in the current request, if any.
   std::shared_ptr<const ShardStatistics> shard_statistics_;
-  bool has_sent_starts_ = false;  ///< True if that request has the segment starts.
+  bool has_sent_starts_ = false;  ///< True if the current request includes the segment starts.
   bool is_collecting_ = false;
 };
 

@@ -27,11 +27,13 @@ class CommitPolicy {
   [[nodiscard]] virtual bool has_applied(OriginId origin, std::uint64_t seq) const = 0;
   /// Returns true if the other members no longer depend on this member for its deltas.
   [[nodiscard]] virtual bool has_handed_over() const = 0;
-  /// Returns the other members that contribute deltas.
+  /// Returns the other members that are contributing deltas.
   [[nodiscard]] virtual std::vector<PeerId> other_trainers(Instant now) const = 0;
-  /// Returns the member that commits rounds, 0 if none does at present, or nullopt without rounds.
+  /// Returns the member that commits rounds, or 0 if there is currently none. Returns nullopt in an
+  /// asynchronous run.
   [[nodiscard]] virtual std::optional<PeerId> coordinator() const = 0;
-  /// Returns a member that probably has the newest deltas before its heartbeats show them, or 0.
+  /// Returns a member that probably has the newest deltas, even if its heartbeats do not show them
+  /// yet. Returns 0 if there is none.
   [[nodiscard]] virtual PeerId newest_source() const = 0;
 };
 

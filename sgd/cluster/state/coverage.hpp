@@ -8,8 +8,8 @@
 
 namespace hogwild::sgd {
 
-/// Reports which members can read which training rows, and what the run waits for if some rows have
-/// no reader. A *reader* is a live member that has its rows in the run's feature order.
+/// Reports which members can read which training rows, and what the run is waiting for if some rows
+/// have no reader. A *reader* is a live member whose rows are encoded in the run's feature order.
 ///
 /// Invariant: nothing is cached, so all results reflect the newest heartbeats and the local data.
 class Coverage {
@@ -32,8 +32,9 @@ class Coverage {
   // ── Other trainers ──
   /// Returns true during kInitialMemberTimeout, while late initial members are still expected.
   [[nodiscard]] bool is_waiting_for_initial_members(Instant now) const;
-  /// Returns true if `peer` trains in this run, or is an initial member that is still expected.
-  /// Without the second case, the creator of a short run would finish before the others begin.
+  /// Returns true if `peer` is training in this run, or is an initial member that is still
+  /// expected. Without the second case, the creator of a short run would finish before the others
+  /// begin.
   [[nodiscard]] bool is_trainer(PeerId id, const Peer& peer, Instant now) const;
 
   // ── Partitions ──
@@ -50,7 +51,7 @@ class Coverage {
   /// Returns a Wait if any partition has no reader. Training is paused in that case.
   [[nodiscard]] std::optional<Wait> find_wait_for_partitions() const;
   /// Lists the shards for the final record. A shard without a reader is marked as missing only if
-  /// the run `has_given_up` waiting for it.
+  /// `has_given_up` is true, meaning that the run has stopped waiting for it.
   [[nodiscard]] std::vector<ShardResult> list_shards(bool has_given_up) const;
 
  private:

@@ -69,7 +69,7 @@ CoordinatorRanking Election::ranking(Instant seen_since) const {
 }
 
 bool Election::try_take_task(Instant now, RunOutbox& out) {
-  takeover_timer_.restart(local_.lifecycle().state_since());  // Each state has tasks of its own.
+  takeover_timer_.restart(local_.lifecycle().state_since());  // Each state has its own tasks.
   const CoordinatorRanking current = ranking();
   const bool is_own_turn =
       takeover_timer_.try_take_task(current, /*is_capable=*/current.has_equal_data(),

@@ -1,29 +1,31 @@
 #pragma once
 
-// The election of the coordinator. The coordinator creates the run, commits synchronous rounds,
-// evaluates the model and creates the final record, on behalf of all members.
+// Coordinator election. The coordinator acts on behalf of all members: it creates the run, commits
+// synchronous rounds, evaluates the model and creates the final record.
 //
-// There are no votes. Every member sorts the live members by the same key, CoordinatorRank, and the
-// first member is the coordinator. SWIM reports which members are alive, and their heartbeats
-// report which data they have. Election::ranking() combines the two. Before a run exists, Bootstrap
-// uses the same key to choose its creator.
+// There is no voting. Every member sorts the live members by the same key, CoordinatorRank, and
+// treats the first as the coordinator. SWIM reports which members are alive, heartbeats report
+// which data each member has, and Election::ranking() combines the two. Before a run exists,
+// Bootstrap uses the same key to choose the member that creates the run.
 //
-// A coordinator is replaced in two ways:
+// A coordinator is replaced in two cases:
 //
-// * SWIM reports that it has died or left. It drops out of the ranking, so the next member becomes
-//   the coordinator immediately.
-// * It stays alive but shows no activity. The second member then takes over after
+// * SWIM reports that the coordinator has died or left. It drops out of the ranking, and the next
+//   member immediately becomes the coordinator.
+// * The coordinator is alive but inactive. The second member in the ranking then takes over after
 //   Timeouts::coordinator_timeout(), the third after twice that time, and so on. TakeoverTimer
-//   does this for single tasks, and Rounds::tick_as_follower() for synchronous rounds.
+//   implements this for individual tasks, and Rounds::tick_as_follower() for synchronous rounds.
 //
-// In synchronous rounds, a successor must also have heard from another follower, if any is alive
-// (Rounds::can_reach_others()). A coordinator of rounds can also name its successor. It does so if
-// it is slow, if it leaves, or if it receives the members' reports but not their deltas.
+// In a synchronous run, a successor may take over only if it has heard from another follower, or if
+// no other follower is alive (Rounds::can_reach_others()). The coordinator can also appoint a
+// successor. It does so when it is slow, when it is leaving, or when it receives the members'
+// reports but not their deltas.
 //
-// Members with different views, as in a network partition, may elect different coordinators. No
-// quorum is needed to prevent this, because it is safe to do a task twice: conflicts between runs
-// or final records are resolved deterministically, and round commits merge. However, a member with
-// less data than the coordinator must not take over early, because its result would be worse.
+// Members with different views of the cluster, for example during a network partition, may elect
+// different coordinators. We do not need a quorum to prevent this, because every task can safely be
+// done twice: conflicts between runs or final records are resolved deterministically, and round
+// commits can be merged. However, a member with less data than the coordinator must not take over
+// early, because it would produce a worse result.
 
 #include <algorithm>
 #include <chrono>
@@ -35,21 +37,22 @@
 
 namespace hogwild::sgd {
 
-/// The sort key by which the coordinator is elected. Fields are compared in order, and the member
-/// with the smallest key wins. Each flag is therefore a drawback.
+/// Sort key used to elect the coordinator. Fields are compared in order and the smallest key wins,
+/// so setting any flag moves a member down the ranking.
 struct CoordinatorRank {
   bool is_not_record_author = false;  ///< True if another member created the final record.
   /// True if the member cannot do the next task: a joiner cannot create a run, and a member without
   /// training rows cannot finalize one.
   bool is_unable = false;
-  bool lacks_memory = false;  ///< True if the member is too small to lead the refinement.
+  bool lacks_memory = false;  ///< True if the member has too little memory to lead the refinement.
   /// True if the run has stopped and another member has clearly more updates.
   bool is_behind = false;
   bool is_missing_test = false;   ///< True if the member has no test rows.
   bool is_missing_train = false;  ///< True if the member cannot train.
   /// True if the run has stopped, and the member has proved too slow to lead the refinement.
   bool is_slow = false;
-  /// True in a synchronous run unless the member coordinates. The coordinator has the newest state.
+  /// In a synchronous run, true for every member except the current coordinator, which is preferred
+  /// because it has the newest state.
   bool is_not_incumbent = false;
   std::uint64_t start_time = 0;  ///< When the member's process started. Older members come first.
   PeerId id = 0;                 ///< Breaks ties.
@@ -64,8 +67,8 @@ class CoordinatorRanking {
   /// Creates a ranking that contains only this member, whose sort key is `local`.
   explicit CoordinatorRanking(const CoordinatorRank& local) : local_(local), coordinator_(local) {}
 
-  /// Adds another member with the sort key `rank`. It last reported work on a coordinator's task
-  /// (such as an evaluation) at `last_active_at`.
+  /// Adds another member with sort key `rank`. `last_active_at` is when that member last reported
+  /// working on a coordinator task, such as an evaluation.
   void add(const CoordinatorRank& rank, Instant last_active_at) {
     if (local_ < rank) return;  // Only the members ahead of this member matter.
 
@@ -76,16 +79,15 @@ class CoordinatorRanking {
 
   /// Returns the member with the smallest rank, which may be this member.
   [[nodiscard]] PeerId coordinator() const { return coordinator_.id; }
-  /// Returns the number of members before this member in the order of succession for the
-  /// coordinator; 0 if this member leads.
+  /// Returns the number of members that rank ahead of this member, or 0 if this member is the
+  /// coordinator.
   [[nodiscard]] int members_ahead() const { return members_ahead_; }
-  /// Returns true if this member has test and training rows wherever the coordinator has them.
+  /// Returns true unless the coordinator has test or training rows and this member does not.
   [[nodiscard]] bool has_equal_data() const {
     return local_.is_missing_test <= coordinator_.is_missing_test &&
            local_.is_missing_train <= coordinator_.is_missing_train;
   }
-  /// Returns the last time at which a member before this one in the order of succession reported
-  /// work on a coordinator's task.
+  /// Returns the last time that any higher-ranked member reported working on a coordinator task.
   [[nodiscard]] Instant last_active_at() const { return last_active_at_; }
 
  private:
@@ -95,42 +97,42 @@ class CoordinatorRanking {
   Instant last_active_at_{};
 };
 
-/// Decides when this member takes over a coordinator task that the members ahead
-/// of it leave undone.
+/// Decides when this member should take over a coordinator task because the higher-ranked members
+/// are not doing it.
 class TakeoverTimer {
  public:
-  /// Returns true if this member should now do a task that one member does for all, such as an
-  /// evaluation. Call it on every tick while the task is due.
+  /// Returns true if this member should now perform a coordinator task, such as an evaluation. Call
+  /// it on every tick while the task is due.
   ///
-  /// `ranking` gives the members ahead of this one in the order of succession. The coordinator has
-  /// none, and gets true at once. Other members get true when the members ahead have been inactive
-  /// for `timeout` per member ahead. Activity defers this by at most kTaskTimeout per member ahead.
-  /// If `is_capable` is false, this member would do the task worse, and always waits that maximum.
+  /// For the coordinator, it returns true immediately. For a member with n members ahead of it in
+  /// `ranking`, it returns true once those members have been inactive for n × `timeout`. Their
+  /// activity can postpone the takeover by at most n × kTaskTimeout. Set `is_capable` to false if
+  /// this member would produce a worse result; it then always waits for the maximum time.
   [[nodiscard]] bool try_take_task(const CoordinatorRanking& ranking, bool is_capable,
                                    std::chrono::nanoseconds timeout, Instant now) {
     // A gap between calls means that a new task is due, or that this process was suspended.
     if (now - polled_at_ > timeout / 3) due_at_ = now;
     polled_at_ = now;
 
-    // The wait counts from the last activity of the members ahead, but only from activity between
-    // due_at_ and activity_limit. A less capable member treats them as always active.
+    // The timeout is measured from the last activity of the higher-ranked members, clamped to
+    // [due_at_, activity_limit]. A less capable member treats them as always active.
     const Instant reported_at = is_capable ? ranking.last_active_at() : now;
     const Instant activity_limit = due_at_ + ranking.members_ahead() * kTaskTimeout;
     const Instant last_active_at = std::clamp(reported_at, due_at_, activity_limit);
     return now - last_active_at >= ranking.members_ahead() * timeout;
   }
 
-  /// Lets the wait begin no earlier than `time`, at which the previous task was done.
+  /// Restarts the timeout no earlier than `time`, which is when the previous task was completed.
   void restart(Instant time) { due_at_ = std::max(due_at_, time); }
 
  private:
-  Instant due_at_{};     ///< The time since which the current task has been due.
-  Instant polled_at_{};  ///< The last call of try_take_task().
+  Instant due_at_{};     ///< When the current task became due.
+  Instant polled_at_{};  ///< When try_take_task() was last called.
 };
 
 /// Elects the coordinator of one run, as described at the top of this file.
 ///
-/// Invariant: the winner is never stored, so it always follows the current membership.
+/// Invariant: the winner is never cached, so it always reflects the current membership.
 class Election {
  public:
   /// All arguments must outlive this object.
@@ -150,8 +152,8 @@ class Election {
   /// Returns true if this member's most recent takeover was from `member`.
   [[nodiscard]] bool has_bypassed(PeerId member) const { return member == bypassed_coordinator_; }
 
-  /// Records that this member is too slow to lead the refinement, or cannot reach a shard. Once
-  /// training has stopped, it then ranks behind equally capable members.
+  /// Records that this member is too slow to lead the refinement, or cannot reach a shard. After
+  /// training has stopped, this member will rank behind otherwise equally capable members.
   void note_slow() { is_slow_ = true; }
   [[nodiscard]] bool is_slow() const { return is_slow_; }
 

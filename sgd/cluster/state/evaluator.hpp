@@ -15,7 +15,7 @@ namespace hogwild::sgd {
 enum class EvaluationKind : std::uint8_t {
   kPeriodic,  ///< The current state during training, for a new history row.
   kEndOfSgd,  ///< The final state, before the refinement changes its model.
-  kFinal,     ///< The final state, on the training set too.
+  kFinal,     ///< The final state, which is also evaluated on the training set.
 };
 
 /// Holds a run's evaluation history, and schedules the next evaluation. It only creates requests
@@ -44,7 +44,7 @@ class Evaluator {
   [[nodiscard]] std::optional<EvaluationKind> reserved() const { return reserved_; }
   /// Returns true if an evaluation is reserved or in progress.
   [[nodiscard]] bool is_busy() const { return reserved_ || pending_; }
-  /// Returns true if the evaluation in progress has the EvaluationRequest::number `number`.
+  /// Returns true if an evaluation is in progress and its EvaluationRequest::number is `number`.
   [[nodiscard]] bool is_busy_with(std::uint64_t number) const {
     return pending_ && pending_->number == number;
   }
@@ -54,13 +54,13 @@ class Evaluator {
   [[nodiscard]] EvaluationRequest begin(EvaluationKind kind,
                                         std::shared_ptr<const SumsSnapshot> sums, double at_s);
 
-  /// Gives up the evaluation in progress, so that its report is ignored.
+  /// Cancels the evaluation in progress, so that its report will be ignored.
   void cancel() { pending_.reset(); }
 
   /// The result of a completed evaluation.
   struct Outcome {
     EvaluationKind kind;
-    HistoryPoint point;  ///< The history row, which complete() has not appended.
+    HistoryPoint point;  ///< The new history row. complete() does not append it to the history.
     std::shared_ptr<const SumsSnapshot> sums;  ///< The state that was evaluated.
     bool is_superseded;  ///< True if the history changed during the evaluation.
   };
@@ -74,7 +74,8 @@ class Evaluator {
   /// state's counters (SumsSnapshot::scalars) at that point, from which the next point's training
   /// loss is measured. Returns false if the history is full.
   bool append(HistoryPoint point, std::vector<std::int64_t> scalars, RunOutbox& out);
-  /// Removes the point of the refined model, if there is one, because the run will end anew.
+  /// Removes the refined model's point from the history, if present, because the run will be
+  /// finalized again.
   void drop_refined_point();
   /// Replaces the history and reschedules the next evaluation. `scalars` are the state's counters
   /// at the last row.
@@ -94,7 +95,8 @@ class Evaluator {
   double next_milestone_ = 0;  ///< In epochs; see next_milestone_epoch().
   Instant next_at_{};
   std::uint64_t next_updates_ = 0;
-  /// Starts at the run id, so that a late report from another run matches no request.
+  /// The last request number. It starts at the run id, so that a late report from another run does
+  /// not match any request.
   std::uint64_t last_number_ = spec_.id.bits;
   std::optional<EvaluationKind> reserved_;
   std::optional<PendingEvaluation> pending_;

@@ -6,23 +6,24 @@
 
 namespace hogwild::sgd {
 
-/// The progress of the refinement, as far as one member knows it.
+/// One member's view of the progress of the refinement.
 ///
-/// The *saved request* is the latest ReduceRequest from which the solver can resume. It is part of
-/// the run's state: checkpoints and snapshots hold it, a new coordinator continues from it, and its
-/// weights are the model so far. A line search also tries poor weights, so a request is saved only
-/// when the next request says that the solver has accepted them.
+/// The *saved request* is the latest ReduceRequest that the solver can resume from. It is part of
+/// the run's state: it is stored in checkpoints and snapshots, a new coordinator continues from it,
+/// and its weights are the current model. A line search also tries poor weights, so a request is
+/// saved only when the next request shows that the solver accepted its weights.
 class RefinementProgress {
  public:
-  /// A member that is this many passes behind another fetches that member's saved request. The
-  /// value is a judgement, which trades transfers against the passes that a takeover repeats.
+  /// A member that falls this many passes behind another member fetches that member's saved
+  /// request. The value was chosen by hand, to balance the cost of transfers against the number of
+  /// passes repeated after a takeover.
   static constexpr std::uint64_t kMaxLag = 3;
 
   /// Records a request that this member has made or answered.
   void note_request(std::shared_ptr<const ReduceRequest> request) {
     if (!request->has_weights()) return;
 
-    // The request for the metrics holds the refined model, which can be saved at once.
+    // The request for the final metrics holds the refined model, so it can be saved immediately.
     const bool is_pass = request->kind == ReduceKind::kPass;
     if (!is_pass && !request->model->is_cancelled) save(request);
 
@@ -37,7 +38,7 @@ class RefinementProgress {
     last_ = std::move(request);
   }
 
-  /// Saves `request`, unless it is null or the saved request is further on.
+  /// Saves `request`, unless it is null or is not newer than the saved request.
   void save(std::shared_ptr<const ReduceRequest> request) {
     if (request && request->passes() > saved_pass()) saved_ = std::move(request);
   }
@@ -47,7 +48,8 @@ class RefinementProgress {
   [[nodiscard]] std::uint64_t saved_pass() const { return saved_ ? saved_->passes() : 0; }
   /// Returns the last pass that this member has worked on, or 0.
   [[nodiscard]] std::uint64_t last_pass() const { return last_ ? last_->passes() : 0; }
-  /// Returns the model that the final record will most likely have, or null if there is none yet.
+  /// Returns the model that the final record will most likely contain, or null if there is none
+  /// yet.
   [[nodiscard]] std::shared_ptr<const Solution> refined_model() const {
     if (last_pass() > 0 && last_->model) return last_->model;
     return saved_ ? saved_->model : nullptr;

@@ -26,7 +26,7 @@ class RunClock {
   void hold_until_training(Instant now) {
     if (!has_taken_rows_ && !has_updates()) start_ = now;
   }
-  /// Records that the local workers have begun, although their updates are not published yet.
+  /// Records that the local workers have started, even though no updates have been published yet.
   void note_rows_taken() { has_taken_rows_ = true; }
   /// Excludes the last `duration` from the training time.
   void discount_pause(std::chrono::nanoseconds duration, Instant now) {
@@ -40,11 +40,11 @@ class RunClock {
   [[nodiscard]] double elapsed_s(Instant now) const {
     return has_updates() ? seconds_between(start_, now) : 0;
   }
-  /// Returns the training time at the stop. REQUIRES: note_stopped() has been called.
+  /// Returns the training time when the run stopped. REQUIRES: note_stopped() has been called.
   [[nodiscard]] double stopped_at_s() const { return stopped_at_s_.value(); }
   /// Returns when this member entered the run.
   [[nodiscard]] Instant entered_at() const { return entered_at_; }
-  /// Returns when the run was created. A joiner's estimate is slightly too late.
+  /// Returns when the run was created. On a joiner, this is an estimate that is slightly too late.
   [[nodiscard]] Instant created_at() const { return created_at_; }
 
  private:

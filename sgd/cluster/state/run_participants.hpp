@@ -9,27 +9,28 @@
 
 namespace hogwild::sgd {
 
-/// Lists the other members of one run by name, including those that have died or fallen silent. The
-/// report names the lost members, and a restarted member waits briefly for the others.
+/// Lists the other members of a run by name, including members that have died or stopped
+/// responding. The list is used to name lost members in the report, and to let a restarted member
+/// wait briefly for the others.
 ///
 /// Thread safety: network thread only.
 class RunParticipants {
  public:
-  /// `members` come from the snapshot from which this member, called `name`, enters the run.
+  /// `name` is this member's name. `members` comes from the snapshot used to enter the run.
   RunParticipants(std::string name, const std::vector<RunMember>& members);
 
-  /// Records the member `id`, if its heartbeat says that it holds the state of the run. Drops
-  /// it if it leaves without a result.
+  /// Records member `id` if its heartbeat shows that it holds the run's state. Removes the member
+  /// if it is leaving without a result.
   void note_member(PeerId id, const Peer& peer);
   /// Drops the members that have left the cluster without a result, or have been removed from it.
   void drop_departed(const Peers& peers);
 
-  /// Returns true if the process `id` is the last known member of the run that is called `name`.
+  /// Returns true if process `id` is the most recent member of the run with the name `name`.
   [[nodiscard]] bool contains(PeerId id, const std::string& name) const {
     const auto member = others_.find(name);
     return member != others_.end() && member->second.id == id;
   }
-  /// Returns the other members, in the order of their names.
+  /// Returns the other members, sorted by name.
   [[nodiscard]] std::vector<RunMember> others() const;
 
  private:

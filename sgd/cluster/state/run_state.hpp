@@ -7,7 +7,7 @@
 //   (Evaluator), the participants (RunParticipants) and the solver's state (RefinementProgress).
 // * Coverage reports which members can read which training rows.
 // * Election chooses the coordinator.
-// * CommitPolicy hides whether deltas take effect at once or in synchronous rounds.
+// * CommitPolicy hides whether deltas take effect immediately or in synchronous rounds.
 
 #include <cstdint>
 #include <memory>
@@ -68,7 +68,8 @@ class RunState {
   /// Returns the estimated memory needed to lead the refinement.
   [[nodiscard]] std::uint64_t refinement_bytes() const { return refinement_bytes_; }
   [[nodiscard]] const std::optional<ResumeInfo>& resumed() const { return resumed_; }
-  /// Returns the pool that serves the solver, and all passes and their messages on this member.
+  /// Returns the memory pool used by the solver, and by all passes and their messages on this
+  /// member.
   [[nodiscard]] const ArrayPool& pass_vectors() const { return pass_vectors_; }
   [[nodiscard]] ReduceFormat reduce_format() const { return {spec_, rule_, pass_vectors_}; }
 
@@ -87,7 +88,7 @@ class RunState {
   [[nodiscard]] std::shared_ptr<const SumsSnapshot> try_copy_sums() {
     return copier_.try_copy(replica_->sums());
   }
-  /// Returns the hash of the sums, which identifies the current model of SGD.
+  /// Returns the hash of the sums, which identifies the current SGD model.
   [[nodiscard]] std::uint64_t digest() const { return replica_->digest(); }
   /// Returns true if the replica has exactly the final state that `record` describes.
   [[nodiscard]] bool matches(const FinalRecord& record) const;

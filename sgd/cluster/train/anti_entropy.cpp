@@ -5,8 +5,8 @@
 namespace hogwild::sgd {
 namespace {
 
-// The limits in this file are judgements, which trade the speed of a repair against its traffic and
-// the time that it takes from the network thread.
+// The limits in this file were chosen by hand. They balance the speed of a repair against the
+// traffic that it causes and the time that it takes on the network thread.
 
 /// The first requests for a missing delta go to its origin, and later requests to any member that
 /// has it.
@@ -24,8 +24,9 @@ constexpr std::size_t kMaxStaleEntries = 64;
 
 }  // namespace
 
-// Learns from a heartbeat which deltas exist, so that the replica requests those that it lacks.
-// Each publisher (origin) numbers its deltas, and the version vector lists the numbers received.
+// Records which deltas exist according to a heartbeat, so that the replica can request the missing
+// ones. Each publisher (origin) numbers its deltas, and the version vector lists the numbers
+// received.
 void AntiEntropy::on_heartbeat(PeerId from, const RunningSection& heartbeat, Instant now,
                                RunOutbox& out) {
   Replica& replica = state_.replica();
@@ -112,16 +113,16 @@ void AntiEntropy::send_requested_ack(OriginId origin, RunOutbox& out) {
   out.datagrams.push_back({owner, encode(Ack{state_.spec().id, origin, received})});
 }
 
-/// Returns the member to ask for the missing deltas of `request`,
-/// or 0 if none is likely to have them.
+/// Returns the member to ask for the missing deltas of `request`, or 0 if none is likely to have
+/// them.
 PeerId AntiEntropy::choose_repair_source(const RepairRequest& request, Instant now) {
   // The first requests go to the member that has published the deltas.
   const PeerId owner = peers_.find_owner(request.origin);
   const bool hears_owner = peers_.has_fresh_owner(request.origin, now);
   if (request.retries < kTriesAtOrigin && hears_owner) return owner;
 
-  // In a synchronous run, every second try goes to the sender of the newest commit, which has the
-  // deltas of that commit. In an asynchronous run, `newest` is no member.
+  // In a synchronous run, every second attempt is sent to the sender of the newest commit, which
+  // has that commit's deltas. In an asynchronous run, `newest` is 0, which is not a member.
   const PeerId newest = commits_.newest_source();
   if (request.retries % 2 == 0 && peers_.contains(newest)) return newest;
 
@@ -274,8 +275,8 @@ std::vector<PeerId> AntiEntropy::donors() const {
 }
 
 /// Returns true if this member should install the `state` of `donor` even though it loses deltas.
-/// If neither of two members can merge the other's state in time,
-/// the member with fewer updates yields.
+/// If neither of two members can merge the other's state in time, the member with fewer updates
+/// yields.
 bool AntiEntropy::should_accept_loss(const StateSnapshot& state, PeerId donor, Instant now) const {
   const bool has_timed_out =
       behind_since_ && now - *behind_since_ > local_.timeouts().extended(kLosslessMergeTimeout);
@@ -283,8 +284,8 @@ bool AntiEntropy::should_accept_loss(const StateSnapshot& state, PeerId donor, I
   return std::pair(state_.updates(), local_.id()) < std::pair(state.replica.sums.updates(), donor);
 }
 
-// Installing merges two states: the replica takes the snapshot, and then reapplies the deltas from
-// its own log that the snapshot lacks. Only deltas that have left the log can be lost.
+// Installing merges two states: the replica adopts the snapshot, and then reapplies the logged
+// deltas that are missing from the snapshot. Only deltas that are no longer in the log can be lost.
 bool AntiEntropy::try_install(StateSnapshot& state, PeerId donor, Instant now, RunOutbox& out) {
   Replica& replica = state_.replica();
   needs_snapshot_ = false;
@@ -313,8 +314,9 @@ bool AntiEntropy::try_install(StateSnapshot& state, PeerId donor, Instant now, R
   local_.ticks().note_change();
   if (local_.lifecycle().final_record()) return true;
 
-  // If this member has lost deltas of its own, their sequence has a gap that nobody can fill. The
-  // gap would block all later deltas, so start a new sequence under a new publisher id (origin).
+  // If this member has lost some of its own deltas, their sequence has a gap that nobody can fill.
+  // The gap would block all later deltas, so start a new sequence under a new publisher id
+  // (origin).
   if (const std::uint64_t lost = replica.lost_local_deltas(); lost > 0) {
     out.warn("work_lost", {{"lost", std::to_string(lost) + " deltas that no node can retransmit"},
                            {"reason", "fell behind"}});

@@ -22,8 +22,8 @@ class AntiEntropy {
       : local_(local), state_(state), coverage_(coverage), commits_(commits) {}
 
   // ── Deltas ──
-  /// Learns from a heartbeat which deltas exist, so that missing deltas can be requested. Adds a
-  /// warning to `out`, once, if the sender has the same deltas but a different state.
+  /// Records which deltas exist according to a heartbeat, so that missing deltas can be requested.
+  /// Adds a one-time warning to `out` if the sender has the same deltas but a different state.
   void on_heartbeat(PeerId from, const RunningSection& heartbeat, Instant now, RunOutbox& out);
   /// Adds the deltas that `nack` requests to `out`, addressed to `from`, if they are still in the
   /// log and within the rate limit for that member.
@@ -37,14 +37,13 @@ class AntiEntropy {
   /// Adds retransmission requests (Nacks) to `out` for the missing deltas whose timers have
   /// expired. Falls back to fetching a snapshot if 25 requests for the same deltas have failed.
   void send_nacks(Instant now, RunOutbox& out);
-  /// Drops the logged deltas that all members have, forgets origins that exist only in old
-  /// heartbeats, and retires origins that ended long ago. Pass `should_keep_deltas` while another
-  /// member is downloading a snapshot and will need the later deltas.
+  /// Drops the logged deltas that all members have received, removes origins that appear only in
+  /// old heartbeats, and retires origins that ended long ago. Set `should_keep_deltas` while
+  /// another member is downloading a snapshot and will need the newer deltas.
   void collect_garbage(bool should_keep_deltas, Instant now);
-  /// Returns the number of deltas that this member is missing and could still get
-  /// from a live member.
+  /// Returns the number of missing deltas that a live member could still retransmit.
   [[nodiscard]] std::uint64_t replica_lag() const;
-  /// Returns how many of this member's deltas a typical peer is not known to have. The value is the
+  /// Returns how many of this member's deltas a typical peer has not acknowledged. The value is the
   /// median over the next kMaxAckPeers members in the ring of ids.
   [[nodiscard]] std::uint64_t lag() const;
 
@@ -55,13 +54,13 @@ class AntiEntropy {
   /// `out`. `source` is the member that was asked for the missing deltas.
   void fall_back_to_snapshot(PeerId source, Instant now, RunOutbox& out);
   /// Returns the members to fetch a snapshot from, or an empty list if no snapshot is needed. A
-  /// stopped member needs one as long as it cannot confirm its final record.
+  /// stopped member needs a snapshot for as long as it cannot confirm its final record.
   [[nodiscard]] std::vector<PeerId> donors() const;
-  /// Replaces the local state by the snapshot `state` from member `donor`, and reapplies the logged
-  /// deltas that it is missing. Returns false if the snapshot is invalid, has no new deltas, or
-  /// would lose local deltas. After 4 seconds without a lossless snapshot, the member with fewer
-  /// updates accepts the loss. Lost deltas of this member are reported in `out` as a warning.
-  /// Installing moves `state.replica` away.
+  /// Replaces the local state with the snapshot `state` from member `donor`, and reapplies any
+  /// logged deltas that are missing from the snapshot. Returns false if the snapshot is invalid,
+  /// has no new deltas, or would lose local deltas. After 4 seconds without a lossless snapshot,
+  /// the member with fewer updates accepts the loss. If this member's own deltas are lost, a
+  /// warning is added to `out`. The call may move from `state.replica`.
   [[nodiscard]] bool try_install(StateSnapshot& state, PeerId donor, Instant now, RunOutbox& out);
 
  private:
@@ -82,10 +81,11 @@ class AntiEntropy {
   /// The index of the origin at which trim_delta_log() continues.
   std::size_t next_trim_index_ = 0;
   bool needs_snapshot_ = false;
-  /// The time at which retransmission was given up. Absent once the replica has caught up.
+  /// When this member gave up on retransmission. Cleared once the replica has caught up.
   std::optional<Instant> behind_since_;
-  OriginId stalled_origin_ = 0;    ///< The origin whose deltas could not be retransmitted.
-  std::uint64_t stalled_ack_ = 0;  ///< The cumulative ack of stalled_origin_ at that time.
+  OriginId stalled_origin_ = 0;  ///< The origin whose deltas could not be retransmitted.
+  /// The cumulative ack of stalled_origin_ when retransmission failed.
+  std::uint64_t stalled_ack_ = 0;
   std::chrono::nanoseconds snapshot_backoff_{};
   Instant next_snapshot_at_{};
 };

@@ -8,9 +8,9 @@
 namespace hogwild::sgd {
 namespace {
 
-// Values without a derivation in this file are judgements. Larger windows and rarer deltas save
-// waiting and traffic, but members then train on staler models. `bench machines` measures the
-// resulting time and quality.
+// Unless a derivation is given, the values in this file were chosen by hand. Larger windows and
+// less frequent deltas reduce waiting and traffic, but members then train on staler models. `bench
+// machines` measures the resulting time and quality.
 
 /// The bounds of the workers' queue, in rows. It must be long enough to bridge a delay of the
 /// network thread, and short enough that a membership change takes effect soon.
@@ -198,8 +198,8 @@ std::uint64_t AsyncMode::target_queued_rows(const RowQueue& queue, Instant now) 
 std::uint64_t AsyncMode::max_rows_in_flight() const {
   if (trainer_count_ <= 1) return std::numeric_limits<std::uint64_t>::max();
 
-  // The limit for the whole cluster grows with the rows trained so far (`updates`), up to
-  // two epochs.
+  // The limit for the whole cluster grows with the rows trained so far (`updates`), up to two
+  // epochs.
   const auto updates = static_cast<double>(state_.updates());
   const double max_staleness = is_regression(state_.spec().settings.loss)
                                    ? max_regression_staleness(updates)
@@ -285,7 +285,7 @@ AsyncMode::FeedResult AsyncMode::fill_queue(RowQueue& queue, Instant now) {
   const bool is_trainer = std::ranges::count(trainers, local_.id()) > 0;
   if (!is_trainer || coverage_.find_wait_for_partitions()) return FeedResult::kPartial;
 
-  // A member that lacks more updates than can be in flight would repeat the others' rows.
+  // A member that is missing more updates than can be in flight would repeat the others' rows.
   if (trainer_count_ > 1 && feeder_.must_catch_up(trainer_count_ * max_rows_in_flight())) {
     drain_queue(queue);
     queued_blocks_ = 0;

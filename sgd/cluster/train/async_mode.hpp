@@ -1,16 +1,16 @@
 #pragma once
 
-// AsyncMode is the asynchronous mode of a run, which is Hogwild! across machines. Workers
-// train without waiting for other members. Their updates take effect locally when they are
-// published, and on other members when they arrive.
+// AsyncMode implements asynchronous training, which is Hogwild! across machines. Workers train
+// without waiting for other members. Their updates take effect locally as soon as they are
+// published, and on other members as soon as they arrive.
 //
 // drive() repeats two steps:
 //
-// 1. publish() drains the gradients that the workers have accumulated, adds them to the local
-//    sums, and broadcasts them as numbered deltas. Receivers add them to their sums in
-//    ActiveRun::on_delta(), and AntiEntropy requests lost deltas again.
-// 2. feed() refills the workers' queue of rows, as far as flow control allows. SendWindow counts
-//    the published rows that the other members have not acknowledged.
+// 1. publish() collects the gradients that the workers have accumulated, adds them to the local
+//    sums, and broadcasts them as numbered deltas. Receivers add the deltas to their own sums in
+//    ActiveRun::on_delta(), and AntiEntropy requests retransmission of lost deltas.
+// 2. feed() refills the workers' row queue, as far as flow control allows. SendWindow counts the
+//    published rows that the other members have not acknowledged yet.
 
 #include <cstdint>
 #include <vector>
@@ -51,11 +51,13 @@ class ImmediateCommits final : public CommitPolicy {
 
 /// Drives this member's workers in an asynchronous run.
 ///
-/// A row is *in flight* from the time when the workers get it until the other members are known to
-/// have its update. Rows in flight make the model stale, and can make the run exceed its limit.
+/// A row is *in flight* from when it is handed to the workers until the other members are known to
+/// have received its update. Rows in flight make the model stale, and can cause the run to
+/// overshoot its update limit.
 ///
-/// Invariant: unless this member is partitioned, it releases no rows that would put more than
-/// max_rows_in_flight() in flight, whichever messages are late or lost.
+/// Invariant: unless this member is cut off by a network partition, it never releases rows that
+/// would bring the number in flight above max_rows_in_flight(), even if messages are delayed or
+/// lost.
 /// Thread safety: network thread only.
 class AsyncMode final : public TrainingMode {
  public:
@@ -69,7 +71,7 @@ class AsyncMode final : public TrainingMode {
         feeder_(feeder),
         anti_entropy_(anti_entropy) {}
 
-  // The replica is the whole state of this mode, and it applies deltas as they arrive.
+  // These do nothing: this mode keeps its state in the replica, which applies deltas on arrival.
   void start(const StateSnapshot&, SnapshotSource, Instant, RunOutbox&) override {}
   void on_members_changed(Instant) override {}
   void on_round_message(PeerId, std::span<const std::byte>, Instant, RunOutbox&) override {}
@@ -84,21 +86,21 @@ class AsyncMode final : public TrainingMode {
   [[nodiscard]] std::optional<RoundStatus> round_status() const override { return std::nullopt; }
 
  private:
-  /// The state in which fill_queue() leaves the workers' queue.
+  /// The state of the workers' queue after fill_queue().
   enum class FeedResult : std::uint8_t {
-    kFull,     ///< It has its target length. Refill it when the workers have drained half.
+    kFull,     ///< The queue is at its target length. Refill it when it is half empty.
     kPartial,  ///< The rate limit is reached, or there are no rows. Retry after a short delay.
-    /// This member must wait for others, or the run has all its updates.
-    /// Retry after the next input.
+    /// This member must wait for other members, or the run has reached its update limit. Retry
+    /// after the next input.
     kBlocked,
   };
 
-  /// The limits on the workers' queue, which stay fixed while it is refilled.
+  /// Limits on the workers' queue, which stay fixed during one refill.
   struct FeedLimits {
     std::uint32_t block_rows;         ///< The maximum number of rows in a block.
     std::uint64_t max_queued_blocks;  ///< The target length of the queue.
     std::uint64_t max_in_flight;      ///< See max_rows_in_flight().
-    std::uint64_t acknowledged_rows;  ///< The part of `fed_rows_` that is no longer in flight.
+    std::uint64_t acknowledged_rows;  ///< How many of `fed_rows_` are no longer in flight.
     double lookahead;                 ///< See RowFeeder::lookahead().
     double max_updates;               ///< See RunState::max_updates().
   };

@@ -18,7 +18,7 @@ constexpr std::uint64_t kTakeoverNumberJump = 1000;
 /// The maximum number of commits that a member can plausibly have missed, several months' worth.
 constexpr std::uint64_t kMaxMissedCommits = std::uint64_t{1} << 30U;
 /// A member is much faster than the coordinator if its queueing delay is this many times shorter.
-/// The factor is a judgement, high enough that noise does not move the role back and forth.
+/// The factor is a heuristic, and is high enough that noise does not move the role back and forth.
 constexpr std::uint64_t kMinSuccessorSpeedup = 8;
 /// Clusters of this size repeat their reports with the full backoff. Smaller clusters back off
 /// less, because their few reports cost little and repair lost datagrams sooner.
@@ -464,14 +464,14 @@ void Rounds::set_coordinator(PeerId peer, std::uint64_t term, std::string reason
   }
   timing_.slow_since.reset();
 
-  // A follower reports at once. It forgets the relay, through which it reached the old coordinator.
+  // A follower reports immediately. It clears the relay that it used to reach the old coordinator.
   contribution_.relay = 0;
   contribution_.next_report_at = now;
   next_deadline_ = now;
 }
 
-/// Gives up on the coordinator if SWIM no longer reports it as alive,
-/// or if its commits have stopped.
+/// Gives up on the coordinator if SWIM no longer reports it as alive, or if its commits have
+/// stopped.
 void Rounds::detect_lost_coordinator(Instant now, RunOutbox& out) {
   if (coordinator_.id == 0) return;
 
@@ -748,8 +748,8 @@ std::uint64_t Rounds::mark_stragglers() {
 }
 
 /// Measures how long the messages of the ending round took, and returns the training time for the
-/// next round. Members train at least four times as long as they wait for messages,
-/// up to max_round_time().
+/// next round. Members train at least four times as long as they wait for messages, up to
+/// max_round_time().
 Duration Rounds::adapt_round_time(bool has_stragglers, Instant now) {
   if (!is_training() || options_.is_reproducible) return round_time();
 

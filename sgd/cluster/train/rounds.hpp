@@ -16,23 +16,24 @@ namespace hogwild::sgd {
 
 /// The fixed configuration of the synchronous rounds.
 struct RoundOptions {
-  /// True in a reproducible run (RunSettings::is_reproducible()). A round then waits for every live
-  /// trainer, however long that takes, and a commit is never applied in part.
+  /// True in a reproducible run (RunSettings::is_reproducible()). Each round then waits
+  /// indefinitely for every live trainer, and commits are never partially applied.
   bool is_reproducible = false;
-  /// The minimum training time of a round.
+  /// The minimum training time per round.
   std::chrono::nanoseconds round_time = kDefaultRoundTime;
 };
 
-/// The state of the run and of this member that Rounds needs for its decisions. SyncMode
-/// refreshes it on every tick and after every commit.
+/// The state of the run and of this member that Rounds needs for its decisions. SyncMode refreshes
+/// it on every tick and after every commit.
 struct RoundInputs {
   bool is_trainer = false;  ///< True if this member contributes to rounds.
   /// True if this member has published its last delta and wants to leave the roster.
   bool is_leaving = false;
   /// True if the run is stopping, so rounds only commit outstanding deltas.
   bool is_stopping = false;
-  bool is_final = false;   ///< True if the state is final, so no further deltas may be committed.
-  bool is_paused = false;  ///< True if this member must not end a round while it coordinates.
+  bool is_final = false;  ///< True if the state is final, so no further deltas may be committed.
+  /// True if this member, when it is the coordinator, must not end a round.
+  bool is_paused = false;
   /// The number of trainers that the first round waits for; at least 1.
   std::size_t initial_members = 1;
   /// The number of members that would take over as coordinator before this member.
@@ -43,7 +44,8 @@ struct RoundInputs {
 struct RoundCounters {
   /// The number of coordinator changes seen, including the first coordinator.
   std::uint64_t elections_total = 0;
-  /// The number of contributions that missed their round while this member coordinated.
+  /// The number of contributions that arrived too late for their round while this member was the
+  /// coordinator.
   std::uint64_t stragglers_total = 0;
 };
 
@@ -57,22 +59,22 @@ struct RoundCounters {
 ///    broadcasts a RoundCommit, which lists the deltas of the next state: commit_round_if_due().
 /// 3. Every member applies these deltas in one step, and can start the next round: on_commit().
 ///
-/// Members usually start a round from the same state, but not always. If a commit still lacks
-/// deltas when the next one arrives, a member applies the part that it has, unless the run is
-/// reproducible. It also applies the deltas of former members without a commit that lists them. The
-/// states agree again once these deltas have reached everyone.
+/// Members usually start a round from the same state, but not always. If some deltas of a commit
+/// are still missing when the next commit arrives, a member applies the deltas that it has, unless
+/// the run is reproducible. It also applies the deltas of former members, even if no commit lists
+/// them. The states converge again once every member has received these deltas.
 ///
-/// The coordinator is elected by ranking, without votes (sgd/cluster/state/election.hpp). If
-/// SWIM reports it dead, or it is silent for Timeouts::coordinator_timeout(), the next member in
-/// the ranking takes over: tick_as_follower(). Two simultaneous coordinators are harmless, because
-/// their commits merge. A coordinator hands over by itself if it leaves, is much slower than most
-/// members, or receives their reports but not their deltas.
+/// The coordinator is elected by ranking, without voting (sgd/cluster/state/election.hpp). If SWIM
+/// reports it dead, or it is silent for Timeouts::coordinator_timeout(), the next member in the
+/// ranking takes over: tick_as_follower(). Two simultaneous coordinators are harmless, because
+/// their commits can be merged. A coordinator hands over voluntarily if it is leaving, is much
+/// slower than most members, or receives their reports but not their deltas.
 ///
 /// Members route around broken links. A member that receives an outdated commit responds with its
-/// newest commit. A member whose contribution stays uncommitted also sends its report to the other
-/// members in turn, which relay it.
+/// newest commit. If a member's contribution remains uncommitted, it also sends its report to each
+/// of the other members in turn, and they relay the report to the coordinator.
 ///
-/// Events: RoundCommitted for each applied commit of a later round, CoordinatorChanged,
+/// Events: RoundCommitted whenever an applied commit advances the round, CoordinatorChanged,
 /// CoordinatorLost, and FellBehind if a commit includes deltas that are no longer in the log.
 /// Invariants: the number and the round of last_commit() never decrease, and applied deltas are
 /// never undone.
@@ -90,29 +92,29 @@ class Rounds {
   /// Starts the rounds of a new run, with this member as the coordinator and only participant. Adds
   /// a CoordinatorChanged notice to `out`.
   void create_run(Instant now, RunOutbox& out);
-  /// Continues from the `commit` of a checkpoint, with this member as the coordinator. If other
-  /// members resume too, their commits merge. Adds a new commit for the other members and a
+  /// Resumes from a checkpoint's `commit`, with this member as the coordinator. If other members
+  /// also resume, their commits are merged. Adds a new commit for the other members and a
   /// CoordinatorChanged notice to `out`.
   void resume(const RoundCommit& commit, Instant now, RunOutbox& out);
-  /// Adopts `commit` as a follower, after the replica has received the state of that
-  /// commit from a snapshot.
+  /// Adopts `commit` as a follower. Call it after the replica has installed a snapshot of the state
+  /// at that commit.
   void follow(const RoundCommit& commit, Instant now);
-  /// Sets the other members that SWIM reports as alive, each with its origin, or with 0 if the
-  /// origin is unknown.
+  /// Sets the other members that SWIM reports as alive. `live` maps each member to its origin, or
+  /// to 0 if the origin is unknown.
   void set_live_members(std::map<PeerId, OriginId> live, Instant now);
-  /// Sets the state of the run and of this member on which later decisions are based.
+  /// Updates the run state and member state used for later decisions.
   void set_inputs(const RoundInputs& inputs) { inputs_ = inputs; }
   /// Records that this member has published all of its deltas for `round`, and adds a report for
-  /// the coordinator to `out`. If this member coordinates, it adds the commit instead, once the
-  /// round is complete.
+  /// the coordinator to `out`. If this member is the coordinator, it instead adds the commit once
+  /// the round is complete.
   void on_contributed(std::uint64_t round, Instant now, RunOutbox& out);
   /// Handles a RoundMessage from member `from`. Returns false if it is malformed or its numbers are
   /// implausibly large. Messages of other runs are ignored. Adds replies, relayed reports, commits
   /// and events to `out`.
   bool on_datagram(PeerId from, std::span<const std::byte> payload, Instant now, RunOutbox& out);
-  /// Handles the arrival of a new delta from the publisher `origin`, which may complete a member's
-  /// work for the round or a commit that waits for it.
-  /// Adds any resulting commit and events to `out`.
+  /// Handles a new delta from the publisher `origin`. The delta may complete a member's
+  /// contribution to the round, or a commit that was waiting for it. Adds any resulting commit and
+  /// events to `out`.
   void on_delta(OriginId origin, Instant now, RunOutbox& out);
   /// Runs the timers for round deadlines, keep-alives, repeated reports and coordinator takeover.
   /// Adds the resulting commits, reports and events to `out`.
@@ -121,10 +123,10 @@ class Rounds {
   // ── Accessors ──
   /// Returns the newest commit that this member has applied.
   [[nodiscard]] const RoundCommit& last_commit() const { return commit_; }
-  /// Returns the current coordinator, or 0 if this member knows of none.
+  /// Returns the current coordinator, or 0 if none is known.
   [[nodiscard]] PeerId coordinator() const { return coordinator_.id; }
   [[nodiscard]] bool is_coordinator() const { return coordinator_.id == self_; }
-  /// Returns the time at which the current coordinator took over, or at which the last was lost.
+  /// Returns when the current coordinator took over, or when the previous coordinator was lost.
   [[nodiscard]] Instant coordinator_since() const { return coordinator_.changed_at; }
   /// Returns a human-readable reason for the last change of coordinator.
   [[nodiscard]] const std::string& coordinator_reason() const { return coordinator_.reason; }
@@ -133,9 +135,9 @@ class Rounds {
   /// Returns true if the rounds are stalled, because there has been no coordinator for a second.
   [[nodiscard]] bool lacks_coordinator(Instant now) const;
   /// Returns the member that sent the newest commit or relayed report, and therefore has the deltas
-  /// that it names. Returns 0 if this member made the newest commit itself.
+  /// listed in that message. Returns 0 if this member created the newest commit.
   [[nodiscard]] PeerId source() const { return coordinator_.source; }
-  /// Returns the time for which members train in the current round.
+  /// Returns the training time for the current round.
   [[nodiscard]] Duration round_time() const;
   /// Returns the last round for which this member has published its contribution.
   [[nodiscard]] std::uint64_t contributed_round() const { return contribution_.round; }
@@ -148,17 +150,17 @@ class Rounds {
   struct MemberReport {
     RoundReport report;
     Instant reported_at{};
-    /// The arrival of the last report that was not relayed.
+    /// When the last direct (not relayed) report arrived.
     Instant direct_report_at{};
     bool is_late = false;  ///< True if the member missed the last round and has not reported since.
   };
 
-  /// This member's latest contribution, and the state of its reporting.
+  /// This member's latest contribution, and the state needed to report it.
   struct Contribution {
     std::uint64_t round = 0;  ///< The last round that this member contributed to.
     /// The sequence number of the last delta of that round.
     std::uint64_t last_seq = 0;
-    PeerId relay = 0;        ///< An additional recipient of the reports; 0 if there is none.
+    PeerId relay = 0;  ///< An additional member that relays the reports, or 0 if there is none.
     Instant committed_at{};  ///< The last time that a commit included all of this member's work.
     Instant next_report_at{};
   };
@@ -173,21 +175,22 @@ class Rounds {
   /// The timers that only the coordinator uses.
   struct Timing {
     Instant opened_at{};  ///< The start of the current round.
-    /// The time at which half of this round's contributions had arrived.
+    /// When half of this round's contributions had arrived.
     std::optional<Instant> half_done_at{};
-    Instant broadcast_at{};  ///< The last broadcast of a commit, which may have been a keep-alive.
-    /// The last commit that included deltas of other members, or at which none were missing.
+    Instant broadcast_at{};  ///< When a commit or keep-alive was last broadcast.
+    /// Time of the last commit that either included deltas from other members or had no deltas
+    /// missing.
     Instant deltas_received_at{};
     /// The moving average of the time from a round's deadline to its last contribution.
     Duration message_delay{};
-    /// The time since which most other members have been much faster than this member.
+    /// When most other members became much faster than this member, if they still are.
     std::optional<Instant> slow_since{};
   };
 
   // The functions without a comment here are documented at their definitions.
 
   // Used by every member.
-  /// Returns the newest commit that this member knows, whether or not it has been applied.
+  /// Returns the newest commit that this member has received, whether or not it has been applied.
   [[nodiscard]] const RoundCommit& newest() const { return incoming_ ? *incoming_ : commit_; }
   /// Returns the time without a commit after which reports are also sent through a relay.
   [[nodiscard]] Duration relay_timeout() const { return timeouts_.coordinator_timeout() / 6; }
@@ -204,7 +207,7 @@ class Rounds {
   void send_commit(std::span<const PeerId> to, RunOutbox& out) const;
   void on_report(PeerId from, const RoundReport& report, Instant now, RunOutbox& out);
 
-  // The timers of the two roles.
+  // Timers for the coordinator and follower roles.
   void tick_as_coordinator(Instant now, RunOutbox& out);
   void tick_as_follower(Instant now, RunOutbox& out);
 
@@ -255,7 +258,7 @@ class Rounds {
   /// The live members that have reported, including this member.
   std::map<OriginId, MemberReport> members_;
   RoundCommit commit_;  ///< The newest commit that has been applied.
-  /// A commit that is newer than commit_ and still waits for some of its deltas.
+  /// A commit newer than commit_ that cannot be applied until its remaining deltas arrive.
   std::optional<RoundCommit> incoming_;
   CommitAssembler assembler_;
   CoordinatorState coordinator_;

@@ -20,9 +20,9 @@
 namespace hogwild::sgd {
 namespace {
 
-/// The share of a run's updates that all members together may have in flight. All of it can arrive
-/// after the others have reached the run's limit. The value is a judgement, which trades surplus
-/// updates against waiting for acks.
+/// The fraction of a run's updates that all members together may have in flight. All of these
+/// updates can arrive after the others have reached the run's limit. The value was chosen by hand,
+/// to balance surplus updates against waiting for acks.
 constexpr double kMaxOvershoot = 0.04;
 /// How far a shard may get ahead of the others. A shorter lead takes more round trips per epoch.
 /// A longer one costs quality: on three simulated shards with 30,000 rows, sorted by label, a lead

@@ -1,11 +1,11 @@
 #pragma once
 
-// sgd/cluster/train/ is the SGD of a run, from its first update to the stop order.
+// sgd/cluster/train/ implements the SGD phase of a run, from the first update to the stop order.
 //
 // * AsyncMode with SendWindow, or SyncMode with Rounds, decides when the workers may train.
 // * RowFeeder chooses the rows for the workers, and publishes their updates as deltas.
-// * AntiEntropy requests lost deltas again, retransmits deltas, and falls back to snapshots.
-// * StopRules triggers evaluations, and orders the stop when a limit is reached.
+// * AntiEntropy requests and retransmits lost deltas, and falls back to snapshots if that fails.
+// * StopRules triggers evaluations, and issues the stop order when a limit is reached.
 
 #include <cstdint>
 #include <limits>
@@ -27,7 +27,8 @@ namespace hogwild::sgd {
 /// Thread safety: network thread only.
 class RowFeeder {
  public:
-  /// All references must outlive this object. A late joiner gets rows only from the next epoch on.
+  /// All references must outlive this object. A late joiner is assigned rows starting with the next
+  /// epoch.
   RowFeeder(LocalMember& local, RunState& state, const Coverage& coverage,
             const CommitPolicy& commits, bool is_late_joiner);
 
@@ -35,45 +36,47 @@ class RowFeeder {
   void start(Instant now);
 
   // ── Choosing rows ──
-  /// Returns the members that currently train, including this member if it does.
+  /// Returns the members that are currently training, which may include this member.
   [[nodiscard]] std::vector<PeerId> trainers(Instant now) const;
   /// Returns true if this member is one of trainers().
   [[nodiscard]] bool is_trainer(Instant now) const;
-  /// Returns true while this member has not met all initial members, and would therefore divide the
-  /// rows differently than they do. It waits for Timeouts::coordinator_timeout() at most.
+  /// Returns true until this member has heard from all initial members, because it would otherwise
+  /// divide the rows differently from them. The wait is limited to Timeouts::coordinator_timeout().
   [[nodiscard]] bool is_waiting_to_meet_members(Instant now);
-  /// Returns true if this member must take no rows, because its replica is far behind. That begins
-  /// when another trainer has over `max_in_flight` updates more, and ends when no trainer has more.
+  /// Returns true if this member must pause training because its replica is far behind. The pause
+  /// starts when another trainer is more than `max_in_flight` updates ahead, and ends when no
+  /// trainer is ahead.
   [[nodiscard]] bool must_catch_up(std::uint64_t max_in_flight);
-  /// Returns this member's share of all updates if that does not depend on its speed, because no
-  /// other member can read its rows.
+  /// Returns the fraction of all updates that this member must contribute, if that fraction is
+  /// fixed regardless of speed because no other member can read its rows.
   [[nodiscard]] std::optional<double> fixed_share() const;
-  /// Returns the number of the cluster's updates by which one shard may be ahead of the others, or
-  /// nothing unless the run has several shards.
+  /// Returns how far one shard may run ahead of the others, in cluster-wide updates. Returns
+  /// nullopt unless the run has several shards.
   [[nodiscard]] std::optional<double> max_lead() const;
   /// Divides the rows among the current trainers. Returns true if blocks that were taken but not
   /// trained on may now belong to another member.
   bool update_partition(Instant now);
-  /// Returns a later epoch that the other members have reached, if this member should give up the
-  /// rest of its partition and join them.
+  /// Returns the later epoch that the other members have reached, if this member should abandon the
+  /// rest of its partition and skip ahead to that epoch.
   [[nodiscard]] std::optional<std::uint64_t> epoch_to_skip_to() const;
   /// Continues with this member's partition of `epoch`.
   void skip_to(std::uint64_t epoch) { block_sampler_.skip_to(epoch); }
   /// Returns the next block of rows to train on, or nullopt if there is none at the moment.
   [[nodiscard]] std::optional<RowRange> next_block();
-  /// Takes back the last `blocks` from next_block(), which returns them again later.
+  /// Puts back `blocks`, the most recent results of next_block(), so that they are returned again
+  /// later.
   void return_blocks(const std::vector<RowRange>& blocks);
   /// Returns the maximum number of rows in one of this member's blocks.
   [[nodiscard]] std::uint32_t block_rows() const;
-  /// Returns the maximum number of rows that each of `trainers` members may have trained on without
-  /// the others knowing, so that late updates exceed the run's limit by less than 5 %. The result
-  /// is at least one block of rows, and is infinite if the run has no update limit.
+  /// Returns the maximum number of unreported rows that each of `trainers` members may have trained
+  /// on, chosen so that late updates overshoot the run's limit by less than 5 %. The result is at
+  /// least one block of rows, and is infinite if the run has no update limit.
   [[nodiscard]] double max_overshoot(std::size_t trainers) const;
 
   // ── The rate limit (--rate) ──
-  /// Returns this member's maximum number of rows per second, if it has one. A late joiner without
-  /// --rate inherits the highest limit of the other trainers. It would otherwise rush through a run
-  /// that was slowed down on purpose. The limit is not part of the job or of a checkpoint.
+  /// Returns this member's rate limit in rows per second, if any. A late joiner without --rate
+  /// inherits the highest limit among the other trainers, because it would otherwise rush through a
+  /// run that was deliberately slowed down. The limit is not part of the job or of a checkpoint.
   [[nodiscard]] std::optional<double> rate_limit() const;
   /// Refills the token bucket. It holds at most `max_rows` plus kMaxQueuedTime's worth of rows.
   void refill_tokens(std::uint64_t max_rows, Instant now);
@@ -88,32 +91,33 @@ class RowFeeder {
     rate_.add(now, pending.merged_updates());
     cluster_rate_.add(now, state_.updates());
   }
-  /// Adds the workers' `entries` to the broadcasts of `out`, with the blocks of rows that they
-  /// complete. The last `waiting_blocks` from next_block() have not been trained on yet. Returns
-  /// the number of rows in the entries. REQUIRES: `entries` is not empty, and is sorted by cell.
+  /// Adds the workers' `entries` to the broadcasts in `out`, together with the row blocks that they
+  /// complete. The last `waiting_blocks` blocks from next_block() have not been trained on yet.
+  /// Returns the number of rows that the entries cover.
+  /// REQUIRES: `entries` is not empty, and is sorted by cell.
   std::uint64_t publish(std::vector<CellDelta> entries, std::uint64_t waiting_blocks,
                         RunOutbox& out);
   /// Finalizes the counts of missed and repeated blocks of rows for the epochs that all training
   /// members have finished.
   void close_passed_epochs(Instant now);
 
-  // ── The workers' settings ──
+  // ── Worker settings ──
   /// Returns the look-ahead, the estimated number of cluster-wide updates per update of this
   /// member. It is at least 1, and is computed from the rates in heartbeats.
   [[nodiscard]] double lookahead(Instant now) const;
-  /// Sets the look-ahead and the progress in `control`. Deltas take `latency_s` to arrive, and are
-  /// sent every `interval_s`. Pass zeros in a synchronous run,
+  /// Sets the look-ahead and the progress in `control`. `latency_s` is the network delay of a
+  /// delta, and `interval_s` is the time between deltas. Pass 0 for both in a synchronous run,
   /// where the workers wait for all deltas.
   void update_control(WorkerControl& control, double latency_s, double interval_s, Instant now);
 
   // ── Accessors ──
-  /// Returns the time of start().
+  /// Returns when start() was called.
   [[nodiscard]] Instant started_at() const { return started_at_; }
   /// Returns the number of rows whose updates this member has published.
   [[nodiscard]] std::uint64_t published_rows() const { return published_rows_; }
   /// Returns this member's updates per second, or 0 if the rate is not known yet.
   [[nodiscard]] double rate() const { return rate_.per_second(); }
-  /// Returns true if this member has stopped publishing, so that rate() describes only the past.
+  /// Returns true if this member has stopped publishing, in which case rate() is out of date.
   [[nodiscard]] bool is_stalled(Instant now) const { return rate_.is_outdated(now); }
   /// Returns the first epoch in which this member owns a partition of the rows.
   [[nodiscard]] std::uint64_t first_epoch() const { return block_sampler_.first_epoch(); }
@@ -136,7 +140,7 @@ class RowFeeder {
   bool is_catching_up_ = false;                        ///< See must_catch_up().
   bool has_met_members_ = false;                       ///< See is_waiting_to_meet_members().
   RateMeter rate_;
-  RateMeter cluster_rate_;  ///< Measures all applied updates, over the same time as `rate_`.
+  RateMeter cluster_rate_;  ///< Rate of all applied updates, over the same window as `rate_`.
   Instant started_at_{};
   double rate_limit_ = std::numeric_limits<double>::infinity();
   double tokens_ = std::numeric_limits<double>::infinity();

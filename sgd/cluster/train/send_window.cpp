@@ -8,8 +8,8 @@
 namespace hogwild::sgd {
 namespace {
 
-/// A witness counts as silent only after this many unanswered requests. To a process that wakes
-/// from a pause, all members look silent until it has read its socket.
+/// An ack peer is considered silent only after this many unanswered requests. When a process wakes
+/// from a pause, all members appear silent until it has read its socket.
 constexpr std::uint32_t kRequestsBeforeSilent = 3;
 
 }  // namespace
@@ -38,12 +38,12 @@ void SendWindow::add_published(std::uint64_t rows) {
   unrequested_rows_ += rows;
 }
 
-// Drops the deltas that a majority has received, and returns the training rows in the remaining
-// deltas. Only this member and a few peers, its witnesses, count towards that majority.
+// Drops the deltas that a majority has received, and returns the number of training rows in the
+// remaining deltas. Only this member and its ack peers count towards that majority.
 std::uint64_t SendWindow::update(Instant now) {
   if (unacknowledged_.empty()) return 0;
 
-  // List how far this member and each witness have received the deltas. This member has them all.
+  // List the last delta that this member and each ack peer have received. This member has them all.
   std::vector<std::uint64_t> received{std::numeric_limits<std::uint64_t>::max()};
   // If this member has since switched to a new publisher id, the old deltas need no acks.
   if (origin_ == state_.replica().self()) {
@@ -63,8 +63,8 @@ std::uint64_t SendWindow::update(Instant now) {
   return rows_;
 }
 
-// Asks the witnesses, the few peers whose acks advance this window, for an ack after every
-// `min_rows` published rows. If the workers are blocked, it asks after any new row, and retries.
+// Requests an ack from the ack peers after every `min_rows` published rows. If the workers are
+// blocked, it requests an ack after any new row, and retries unanswered requests.
 void SendWindow::request_acks(std::uint64_t min_rows, bool is_blocked, Instant now,
                               RunOutbox& out) {
   const std::uint64_t unacknowledged_rows = update(now);

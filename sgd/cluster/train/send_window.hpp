@@ -11,13 +11,15 @@ namespace hogwild::sgd {
 /// Counts the rows that this member has published in an asynchronous run and that the other members
 /// have not acknowledged yet. AsyncMode limits this number, as TCP limits its unacknowledged bytes.
 ///
-/// A delta is acknowledged when a majority of this member and its *witnesses* has it and all
-/// earlier ones. The witnesses are the next kMaxAckPeers trainers in the ring of member ids. So a
-/// minority of slow or frozen members delays nobody, and acknowledgements cost the same in a
-/// cluster of any size. Heartbeats acknowledge deltas, too, but are too rare for a small window.
+/// A delta counts as acknowledged when it and all earlier deltas have reached a majority of the
+/// group formed by this member and its *ack peers*. The ack peers are the next kMaxAckPeers
+/// trainers in the ring of member ids. As a result, a minority of slow or frozen members cannot
+/// delay anyone, and the cost of acknowledgements does not depend on the cluster size. Heartbeats
+/// also acknowledge deltas, but are too infrequent for a small window.
 ///
-/// A witness that has been silent for Timeouts::coordinator_timeout() is cut off or dead, and does
-/// not count. Both sides of a partition therefore continue after that time.
+/// An ack peer that has been silent for Timeouts::coordinator_timeout() is assumed to be
+/// unreachable or dead, and is ignored. Both sides of a network partition therefore resume training
+/// after that timeout.
 ///
 /// Thread safety: network thread only.
 class SendWindow {
@@ -33,13 +35,13 @@ class SendWindow {
   std::uint64_t update(Instant now);
   /// Returns true if all deltas were acknowledged at the last update().
   [[nodiscard]] bool is_empty() const { return unacknowledged_.empty(); }
-  /// Adds requests to `out` that ask the witnesses to acknowledge the latest delta, if at least
-  /// `min_rows` rows were published since the last request. If `is_blocked` is true, the workers
-  /// are waiting, so it ignores `min_rows` and also repeats unanswered requests.
+  /// Asks the ack peers to acknowledge the latest delta, by adding requests to `out`, if at least
+  /// `min_rows` rows have been published since the last request. If `is_blocked` is true, meaning
+  /// that the workers are waiting, `min_rows` is ignored and unanswered requests are retried.
   void request_acks(std::uint64_t min_rows, bool is_blocked, Instant now, RunOutbox& out);
 
  private:
-  /// The deltas of one call to add_published().
+  /// The deltas recorded by one call to add_published().
   struct Batch {
     std::uint64_t last_seq = 0;
     std::uint64_t rows = 0;
@@ -52,8 +54,8 @@ class SendWindow {
   const Coverage& coverage_;
   OriginId origin_ = 0;                 ///< The origin of the deltas in unacknowledged_.
   std::deque<Batch> unacknowledged_;    ///< Oldest first.
-  std::uint64_t rows_ = 0;              ///< The total of the rows in unacknowledged_.
-  std::uint64_t unrequested_rows_ = 0;  ///< The rows published since the last ack request.
+  std::uint64_t rows_ = 0;              ///< Total number of rows in unacknowledged_.
+  std::uint64_t unrequested_rows_ = 0;  ///< Number of rows published since the last ack request.
   Instant requested_at_{};
 };
 

@@ -8,12 +8,12 @@
 
 namespace hogwild::sgd {
 
-/// Triggers the periodic evaluations of a run, and stops the run when a limit or --min-loss
-/// requires it.
+/// Triggers the periodic evaluations of a run, and stops the run when it reaches a limit or
+/// --min-loss.
 ///
-/// The coordinator evaluates (sgd/cluster/state/election.hpp), and the other members copy its
-/// history rows. Any member that sees a limit reached orders the stop, which is safe because all
-/// members adopt the earliest order.
+/// The coordinator runs the evaluations (sgd/cluster/state/election.hpp), and the other members
+/// copy its history rows. Any member that detects that a limit has been reached issues a stop
+/// order. This is safe because all members adopt the earliest order.
 ///
 /// Thread safety: network thread only.
 class StopRules {
@@ -22,16 +22,16 @@ class StopRules {
   StopRules(LocalMember& local, RunState& state, Election& election)
       : local_(local), state_(state), election_(election) {}
 
-  /// Orders the run to stop if its limit on epochs, updates or time is reached. Otherwise starts an
-  /// evaluation, if one is due and this member is the coordinator or takes over for it. Adds the
-  /// stop events or the Evaluate command to `out`.
+  /// Orders the run to stop if it has reached its epoch, update or time limit. Otherwise starts an
+  /// evaluation if one is due and this member is the coordinator or is taking over from it. Adds
+  /// the stop events or the Evaluate command to `out`.
   void on_tick(Instant now, RunOutbox& out);
-  /// Appends the result of this member's periodic evaluation to the history. Orders the stop if
-  /// --min-loss is met. Adds HistoryChanged and any stop events to `out`.
+  /// Appends the result of this member's periodic evaluation to the history, and stops the run if
+  /// --min-loss has been reached. Adds HistoryChanged and any stop events to `out`.
   void on_evaluated(Evaluator::Outcome outcome, Instant now, RunOutbox& out);
   /// Copies new rows of the evaluation history from a heartbeat, and adds HistoryChanged notices to
-  /// `out`. Returns false if earlier rows are missing,
-  /// in which case the caller must fetch a RunReport.
+  /// `out`. Returns false if earlier rows are missing, in which case the caller must fetch a
+  /// RunReport.
   /// REQUIRES: `from` is a live member.
   [[nodiscard]] bool on_heartbeat(PeerId from, const RunningSection& heartbeat, Instant now,
                                   RunOutbox& out);

@@ -168,7 +168,8 @@ SyncMode::BatchLimit SyncMode::compute_batch_limit(Instant now) const {
 }
 
 /// Returns true if this member may train in the next round. Its last contribution must be committed
-/// first. Otherwise work on the same stale state would pile up, and be added all at once.
+/// first. Otherwise, updates computed from the same stale state would pile up and be applied
+/// together.
 bool SyncMode::can_start() const {
   const RoundCommit& commit = rounds_.last_commit();
   const bool is_committed = rounds_.contributed_round() <= commit.round && !has_uncommitted_work();
@@ -210,8 +211,9 @@ std::vector<RowRange> SyncMode::take_rows(std::uint64_t max_rows, Instant now) {
   assert(!has_uncommitted_work());
   if (!feeder_.is_trainer(now)) return {};
 
-  // A member that wakes from a pause may coordinate rounds of its own before it has the others'
-  // deltas. If it is more than a round behind, it would repeat their rows, so it takes none.
+  // A member that wakes from a pause may coordinate its own rounds before it has received the
+  // others' deltas. If it is more than a round behind, it would repeat their rows, so it takes no
+  // rows.
   const std::uint64_t updates_per_round = (local_.peers().size() + 1) * max_rows;
   if (rounds_.is_coordinator() && feeder_.must_catch_up(updates_per_round)) return {};
 
@@ -244,8 +246,8 @@ void SyncMode::collect_batch(RoundBarrier& barrier, Instant now) {
     trained_rows -= range.count;
   }
 
-  // The speed is an exponential moving average, which starts at the first measurement. Its factor
-  // 0.3 is a judgement: it smooths over about three rounds, and still follows a change of load.
+  // The speed is an exponential moving average, initialized with the first measurement. The factor
+  // 0.3 is a heuristic: it smooths over about three rounds, but still tracks changes in load.
   const double seconds = seconds_between(active_->started_at, now);
   if (seconds > 0 && trained_rows > 0) {
     const double speed = static_cast<double>(trained_rows) / seconds;
@@ -295,7 +297,8 @@ void SyncMode::publish_rest(PendingDelta& pending, Instant now, RunOutbox& out) 
 }
 
 /// Broadcasts the workers' gradients as this member's contribution to `round`, and reports it. The
-/// local sums change only with the commit, which may follow at once if this member coordinates.
+/// local sums change only with the commit, which may follow immediately if this member is the
+/// coordinator.
 void SyncMode::contribute(PendingDelta& pending, std::uint64_t round, Instant now, RunOutbox& out) {
   active_.reset();
 
@@ -401,8 +404,8 @@ void SyncMode::on_round_committed(Instant now, RunOutbox& out) {
   summary.updates = state_.updates() - std::min(state_.updates(), updates_);
   updates_ = state_.updates();
 
-  // Skip a commit without work, and this member's first commit, which covers all earlier
-  // rounds too.
+  // Skip a commit without work, and this member's first commit, which covers all earlier rounds
+  // too.
   const Instant previous_commit_at = std::exchange(last_at_, now);
   if (summary.contributors == 0 || previous_commit_at == Instant{}) return;
 

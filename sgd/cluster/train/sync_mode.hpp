@@ -3,8 +3,8 @@
 // SyncMode is the synchronous mode of a run. All members train from the same state, and their
 // deltas take effect together when a coordinator commits the round.
 //
-// * Rounds is the state machine of the commits and of the coordinator. It knows only the replica.
-// * SyncMode connects Rounds to the workers and to the steps of the run.
+// * Rounds is the state machine for commits and coordinator changes. It accesses only the replica.
+// * SyncMode connects Rounds to the workers and to the other components of the run.
 //
 // The messages are in sgd/cluster/messages/round_messages.hpp.
 
@@ -47,12 +47,13 @@ class RoundCommits final : public CommitPolicy {
   Rounds& rounds_;
 };
 
-/// Creates the rounds of `state`, or returns null if the run is asynchronous.
+/// Creates the Rounds object for `state`, or returns null if the run is asynchronous.
 [[nodiscard]] std::unique_ptr<Rounds> make_rounds(const LocalMember& local, RunState& state,
                                                   Instant now);
 
-/// Drives this member's workers in a synchronous run. It gives them a batch of rows for each round,
-/// publishes their contribution, and passes the events of Rounds on to the steps of the run.
+/// Drives this member's workers in a synchronous run. It feeds them a batch of rows for each round,
+/// publishes their contribution, and forwards events from Rounds to the other components of the
+/// run.
 ///
 /// Invariant: no rows are released while this member has an uncommitted contribution.
 /// Thread safety: network thread only.
@@ -81,7 +82,7 @@ class SyncMode final : public TrainingMode {
   /// The maximum size of this member's batch in one round.
   struct BatchLimit {
     std::uint64_t rows = 0;
-    /// True if more time would not allow more rows, so the round may end early.
+    /// True if a longer round would not allow a larger batch, so the round may end early.
     bool is_capped = false;
   };
 

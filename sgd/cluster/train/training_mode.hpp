@@ -14,7 +14,7 @@
 
 namespace hogwild::sgd {
 
-/// The caller's knowledge of the network, which limits how fast the workers may train.
+/// Network conditions reported by the caller, which limit how fast the workers may train.
 struct LinkState {
   /// Returns true if neither the socket nor congestion control is holding back deltas.
   std::function<bool()> can_send;
@@ -27,7 +27,8 @@ struct RoundStatus {
   bool has_started = false;  ///< False while the first round waits for the initial members.
   std::size_t members = 0;
   bool is_member = false;
-  std::size_t contributors = 0;  ///< Members with deltas in the last round that had any.
+  /// Number of members that contributed to the last non-empty round.
+  std::size_t contributors = 0;
   std::chrono::nanoseconds round_time{};
 
   std::uint64_t term = 0;
@@ -35,8 +36,8 @@ struct RoundStatus {
   Instant coordinator_since{};
   std::string coordinator_reason{};  ///< Why the coordinator last changed.
 
-  std::uint64_t complete_total = 0;  ///< Rounds with deltas from every trainer.
-  std::uint64_t partial_total = 0;   ///< Rounds with deltas from only some trainers.
+  std::uint64_t complete_total = 0;  ///< Number of rounds with deltas from every trainer.
+  std::uint64_t partial_total = 0;   ///< Number of rounds with deltas from only some trainers.
   RoundCounters counters{};
 };
 
@@ -48,14 +49,14 @@ class TrainingMode {
  public:
   virtual ~TrainingMode() = default;
 
-  /// Begins with the `state` of the snapshot from which this member has entered the run.
+  /// Starts training from the snapshot `state` that this member used to enter the run.
   virtual void start(const StateSnapshot& state, SnapshotSource source, Instant now,
                      RunOutbox& out) = 0;
 
   // ── Inputs ──
-  /// Handles a change of the live members, or of the origins under which they publish.
+  /// Handles a change in the set of live members or in their origins.
   virtual void on_members_changed(Instant now) = 0;
-  /// Handles the arrival of a new delta of `origin`.
+  /// Handles a new delta from `origin`.
   virtual void on_delta(OriginId origin, Instant now, RunOutbox& out) = 0;
   /// Handles a RoundMessage from the live member `from`.
   virtual void on_round_message(PeerId from, std::span<const std::byte> payload, Instant now,
@@ -64,16 +65,16 @@ class TrainingMode {
   virtual void on_tick(Instant now, RunOutbox& out) = 0;
 
   // ── Workers ──
-  /// Gives the workers rows, and publishes their updates, as far as either is due. Returns the time
-  /// at which it must be called again if there is no other input.
+  /// Feeds rows to the workers and publishes their updates, if either is due. Returns when it must
+  /// be called again if no other input arrives.
   virtual Instant drive(WorkerChannel& workers, const LinkState& link, Instant now,
                         RunOutbox& out) = 0;
   /// Publishes the last updates of workers that have exited.
   virtual void publish_rest(PendingDelta& pending, Instant now, RunOutbox& out) = 0;
 
-  /// Returns true if the workers are idle because the network does not keep up.
+  /// Returns true if the workers are idle because the network cannot keep up.
   [[nodiscard]] virtual bool is_waiting_for_network() const = 0;
-  /// Returns nullopt if the mode has no rounds.
+  /// Returns the status of the rounds, or nullopt if this mode does not use rounds.
   [[nodiscard]] virtual std::optional<RoundStatus> round_status() const = 0;
 };
 

@@ -18,14 +18,14 @@ class RowTransfers {
   /// `local` must outlive this object.
   RowTransfers(LocalMember& local, RunId run) : local_(local), run_(run) {}
 
-  /// Lets other members download `file`.
+  /// Makes `file` available for other members to download.
   void offer(DataSplit split, Body file) { files_[to_transfer_kind(split)] = std::move(file); }
   /// Returns the offered file for a request of the given `kind`, or null if there is none.
   [[nodiscard]] const Body* find_file(TransferKind kind) const {
     return files_.contains(kind) ? &files_.at(kind) : nullptr;
   }
 
-  /// Starts a download, skipping the `stored_bytes` of an earlier attempt.
+  /// Starts a download, skipping the `stored_bytes` bytes that an earlier attempt already stored.
   void start_download(DataSplit split, std::uint64_t stored_bytes, Instant now);
   [[nodiscard]] bool has_download(DataSplit split) const { return downloads_.contains(split); }
   /// Advances the downloads, and adds the received chunks to RunOutbox::chunks.
@@ -39,7 +39,7 @@ class RowTransfers {
   struct Download {
     Fetcher fetcher;
     std::uint64_t offset = 0;  ///< Number of bytes passed to the caller.
-    bool is_storing = false;   ///< True until the caller has stored those bytes.
+    bool is_storing = false;   ///< True until the caller has stored the latest chunks.
     bool is_complete = false;
     std::set<PeerId> donors{};  ///< Members that have supplied part of the file.
   };

@@ -24,12 +24,12 @@ struct Encoder {
   std::size_t model_bytes = 0;    ///< Size of the model in the object, or 0 if it has none.
 };
 
-/// Returns the size of the model of `spec`, with one 32-bit number per weight.
+/// Returns the model size in bytes for `spec`, at 32 bits per weight.
 [[nodiscard]] inline std::size_t count_model_bytes(const RunSpec& spec) {
   return sizeof(std::int32_t) * spec.layout().sum_count();
 }
 
-/// Downloads jobs, snapshots and run reports, and holds the download requests of other members. The
+/// Downloads jobs, snapshots and run reports, and tracks download requests from other members. The
 /// caller decides what to download and what to send.
 ///
 /// Invariants: at most one object is downloaded at a time, and an object that was encoded for one
@@ -54,7 +54,8 @@ class StateTransfers {
   }
   /// Decodes a downloaded job. If it is invalid, marks its donor as failing and returns nullopt.
   [[nodiscard]] std::optional<Job> decode_job(FetchResult fetched, Instant now);
-  /// Returns a job that decodes a downloaded snapshot, and passes it to `use` if it is valid.
+  /// Returns a background job that decodes a downloaded snapshot and, if it is valid, passes it to
+  /// `use`.
   [[nodiscard]] RunJob make_snapshot_decoder(
       FetchResult fetched, std::function<void(Snapshot&, Instant, RunOutbox&)> use);
 
@@ -63,7 +64,8 @@ class StateTransfers {
   [[nodiscard]] Donor& donor(TransferKind kind) { return donors_[kind]; }
   /// Drops all requests of the departed member `id`.
   void drop_reader(PeerId id);
-  /// Drops the finished requests, and calls `respond` for each kind of object that is awaited.
+  /// Drops finished requests, and calls `respond` for each kind of object that has a pending
+  /// request.
   void serve(Instant now, const std::function<void(TransferKind)>& respond);
   /// Sends the result of `encoder` to the waiting members. A large model is encoded in a RunJob.
   void send(TransferKind kind, Encoder encoder, Instant now, RunOutbox& out);

@@ -82,9 +82,10 @@ void Donor::set_copy(Bytes bytes, Instant now) {
 /// Returns the donors (the members that have the object `target`) that may be asked for it now, or
 /// none if this member should wait.
 ///
-/// An object that all members want at once spreads along a tree, so that no donor has to serve them
-/// all. The tree is ordered by age, so its root is usually the coordinator. A member may ask its
-/// children as well as its parent, so the object can also spread from any other member.
+/// An object that all members need at the same time is distributed along a tree, so that no donor
+/// has to serve them all. The tree is ordered by age, so its root is usually the coordinator. A
+/// member may ask its children as well as its parent, so the object can also spread from any other
+/// member.
 std::vector<PeerId> Fetcher::select_donors(const FetchTarget& target, Instant now) {
   const Peers& peers = local_.peers();
   if (!target.is_for_all) return target.donors;
@@ -133,8 +134,8 @@ void Fetcher::start(const FetchTarget& target, Instant now, RunOutbox& out) {
   rpc_stream_->send(make_body({}));
 }
 
-// Starts or continues the download of `target` from another member, the donor. Returns the chunks
-// of a row file as they arrive, and those of any other object once the request has ended.
+// Starts or continues the download of `target` from another member, the donor. Row files are
+// returned chunk by chunk as they arrive. Other objects are returned once the request has ended.
 std::optional<FetchResult> Fetcher::fetch(const FetchTarget& target, Instant now, RunOutbox& out) {
   // Start a request, unless a live donor is already sending this object.
   const bool is_same_object =

@@ -1,8 +1,9 @@
 #pragma once
 
-// sgd/cluster/transfer/ moves the objects that are too large for a datagram. Each object is the
-// response to one TCP request; see messages/rpc_stream.hpp. TCP orders, repeats and paces the
-// bytes, so this code only chooses whom to ask and when to give up. It runs on the network thread.
+// sgd/cluster/transfer/ transfers objects that are too large for a datagram. Each object is sent as
+// the response to one TCP request; see messages/rpc_stream.hpp. TCP handles ordering,
+// retransmission and pacing, so this code only chooses which member to ask and when to give up. It
+// runs on the network thread.
 //
 // * Fetcher and Donor (this file) are the two ends of a download.
 // * RowTransfers uses them for row files, and StateTransfers for jobs, snapshots and run reports.
@@ -13,24 +14,26 @@
 
 namespace hogwild::sgd {
 
-/// The most neighbours that a member has in a tree. The root has this many children and other
-/// members one fewer, so that the busiest link does not depend on the size of the cluster.
+/// The maximum number of neighbours that a member has in a tree. The root has this many children
+/// and other members have one fewer, so the load on the busiest link does not depend on the cluster
+/// size.
 inline constexpr std::size_t kTreeDegree = 4;
 
-/// The head of a TCP request. A member that lacks the object closes the connection.
+/// The head of a TCP request. If the receiver does not have the object, it closes the connection.
 struct TransferRequest {
   TransferKind kind = TransferKind::kSnapshot;
   RunId run = 0;
-  /// The first byte to send of a row file. All donors have the same bytes, so any donor can resume.
+  /// Offset of the first byte to send from a row file. All donors have identical files, so any
+  /// donor can resume a download.
   std::uint64_t offset = 0;
 };
 
 /// Encodes or decodes a request, depending on the direction of `codec`.
 void code(Codec& codec, TransferRequest& request);
 
-/// Returns a new RpcStream, each input of which is followed by a tick.
+/// Returns a new RpcStream that schedules a tick whenever it receives input.
 [[nodiscard]] std::shared_ptr<RpcStream> make_rpc_stream(LocalMember& local, Instant now);
-/// Adds `request` for the member `to` to `out`. The caller must send a body through the result.
+/// Adds `request` for member `to` to `out`. The caller must send a body on the returned stream.
 [[nodiscard]] std::shared_ptr<RpcStream> start_request(LocalMember& local, PeerId to,
                                                        const TransferRequest& request, Instant now,
                                                        RunOutbox& out);
@@ -39,25 +42,26 @@ void code(Codec& codec, TransferRequest& request);
 
 /// Holds the requests for one kind of object that this member serves.
 ///
-/// A snapshot or report is encoded on demand, and kept while it is being sent. Members that ask
-/// within kSnapshotSharingWindow share that copy, and later members wait for the next one. Any
-/// number of joiners therefore costs the memory of one snapshot.
+/// A snapshot or report is encoded on demand, and cached while it is being sent. Members that
+/// request it within kSnapshotSharingWindow share that copy, and later members wait for the next
+/// copy. The donor therefore needs memory for only one snapshot, regardless of the number of
+/// joiners.
 class Donor {
  public:
-  /// Keeps `rpc_stream` until it has ended. It replaces an earlier request of `reader`.
+  /// Stores `rpc_stream` until it ends, replacing any earlier request from `reader`.
   void add(PeerId reader, std::shared_ptr<RpcStream> rpc_stream) {
     readers_[reader] = std::move(rpc_stream);
   }
   void drop(PeerId reader) { readers_.erase(reader); }
-  /// Drops the requests that have ended, and shares a recent copy with the waiting ones.
+  /// Drops finished requests, and serves waiting requests from a recent copy if there is one.
   void on_tick(Instant now);
   [[nodiscard]] bool has_readers() const { return !readers_.empty(); }
 
-  /// Returns true if a request waits, and no copy exists or is being encoded.
+  /// Returns true if a request is waiting, and no copy exists or is being encoded.
   [[nodiscard]] bool needs_copy() const;
   /// Records that set_copy() will be called.
   void expect_copy() { is_encoding_ = true; }
-  /// Sends `bytes` to the waiting readers, or refuses them if it is empty.
+  /// Sends `bytes` to the waiting readers, or refuses their requests if `bytes` is empty.
   void set_copy(Bytes bytes, Instant now);
 
  private:
@@ -71,7 +75,8 @@ class Donor {
 struct FetchTarget {
   TransferRequest request;
   std::vector<PeerId> donors;
-  bool is_for_all = false;  ///< True if all members may want the object at once, and pass it on.
+  /// True if all members may need the object at the same time, and relay it to each other.
+  bool is_for_all = false;
 };
 
 /// The bytes that a donor has sent.
@@ -88,8 +93,8 @@ class Fetcher {
   /// `local` must outlive this object.
   explicit Fetcher(LocalMember& local) : local_(local) {}
 
-  /// Starts or continues the download of `target`, which replaces any other. Returns the chunks of
-  /// a row file as they arrive, and those of other objects once the request has ended.
+  /// Starts or continues the download of `target`, cancelling any other download. Row files are
+  /// returned chunk by chunk as they arrive. Other objects are returned once the request has ended.
   [[nodiscard]] std::optional<FetchResult> fetch(const FetchTarget& target, Instant now,
                                                  RunOutbox& out);
   void cancel() {
@@ -111,10 +116,10 @@ class Fetcher {
   PeerId donor_ = 0;
   std::shared_ptr<RpcStream> rpc_stream_;
   Instant next_start_at_{};
-  /// The silence after which another donor is asked for a run report.
+  /// How long a donor may be silent before a run report is requested from another donor.
   std::chrono::nanoseconds report_patience_ = kMinReportPatience;
-  std::size_t known_donors_ = 0;  ///< The most donors that the current object has had.
-  Instant spread_at_{};           ///< When `known_donors_` last rose.
+  std::size_t known_donors_ = 0;  ///< The largest number of donors seen for the current object.
+  Instant spread_at_{};           ///< When `known_donors_` last increased.
 };
 
 }  // namespace hogwild::sgd

@@ -46,7 +46,7 @@ BOOST_AUTO_TEST_CASE(each_epoch_milestone_is_evaluated_once_whatever_the_interva
   BOOST_TEST(!poll_due(evaluator, 9, start));
   BOOST_TEST(poll_due(evaluator, 10, start));
   BOOST_TEST(!poll_due(evaluator, 19, start));
-  BOOST_TEST(poll_due(evaluator, 250, start));  // 0.2, 0.5, 1 and 2 at once: one evaluation
+  BOOST_TEST(poll_due(evaluator, 250, start));  // One evaluation covers epochs 0.2, 0.5, 1 and 2.
   BOOST_TEST(!poll_due(evaluator, 299, start));
   BOOST_TEST(poll_due(evaluator, 300, start));
 }

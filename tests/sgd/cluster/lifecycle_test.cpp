@@ -50,7 +50,7 @@ struct Member {
     ticks.clear_deadline();
     ticks.clear_change();
   }
-  /// Returns true if the next tick is due at once, and sends heartbeats.
+  /// Returns true if the next tick is due immediately and will send heartbeats.
   [[nodiscard]] bool has_announced() const { return ticks.has_change() && ticks.deadline() == now; }
   /// Returns true if the member has just entered `state`, and announces that.
   [[nodiscard]] bool has_become(State state) const {

@@ -100,7 +100,8 @@ struct ToyCluster {
       }
     }
   }
-  /// Publishes a delta of member `id`, and delivers it at once to all members except `without`.
+  /// Publishes a delta from member `id`, and immediately delivers it to all members except
+  /// `without`.
   Bytes publish(PeerId id, std::int64_t value, const std::set<PeerId>& without = {}) {
     DatagramBatch published;
     at(id).replica.publish(std::array{CellDelta{kLayout.scalar_count(), value}}, published);

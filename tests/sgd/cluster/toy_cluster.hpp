@@ -53,8 +53,8 @@ struct ToyCluster : ToyMember {
         run.replica().apply(make_updates_delta({kRun, origin, seq}, updates), now).value() ==
         origin);
   }
-  /// Calls `tick` every 100 ms until an `Event` occurs, for at most a minute. Returns the
-  /// elapsed time, so a result of one minute means that the event has not occurred.
+  /// Calls `tick` every 100 ms until an `Event` occurs, for at most a minute. Returns the elapsed
+  /// time, so a result of one minute means that the event has not occurred.
   template <typename Event>
   std::chrono::nanoseconds time_until(auto&& tick) {
     out.events.clear();

@@ -70,7 +70,7 @@ inline Snapshot make_toy_snapshot(RunId id, const RunSettings& settings = {},
   return snapshot;
 }
 
-/// Returns the heartbeat of a member without a run that states and accepts the job of `local`.
+/// Returns the heartbeat of a member without a run that defines and accepts the job of `local`.
 inline Heartbeat make_stating_heartbeat(const LocalMember& local) {
   Heartbeat heartbeat = make_heartbeat(0);
   heartbeat.job = local.job();

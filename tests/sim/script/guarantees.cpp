@@ -31,7 +31,7 @@ bool has_given_settings(const sgd::RunSpec& spec, const SimNode& node) {
          fits(given.is_split, run.is_split) && fits(given.holdout, run.holdout);
 }
 
-/// Returns true if `node` states a job, and `spec` is that job.
+/// Returns true if `node` defines a job, and `spec` is that job.
 bool is_defined_by(const sgd::RunSpec& spec, const SimNode& node) {
   const sgd::RunSettings stated = sgd::resolve_settings(node.process.run.job);
   // The plan fills in these settings, unless the user gave them.
