@@ -128,10 +128,11 @@ void ActiveRun::warn_of_other_job(PeerId from, const Heartbeat& heartbeat, RunOu
 
   const bool is_new = ignored_runs_.insert(heartbeat.run).second;
   if (is_new) {
-    out.warn("run_ignored", {{"run", hex(heartbeat.run)},
-                             {"node", from},
-                             {"reason", "that run has other data or settings; both runs continue"},
-                             {"hint", "give each job its own --cluster"}});
+    out.warn("run_ignored",
+             {{"run", hex(heartbeat.run)},
+              {"node", from},
+              {"reason", "that run uses different data or settings; both runs continue"},
+              {"hint", "give each job its own --cluster"}});
   }
 }
 

@@ -197,8 +197,8 @@ void Run::on_wait_timed_out(Instant now, RunOutbox& out) {
     return;
   }
 
-  out.events.push_back(
-      command::LeaveTimedOut{"--join-timeout has passed in the wait for " + wait()->text});
+  out.events.push_back(command::LeaveTimedOut{
+      "no progress within --join-timeout while waiting for " + wait()->text});
   leave(now, out);
 }
 

@@ -75,7 +75,8 @@ void Run::check_shard(PeerId from, const Peer& peer, Instant now, RunOutbox& out
   if (own_claim > peer_claim) return;
   if (own_claim == peer_claim && !local_.is_younger_than(from, peer)) return;
 
-  refuse("the node " + peer.name + " has the same shard, so its rows would count twice", now, out);
+  refuse("the node " + peer.name + " has the same shard, so its rows would be counted twice", now,
+         out);
 }
 
 // ── Choosing a run ──

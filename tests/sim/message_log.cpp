@@ -31,7 +31,7 @@ std::span<const std::byte> find_run_payload(std::span<const std::byte> message, 
 std::string describe_heartbeat(const sgd::Heartbeat& heartbeat) {
   constexpr std::array kPhases = {"no run", "joining", "training", "stopped", "confirmed", "done"};
   std::string text = kPhases.at(static_cast<std::size_t>(heartbeat.phase));
-  if (heartbeat.job.is_defined) text += ", states a job";
+  if (heartbeat.job.is_defined) text += ", defines a job";
   if (heartbeat.run == 0 && heartbeat.job_key != 0) text += ", accepts the job";
   if (heartbeat.ending) text += ", stop order";
   if (heartbeat.final_record_id() != 0) text += ", final record";

@@ -183,7 +183,7 @@ std::optional<Wait> FinalReductions::find_wait() const {
   if (failing.empty()) return std::nullopt;
   std::erase_if(failing, [this](PeerId id) { return !local_.peers().contains(id); });
   return failing.empty() ? wait_for_own_data()
-                         : local_.peers().wait_for_transfer("the sums of the rows", failing);
+                         : local_.peers().wait_for_transfer("partial sums", failing);
 }
 
 }  // namespace hogwild::sgd

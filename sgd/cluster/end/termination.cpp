@@ -432,7 +432,7 @@ std::optional<Wait> Termination::find_wait_to_exit(Instant now) const {
   const Instant progress_at = std::max(done_at, local_.waits().progress_at());
   if (now - progress_at >= patience || now - done_at >= kTaskTimeout) return std::nullopt;
 
-  return Wait{Wait::Reason::kPeers, peers_.format_names(late) + " to take the result",
+  return Wait{Wait::Reason::kPeers, peers_.format_names(late) + " to fetch the result",
               /*ends_by_itself=*/true};
 }
 

@@ -79,7 +79,7 @@ void Lifecycle::enter_run(SnapshotSource source, Instant now, RunOutbox& out) {
   assert(target_run_ != 0 && is_staying());
   if (state_ != State::kJoining) {
     out.warn("run_abandoned",
-             {{"run", hex(target_run_)}, {"reason", "another run of this job continues"}});
+             {{"run", hex(target_run_)}, {"reason", "switching to another run of the same job"}});
   }
 
   target_run_ = 0;

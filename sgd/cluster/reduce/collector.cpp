@@ -463,9 +463,11 @@ void ReduceCollector::relieve_slow_members(std::vector<ShareTime> times, RunOutb
     if (!owners_.try_relieve(member)) continue;
 
     trials_.erase(member);
-    out.warn("slow_node",
-             {{"node", member},
-              {"reason", "it delays the exact passes, so the other nodes take over its rows"}});
+    out.warn(
+        "slow_node",
+        {{"node", member},
+         {"reason",
+          "the node is slowing down the exact passes, so its rows are reassigned to other nodes"}});
   }
 }
 

@@ -148,7 +148,7 @@ Wait Bootstrap::explain_missing_job(const Wait& wait_for_job) const {
       local_.peers().filter([this](const Peer& peer) { return has_rejected(peer.heartbeat.run); });
   if (!finished.empty()) {
     wait.text += "; the finished run of " + local_.peers().format_names(finished) +
-                 " has other settings or rows, or this node has taken part in it";
+                 " has other settings or rows, or this node already took part in it";
   }
   return wait;
 }
@@ -266,8 +266,8 @@ void Bootstrap::track_expected_members(RunOutbox& out) {
     if (met_job_ && local_.try_inherit_job(*met_job_)) {
       out.warn(
           "job_inherited",
-          {{"reason", "the node that stated the job is gone, so the others do the job"},
-           {"hint", "if only that node had the --test rows, start it again for test metrics"}});
+          {{"reason", "the node that defined the job is gone, so the remaining nodes will run it"},
+           {"hint", "if only that node had the --test rows, restart it to get test metrics"}});
     }
     return;
   }
@@ -318,7 +318,7 @@ const char* Bootstrap::find_pending_step(const Heartbeat& heartbeat,
   if (heartbeat.rows == RowState::kLoading) return " to load its data";
   if (job_key && heartbeat.job_key != *job_key) return " to accept the job";
   if (heartbeat.shard && unfit_shards_.contains(*heartbeat.shard)) {
-    return " to bring a shard whose labels and features fit the others";
+    return " to provide a shard whose labels and features match the other shards";
   }
   return nullptr;
 }
@@ -579,7 +579,7 @@ std::expected<void, std::string> Bootstrap::validate_run(const RunSpec& spec,
   if (checkpoint_ && !checkpoint_->state.final_record) {
     if (checkpoint_->spec.id == spec.id) return {};
     return std::unexpected("the checkpoint in --state belongs to run " + hex(checkpoint_->spec.id) +
-                           ", but the cluster trains run " + hex(spec.id));
+                           ", but the cluster is training run " + hex(spec.id));
   }
 
   // Do not return an old result for changed files. With --split, the job hashes only the sizes and
@@ -711,8 +711,8 @@ std::optional<Wait> Bootstrap::find_wait_to_resume(Instant now) const {
 }
 
 /// Returns Resume, unless this member's command line defines no job, and its unfinished run would
-/// displace a different job that another member's command line defines. Members with
-/// checkpoints are skipped, because they check their jobs against their own checkpoints.
+/// displace a different job that another member's command line defines. Members with checkpoints
+/// are skipped, because they check their jobs against their own checkpoints.
 Bootstrap::Step Bootstrap::resume_unless_replaced() const {
   const auto& [spec, state] = *checkpoint_;
   if (state.final_record || local_.options().defines_job()) return Resume{};
@@ -723,7 +723,7 @@ Bootstrap::Step Bootstrap::resume_unless_replaced() const {
 
     if (const auto conflict = find_run_conflict(heartbeat.job, spec, /*is_finished=*/false)) {
       return Refusal{
-          fmt::format("the unfinished run in --state differs in {} from the job that {} states; "
+          fmt::format("the unfinished run in --state differs in {} from the job defined by {}; "
                       "remove the checkpoint to join that job",
                       conflict->option, peer.name)};
     }

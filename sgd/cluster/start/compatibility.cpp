@@ -30,9 +30,9 @@ std::expected<void, std::string> validate_compatibility(const LocalMember& local
   const auto shard = local.data()->shard;
   if (!shard || std::ranges::binary_search(spec.constants.shards, *shard)) return {};
   return std::unexpected(
-      "the run began without this shard, and takes no other rows; if files were added or changed, "
-      "give --train a pattern that matches only the original files; for a new run, remove any "
-      "checkpoints, and set --expect to the number of shards");
+      "the run began without this shard, and cannot accept new rows; "
+      "if files were added or changed, give --train a pattern that matches only the original "
+      "files; for a new run, remove any checkpoints, and set --expect to the number of shards");
 }
 
 std::expected<void, std::string> validate_downloaded_rows(const LocalMember& local,
@@ -40,14 +40,15 @@ std::expected<void, std::string> validate_downloaded_rows(const LocalMember& loc
   const LocalData& data = *local.data();
   const bool has_downloaded = data.has_train && !local.options().names_training_data;
   if (!has_downloaded || data.encoding_key == encoding_key) return {};
-  return std::unexpected("this node has the rows of another run");
+  return std::unexpected("the rows that this node downloaded belong to a different run");
 }
 
 std::expected<void, std::string> validate_test_data(std::uint64_t fingerprint,
                                                     const RunSpec& spec) {
   if (fingerprint != 0 && spec.has_private_test()) {
     return std::unexpected(
-        "each node of the run holds out its own test rows; expected --test N% here, or no --test");
+        "each node in this run holds out its own test rows; use --test N% on this node, or omit "
+        "--test");
   }
 
   const auto conflict = find_conflict({.rows = RowIdentity{.test = fingerprint}}, spec.job);

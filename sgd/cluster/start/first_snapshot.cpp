@@ -41,7 +41,7 @@ std::expected<Snapshot, std::string> build_first_snapshot(const RunPlan& plan) {
   snapshot.state.members = plan.members;
   if (encode(snapshot.spec).empty()) {
     return std::unexpected(
-        "the settings or the statistics of the data are too extreme to send to other nodes; "
+        "the settings or data statistics contain values too extreme to send to other nodes; "
         "rescale the data, or use hogwild train");
   }
 

@@ -62,7 +62,7 @@ JobChoice find_common_job(const std::vector<DefinedJob>& definitions, const Loca
     if (!conflict) conflict = find_conflict(*other.job, *most_complete.job);
     if (conflict) {
       return Wait{Wait::Reason::kJob, most_complete.member + " and " + other.member +
-                                          " to state the same job; they differ in " +
+                                          " to define the same job; their jobs differ in " +
                                           conflict->option};
     }
   }
@@ -70,9 +70,10 @@ JobChoice find_common_job(const std::vector<DefinedJob>& definitions, const Loca
   // The job definitions agree. If this member's own settings contradict them, only this member is
   // misconfigured, so it leaves.
   if (const auto conflict = find_conflict(local.job(), *most_complete.job)) {
-    const std::string hint =
-        local.options().defines_job() ? "; a node with --expect must repeat all its settings" : "";
-    return Refusal{conflict->describe("on " + most_complete.member + ", which states the job") +
+    const std::string hint = local.options().defines_job()
+                                 ? "; a node with --expect must repeat all of the job's settings"
+                                 : "";
+    return Refusal{conflict->describe("on " + most_complete.member + ", which defines the job") +
                    hint};
   }
 
@@ -91,7 +92,8 @@ Wait wait_for_definition(const LocalMember& local) {
     return {Wait::Reason::kTrainingRows, "a node with training data, see --train"};
   }
   return {Wait::Reason::kJob,
-          "a node that states the job: one with --train, and with --expect or without --join"};
+          "a node to define the job; start a node with --train, and either add --expect or omit "
+          "--join"};
 }
 
 }  // namespace
@@ -118,7 +120,7 @@ JobChoice choose_job(const LocalMember& local) {
 
   JobChoice choice = find_common_job(definitions, local);
   if (const auto* job = std::get_if<Job>(&choice); job != nullptr && !job->rows) {
-    return Wait{Wait::Reason::kJob, "a node with rows that repeats the settings and --expect of " +
+    return Wait{Wait::Reason::kJob, "a node that has rows, and the same settings and --expect as " +
                                         definitions.front().member + ", whose shard is empty"};
   }
   return choice;

@@ -110,7 +110,7 @@ Wait StatisticsExchange::wait_for_readers() {
   std::erase_if(awaited, [&](PeerId id) { return !peers.contains(id); });
 
   if (local_.awaits_data() || awaited.empty()) return wait_for_own_data();
-  Wait wait = peers.wait_for_transfer("the statistics of the rows", awaited);
+  Wait wait = peers.wait_for_transfer("the data statistics", awaited);
   wait.reason = Wait::Reason::kPeers;  // Unlike kTransfer, this counts their reading as progress.
   return wait;
 }
@@ -142,7 +142,8 @@ std::optional<StatisticsExchange::Obstacle> StatisticsExchange::agree_on_recipe(
   if (by_shard.empty()) return std::nullopt;
   if (by_shard.size() < total_->summaries.size()) {
     return Refusal{
-        "only some shards are CSV or text; give all nodes the --recipe that converted the others"};
+        "some shards are CSV or text, but others are already converted; start all nodes with the "
+        "--recipe that was used to convert them"};
   }
 
   const auto values = by_shard | std::views::values;

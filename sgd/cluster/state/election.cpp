@@ -79,8 +79,9 @@ bool Election::try_take_task(Instant now, RunOutbox& out) {
   const bool is_takeover = current.members_ahead() > 0;
   if (is_takeover && !has_bypassed(current.coordinator())) {
     bypassed_coordinator_ = current.coordinator();
-    out.warn("coordinator_skipped", {{"node", bypassed_coordinator_},
-                                     {"reason", "it made no progress, so this node takes over"}});
+    out.warn("coordinator_skipped",
+             {{"node", bypassed_coordinator_},
+              {"reason", "the coordinator made no progress, so this node is taking over"}});
   }
   return true;
 }

@@ -52,9 +52,10 @@ void AntiEntropy::on_heartbeat(PeerId from, const RunningSection& heartbeat, Ins
       heartbeat.applied_hash == replica.applied_hash() && heartbeat.digest != replica.digest();
   if (is_mismatch && !has_mismatch_) {
     has_mismatch_ = true;
-    out.warn("digest_mismatch",
-             {{"node", from},
-              {"hint", "the same deltas gave different sums; this is a bug or a hardware fault"}});
+    out.warn(
+        "digest_mismatch",
+        {{"node", from},
+         {"hint", "the same deltas produced different sums; this is a bug or a hardware fault"}});
   }
 }
 

@@ -260,9 +260,9 @@ BOOST_AUTO_TEST_CASE(no_run_starts_without_a_shard_whose_summary_is_unavailable_
     node.run.on_data_loaded(std::move(data), node.now, node.out);
     BOOST_TEST((node.until([&] { return node.run.has_left(); }) < 40s));
     BOOST_TEST(node.run.spec() == nullptr);
-    BOOST_TEST(
-        last_event<command::LeaveTimedOut>(node.events)
-            .reason.contains(is_served ? "faulty to bring a shard" : "from faulty; TCP requests"));
+    BOOST_TEST(last_event<command::LeaveTimedOut>(node.events)
+                   .reason.contains(is_served ? "faulty to provide a shard"
+                                              : "from faulty; TCP requests"));
   }
 }
 

@@ -55,7 +55,7 @@ void check_settings(SimCluster& cluster, const SimNode& node) {
   bool is_defined = false;
   for (std::size_t i = 0; i < cluster.size(); ++i)
     is_defined |= is_defined_by(spec, cluster.node(i));
-  guarantee(is_defined, node, "succeeds with a job that no node has stated");
+  guarantee(is_defined, node, "succeeds with a job that no node has defined");
 }
 
 /// Returns how often the workers of all processes of `run` have trained on each row of each file.
