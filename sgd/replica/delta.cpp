@@ -165,8 +165,8 @@ std::expected<DeltaHeader, Rejection> decode_delta_header(std::span<const std::b
   return read_header(reader);
 }
 
-// Decodes a datagram into `entries`, each an addition to one integer (cell) of the
-// replicated state.
+// Decodes a datagram into `entries`, each an addition to one integer (cell) of the replicated
+// state.
 std::expected<DeltaHeader, Rejection> decode_delta(std::span<const std::byte> datagram,
                                                    const SumsLayout& layout,
                                                    std::vector<CellDelta>& entries) {
@@ -196,8 +196,8 @@ std::expected<DeltaHeader, Rejection> decode_delta(std::span<const std::byte> da
       return std::unexpected(Rejection::kCellOutOfRange);
     }
 
-    // Locate the item. Its values lie in the cells [begin, end),
-    // which must follow the previous item.
+    // Locate the item. Its values lie in the cells [begin, end), which must follow the previous
+    // item.
     const std::uint64_t first =
         is_group ? (next / kGroupCells + distance - 1) * kGroupCells : next + distance - 1;
     const std::uint64_t begin = first + static_cast<unsigned>(std::countr_zero(present));

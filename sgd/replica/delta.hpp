@@ -13,8 +13,8 @@
 
 namespace hogwild::sgd {
 
-/// The header of a delta. A delta is one datagram that says "add these integers to these cells" of
-/// the replicated state. Deltas are self-contained and commute, and each is applied exactly once.
+/// The header of a delta. A delta is a single datagram containing integers to add to cells of the
+/// replicated state. Deltas are self-contained and commute, and each is applied exactly once.
 ///
 /// Wire format:
 ///
@@ -40,7 +40,7 @@ namespace hogwild::sgd {
 /// deltas, so all nodes accept the same deltas.
 struct DeltaHeader {
   RunId run = 0;
-  OriginId origin = 0;    ///< the process that produced the delta, which may not be its sender
+  OriginId origin = 0;    ///< the process that produced the delta, not necessarily its sender
   std::uint64_t seq = 0;  ///< the origin's sequence number for this delta, starting at 1
 };
 
@@ -72,7 +72,7 @@ inline constexpr std::int64_t kMaxBlockDelta = 255;
 /// Encodes the longest prefix of `entries` that fits in kMaxPayloadBytes as one datagram, and
 /// appends it to `out`. Never splits a group of 16 cells. Returns the number of entries encoded.
 /// REQUIRES: `entries` is not empty and is sorted by cell.
-/// Values are nonzero and within max_delta_magnitude().
+/// All values are nonzero and within max_delta_magnitude().
 std::size_t encode_delta(const DeltaHeader& header, std::span<const CellDelta> entries, Bytes& out);
 
 /// Decodes and validates only the header of a delta.
@@ -81,7 +81,7 @@ std::size_t encode_delta(const DeltaHeader& header, std::span<const CellDelta> e
     std::span<const std::byte> datagram);
 
 /// Decodes and validates a whole delta (a datagram of additions to the replicated state). `layout`
-/// determines which cell numbers and values are valid. Replaces the contents of `entries` by the
+/// determines which cell numbers and values are valid. Replaces the contents of `entries` with the
 /// additions, and returns the header. After an error, the contents of `entries` are unspecified.
 [[nodiscard]] std::expected<DeltaHeader, Rejection> decode_delta(
     std::span<const std::byte> datagram, const SumsLayout& layout, std::vector<CellDelta>& entries);

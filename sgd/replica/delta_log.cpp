@@ -5,8 +5,8 @@
 namespace hogwild::sgd {
 namespace {
 
-// The limits in this file are judgements. Higher ones take more memory, and lower ones cause more
-// compactions and snapshots.
+// The limits in this file were chosen by hand. Higher limits use more memory, and lower limits
+// cause more compactions and snapshots.
 
 /// by_age_ is compacted when its size exceeds twice the number of datagrams by this many keys.
 constexpr std::size_t kMaxStaleKeys = 1024;

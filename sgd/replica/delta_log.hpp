@@ -30,12 +30,12 @@ class DeltaLog {
   using PinPredicate = std::function<bool(OriginId, std::uint64_t)>;
 
   /// Creates a log that is limited to `max_bytes`. Datagrams for which `is_pinned` returns true are
-  /// evicted last. Without it, no datagram is pinned.
+  /// evicted last. If `is_pinned` is empty, no datagram is pinned.
   explicit DeltaLog(std::size_t max_bytes, PinPredicate is_pinned = {})
       : max_bytes_(max_bytes), is_pinned_(std::move(is_pinned)) {}
 
-  /// Stores a copy of `datagram`, and evicts old datagrams if the log is over its limit. Ignores a
-  /// duplicate, and a datagram that alone exceeds the limit.
+  /// Stores a copy of `datagram`, and evicts old datagrams if the log is over its limit. Ignores
+  /// duplicates, and datagrams that are larger than the limit itself.
   void insert(OriginId origin, std::uint64_t seq, std::span<const std::byte> datagram);
   /// Returns the stored datagram, or an empty span if it is not in the log. The span is valid until
   /// the next non-const call.
@@ -63,7 +63,8 @@ class DeltaLog {
 
   std::size_t max_bytes_;
   PinPredicate is_pinned_;
-  /// If pinned datagrams keep the log over its limit, the size at which evict() runs again.
+  /// The log size at which evict() runs again, if pinned datagrams are keeping the log over its
+  /// limit.
   std::size_t next_eviction_bytes_ = 0;
   std::size_t bytes_ = 0;
   std::pmr::unsynchronized_pool_resource pool_;

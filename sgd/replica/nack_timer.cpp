@@ -6,15 +6,15 @@
 namespace hogwild::sgd {
 namespace {
 
-// The times and counts in this file are judgements. Asking sooner repairs a loss sooner, but
-// requests more datagrams that are still on their way.
+// The times and counts in this file were chosen by hand. Earlier requests repair a loss sooner, but
+// more often ask for datagrams that are still in flight.
 
 using std::chrono::milliseconds;
 using std::chrono::nanoseconds;
 
 /// A gap younger than this is assumed to be reordering, not loss.
 constexpr milliseconds kReorderDelay{4};
-/// The backoff between two NACKs for the same gap ends here, unless the network is slower.
+/// The maximum backoff between two NACKs for the same gap, unless the network is slower.
 constexpr milliseconds kMaxRetryInterval{50};
 /// An older gap that shrank within this time is assumed to be still under repair.
 constexpr milliseconds kProgressTimeout{250};
@@ -63,7 +63,8 @@ void NackTimer::start_reorder_timer(const RepairDelays& delays, Instant now) {
   reorder_deadline_ = now + kReorderDelay + delays.queueing / 2;  // the delta may still be queued
 }
 
-// Returns the retransmission requests (NACKs) to send now. `window` has the received numbers.
+// Returns the retransmission requests (NACKs) to send now. `window` holds the received sequence
+// numbers.
 std::vector<NackTimer::DueNack> NackTimer::take_due(const SeqWindow& window,
                                                     const RepairDelays& delays, Instant now) {
   std::vector<DueNack> due;
@@ -97,8 +98,8 @@ std::vector<NackTimer::DueNack> NackTimer::take_due(const SeqWindow& window,
 }
 
 /// Returns the missing ranges in (after, nack.last_seq] for the next retry. If they do not fit into
-/// one NACK, successive retries rotate through them, because the first ranges may be
-/// lost on every member.
+/// one NACK, successive retries rotate through them, because the first ranges may be lost on every
+/// member.
 std::vector<SeqRange> NackTimer::select_ranges_to_retry(PendingNack& nack, const SeqWindow& window,
                                                         std::uint64_t after) {
   auto missing =

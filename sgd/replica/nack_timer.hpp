@@ -12,7 +12,7 @@ namespace hogwild::sgd {
 /// The maximum number of missing ranges in one NACK (retransmission request).
 inline constexpr std::size_t kMaxNackRanges = 64;
 
-/// The measured network delays from which NackTimer computes its timeouts.
+/// Measured network delays, used by NackTimer to compute its timeouts.
 struct RepairDelays {
   /// The smoothed time from a NACK to the arrival of the missing delta, or 0 if unknown.
   std::chrono::nanoseconds repair{};
@@ -26,7 +26,7 @@ struct RepairDelays {
 /// arrive, the request is repeated after the typical repair time, and later with exponential
 /// backoff. Each NACK has its own timer, so new gaps do not wait for old ones.
 ///
-/// The class does no I/O and reads no clock. Not thread-safe.
+/// The class performs no I/O and reads no clock. Not thread-safe.
 class NackTimer {
  public:
   /// A NACK that should be sent now.
@@ -36,8 +36,9 @@ class NackTimer {
   };
 
   /// Starts the timer for new gaps, or stops all timers if nothing is missing. `window` holds the
-  /// sequence numbers received from one publisher, and `highest_known` is the highest that it is
-  /// known to have sent. Call it whenever either changes. `delays` determines the timeouts.
+  /// sequence numbers received from one publisher, and `highest_known` is the highest sequence
+  /// number that the publisher is known to have sent. Call this whenever either argument changes.
+  /// `delays` determines the timeouts.
   void update(const SeqWindow& window, std::uint64_t highest_known, const RepairDelays& delays,
               Instant now);
   /// Returns the retransmission requests that are due at `now`, and schedules their retries.
@@ -58,7 +59,7 @@ class NackTimer {
   struct PendingNack {
     std::uint64_t last_seq = 0;
     std::uint64_t resume_after = 0;   ///< the next retry starts after this number
-    std::uint64_t missing_count = 0;  ///< how many deltas were last requested
+    std::uint64_t missing_count = 0;  ///< the number of deltas in the last request
     std::uint32_t retries = 0;
     std::chrono::nanoseconds interval{};
     Instant retry_at{};

@@ -19,17 +19,18 @@ struct SeqRange {
 /// TCP, it consists of a cumulative ack (all numbers up to it were received) and of selective acks
 /// for numbers past the first gap.
 ///
-/// Invariant: the set contains neither cumulative_ack() + 1 nor any number
-/// above cumulative_ack() + kSize.
+/// Invariant: the set contains neither cumulative_ack() + 1 nor any number above cumulative_ack() +
+/// kSize.
 class SeqWindow {
  public:
-  /// How far past the cumulative ack a number may be. This many full datagrams are 4.8 MB.
+  /// The maximum distance of a sequence number from the cumulative ack. This corresponds to 4.8 MB
+  /// of full datagrams.
   static constexpr std::uint64_t kSize = 4096;
 
   /// Creates an empty set.
   SeqWindow() = default;
-  /// Creates the set of all numbers up to `cumulative_ack` and in `selective_acks`. Numbers outside
-  /// the window are ignored.
+  /// Creates a set containing all numbers up to `cumulative_ack`, plus the ranges in
+  /// `selective_acks`. Numbers outside the window are ignored.
   SeqWindow(std::uint64_t cumulative_ack, const std::vector<SeqRange>& selective_acks);
 
   [[nodiscard]] bool contains(std::uint64_t seq) const {
@@ -39,7 +40,7 @@ class SeqWindow {
   [[nodiscard]] bool can_insert(std::uint64_t seq) const {
     return !contains(seq) && seq - cumulative_ack_ <= kSize;
   }
-  /// Adds `seq` and advances the cumulative ack, in time proportional to that advance.
+  /// Adds `seq` and advances the cumulative ack, in time proportional to the distance advanced.
   /// REQUIRES: can_insert(seq).
   void insert(std::uint64_t seq);
 

@@ -18,9 +18,9 @@ enum class MessageType : std::uint8_t {
   kAck = 5         ///< an acknowledgement of received deltas, for flow control
 };
 
-/// The maximum payload of a datagram. With the traffic counters, the envelope, encryption and IPv6
-/// headers, a packet then has at most 1,280 bytes, the minimum MTU of IPv6 (RFC 8200, section 5).
-/// Larger packets may be dropped silently.
+/// The maximum payload of a datagram. After adding the traffic counters, the envelope, encryption
+/// and IPv6 headers, a packet is at most 1,280 bytes, the minimum MTU of IPv6 (RFC 8200, section
+/// 5). Larger packets may be dropped silently.
 inline constexpr std::size_t kMaxPayloadBytes = 1172;
 
 /// The reason why a received message was rejected. A rejection is attributed to the sender, even if
@@ -35,7 +35,7 @@ enum class Rejection : std::uint8_t {
   kBadMessage,       ///< a message other than a delta is malformed or of unknown type
   kBadSnapshot,      ///< a snapshot is malformed or inconsistent
 };
-/// The number of values of Rejection.
+/// The number of enumerators in Rejection.
 inline constexpr std::size_t kRejectionReasonCount = 8;
 
 /// The number of rejected messages for each reason, indexed by Rejection.

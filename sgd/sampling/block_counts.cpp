@@ -6,8 +6,8 @@
 namespace hogwild::sgd {
 namespace {
 
-// The numbers of stored epochs are judgements, which trade memory against how far a member may lag
-// before its work is no longer counted.
+// The limits on stored epochs were chosen by hand, as a trade-off between memory use and how far a
+// member may lag before its work is no longer counted.
 
 /// The number of closed epochs that stay stored, so that late deltas can correct them.
 constexpr std::uint64_t kMaxClosedEpochs = 8;
@@ -188,7 +188,7 @@ void code(Codec& codec, BlockCounts& counts) {
     codec.raw(epoch.counters, counts.blocks_);
     if (!codec.is_reading()) continue;
 
-    // These two totals are not encoded, because they follow from the counters.
+    // These two totals are not encoded, because they can be derived from the counters.
     for (const std::uint8_t counter : epoch.counters) {
       epoch.trained += total_count(counter) > 0 ? 1 : 0;
       epoch.repeated += total_count(counter) > 1 ? 1 : 0;

@@ -11,15 +11,15 @@ namespace hogwild::sgd {
 
 /// Counts how often the cluster has trained on each block of rows in recent epochs.
 ///
-/// Each delta lists the blocks that it was trained on (sgd/replica/delta.hpp). Like the model, the
-/// counts are therefore a function of the applied deltas, and they are part of snapshots. The
+/// Each delta lists the blocks whose gradients it contains (sgd/replica/delta.hpp). Like the model,
+/// the counts are therefore a function of the applied deltas, and they are part of snapshots. The
 /// samplers read them to find untrained blocks.
 ///
 /// An epoch is closed once no member is expected to train on it any more. Only closed epochs count
 /// towards missed_blocks() and repeated_blocks(). Late deltas still correct a closed epoch until it
 /// is evicted.
 ///
-/// Takes one byte per block of each stored epoch. Not thread-safe.
+/// Uses one byte per block of each stored epoch. Not thread-safe.
 class BlockCounts {
  public:
   /// The maximum number of blocks per epoch. With more blocks, counting is disabled.
@@ -32,10 +32,10 @@ class BlockCounts {
   /// 31 bits and wrap around, so epochs that are far apart share indices.
   [[nodiscard]] static std::uint64_t block_index(std::uint64_t epoch, std::uint64_t position,
                                                  std::uint64_t blocks_per_epoch);
-  /// The increment for a block of rows that a member trained on as part of its own
-  /// share of an epoch.
+  /// The increment for a block that was trained on by the member it was assigned to.
   static constexpr std::uint8_t kAssigned = 1;
-  /// The increment for a block that a member trained on in place of the member it was assigned to.
+  /// The increment for a leftover block, which one member trained on in place of the assigned
+  /// member.
   static constexpr std::uint8_t kLeftover = 16;
   /// Records training on the block with this block_index(). `increment` is a sum of kAssigned and
   /// kLeftover values. Returns the block's epoch, or nullopt if counting is disabled or the epoch
@@ -44,8 +44,9 @@ class BlockCounts {
   /// Returns true if any member has trained on block `position` in `epoch`, or if that epoch has
   /// been evicted.
   [[nodiscard]] bool is_trained(std::uint64_t epoch, std::uint64_t position) const;
-  /// Returns true if the block of rows number `position` was not trained on in `epoch` by a member
-  /// that it was assigned to. The result no longer changes once all members have passed the epoch.
+  /// Returns true if block `position` is a leftover of `epoch`, meaning that no member it was
+  /// assigned to has trained on it. The result no longer changes once all members have passed the
+  /// epoch.
   /// REQUIRES: has_epoch(epoch).
   [[nodiscard]] bool is_leftover(std::uint64_t epoch, std::uint64_t position) const;
   /// Returns true if the counts of `epoch` are stored, that is, it has begun and is not evicted.
@@ -60,14 +61,14 @@ class BlockCounts {
     std::uint64_t blocks = 0;  ///< the number of trained blocks in `epoch`
     friend bool operator==(const Progress&, const Progress&) = default;
   };
-  /// Returns the progress in the newest epoch, or the start of the next epoch if the
-  /// newest one is complete.
+  /// Returns the progress in the newest epoch, or the start of the next epoch if the newest one is
+  /// complete.
   [[nodiscard]] Progress progress() const;
   /// Closes all epochs before `epoch`, which means that no more training on them is expected, and
   /// drops the counts of all but the last 8 closed epochs.
   void close_before(std::uint64_t epoch);
-  /// Records that all members have reached `epoch`. Closes (expects no more training on) the
-  /// earlier epochs that are complete, and those that are more than 32 epochs old.
+  /// Records that all members have reached `epoch`. Closes the earlier epochs that are complete or
+  /// more than 32 epochs old, which means that no more training on them is expected.
   void advance_to(std::uint64_t epoch);
   /// Overrides the number of closed epochs with the value from the run's final record, so that all
   /// members report the same statistics.
@@ -76,13 +77,13 @@ class BlockCounts {
   [[nodiscard]] std::uint64_t blocks_per_epoch() const { return blocks_; }
   /// Returns the number of closed epochs, on which no more training is expected.
   [[nodiscard]] std::uint64_t closed_epochs() const { return closed_; }
-  /// Returns the number of blocks of rows that no member trained on, in the epochs that are over.
+  /// Returns the number of blocks of rows that no member trained on, summed over closed epochs.
   [[nodiscard]] std::uint64_t missed_blocks() const;
-  /// Returns the number of blocks of rows that were trained on more than once in an
-  /// epoch that is over.
+  /// Returns the number of blocks of rows that were trained on more than once in the same epoch,
+  /// summed over closed epochs.
   [[nodiscard]] std::uint64_t repeated_blocks() const;
 
-  /// Counts the visits to blocks, in closed and in open epochs.
+  /// The number of times that blocks were trained on (visited), in both closed and open epochs.
   struct Visits {
     std::uint64_t first = 0;  ///< visits to a block that had not been trained on in that epoch
     std::uint64_t extra = 0;  ///< all other visits, which repeated work
@@ -102,7 +103,7 @@ class BlockCounts {
     std::vector<std::uint8_t> counters;
     std::uint64_t trained = 0;   ///< blocks trained on at least once
     std::uint64_t repeated = 0;  ///< blocks trained on at least twice
-    std::uint64_t visits = 0;    ///< the sum of the counters, had they not saturated
+    std::uint64_t visits = 0;    ///< the sum of the counters, without saturation
   };
   [[nodiscard]] std::size_t max_stored_epochs() const;
   [[nodiscard]] Epoch& find_or_add_epoch(std::uint64_t epoch);

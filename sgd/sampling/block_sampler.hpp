@@ -1,6 +1,6 @@
 #pragma once
 
-// sgd/sampling/ decides which node trains on which rows, without any messages of its own.
+// sgd/sampling/ decides which node trains on which rows, without sending any extra messages.
 //
 // The goal is sampling without replacement across the cluster: in each epoch, every row is trained
 // on exactly once, although members differ in speed, join and fail. The unit of work is a block of
@@ -41,7 +41,7 @@ namespace hogwild::sgd {
 /// Not thread-safe.
 class BlockSampler {
  public:
-  /// The progress of one of the members that divide the blocks among them, as last seen here.
+  /// The last known progress of a member that takes part in sampling.
   struct Participant {
     std::uint64_t first_epoch = 0;  ///< the first epoch in which the member has a partition
     std::uint64_t epoch = 0;        ///< the member's current epoch; see BlockSampler::epoch()
@@ -55,20 +55,21 @@ class BlockSampler {
   /// REQUIRES: rows > 0.
   BlockSampler(std::uint64_t rows, std::uint64_t seed, std::uint64_t self);
 
-  /// Starts sampling at `epoch`, dividing the blocks of rows with the members in `participants`.
-  /// This member is added to them automatically.
+  /// Starts sampling at `epoch`, dividing the blocks of rows among the members in `participants`.
+  /// This member is included automatically.
   void start(std::uint64_t epoch, Participants participants);
   [[nodiscard]] bool has_started() const { return !participants_.empty(); }
-  /// Updates the members that divide the rows, and their progress. Their shares change from the
-  /// next epoch on.
+  /// Updates the set of participating members and their progress. The new partitions take effect in
+  /// the next epoch.
   void set_participants(Participants participants);
 
   /// Returns the rows of this member's next block, skipping blocks that `counts` shows as trained.
   /// Returns nullopt if the member has no block in the next few epochs.
   /// REQUIRES: has_started().
   [[nodiscard]] std::optional<RowRange> next(const BlockCounts& counts = BlockCounts());
-  /// Gives back blocks that were not trained on, so that next() returns them again first.
-  /// REQUIRES: `rows` are unreported results of next(), in their original order.
+  /// Requeues blocks that were not trained on, so that next() returns them before any other blocks.
+  /// REQUIRES: `rows` were returned by next() in this order, and have not been reported as
+  /// finished.
   void requeue(std::span<const RowRange> rows);
   /// Returns the epoch of the fastest member if this member lags behind the start of that epoch by
   /// more than `max_lag_blocks` blocks of rows and by more than an eighth of its share of an epoch.
@@ -84,16 +85,17 @@ class BlockSampler {
     std::uint64_t count = 0;
     std::uint64_t total = 0;
   };
-  /// Queues this member's share of the leftover blocks (blocks of rows that their assigned member
-  /// skipped) of each epoch that all members have passed. `compute_share(epoch)` returns this
-  /// member's share of the blocks trained in that epoch,
-  /// and the leftovers are divided in the same proportion.
-  /// REQUIRES: `counts` has all blocks that the members trained in these epochs. If it lacks some
-  /// of this member's blocks, `first_uncounted_epoch` is the earliest epoch that may be affected.
+  /// For each epoch that all members have passed, queues this member's share of the leftover blocks
+  /// (blocks of rows that were skipped by their assigned member). `compute_share(epoch)` returns
+  /// this member's share of the blocks trained in that epoch, and the leftovers are divided in the
+  /// same proportion.
+  /// REQUIRES: `counts` includes all blocks that the members trained on in these epochs. If some of
+  /// this member's blocks are missing from it, `first_uncounted_epoch` is the earliest epoch that
+  /// may be affected.
   void claim_leftovers(const BlockCounts& counts,
                        const std::function<WorkShare(std::uint64_t epoch)>& compute_share,
                        std::optional<std::uint64_t> first_uncounted_epoch = {});
-  /// A trained block, in the form in which a delta reports it to BlockCounts::add().
+  /// A trained block, as reported in a delta and passed to BlockCounts::add().
   struct FinishedBlock {
     std::uint64_t index = 0;     ///< encodes the epoch and the block's position in it
     std::uint8_t increment = 0;  ///< BlockCounts::kAssigned or BlockCounts::kLeftover
@@ -122,7 +124,7 @@ class BlockSampler {
     std::uint64_t index = 0;
     bool is_leftover = false;
   };
-  /// A range of blocks, whose indices count modulo block_count().
+  /// A range of blocks. Indices are taken modulo block_count().
   struct Partition {
     std::uint64_t begin = 0;
     std::uint64_t end = 0;

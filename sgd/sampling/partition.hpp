@@ -11,8 +11,8 @@ namespace hogwild::sgd {
 /// Identifies a private shard of training rows (--shard) by its content.
 struct ShardKey {
   std::uint64_t fingerprint = 0;
-  /// The number of rows, never 0. Comparisons ignore it, because the count can still change: which
-  /// records of a table have a label is known only once the shards have agreed on a recipe.
+  /// The number of rows, never 0. Comparisons ignore it, because the count can still change: the
+  /// labelled records of a table can be counted only after all shards have agreed on a recipe.
   std::uint64_t rows = 0;
 
   friend auto operator<=>(const ShardKey& a, const ShardKey& b) {
@@ -28,22 +28,23 @@ inline void code(Codec& codec, ShardKey& shard) {
   codec.check([&] { return shard.rows > 0; });
 }
 
-/// A fixed set of training rows that one member works on at a time: a shard, a segment, or
-/// a range of rows that all members have. The members that have these rows are its *readers*.
+/// A fixed set of training rows that one member works on at a time: a shard, a segment, or a range
+/// of rows that all members have. The members that have these rows are its *readers*.
 struct Partition {
   std::uint64_t first_row = 0;  ///< The position of the first row in each reader's TrainingRows.
   std::uint64_t rows = 0;       ///< May be 0 for a segment.
-  /// The shard that a reader must hold. Without it, every member with training rows is a reader.
+  /// The shard that a reader must hold. If unset, every member with training rows is a reader.
   std::optional<ShardKey> shard{};
-  std::uint64_t bytes = 0;  ///< The size of a segment, which is known before its rows; else 0.
+  /// For a segment, its size in bytes, which is known before its row count. Otherwise 0.
+  std::uint64_t bytes = 0;
 
-  // The rows that a segment holds out, among each reader's test rows.
+  // The position and number of a segment's held-out rows within each reader's test rows.
   std::uint64_t first_test_row = 0;
   std::uint64_t test_rows = 0;
-  /// The key of the member that has read the segment for the statistics, or 0.
+  /// The key of the member that parsed this segment to compute the data statistics, or 0 if none.
   std::uint64_t parsed_by = 0;
 
-  /// Returns a measure of the work on this partition, by which to compare it with the run's others.
+  /// Returns the size of this partition, used to compare the workload of a run's partitions.
   [[nodiscard]] std::uint64_t size() const { return bytes > 0 ? bytes : rows; }
   friend bool operator==(const Partition&, const Partition&) = default;
 };

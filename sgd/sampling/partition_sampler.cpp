@@ -169,7 +169,7 @@ std::vector<std::uint64_t> assign_owners(std::span<const Partition> partitions,
   return owners;
 }
 
-// Plans anew which blocks of rows this member trains on, if an epoch has begun, training has
+// Recomputes which blocks of rows this member trains on, if an epoch has begun, training has
 // stalled or the `readers` (the members with these rows) have changed. Returns true if it did.
 bool PartitionSampler::update(MemberKeys readers, const BlockCounts& counts, Instant now) {
   const auto before = std::exchange(progress_, counts.progress());
@@ -223,16 +223,16 @@ void PartitionSampler::limit_memory(double memory_bytes, double total_bytes) {
 
 /// Returns the number of groups in which this member visits its partitions.
 ///
-/// A single group is best for sorted rows, because the model leans towards the last group. But a
-/// disk is slow if it is read in too many places at once, so each group should fit into memory.
-/// Shuffled rows need no mixing, so each of their partitions is a group of its own.
+/// A single group is best for sorted rows, because the model is biased towards the last group.
+/// However, a disk is slow if it is read in too many places at the same time, so each group should
+/// fit into memory. Shuffled rows need no mixing, so each partition is then a separate group.
 std::size_t PartitionSampler::count_groups(std::size_t owned_partitions) const {
   if (is_shuffled_) return owned_partitions;
   return (owned_partitions + max_mixed_segments_ - 1) / max_mixed_segments_;
 }
 
-/// Replaces the queued blocks by the blocks of the `owned` partitions,
-/// which are keyed by their order in this epoch.
+/// Replaces the queued blocks by the blocks of the `owned` partitions, which are keyed by their
+/// order in this epoch.
 ///
 /// The partitions are dealt into groups. The groups are visited one after another, and the blocks
 /// within a group are interleaved, which mixes the rows of text that may be sorted.

@@ -17,31 +17,34 @@
 
 namespace hogwild::sgd {
 
-/// The keys of some members, which are usually the hashes of their names.
+/// A set of member keys. A key is usually the hash of the member's name.
 using MemberKeys = std::set<std::uint64_t>;
 
-/// Returns the key of the owner of each of the `partitions`, which all `members` can read.
+/// Assigns each of the `partitions` to one of the `members`, and returns the owners' keys. Every
+/// member must be able to read every partition.
 ///
-/// A member keeps the segments that it has parsed, except for the share of a joiner. The other
-/// partitions are divided in proportion to the parsed bytes, or else equally, and most keep their
-/// owner when a member joins or leaves. The statistics, SGD and the refinement all use this
-/// assignment, so a member reads only one share. Source: rendezvous hashing (Thaler and
-/// Ravishankar, 1998) with bounded loads (Mirrokni, Thorup and Zadimoghaddam, 2018). REQUIRES:
-/// `members` is not empty if there are partitions.
+/// A member keeps the segments that it has parsed, except for any that are handed over to a joiner.
+/// The remaining partitions are divided in proportion to the bytes that each member has parsed, or
+/// equally if nothing has been parsed. Most partitions keep their owner when a member joins or
+/// leaves. The data statistics, SGD and the refinement all use this assignment, so each member
+/// reads only its own share.
+/// Source: rendezvous hashing (Thaler and Ravishankar, 1998) with bounded loads (Mirrokni, Thorup
+/// and Zadimoghaddam, 2018).
+/// REQUIRES: `members` is not empty if there are partitions.
 [[nodiscard]] std::vector<std::uint64_t> assign_owners(std::span<const Partition> partitions,
                                                        const MemberKeys& members);
 
-/// Chooses the rows that this member trains on if the rows are divided (--split or --shard), where
-/// it replaces BlockSampler.
+/// Chooses the rows that this member trains on when the data is divided among members (--split or
+/// --shard). In that case, it is used instead of BlockSampler.
 ///
 /// Reading another member's rows is expensive or impossible, so fast members do not cover for slow
 /// ones. Each partition has one owner, which is computed from the set of its readers alone. A
 /// member trains on the blocks of its partitions that BlockCounts does not show as trained, and the
 /// next epoch begins when all blocks are trained. A failure or a join therefore needs no messages.
 ///
-/// Shards may differ in size and content. If each went at its own pace, every epoch would end on
-/// the largest or slowest shard alone, and the model would lean towards it.
-/// limit_lead() prevents that.
+/// Shards may differ in size and content. If each shard were trained at its own pace, every epoch
+/// would end with rows from only the largest or slowest shard, and the model would be biased
+/// towards that shard. limit_lead() prevents that.
 ///
 /// Not thread-safe.
 class PartitionSampler {
@@ -52,8 +55,8 @@ class PartitionSampler {
   /// The time added to kStallTimeout per row of the largest partition, if the data are text. A
   /// worker may read 32 partitions, at about 200,000 rows per second, before it reports any work.
   static constexpr std::chrono::microseconds kReadTimePerRow{160};
-  /// The cache that a segment needs while it is read from the disk: the kernel reads ahead in each
-  /// of its arrays, usually by up to a megabyte.
+  /// The amount of page cache needed to stream one segment from disk. The kernel reads ahead in
+  /// each of the segment's arrays, usually by up to a megabyte.
   static constexpr double kStreamBytes = 4 << 20;
 
   /// Creates a sampler for the member with the unique key `self`, which holds `shard`, if any.
@@ -67,20 +70,21 @@ class PartitionSampler {
   /// the fraction of the epoch that the cluster will have finished after `rows` more rows.
   /// REQUIRES: this member can read only one partition.
   void limit_lead(double rows);
-  /// Declares that there are `memory_bytes` for rows, which take `total_bytes` in all. The sampler
-  /// then mixes as many segments at a time as fit, whole or as streams. Call it before update().
+  /// Sets the memory available for rows to `memory_bytes`. `total_bytes` is the total size of the
+  /// rows. The sampler then interleaves as many segments as fit in that memory, either whole or
+  /// streamed. Call this before update().
   void limit_memory(double memory_bytes, double total_bytes);
 
-  /// Reassigns the partitions to members if the members changed, a new epoch began
-  /// or training has stalled. `readers` are the members that can read these rows, including this
-  /// one, and `counts` shows the cluster's progress. Returns true after a reassignment; the caller
-  /// should then requeue() the rows that still wait for a worker.
+  /// Reassigns the partitions to members if the members changed, a new epoch began or training has
+  /// stalled. `readers` are the members that can read these rows, including this one, and `counts`
+  /// shows the cluster's progress. Returns true after a reassignment; the caller should then
+  /// requeue() the rows that are still waiting for a worker.
   bool update(MemberKeys readers, const BlockCounts& counts, Instant now);
   /// Returns the rows of this member's next block that `counts` does not show as trained, or
   /// nullopt if it must wait for other members.
   [[nodiscard]] std::optional<RowRange> next(const BlockCounts& counts);
-  /// Gives back blocks that were not trained on, so that next() can return them again.
-  /// REQUIRES: `rows` are unfinished results of next(), in their original order.
+  /// Requeues blocks that were not trained on, so that next() can return them again.
+  /// REQUIRES: `rows` were returned by next() in this order, and are not finished.
   void requeue(std::span<const RowRange> rows);
   /// Records that `rows` more rows were trained on. Returns the blocks that are now complete,
   /// sorted by index.
@@ -88,7 +92,7 @@ class PartitionSampler {
 
   /// Returns the number of blocks per epoch. Blocks never span two partitions.
   [[nodiscard]] static std::uint64_t count_blocks(std::span<const Partition> partitions);
-  /// Returns the number of passes over each of the `partitions` that `counts` shows.
+  /// Returns the number of passes made over each of the `partitions`, according to `counts`.
   [[nodiscard]] static std::vector<double> count_epochs(std::span<const Partition> partitions,
                                                         const BlockCounts& counts);
 
@@ -102,13 +106,13 @@ class PartitionSampler {
     bool is_readable = false;
     bool is_owned = false;
   };
-  /// The next block of one owned partition. The cursor with the least position is served first.
+  /// The next block of one owned partition. The cursor with the lowest position is served first.
   struct Cursor {
     double position = 0;
     std::size_t slot = 0;
-    std::uint64_t step = 0;  ///< The number of blocks that it has passed.
+    std::uint64_t step = 0;  ///< The number of blocks that the cursor has passed.
     double group = 0;
-    double offset = 0;  ///< Random, from 0 to 1.
+    double offset = 0;  ///< A random offset between 0 and 1.
 
     friend auto operator<=>(const Cursor&, const Cursor&) = default;
   };
@@ -146,9 +150,9 @@ class PartitionSampler {
   Instant progress_at_{};
   std::size_t queued_blocks_ = 0;        ///< the candidate blocks in cursors_ and requeued_
   std::vector<Cursor> cursors_;          ///< a heap
-  std::uint64_t rotation_ = 0;           ///< the block of its partition at which each cursor starts
-  std::vector<std::uint64_t> requeued_;  ///< served first, from the back
-  std::vector<bool> is_taken_;           ///< per block: next() returned it in this epoch
+  std::uint64_t rotation_ = 0;           ///< the block offset at which each cursor starts
+  std::vector<std::uint64_t> requeued_;  ///< requeued blocks; served first, in LIFO order
+  std::vector<bool> is_taken_;           ///< per block: whether next() returned it in this epoch
   std::deque<TakenBlock> taken_;         ///< returned by next(), but not yet finished
   std::uint64_t trained_rows_ = 0;       ///< trained rows that do not yet complete a block
 };

@@ -25,8 +25,9 @@ std::size_t max_ranges_per_epoch(std::uint64_t rows) {
   return static_cast<std::size_t>(rows / BlockSampler::rows_per_block(rows) + 3);
 }
 
-/// Returns a power of two that holds many epochs of small data, and otherwise one epoch or four
-/// million rows. The sums are checked whenever the queue is empty.
+/// Returns the queue capacity, a power of two. It is enough for many epochs of a small data set,
+/// and otherwise for one epoch or four million rows. The sums are checked whenever the queue is
+/// empty.
 std::size_t queue_capacity(std::uint64_t rows) {
   return std::bit_ceil(std::clamp<std::size_t>(max_ranges_per_epoch(rows), 4096, 16'384));
 }
@@ -141,8 +142,8 @@ LocalProgress LocalTrainer::train_to_next_evaluation() {
   LocalProgress progress{
       .train_s = elapsed_s(), .updates = sums_->updates(), .nonzeros = pool_->nonzeros()};
 
-  // The workers stop at kMaxSum, where the sums are still exact. So it does no harm if full sums
-  // have got that far between two checks.
+  // The workers stop at kMaxSum, where the sums are still exact. It is therefore harmless if full
+  // sums reach that limit between two checks.
   progress.are_sums_full = sums_->is_full();
   progress.has_overflowed = control_.has_overflowed.load() && !progress.are_sums_full;
   progress.is_done = is_done();

@@ -10,10 +10,11 @@
 
 namespace hogwild::sgd {
 
-/// Returns the time of a steady clock, on any thread. If it is empty, no time passes.
+/// A function that reads a steady clock, and may be called from any thread. If the function is
+/// empty, the elapsed time is always zero.
 using ClockReader = std::function<Instant()>;
 
-/// The progress of a LocalTrainer after a call of train_to_next_evaluation().
+/// The progress of a LocalTrainer after a call to train_to_next_evaluation().
 struct LocalProgress {
   double train_s = 0;          ///< The wall time since the trainer was created.
   std::uint64_t updates = 0;   ///< Total rows trained on.
@@ -31,24 +32,25 @@ struct LocalProgress {
 /// instruction set, the same seed gives the same model, bit for bit. Not thread-safe.
 class LocalTrainer {
  public:
-  /// Prepares to train on `rows`, with the seed and the limits of `spec`. `rule` computes the
-  /// weights from the accumulated gradients, and `kernels` are the inner loops for this CPU.
-  /// Training ends soon after `is_interrupted` returns true. `rows`, `spec` and `kernels` must
-  /// outlive the trainer.
+  /// Prepares to train on `rows`, using the seed and limits in `spec`. `rule` computes the weights
+  /// from the accumulated gradients, and `kernels` are the inner loops for this CPU. Training ends
+  /// soon after `is_interrupted` returns true. `rows`, `spec` and `kernels` must outlive the
+  /// trainer.
   LocalTrainer(const TrainingRows& rows, UpdateRule rule, const RunSpec& spec,
                const Kernels& kernels, unsigned threads, WorkerSetup set_up_worker = {},
                CancelCheck is_interrupted = {}, ClockReader read_clock = {},
                ProgressMeter* meter = nullptr);
 
-  /// Trains until the next evaluation is due or a limit is reached, and blocks meanwhile. An
-  /// evaluation is due after each epoch. For small data, which get hundreds of epochs, it is due
-  /// only after epochs 1, 2, 3, 4, 5, 10, 20, 50, 100 and so on.
+  /// Trains until the next evaluation is due or a limit is reached. Blocks until then. An
+  /// evaluation is due after each epoch. For small data sets, which are trained for hundreds of
+  /// epochs, an evaluation is due only after epochs 1, 2, 3, 4, 5, 10, 20, 50, 100 and so on.
   /// REQUIRES: no earlier call has reported is_done.
   LocalProgress train_to_next_evaluation();
   /// Returns a copy of the accumulated gradient sums, from which rule() computes the weights.
   /// REQUIRES: train_to_next_evaluation() is not running.
   [[nodiscard]] SumsSnapshot snapshot() const { return sums_->snapshot(); }
-  /// Frees the memory of the workers and of the sums. Only the functions below may be called then.
+  /// Frees the memory used by the workers and the sums. Afterwards, only the functions declared
+  /// below may be called.
   void release();
   /// Returns the rule that computes the model's weights from the accumulated gradient sums.
   [[nodiscard]] const UpdateRule& rule() const { return rule_; }
@@ -75,7 +77,7 @@ class LocalTrainer {
   CancelCheck is_interrupted_;  ///< May be empty.
   std::uint64_t max_updates_;
   BlockSampler sampler_;
-  std::optional<SharedSums> sums_;  ///< Empty after release(), like `pending_` and `pool_`.
+  std::optional<SharedSums> sums_;  ///< Reset by release(), as are `pending_` and `pool_`.
   std::optional<PendingDelta> pending_;
   RowQueue queue_;
   WorkerControl control_;

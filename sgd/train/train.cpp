@@ -8,7 +8,7 @@
 namespace hogwild::sgd {
 namespace {
 
-/// One call of train().
+/// The state of one call to train().
 class Training {
  public:
   Training(const RunSpec& spec, const JobRows& rows, const TrainingResources& resources,
@@ -49,8 +49,8 @@ class Training {
     }
   }
 
-  /// Runs `step`, and passes any exception to the observer,
-  /// which rethrows it or interrupts training.
+  /// Runs `step`, and passes any exception to the observer, which rethrows it or interrupts
+  /// training.
   void report_failure_of(void (Training::*step)()) {
     try {
       (this->*step)();
@@ -107,7 +107,7 @@ class Training {
     return observer_.check_interrupt() != Interrupt::kNone;
   };
 
-  // The progress.
+  // Training progress.
   LocalTrainer trainer_{*rows_.train,
                         spec_.rule(),
                         spec_,

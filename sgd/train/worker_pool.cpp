@@ -8,7 +8,8 @@ namespace hogwild::sgd {
 
 unsigned choose_worker_count(const TrainingRows& rows, const RunSpec& spec, std::size_t nodes,
                              unsigned max_workers) {
-  // Both values are judgements: lower ones use more cores, but add exchanges and stale gradients.
+  // Both values were chosen by hand. Lower values use more cores, but cause more exchanges and
+  // stale gradients.
   constexpr std::uint64_t kMinWorkPerWorker = 500'000;  // Multiplications per epoch.
   constexpr double kRowsPerSquaredWorker = 1'000;
 

@@ -13,8 +13,8 @@
 namespace hogwild::sgd {
 
 /// Returns the number of worker threads to use for `rows`, from 1 to `max_workers`, on one of the
-/// `nodes` nodes that train the run `spec`. It leaves out workers that would have too little work
-/// to save time, or that would make the model worse.
+/// `nodes` nodes that train the run `spec`. Fewer than `max_workers` are used if additional workers
+/// would have too little work to speed up training, or would make the model worse.
 [[nodiscard]] unsigned choose_worker_count(const TrainingRows& rows, const RunSpec& spec,
                                            std::size_t nodes, unsigned max_workers);
 
@@ -23,7 +23,7 @@ namespace hogwild::sgd {
 using WorkerSetup = std::function<void(std::size_t worker)>;
 
 /// Runs each Worker on its own thread. The pool can be restarted after join(), and the workers
-/// keep their local models and rounding residuals from one start to the next.
+/// keep their local models and rounding remainders from one start to the next.
 ///
 /// Thread safety: call start(), stop() and join() from one thread. Any thread may call nonzeros()
 /// and is_running().
@@ -58,7 +58,7 @@ class WorkerPool {
   WorkerSetup set_up_worker_;
   std::vector<std::unique_ptr<Worker>> workers_;
   std::atomic<unsigned> running_{0};
-  std::vector<std::jthread> threads_;  ///< Declared last, so that they are joined first.
+  std::vector<std::jthread> threads_;  ///< Declared last, so that the threads are joined first.
 };
 
 }  // namespace hogwild::sgd

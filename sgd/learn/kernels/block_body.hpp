@@ -1,12 +1,12 @@
 #pragma once
 
-// The BlockKernels as templates on their precision and on the size of a vector register.
+// Implementations of the BlockKernels, templated on the precision and the vector register size.
 //
-// A product with sparse rows waits for memory, so it is fast only if many loads are under way at a
-// time. The branch at the end of a row is often mispredicted, which discards those loads. With one
-// output, the loops that miss the cache therefore run over all entries of a block at once, and
-// other loops relate entries to rows. With several outputs,
-// the loops prefetch across the ends of rows.
+// A product with sparse rows is limited by memory latency, so it is fast only if many loads are in
+// flight at the same time. The branch at the end of a row is often mispredicted, which discards
+// those loads. For single-output models, the loops that miss the cache therefore run over all
+// entries of a block without regard to row boundaries, and separate loops map entries to rows. For
+// multi-output models, the loops prefetch across row boundaries.
 //
 // Like sgd_loop.hpp, this header must be included after the pragma that selects the target.
 
@@ -20,7 +20,7 @@
 namespace hogwild::sgd {
 namespace {
 
-/// `kLanes` consecutive elements of an array, at any position in it.
+/// Accesses `kLanes` consecutive array elements as a vector. No alignment is required.
 template <class T, std::size_t kLanes>
 struct Lanes {
   using Vector [[gnu::vector_size(kLanes * sizeof(T)), gnu::aligned(sizeof(T)), gnu::may_alias]] =
@@ -32,7 +32,7 @@ struct Lanes {
   }
 };
 
-/// The products of a model with one output.
+/// Sparse matrix products for a single-output model.
 template <class T, std::size_t kLanes>
 struct SingleOutput {
   using Values = Lanes<T, kLanes>;
@@ -44,7 +44,8 @@ struct SingleOutput {
   /// Returns the sum of `count` terms, two vectors at a time. It may read up to kStride − 1
   /// elements past the end, and masks them out instead of branching.
   static T sum_terms(const T* terms, std::size_t count) {
-    // 16 masks of all ones, followed by 16 zeros. The masks from 16 − n on keep the first n terms.
+    // 16 masks of all ones, followed by 16 zeros. The masks starting at index 16 − n keep the first
+    // n terms.
     static constexpr Bits kMasks[32] = {-1, -1, -1, -1, -1, -1, -1, -1,
                                         -1, -1, -1, -1, -1, -1, -1, -1};
     typename Values::Vector sums{};
@@ -82,7 +83,7 @@ struct SingleOutput {
     const std::size_t entries = x.entries();
     const std::uint64_t base = x.starts[0];
 
-    // Copy each row's factor to all its entries, two vectors at a time. What is written past the
+    // Copy each row's factor to all its entries, two vectors at a time. Anything written past the
     // end of a row is overwritten by the next row, or lands in the padding.
     for (std::size_t i = 0; i < x.rows; ++i) {
       const auto repeated = factors[i] - typename Values::Vector{};  // The factor in every lane.
@@ -100,17 +101,17 @@ struct SingleOutput {
   }
 };
 
-/// The entries of one sparse row, and some consecutive outputs.
+/// The entries of one sparse row, together with a slice of consecutive outputs.
 struct RowSlice {
   SparseBlock x;
-  std::size_t first;    ///< The first entry.
-  std::size_t last;     ///< The end of the entries.
-  std::size_t outputs;  ///< The number of all outputs.
+  std::size_t first;    ///< The index of the first entry.
+  std::size_t last;     ///< One past the index of the last entry.
+  std::size_t outputs;  ///< The total number of outputs.
   std::size_t width;    ///< The number of outputs in this slice.
 };
 
-/// The products for a slice of kLanes to kLanes·kCount outputs, which stay in registers. Unless the
-/// vectors fit exactly, the last ones overlap, and compute some outputs twice.
+/// The products for a slice of kLanes to kLanes·kCount outputs, which are kept in registers. Unless
+/// the vectors fit exactly, the last ones overlap, and compute some outputs twice.
 template <class T, std::size_t kLanes, std::size_t kCount>
 struct SliceProducts {
   using Values = Lanes<T, kLanes>;
@@ -120,10 +121,10 @@ struct SliceProducts {
     return std::min(vector * kLanes, slice.width - kLanes);
   }
 
-  /// Starts to load the elements of `matrix` that a later entry than `entry` needs.
+  /// Prefetches the elements of `matrix` that will be needed a few entries after `entry`.
   static void prefetch(const RowSlice& slice, std::size_t entry, const T* matrix) {
-    // The distance, in entries, is a judgement: the data must arrive in time,
-    // yet stay in the cache.
+    // The prefetch distance, in entries, was chosen by hand. The data must arrive in time, but not
+    // so early that it is evicted from the cache.
     constexpr std::size_t kDistance = 12;
     constexpr std::size_t kPerLine = 64 / sizeof(T);
     const std::size_t later = std::min(entry + kDistance, slice.x.entries() - 1);
@@ -173,8 +174,9 @@ struct BlockLoops {
 
   /// Divides the outputs (the model's scores, such as one per class) of each row into slices
   /// that fit into four vector registers of kLanes numbers. Calls visit(products, slice, row,
-  /// first_output) for each. The type of `products` has the loops for the width of that
-  /// slice. REQUIRES: outputs ≥ 2.
+  /// first_output) for each slice. The type of `products` provides the loops for that slice's
+  /// width.
+  /// REQUIRES: outputs ≥ 2.
   template <class Visit>
   static void for_each_slice(SparseBlock x, std::size_t outputs, const Visit& visit) {
     constexpr std::size_t kMaxWidth = 4 * kLanes;

@@ -13,9 +13,9 @@
 
 namespace hogwild::sgd {
 
-/// Consecutive sparse rows. Row i has the entries from starts[i] − starts[0] on.
+/// A block of consecutive sparse rows. The entries of row i begin at index starts[i] − starts[0].
 struct SparseBlock {
-  /// The number of elements beyond its entries that a block needs as scratch space.
+  /// The number of padding elements required in the scratch space, in addition to one per entry.
   static constexpr std::size_t kScratchPadding = 16;
 
   std::size_t rows;
@@ -26,14 +26,15 @@ struct SparseBlock {
   [[nodiscard]] std::size_t entries() const { return starts[rows] - starts[0]; }
 };
 
-/// Scores that each have their own target. All arrays have `size` elements, and no two overlap.
+/// A block of scores, each with its own target. All arrays have `size` elements, and no two
+/// overlap.
 template <class T>
 struct ScoreBlock {
   std::size_t size;
   const T* targets;
   const T* scores;
-  T offset;          ///< Is added to each score.
-  const T* factors;  ///< Multiply the three results.
+  T offset;          ///< Added to each score.
+  const T* factors;  ///< Multipliers for the values, gradients and curvatures.
   T* values;
   T* gradients;
   T* curvatures;
@@ -48,7 +49,7 @@ struct BlockKernels {
   void (*multiply)(SparseBlock x, const T* weights, std::size_t outputs, T* scores, T* scratch);
   /// Adds Xᵀ·`factors` (rows, outputs) to `sums` (features, outputs).
   void (*add_transposed)(SparseBlock x, const T* factors, std::size_t outputs, T* sums, T* scratch);
-  /// Evaluates `loss`, with this `width` if it has one, for each score.
+  /// Evaluates `loss` for each score. `width` is ignored if the loss has no width.
   void (*evaluate_scores)(Loss loss, double width, const ScoreBlock<T>& block);
   /// Evaluates the multiclass form of `loss` for each row. REQUIRES: a classification loss.
   void (*evaluate_classes)(Loss loss, double width, const ClassBlock<T>& block);

@@ -5,7 +5,8 @@
 namespace hogwild::sgd {
 
 // Computes the loss of the rows [first, first + count) from their `scores` (count, outputs). Leaves
-// one loss per row in values(), and its derivatives by each score in gradients() and curvatures().
+// one loss per row in values(), and its derivatives with respect to each score in gradients() and
+// curvatures().
 template <class T>
 void BlockLoss<T>::evaluate(const RowLabels& labels, std::size_t first, std::size_t count,
                             const T* scores) {
@@ -21,7 +22,7 @@ void BlockLoss<T>::evaluate(const RowLabels& labels, std::size_t first, std::siz
     return;
   }
 
-  // In all other tasks, each score has a target and a loss of its own.
+  // In all other tasks, each score has its own target and loss.
   const LossTraits& loss = traits(options_.loss);
   if (loss.is_regression()) {
     load_targets(labels, first, count);
@@ -29,7 +30,7 @@ void BlockLoss<T>::evaluate(const RowLabels& labels, std::size_t first, std::siz
     load_signs(labels, first, count);
   }
 
-  // A loss of counts predicts e^(score + offset), so it centres the scores instead of the targets.
+  // A count loss predicts e^(score + offset), so it centres the scores instead of the targets.
   const auto offset = static_cast<T>(loss.has_log_link() ? options_.target.centre : 0.0);
   const ScoreBlock<T> block{.size = size,
                             .targets = targets_.data(),
@@ -86,7 +87,8 @@ void BlockLoss<T>::load_signs(const RowLabels& labels, std::size_t first, std::s
   for (std::size_t c = 0; c < outputs_; ++c) factors[c] = class_weight(c).negative;
   for (std::size_t i = 1; i < count; ++i) std::copy_n(factors, outputs_, factors + i * outputs_);
 
-  // Then mark the positive labels. They ascend, and those that the model does not know come last.
+  // Then mark the positive labels. They are sorted, with labels that were not seen in training
+  // last.
   for (std::size_t i = 0; i < count; ++i) {
     for (const std::uint32_t c : labels.positives(first + i)) {
       if (c >= outputs_) break;
@@ -142,7 +144,7 @@ void BlockLoss<T>::evaluate_multiclass(const RowLabels& labels, std::size_t firs
 // Returns the loss of a test row whose class did not occur in training, and so has no score.
 template <class T>
 T BlockLoss<T>::evaluate_unseen_class(std::span<const T> scores) const {
-  // Append the row's class as a further output, with the score 0.
+  // Append the row's class as an additional output, with the score 0.
   const auto label = static_cast<std::uint32_t>(scores.size());
   std::vector<T> all_scores(scores.begin(), scores.end());
   all_scores.push_back(0);

@@ -12,26 +12,27 @@
 
 namespace hogwild::sgd {
 
-/// Defines the loss of a row, apart from its sample weight.
+/// Options that define the loss of a row, excluding its sample weight.
 struct RowLossOptions {
   Loss loss = Loss::kLogistic;
-  double width = 0.0;                           ///< Ignored unless LossTraits::width has a meaning.
-  std::uint64_t features = 0;                   ///< Decides on one_vs_rest_weight().
+  double width = 0.0;                           ///< Ignored if the loss has no width.
+  std::uint64_t features = 0;                   ///< Feature count, for one_vs_rest_weight().
   std::span<const ClassWeight> class_weight{};  ///< One per output, or empty if all are 1.
-  TargetScale target{};                         ///< Relates the scores to the targets.
+  TargetScale target{};                         ///< The normalization of regression targets.
   bool has_hessians = false;                    ///< True if BlockLoss::hessian() will be called.
   InstructionSet instruction_set = best_instruction_set();
 };
 
-/// The losses of a block of rows, and their derivatives by the scores, in the precision T (float or
-/// double). The results are valid until the next evaluation. Thread safety: not thread-safe.
+/// Computes the losses of a block of rows, and their derivatives with respect to the scores, in the
+/// precision T (float or double). The results are valid until the next evaluation. Thread safety:
+/// not thread-safe.
 template <class T>
 class BlockLoss {
  public:
   /// The class weights of `options` must outlive this object.
   explicit BlockLoss(const RowLossOptions& options) : options_(options) {}
 
-  /// Evaluates the `count` rows from `first` on, for their `scores` (count, outputs). Labels that
+  /// Evaluates `count` rows starting at `first`, given their `scores` (count, outputs). Labels that
   /// have no output are ignored. If that leaves a multiclass row without a class, its results are
   /// meaningless; use evaluate_unseen_class() for such a row.
   void evaluate(const RowLabels& labels, std::size_t first, std::size_t count, const T* scores);
@@ -39,16 +40,17 @@ class BlockLoss {
   /// and no term in the one-vs-rest sum.
   [[nodiscard]] T evaluate_unseen_class(std::span<const T> scores) const;
 
-  /// Returns the losses (rows).
+  /// Returns the losses, one per row.
   [[nodiscard]] const T* values() const { return values_.data(); }
   /// Returns the first derivatives (rows, outputs), which the caller may overwrite.
   [[nodiscard]] T* gradients() { return gradients_.data(); }
   /// Returns the second derivatives (rows, outputs), which the caller may overwrite.
   [[nodiscard]] T* curvatures() { return curvatures_.data(); }
-  /// Returns the targets (rows) in the unit of the scores. REQUIRES: a regression.
+  /// Returns the targets, one per row, in the units of the scores. REQUIRES: a regression loss.
   [[nodiscard]] const T* targets() const { return targets_.data(); }
-  /// Writes the lower triangle of the Hessian of `row` by its scores, times `factor`, to
-  /// `triangle`. REQUIRES: RowLossOptions::has_hessians.
+  /// Computes the Hessian of the loss of `row` with respect to its scores, multiplies it by
+  /// `factor`, and writes the lower triangle to `triangle`.
+  /// REQUIRES: RowLossOptions::has_hessians.
   void hessian(std::size_t row, T factor, T* triangle) const;
 
  private:
@@ -65,8 +67,8 @@ class BlockLoss {
   // The inputs of the kernels.
   std::vector<std::uint32_t> classes_;
   std::vector<T> targets_;
-  std::vector<T> factors_;  ///< One per score, or for several classes one per row.
-  // Their results.
+  std::vector<T> factors_;  ///< One per score, or one per row for multiclass losses.
+  // The outputs of the kernels.
   std::vector<T> values_;
   std::vector<T> gradients_;
   std::vector<T> curvatures_;

@@ -3,8 +3,8 @@
 //
 // Eigen selects its instructions by compiler flags, so the whole file is compiled for AVX2. If the
 // rest of the program shared an inline function with it, the linker could choose this file's copy,
-// which would crash on older CPUs. So the file uses nothing but Eigen, and the build gives that
-// Eigen a namespace of its own. tests/e2e/learning/test_dense.py checks the symbols.
+// which would crash on older CPUs. This file therefore uses only Eigen, and the build places this
+// copy of Eigen in its own namespace. tests/e2e/learning/test_dense.py checks the symbols.
 
 #include "sgd/learn/kernels/dense_products.hpp"
 

@@ -4,7 +4,7 @@
 
 namespace hogwild::sgd {
 
-/// Consecutive dense rows: `values` has the shape (rows, columns), in row-major order.
+/// A block of consecutive dense rows. `values` has the shape (rows, columns), in row-major order.
 template <class Scalar>
 struct DenseBlock {
   const Scalar* values;
@@ -20,7 +20,8 @@ struct DenseProducts {
   void (*multiply)(DenseBlock<Scalar> x, const Scalar* weights, std::size_t outputs,
                    Scalar* scores);
   /// Adds `gradients`ᵀ·X to `sums` (outputs, columns), for `gradients` (rows, outputs). The sums
-  /// are the transpose of a gradient, because with few outputs that product is twice as fast.
+  /// are stored transposed relative to the weights, because this makes the product twice as fast
+  /// when there are few outputs.
   void (*add_transposed)(DenseBlock<Scalar> x, const Scalar* gradients, std::size_t outputs,
                          Scalar* sums);
 };

@@ -1,14 +1,14 @@
 #pragma once
 
-// Instantiates the loops of training for one instruction set.
+// Instantiates the training loops for one instruction set.
 //
-// The few operations that depend on the instruction set come from the
-// template parameter Isa, which the including file defines in an unnamed namespace:
+// The few operations that depend on the instruction set come from the template parameter Isa, which
+// the including file defines in an unnamed namespace:
 //
 //     struct Isa {
 //       static constexpr const DenseKernels& kDense;
 //       static constexpr const BlockKernelTable& kBlocks;
-//       /// Returns Σ value[i]·u[feature[i]]. May read and ignore kMaxOverread further entries.
+//       /// Returns Σ value[i]·u[feature[i]]. May read up to kMaxOverread entries past the end.
 //       static float sparse_dot(const std::uint32_t* feature, const float* value, std::size_t size,
 //                               const float* u);
 //       /// Like sparse_dot(), with soft_threshold(u[j], threshold·im[j]) in place of u[j].
@@ -20,10 +20,10 @@
 //
 // avx2.cpp first includes all other headers that the loops need, then changes the compilation
 // target, and then includes this file. Only the loops in this folder are therefore compiled for
-// AVX2. If an inline function of another header were too, the linker could choose that copy for the
-// whole program, which would then crash on older CPUs. The formulas of the losses are such
-// functions, so the loops are flattened: they inline the formulas, which are thereby vectorized for
-// the loop's target.
+// AVX2. If an inline function from another header were also compiled for AVX2, the linker could
+// choose that copy for the whole program, which would then crash on older CPUs. The loss formulas
+// are inline functions of this kind, so the loops are flattened: the formulas are inlined into each
+// loop, and vectorized for that loop's target.
 
 #include "sgd/learn/kernels/kernels.hpp"
 #include "sgd/learn/kernels/row_groups.hpp"
@@ -34,7 +34,7 @@
 namespace hogwild::sgd {
 namespace {
 
-/// Calls the loop that is compiled for `loss` and for the number of outputs.
+/// Calls the loop that is specialized for `loss` and for the number of outputs.
 template <class Groups>
 void dispatch_by_loss(const TrainingRows& rows, RowRange range, Loss loss,
                       const WindowParams& params, LocalModelView model, WindowStats& stats) {

@@ -1,24 +1,25 @@
 #pragma once
 
-// sgd/learn/kernels/ holds the two inner loops of training, compiled once for each instruction set.
+// sgd/learn/kernels/ contains the two inner training loops, compiled once for each instruction set.
 //
 //   train_window    trains on a range of rows, and writes only to one worker's local model.
 //   exchange_tile   rounds the worker's new gradients to integers, adds them to the node's pending
 //                   delta, and rebuilds one tile of the local model from the shared sums.
 //
 // A worker alternates between the two. The rows between two exchanges are called a window.
-// WindowParams is the input of a window, WindowStats its output, and LocalModelView the model that
-// it updates. The kernels take no locks, and allocate only for their first dense rows and for very
-// large products.
+// WindowParams is the input of a window, WindowStats its output, and LocalModelView the model being
+// updated. The kernels take no locks. They allocate memory only the first time they process dense
+// rows, and for very large products.
 //
-// sgd_loop.hpp has the first loop, below its formula, and tile_exchange.hpp has the second. Both
-// are templates, which portable.cpp and avx2.cpp instantiate through kernel_table.hpp.
+// The first loop and its formula are in sgd_loop.hpp, and the second loop is in tile_exchange.hpp.
+// Both are templates, which portable.cpp and avx2.cpp instantiate through kernel_table.hpp.
 // get_kernels() returns the function table for the CPU at run time.
 //
-// This is the only folder of the learner that knows how rows are stored. row_groups.hpp has the
-// products and updates of sparse and of dense rows. Evaluation and the exact passes work on blocks
-// of rows: row_block.hpp has their products, and block_loss.hpp their losses, with the loops in
-// block_body.hpp. For dense rows, all of them call Eigen through dense_products.hpp.
+// This is the only part of the learner that depends on how rows are stored. row_groups.hpp
+// implements the dot products and updates for sparse and dense rows. Evaluation and the exact
+// passes work on blocks of rows: row_block.hpp computes the products and block_loss.hpp the losses,
+// using the loops in block_body.hpp. For dense rows, all of them call Eigen through
+// dense_products.hpp.
 //
 // Symbols, in addition to those in sgd/learn/rule/update_rule.hpp:
 //
@@ -50,8 +51,9 @@ namespace hogwild::sgd {
 /// An instruction set for which the training kernels are compiled. The program contains all
 /// variants for its architecture, and selects one at startup.
 ///
-/// The variants add floats in different orders, so a run repeats bit for bit only with the same
-/// instruction set. Nodes exchange integers, so nodes with different instruction sets still agree.
+/// The variants add floats in different orders, so a run is bit-for-bit reproducible only with the
+/// same instruction set. Nodes exchange integers, so nodes with different instruction sets still
+/// agree.
 enum class InstructionSet : std::uint8_t {
   kPortable,  ///< Any CPU. Builds with the thread sanitizer use only this variant.
   kAvx2,      ///< AVX2 and FMA (x86-64-v3).
@@ -74,49 +76,51 @@ struct WindowParams {
   /// The divisor δ + λ·t of all weights at the start of the window, where δ is its initial value
   /// and t the number of updates so far.
   double denominator = 1.0;
-  double lambda = 0.0;                    ///< The L2 strength λ.
-  std::vector<float> bias;                ///< Each output's intercept at the start of the window.
-  std::vector<float> bias_step;           ///< Each output's intercept step size; 0 without one.
+  double lambda = 0.0;      ///< The L2 strength λ.
+  std::vector<float> bias;  ///< Each output's intercept at the start of the window.
+  /// Each output's intercept step size, or 0 if the model has no intercept.
+  std::vector<float> bias_step;
   std::vector<ClassWeight> class_weight;  ///< The class weights of each output.
-  float inverse_mean_weight = 1.0F;       ///< 1 / the mean sample weight.
+  float inverse_mean_weight = 1.0F;       ///< The reciprocal of the mean sample weight.
   double threshold = 0.0;                 ///< The L1 threshold, `l1` times the updates so far.
-  double l1 = 0.0;                        ///< The L1 strength λ₁; 0 turns thresholding off.
-  /// The decay of the first row, before decay_after() limits its range.
+  double l1 = 0.0;                        ///< The L1 strength λ₁; 0 disables thresholding.
+  /// The decay factor for the window's first row, before it is clamped by decay_after().
   double decay = 1.0;
-  double decay_decrement = 0.0;  ///< The decrease of `decay` per row.
-  /// The limit at which the weighted derivative of the loss is clipped.
-  /// It applies only if LossTraits::has_linear_gradient.
+  double decay_decrement = 0.0;  ///< The decrease in `decay` per row.
+  /// The clipping threshold for the weighted derivative of the loss. Used only if
+  /// LossTraits::has_linear_gradient is true.
   float max_gradient = std::numeric_limits<float>::max();
   /// For regression, training uses the target (y − centre)·inverse_unit.
   float centre = 0.0F;
   float inverse_unit = 1.0F;
-  double inverse_loss_scale = 1.0;             ///< Under the log link, 1 / UpdateRule::loss_scale.
+  double inverse_loss_scale = 1.0;             ///< 1 / UpdateRule::loss_scale, for the log link.
   const ValidationRows* validation = nullptr;  ///< See UpdateRule::validation.
 
   /// Creates default parameters for a model with `outputs` scores per row.
   explicit WindowParams(std::uint32_t outputs)
       : bias(outputs), bias_step(outputs), class_weight(outputs) {}
 
-  /// The decay of the last rows of a run. With a smaller factor, their gradients would be rounded
-  /// away, and a run of one epoch would not learn from every row. The value is a judgement. With 0,
-  /// one epoch ignored some 30 of 20,000 rows (commit 974aaf8).
+  /// The minimum decay factor, which applies to the last rows of a run. With a smaller factor,
+  /// their gradients would be rounded to zero, and a one-epoch run would not learn from every row.
+  /// The value was chosen by hand. With a minimum of 0, one epoch ignored about 30 of 20,000 rows
+  /// (commit 974aaf8).
   static constexpr double kMinDecay = 1.0 / 32;
 
-  /// Returns the decay: the factor by which the next row's gradient is multiplied, once `updates`
-  /// rows of the window are done. It is 1 for most of a run,
-  /// and falls to kMinDecay to average out noise.
+  /// Returns the decay factor for the next row's gradient, after `updates` rows of the window have
+  /// been processed. The factor is 1 for most of a run, and decreases to kMinDecay at the end to
+  /// average out noise.
   [[nodiscard]] double decay_after(std::uint64_t updates) const {
     return std::clamp(decay - decay_decrement * static_cast<double>(updates), kMinDecay, 1.0);
   }
 };
 
-/// Returns the change of the intercept during a window (the rows that a worker trains between two
-/// merges): lookahead·step·sum, clamped to [−1, 1]. `sum` is the intercept's negative
-/// gradient summed over these rows, `step` its step size, and `lookahead` the factor by which a
-/// worker scales its gradients to stand in for the other workers.
+/// Returns the change in the intercept during a window (the rows that a worker trains between two
+/// merges): lookahead·step·sum, clamped to [−1, 1]. `sum` is the intercept's negative gradient
+/// summed over these rows, `step` its step size, and `lookahead` the factor by which a worker
+/// scales its gradients to stand in for the other workers.
 ///
-/// The clamp matters for unbalanced classes. Early in a run, nearly all rows of all workers push
-/// the intercept the same way, and later steps are too short to undo an overshoot.
+/// The clamp matters for imbalanced classes. Early in a run, nearly all rows of all workers push
+/// the intercept the same way, and later steps are too small to undo an overshoot.
 [[nodiscard]] constexpr float bias_increment(double sum, float step, float lookahead) {
   return std::clamp(lookahead * step * static_cast<float>(sum), -1.0F, 1.0F);
 }
@@ -128,18 +132,18 @@ struct WindowStats {
   std::uint64_t updates = 0;              ///< The number of rows processed.
   std::uint64_t nonzeros = 0;             ///< The number of stored feature values in these rows.
   double decayed_updates = 0.0;           ///< The sum of the rows' end-of-run decay factors.
-  std::vector<double> errors;             ///< The misclassified rows, by their sample weights.
+  std::vector<double> errors;             ///< The weighted count of misclassified rows.
   std::vector<double> squared_gradients;  ///< The sum of the squared derivatives of the loss.
   std::vector<double> loss;               ///< The sum of the losses.
-  std::vector<double> negative_gradient_sums;  ///< Σ −gradient, which moves the intercept.
+  std::vector<double> negative_gradient_sums;  ///< Σ −gradient, used to update the intercept.
   std::vector<float> scratch;         ///< Kernel scratch: kScratchPerOutput floats per output.
   std::vector<std::uint32_t> active;  ///< Kernel scratch: the outputs that a row updates.
   std::vector<float> dense_buffer{};  ///< Kernel scratch; see get_dense_buffer().
 
-  /// The maximum number of rows whose scores are computed before any of them is learned.
+  /// The maximum number of rows that are scored together before the model is updated.
   static constexpr std::uint32_t kMaxGroupRows = 32;
-  /// The number of floats of temporary storage that the training kernel needs per output: the
-  /// targets or the curvatures of one row, and the scores and steps of a group.
+  /// The number of floats of temporary storage that the training kernel needs per output. This
+  /// storage holds the targets or curvatures of one row, and the scores and steps of a group.
   static constexpr std::size_t kScratchPerOutput = 1 + 2 * kMaxGroupRows;
 
   /// Creates zeroed statistics for a model with `outputs` scores per row.
@@ -151,7 +155,7 @@ struct WindowStats {
         scratch(kScratchPerOutput * outputs),
         active(outputs) {}
 
-  /// Returns temporary storage for `size` floats. Allocates only if no earlier call needed as many.
+  /// Returns temporary storage for `size` floats. Allocates only if the buffer has to grow.
   [[nodiscard]] float* get_dense_buffer(std::size_t size);
 };
 
@@ -160,7 +164,8 @@ struct WindowStats {
 struct LocalModelView {
   float* u;                    ///< The weights, multiplied by WindowParams::denominator.
   const float* inverse_scale;  ///< The factor in (0, 1] by which each weight's steps are scaled.
-  std::uint8_t* is_dirty;      ///< Per kTileSize weights, set when `u` changes. May be null.
+  /// One flag per tile (kTileSize weights), set when `u` changes. May be null.
+  std::uint8_t* is_dirty;
 };
 
 /// The arguments of Kernels::exchange_tile, which moves a worker's new gradients for one tile
@@ -177,13 +182,15 @@ struct TileExchange {
   const float* rho;             ///< √(squared-gradient sum + 1)/WindowParams::denominator.
   std::int32_t* unsent;         ///< In and out: the node's unpublished sums. The caller locks them.
   const std::int32_t* shared;   ///< The replicated gradient sums, which may change concurrently.
-  float built_lookahead;        ///< The worker's look-ahead with which `u` was trained.
-  float lookahead;              ///< The worker's look-ahead from now on.
-  float cluster_lookahead;      ///< The node's look-ahead from now on, which multiplies `unsent`.
-  /// The overlap of each weight's feature, or null if all are 1. It reduces both look-aheads of a
-  /// weight by the factor overlap + (1 − overlap)/node_lookahead, which `inverse_scale` includes.
+  float built_lookahead;        ///< The worker's look-ahead during the window that just ended.
+  float lookahead;              ///< The worker's look-ahead for the next window.
+  float cluster_lookahead;      ///< The node's look-ahead for the next window; scales `unsent`.
+  /// The overlap of each weight's feature, or null if all overlaps are 1. Both look-aheads of a
+  /// weight are multiplied by overlap + (1 − overlap)/node_lookahead. This factor is folded into
+  /// `inverse_scale`.
   const float* overlap = nullptr;
-  float node_lookahead = 1.0F;  ///< Equals `cluster_lookahead`, but is not 0 in synchronous rounds.
+  /// Same as `cluster_lookahead`, except that it is not set to 0 in synchronous rounds.
+  float node_lookahead = 1.0F;
 };
 
 /// The result of merging one tile (kTileSize weights) of a worker's model with
@@ -196,31 +203,32 @@ struct TileResult {
 
 struct BlockKernelTable;
 
-/// A table of the inner loops of training, compiled for one instruction set.
+/// A function table of the inner training loops, compiled for one instruction set.
 struct Kernels {
   InstructionSet instruction_set;
   const DenseKernels& dense;
   const BlockKernelTable& blocks;
   /// Returns the dot product of a sparse row (`size` pairs of `feature` index and `value`) with the
-  /// dense weights `u`. Training inlines this product; the entry is for tests and benchmarks.
-  /// REQUIRES: 8 entries after the last one are readable and hold valid feature indices.
+  /// dense weights `u`. Training uses an inlined copy; this pointer exists for tests and
+  /// benchmarks.
+  /// REQUIRES: the 8 entries past the end of the row are readable and hold valid feature indices.
   float (*sparse_dot)(const std::uint32_t* feature, const float* value, std::size_t size,
                       const float* u);
-  /// Runs SGD on `range` of `rows` in order. Updates one worker's private `model`, and adds to
-  /// `stats`. `params` is constant for the window,
-  /// the rows between two merges with the shared state.
+  /// Runs SGD on `range` of `rows` in order. Updates one worker's private `model`, and accumulates
+  /// statistics in `stats`. `params` is constant during a window (the rows between two merges with
+  /// the shared state).
   ///
-  /// sgd_loop.hpp has the formula.
-  /// Rows are processed in groups: 16 for the hinge loss, and 4 for other losses. With several
-  /// outputs, a group has 1 sparse row, or 4 or 32 dense rows. All scores of a group are computed
-  /// before its updates, with the L1 threshold of its first row.
-  /// A score differs from the exact sum by at most nonzeros·2⁻²³·Σ|x_j·u_j|/d.
+  /// See sgd_loop.hpp for the formula. Rows are processed in groups of 16 for the hinge loss, and
+  /// groups of 4 for other losses. For multi-output models, a group is 1 sparse row, or 4 or 32
+  /// dense rows. All scores in a group are computed before any of its updates, using the L1
+  /// threshold of its first row. A score differs from the exact sum by at most
+  /// nonzeros·2⁻²³·Σ|x_j·u_j|/d.
   /// Cost: for sparse rows, one random read per nonzero, plus one read and one write if g is not 0.
   /// For dense rows, two matrix products per group.
   void (*train_window)(const TrainingRows& rows, RowRange range, Loss loss,
                        const WindowParams& params, LocalModelView model, WindowStats& stats);
-  /// Hands over what a worker has learned for one tile (kTileSize consecutive weights), and
-  /// refreshes its private copy of these weights with the work of all others.
+  /// Merges a worker's new gradients for one tile (kTileSize consecutive weights), and refreshes
+  /// its private copy of these weights with the updates from all other workers.
   ///
   /// Each weight's new gradient is rounded to an integer multiple of kSumUnit, which is added to
   /// tile.unsent, the node's unpublished sums. The rounding remainder stays in the private copy

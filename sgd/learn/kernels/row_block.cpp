@@ -17,8 +17,8 @@ T* ensure_size(std::vector<T>& buffer, std::size_t size) {
 }  // namespace
 
 std::size_t choose_block_rows(const RowMatrix& rows, std::size_t outputs) {
-  // The sizes are judgements. Larger blocks need fewer calls, but a block must stay in the cache
-  // between its scores and its gradient. 8,192 floats take 32 KiB.
+  // These sizes were chosen by hand. Larger blocks need fewer calls, but a block must stay in the
+  // cache between computing its scores and computing its gradient. 8,192 floats take 32 KiB.
   constexpr std::size_t kValuesPerDenseBlock = 8192;
   constexpr std::size_t kValuesPerSparseBlock = 1024;
   constexpr std::size_t kLanes = 8;
@@ -29,7 +29,7 @@ std::size_t choose_block_rows(const RowMatrix& rows, std::size_t outputs) {
   const std::size_t values = rows.is_dense() ? kValuesPerDenseBlock : kValuesPerSparseBlock;
   const std::size_t fitting_rows = values / (row_length + outputs) / kLanes * kLanes;
 
-  // A product of two dense matrices needs more rows to repay loading the weights.
+  // A product of two dense matrices needs more rows to amortize the cost of loading the weights.
   const std::size_t min_rows = rows.is_dense() && outputs > 1 ? 48 : 16;
   return std::clamp(fitting_rows, min_rows, kMaxRows);
 }
@@ -133,7 +133,7 @@ ColumnAccumulator<T>::ColumnAccumulator(Array<T> sums, std::size_t outputs)
 }
 
 // Adds Xᵀ·factors to the sums, for the rows X of `block` and `factors` (rows, outputs). Long sums
-// of floats lose digits, so they are regularly moved ("carried") into the doubles of `carried_`.
+// of floats lose precision, so they are regularly moved ("carried") into the doubles of `carried_`.
 template <class T>
 void ColumnAccumulator<T>::add(RowBlock<T>& block, const T* factors) {
   // The sums for the intercepts' column of ones go straight into doubles.
@@ -153,13 +153,14 @@ void ColumnAccumulator<T>::add(RowBlock<T>& block, const T* factors) {
     has_sparse_rows_ = true;
   }
 
-  // The interval is a judgement, which trades the time for carries against rounding errors.
+  // The interval was chosen by hand, as a trade-off between the cost of carries and rounding
+  // errors.
   constexpr std::size_t kRowsPerCarry = 4096;
   recent_rows_ += rows;
   if (std::is_same_v<T, float> && recent_rows_ >= kRowsPerCarry) carry_into_doubles();
 }
 
-// Moves sums of floats into `carried_`, before they have so many terms that they lose digits.
+// Moves sums of floats into `carried_`, before they have so many terms that they lose precision.
 template <class T>
 void ColumnAccumulator<T>::carry_into_doubles() {
   recent_rows_ = 0;

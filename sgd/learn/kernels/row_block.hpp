@@ -1,7 +1,8 @@
 #pragma once
 
-// The two products of a linear model with blocks of rows, for rows in either layout. Evaluation,
-// prediction and the exact passes use them, and so need not know the layout.
+// The two matrix products of a linear model with a block of sparse or dense rows. Evaluation,
+// prediction and the exact passes use these products, and are therefore independent of the row
+// layout.
 //
 // T is the precision of the weights and of the results: float or double. Floats are up to twice as
 // fast, and give about six correct digits.
@@ -17,8 +18,9 @@
 
 namespace hogwild::sgd {
 
-/// Returns a good number of `rows` for one block: enough to fill vectors and to reuse the weights
-/// of several outputs, and few enough to stay in the CPU cache for a second product.
+/// Returns a suitable number of rows per block: large enough to fill vector registers and to reuse
+/// the weights of several outputs, but small enough for the block to stay in the CPU cache for a
+/// second product.
 [[nodiscard]] std::size_t choose_block_rows(const RowMatrix& rows, std::size_t outputs);
 
 /// A block X of consecutive rows. Thread safety: not thread-safe.
@@ -28,7 +30,8 @@ class RowBlock {
   explicit RowBlock(InstructionSet instruction_set = best_instruction_set())
       : instruction_set_(instruction_set) {}
 
-  /// Refers to the `count` rows from `first` on. `rows` must stay alive until the next call.
+  /// Makes this block a view of `count` rows starting at `first`. `rows` must stay alive until the
+  /// next call.
   void assign(const RowMatrix& rows, std::size_t first, std::size_t count);
   /// Replaces each value of the block by its square. The RowMatrix does not change.
   void square();
@@ -46,7 +49,7 @@ class RowBlock {
   [[nodiscard]] bool is_dense() const { return dense_.columns > 0; }
 
   InstructionSet instruction_set_;
-  // The present rows. Only one of the two blocks has any.
+  // The current rows. Only one of these two blocks is non-empty.
   SparseBlock sparse_{};
   DenseBlock<T> dense_{};
   // Buffers.
@@ -54,8 +57,8 @@ class RowBlock {
   std::vector<float> squares_;
 };
 
-/// Calls visit(row, scores) for each of the `rows` in order, with a std::span of the
-/// row's scores that `visit` may change. `weights` has the shape (features, outputs).
+/// Calls visit(row, scores) for each of the `rows` in order, with a std::span of the row's scores
+/// that `visit` may change. `weights` has the shape (features, outputs).
 template <class Visit>
 void for_each_scored_row(const RowMatrix& rows, std::span<const double> weights,
                          std::span<const double> bias, const Visit& visit) {
@@ -75,16 +78,19 @@ void for_each_scored_row(const RowMatrix& rows, std::span<const double> weights,
   }
 }
 
-/// Adds the rows of `matrix` (rows, totals.size()) to `totals`. REQUIRES: few rows, like a block's.
+/// Adds the rows of `matrix` (rows, totals.size()) to `totals`.
+/// REQUIRES: `rows` is small, such as the size of one block.
 template <class T>
 void add_column_totals(const T* matrix, std::size_t rows, std::span<double> totals);
 
-/// Adds up [1 X]ᵀ·F over blocks X of rows, where F has one factor for each row and output. With the
-/// derivatives of the loss as factors, that is the gradient by the intercepts and the weights.
+/// Accumulates [1 X]ᵀ·F over blocks X of rows, where F has one factor for each row and output. If
+/// the factors are the derivatives of the loss, the result is the gradient with respect to the
+/// intercepts and weights.
 ///
-/// A float would lose digits in a sum of millions of terms, so sums are carried over into doubles
-/// before they have many terms. Features are ordered by frequency, so the later ones can wait
-/// longer, and most never need a double. Thread safety: not thread-safe.
+/// A float would lose precision in a sum of millions of terms, so partial sums are periodically
+/// moved ("carried") into doubles. Features are ordered by frequency, so later features are carried
+/// less often, and most never need a double.
+/// Thread safety: not thread-safe.
 template <class T>
 class ColumnAccumulator {
  public:
@@ -93,7 +99,7 @@ class ColumnAccumulator {
 
   /// Adds the rows of `block`, with `factors` (rows, outputs).
   void add(RowBlock<T>& block, const T* factors);
-  /// Returns the sums. Those of the leading column of ones are 0 unless `has_ones`.
+  /// Returns the sums. The sums for the leading column of ones are 0 unless `has_ones` is true.
   [[nodiscard]] Array<T> finish(bool has_ones) &&;
 
  private:
@@ -105,7 +111,7 @@ class ColumnAccumulator {
   Array<T> sums_;                ///< The sums of sparse rows.
   std::vector<T> dense_sums_;    ///< (outputs, columns): the sums of dense rows.
   std::vector<double> carried_;  ///< finish() adds these to the leading elements of `sums_`.
-  std::size_t recent_rows_ = 0;  ///< The rows since the last carry.
+  std::size_t recent_rows_ = 0;  ///< The number of rows since the last carry.
   std::size_t carries_ = 0;
   bool has_sparse_rows_ = false;
 };

@@ -8,25 +8,26 @@
 #include "sgd/learn/kernels/kernels.hpp"
 
 // The dot products and the updates of the SGD loop, for a group of consecutive sparse or dense
-// rows. SparseGroups and DenseGroups have the same members, and the kernel is a template on either:
+// rows. SparseGroups and DenseGroups have the same members, and the kernel is templated on one of
+// them:
 //
-//   group_size()            the number of rows in a group of a model with several outputs
+//   group_size()            returns the number of rows per group for a multi-output model
 //   dot_single_output()     sets dot[r] = Σ x_j·u_j for each row r; kL1 soft-thresholds u_j
-//   dot_multi_output()      is dot_single_output() for a model with several outputs
+//   dot_multi_output()      like dot_single_output(), for a multi-output model
 //   update_single_output()  adds step[r]·im_j·x_j to u_j for each row r, and flags changed tiles
-//   update_multi_output()   is update_single_output() for a model with several outputs
+//   update_multi_output()   like update_single_output(), for a multi-output model
 //   scaled_square()         returns Σ x_j²·im_j for one row and output
 //   count_entries()         returns the number of values in the rows
 //
-// The long loops are not inlined, so that they are compiled once and not for each loss.
+// The long loops are not inlined, so that they are compiled once rather than once per loss.
 //
 // Like kernel_table.hpp, this header must be included after the pragma that selects the target.
 
 namespace hogwild::sgd {
 namespace {
 
-/// The prefetch distance in rows. It exceeds the reach of the hardware prefetcher. The value is a
-/// judgement: rows that are fetched much earlier may be evicted before their use.
+/// The prefetch distance in rows. It exceeds the range of the hardware prefetcher. The value was
+/// chosen by hand: rows that are fetched much earlier may be evicted before they are used.
 constexpr std::uint64_t kPrefetchRows = 20;
 /// The number of entries past the end of a row that a dot product may read.
 constexpr std::uint64_t kMaxOverread = 8;
@@ -80,7 +81,8 @@ class SparseGroups {
     }
   }
 
-  /// Lists the rows with a nonzero step first, so that the loop has no unpredictable branch.
+  /// Updates the weights for each row of `group`. The rows with a nonzero step are collected first,
+  /// so that the update loop has no unpredictable branch.
   template <std::uint32_t kMaxRows>
   [[gnu::noinline]] void update_single_output(RowRange group, const float* step) const {
     std::uint32_t active[kMaxRows];
@@ -99,8 +101,9 @@ class SparseGroups {
     }
   }
 
-  /// Updates the weights for the only row of `group`. Under a hinge loss, most outputs have the
-  /// step 0. Visiting only the others pays if at most 1 in 8 remains, as a vector holds 8 floats.
+  /// Updates the weights for the only row of `group`. With a hinge loss, most outputs have a zero
+  /// step. Skipping them is worthwhile if at most 1 output in 8 remains, because a vector holds 8
+  /// floats.
   [[gnu::noinline]] void update_multi_output(RowRange group, const float* step) const {
     std::size_t active = 0;
     for (std::size_t c = 0; c < outputs_; ++c) active += step[c] != 0.0F ? 1U : 0U;
@@ -126,7 +129,7 @@ class SparseGroups {
   }
 
  private:
-  /// Asks the CPU to load the entries of `row`, one cache line of 64 bytes at a time.
+  /// Prefetches the entries of `row`, one 64-byte cache line at a time.
   void prefetch(std::uint64_t row) const {
     if (row >= row_count_) return;
     for (std::uint64_t i = start_[row]; i < start_[row + 1]; i += 64 / sizeof(float)) {
@@ -254,8 +257,9 @@ class DenseGroups {
         outputs_(stats.negative_gradient_sums.size()),
         buffer_(stats.get_dense_buffer(columns_ * outputs_)) {}
 
-  /// Rows of one group do not see each other's updates, so similar rows overshoot together. Small
-  /// models gain little from large products, and tend to have similar rows.
+  /// Returns the number of rows per group. Rows in the same group do not see each other's updates,
+  /// so similar rows overshoot together. Small models use small groups, because they gain little
+  /// from large matrix products and tend to have similar rows.
   [[nodiscard]] std::uint32_t group_size() const {
     return is_small_model(columns_, outputs_) ? 4 : WindowStats::kMaxGroupRows;
   }
@@ -328,7 +332,7 @@ class DenseGroups {
   std::size_t columns_;
   LocalModelView model_;
   std::size_t outputs_;
-  float* buffer_;  ///< One float for each weight of the columns.
+  float* buffer_;  ///< Scratch space with one float per column and output.
 };
 
 }  // namespace

@@ -1,7 +1,7 @@
 #pragma once
 
-// The formulas for a single score, which the SGD loops for one and for several outputs share.
-// sgd_loop.hpp explains the symbols.
+// Per-score formulas, shared by the single-output and multi-output SGD loops. sgd_loop.hpp explains
+// the symbols.
 //
 // Include this header only through kernel_table.hpp, which explains how it is compiled.
 
@@ -16,12 +16,13 @@
 namespace hogwild::sgd {
 namespace {
 
-/// Holds the terms that one score of a row adds to a window, without the row's sample weight.
+/// The contribution of one score of a row to the window's statistics, before the row's sample
+/// weight is applied.
 struct ScoreTerms {
   float loss;
-  float gradient;      ///< The derivative of `loss` by the score.
+  float gradient;      ///< The derivative of `loss` with respect to the score.
   float error = 0.0F;  ///< 1 if the score selects the wrong class.
-  /// A factor that was taken out of `loss` and `gradient`, and that multiplies the sample weight.
+  /// A weight that has been factored out of `loss` and `gradient`. It multiplies the sample weight.
   float implicit_weight = 1.0F;
 };
 
@@ -38,10 +39,11 @@ inline ScoreTerms evaluate_label(float target, float score, ClassWeight class_we
 
 /// Evaluates a loss with the log link, whose prediction is μ = exp(centre + score).
 ///
-/// The gradient grows exponentially with the score, so each overshoot would cause a longer step.
-/// The gradient is therefore split into a part from −1 to 1 and an implicit weight, which
-/// limit_sample_weight() can restrain. That weight is the largest curvature between the score and
-/// the best score. For the Poisson loss, μ − y becomes (μ − y)/max(μ, y) with the weight max(μ, y).
+/// The gradient grows exponentially with the score, so each overshoot would cause an even larger
+/// step. The gradient is therefore split into a factor between −1 and 1 and an implicit weight,
+/// which limit_sample_weight() can cap. The implicit weight is the largest curvature between the
+/// score and the best score. For the Poisson loss, μ − y becomes (μ − y)/max(μ, y) with the weight
+/// max(μ, y).
 template <class LossType>
 inline ScoreTerms evaluate_count(float target, float score, const WindowParams& params) {
   constexpr double kMaxImplicitWeight = 1e12;  // Products with this value must fit in a float.
@@ -73,9 +75,9 @@ inline ScoreTerms evaluate_target(float target, float score, const WindowParams&
 
 /// Returns `sample_weight`, limited so that the step of `row` cannot overshoot. `denominator` is d.
 ///
-/// A heavy row should act like repeated copies, which would stop at their best score
-/// (Karampatziakis and Langford 2011). Steps shrink over time, so later in a run the full sample
-/// weight applies.
+/// A heavily weighted row should behave like repeated copies of the row, whose updates would stop
+/// at the optimal score (Karampatziakis and Langford 2011). Steps shrink over time, so later in a
+/// run the full sample weight applies.
 template <class LossType, class Groups>
 inline float limit_sample_weight(float sample_weight, const Groups& groups, std::uint64_t row,
                                  const WindowParams& params, std::size_t output,

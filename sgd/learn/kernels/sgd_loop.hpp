@@ -1,24 +1,27 @@
 #pragma once
 
 // The inner loop of Hogwild!: stochastic gradient descent on a range of rows, without locks.
-// For a row with the values x and the target y, it takes three steps:
+// Each row, with feature values x and target y, is processed in three steps:
 //
 //     score      z = Σ x_j·w_j + b
 //     gradient   g = ℓ′(y, z) · class weight · sample weight · decay
-//     update     u_j −= s·g·im_j·x_j,  only for the features j that the row has
+//     update     u_j −= s·g·im_j·x_j,  only for the features j present in the row
 //
-//   ℓ′      the derivative of the loss by the score
+//   ℓ′      the derivative of the loss with respect to the score
 //   w, u    the weights, which are stored as u_j = d·w_j. The common denominator d = δ + λ·t grows
-//           with the number t of trained rows. That shrinks all weights, as the L2 penalty demands,
-//           without a write to any of them. With an L1 penalty, the score soft-thresholds u_j.
-//   b       the intercept, which moves along −g too
-//   decay   1 for most of a run. It falls near the end, to average out the noise of single rows.
+//           with the number of rows trained so far, t. This shrinks all weights, as the L2 penalty
+//           requires, without writing to any of them. With an L1 penalty, u_j is soft-thresholded
+//           when the score is computed.
+//   b       the intercept, which is also updated in the direction of −g
+//   decay   a factor that is 1 for most of a run, and decreases near the end to average out the
+//           noise from individual rows
 //   im_j    the step size of feature j, from 0 to 1. It is smaller for frequent features.
-//   s       the look-ahead: about the number of workers in the cluster. This worker cannot see
-//           what the others are learning right now, so it counts each of its own rows s times.
+//   s       the look-ahead, roughly the number of workers in the cluster. A worker cannot see the
+//           concurrent updates of other workers, so it approximates them by counting each of its
+//           own rows s times.
 //
 // The loop writes only to one worker's private copy of the model. After a *window* of up to a few
-// thousand rows, the Worker shares what it has learned (sgd/learn/workers/worker.hpp).
+// thousand rows, the Worker shares its accumulated gradients (sgd/learn/workers/worker.hpp).
 // Sources: Hogwild! (Niu, Recht, Ré and Wright 2011), in the form of dual averaging (Duchi, Jordan
 // and McMahan 2013).
 //
@@ -33,12 +36,13 @@
 namespace hogwild::sgd {
 namespace {
 
-/// Trains a model with one output: a regression, or a classifier of two classes.
-/// `Groups` is SparseGroups or DenseGroups, which compute with the values of the rows.
+/// Trains a single-output model, that is, a regression model or a binary classifier. `Groups` is
+/// SparseGroups or DenseGroups, and implements the dot products and weight updates for that row
+/// layout.
 template <class Groups, class LossType>
 class SgdLoop {
  public:
-  /// Creates a loop that updates the model behind `groups`, and adds to `stats`.
+  /// Creates a loop that updates the model through `groups`, and accumulates statistics in `stats`.
   SgdLoop(const TrainingRows& rows, const Groups& groups, const WindowParams& params,
           WindowStats& stats)
       : rows_(rows), groups_(groups), params_(params), stats_(stats) {}
@@ -63,17 +67,18 @@ class SgdLoop {
  private:
   static constexpr const LossTraits& kTraits = LossType::kTraits;
 
-  /// The number of rows that are scored together. A smooth loss updates the model for nearly every
-  /// row, so its group must stay in the L1 cache until then. Besides, similar rows of one group
-  /// overshoot together, and more so in a larger group. Both sizes are judgements;
-  /// bench/speed/epoch_bench.cpp measures the speed of this loop.
+  /// The number of rows that are scored together. With a smooth loss, nearly every row updates the
+  /// model, so the group must be small enough to stay in the L1 cache until the update. In
+  /// addition, similar rows in the same group overshoot together, and larger groups make this
+  /// worse. Both sizes were chosen by hand; bench/speed/epoch_bench.cpp measures the speed of this
+  /// loop.
   static constexpr std::uint32_t kGroupRows = kTraits.is_smooth ? 4 : 16;
 
-  /// The factors of a group that depend on how far training has come.
+  /// The per-group factors that depend on training progress.
   struct Schedule {
     double decay;
-    float first_denominator;   ///< d for the first row.
-    float denominator_growth;  ///< The increase of d from row to row: λ·s·decay.
+    float first_denominator;   ///< The denominator d for the first row of the group.
+    float denominator_growth;  ///< The increase in d per row: λ·s·decay.
 
     [[nodiscard]] float denominator(std::uint32_t row) const {
       return first_denominator + denominator_growth * static_cast<float>(row);
@@ -103,9 +108,9 @@ class SgdLoop {
 
   /// Returns z = Σ x_j·u_j / d + b for each row.
   ///
-  /// This step and the next fill all kGroupRows places, even for a short last group, because a loop
-  /// of fixed length becomes a few vector instructions. Their pragmas keep the compiler from
-  /// unrolling such a loop before it has vectorized it.
+  /// This function and compute_gradients() fill all kGroupRows slots, even if the last group is
+  /// shorter, because a fixed-length loop compiles to a few vector instructions. The pragmas stop
+  /// the compiler from unrolling these loops before it vectorizes them.
   [[nodiscard]] Scores compute_scores(RowRange group, const Schedule& schedule) const {
     float dots[kGroupRows] = {};
     (groups_.*compute_dots_)(group, compute_l1_threshold(params_, stats_), dots);
@@ -142,8 +147,8 @@ class SgdLoop {
     return terms;
   }
 
-  /// Multiplies the terms of each row by its sample weight. The gradient gets only as much of that
-  /// weight as the step can take without overshooting.
+  /// Multiplies the terms of each row by its sample weight. For the gradient, the sample weight is
+  /// capped so that the step does not overshoot.
   void apply_sample_weights(RowRange group, const Schedule& schedule, Terms& terms) const {
     if (sample_weights_ == nullptr && !kTraits.has_log_link()) return;
 
@@ -162,8 +167,8 @@ class SgdLoop {
     }
   }
 
-  /// Clears the gradients of the rows on which λ will be chosen.
-  /// The model must not learn these rows.
+  /// Zeroes the gradients of validation rows. These rows are used to choose λ, so the model must
+  /// not be trained on them.
   void exclude_validation_rows(RowRange group, Terms& terms) const {
     if (params_.validation == nullptr) return;
 
@@ -174,7 +179,8 @@ class SgdLoop {
 
   /// Takes the SGD step for each row x of `group`, and adds the rows to the statistics of the
   /// window (the rows since the last merge). Weight j moves by −lookahead·gradient·x_j times its
-  /// own step size. The look-ahead makes a row count several times, to stand in for other workers.
+  /// own step size. The look-ahead counts each row several times, to approximate the concurrent
+  /// updates of other workers.
   void update_model(RowRange group, const Schedule& schedule, const Terms& terms) {
     float steps[kGroupRows];
     float loss = 0.0F;
@@ -206,14 +212,15 @@ class SgdLoop {
   const WindowParams& params_;
   WindowStats& stats_;
 
-  // These values are constant for the window, and the copies can stay in registers.
+  // These values are constant during a window. They are copied so that they can stay in registers.
   const float* const targets_ = rows_.targets().data();
   const float* const sample_weights_ = rows_.weights().empty() ? nullptr : rows_.weights().data();
   const ClassWeight class_weight_ = params_.class_weight[0];
   const float lookahead_ = static_cast<float>(params_.lookahead);
   const double growth_per_update_ = params_.lambda * params_.lookahead;
-  // NOLINTBEGIN(misc-redundant-expression): the check overlooks the template arguments.
-  /// The dot products with or without soft-thresholding. The pointer keeps them from being inlined.
+  // NOLINTBEGIN(misc-redundant-expression): the check ignores the template arguments.
+  /// The dot product function, with or without soft-thresholding. Calling it through a pointer
+  /// prevents inlining.
   void (Groups::*const compute_dots_)(RowRange, float, float*) const =
       params_.l1 > 0.0 ? &Groups::template dot_single_output<true>
                        : &Groups::template dot_single_output<false>;

@@ -1,8 +1,8 @@
 #pragma once
 
-// The loop of sgd_loop.hpp for a model with several outputs: one for each class, or for each label
-// of multilabel data. It has the same steps and symbols,
-// but is vectorized over the outputs of a row.
+// The multi-output version of the loop in sgd_loop.hpp. The model has one output per class, or one
+// per label for multilabel data. It has the same steps and symbols, but is vectorized over the
+// outputs of a row.
 //
 // Include this header only through kernel_table.hpp, which explains how it is compiled.
 
@@ -19,8 +19,9 @@
 namespace hogwild::sgd {
 namespace {
 
-/// Writes the `gradients` of a row of the class `label`, and adds its loss and its error to
-/// `stats`. It is not inlined, so that sparse and dense rows share one copy of its code.
+/// Computes the `gradients` of a multiclass row whose true class is `label`, and adds the row's
+/// loss and error to `stats`. The function is not inlined, so that sparse and dense rows share one
+/// copy of its code.
 template <class LossType>
 [[gnu::noinline, gnu::flatten]] void evaluate_class_row(
     std::uint32_t label, float sample_weight, float one_vs_rest, const WindowParams& params,
@@ -42,7 +43,7 @@ template <class LossType>
   stats.loss[label] += static_cast<double>(sample_weight * (class_weight * loss));
 
   // One loop without branches weights the gradients, and counts the classes that beat the true
-  // class. Of two equal scores, the lower class wins.
+  // class. Ties are broken in favour of the lower class index.
   const float true_score = scores[label];
   std::uint32_t better_classes = 0;
   for (std::uint32_t c = 0; c < classes; ++c) {
@@ -56,7 +57,7 @@ template <class LossType>
   for (double& errors : stats.errors) errors += double{sample_weight};
 }
 
-/// Writes the `gradients` of a multilabel row, and adds its losses and its errors to `stats`.
+/// Computes the `gradients` of a multilabel row, and adds the row's losses and errors to `stats`.
 template <class LossType>
 [[gnu::noinline, gnu::flatten]] void evaluate_label_row(
     std::span<const std::uint32_t> labels, float sample_weight, const WindowParams& params,
@@ -64,7 +65,7 @@ template <class LossType>
   const std::size_t outputs = params.bias.size();
   const float max_gradient = params.max_gradient;
 
-  // Each output is a problem of two classes, with the target +1 if the row has its label.
+  // Each output is a binary problem, whose target is +1 if the row has the output's label.
   float* const targets = stats.scratch.data();
   std::fill(targets, targets + outputs, -1.0F);
   for (const std::uint32_t output : labels) targets[output] = 1.0F;
@@ -81,8 +82,9 @@ template <class LossType>
 /// Computes the SGD step of one `row` for each output, and adds the row to `stats`.
 ///
 /// The weights are stored as u = d·w, so that a growing denominator d applies the L2 penalty.
-/// `scores` arrives with Σ x_j·u_j, and leaves with the real scores. `steps` receives −s·gradient,
-/// where the look-ahead s makes the row count s times, to stand in for the other workers' rows.
+/// On entry, `scores` holds Σ x_j·u_j, and on return it holds the actual scores. `steps` receives
+/// −s·gradient, where the look-ahead s makes the row count s times, to stand in for the other
+/// workers' rows.
 template <class LossType, class Groups>
 inline void compute_row_steps(const TrainingRows& rows, const Groups& groups, std::uint64_t row,
                               const WindowParams& params, float* __restrict scores,
@@ -92,14 +94,16 @@ inline void compute_row_steps(const TrainingRows& rows, const Groups& groups, st
   const bool is_multiclass = !rows.labels().is_multilabel();
   const std::uint32_t true_class = is_multiclass ? rows.positives(row)[0] : 0;
 
-  // `params` has d as of the worker's last merge. Each row since then has added λ·s·decay.
+  // `params` holds the value of d at the worker's last merge. Each row since then has added
+  // λ·s·decay.
   const double denominator_growth = params.lambda * params.lookahead;
   const auto inverse_denominator =
       static_cast<float>(1.0 / (params.denominator + denominator_growth * stats.decayed_updates));
 
-  // All gradients of the row get the factor decay · sample weight, where the decay falls from 1
+  // All gradients of the row are multiplied by decay · sample weight, where the decay falls from 1
   // near the end of the run. A large sample weight is capped here, so that the step cannot
-  // overshoot the row's best score. A validation row must not be learned, and gets the factor 0.
+  // overshoot the row's best score. For validation rows, which must not be trained on, the factor
+  // is 0.
   const double decay = params.decay_after(stats.updates);
   const float sample_weight =
       rows.weights().empty() ? 1.0F : rows.weights()[row] * params.inverse_mean_weight;
@@ -111,7 +115,7 @@ inline void compute_row_steps(const TrainingRows& rows, const Groups& groups, st
                                     1.0F / inverse_denominator);
 
   // Score: z = Σ x_j·u_j / d + b. The intercept b is its value at the last merge, plus the step
-  // that the gradients since then add up to.
+  // from the gradients accumulated since then.
   for (std::size_t c = 0; c < outputs; ++c) {
     const float intercept = params.bias[c] + bias_increment(stats.negative_gradient_sums[c],
                                                             params.bias_step[c], lookahead);
@@ -153,7 +157,8 @@ template <class Groups, class LossType>
                                             : &Groups::template dot_multi_output<false>;
   // NOLINTEND(misc-redundant-expression)
 
-  // The first `outputs` floats of the scratch serve the losses. Two [rows, outputs] arrays follow.
+  // The first `outputs` floats of the scratch space are reserved for evaluating the loss. Two
+  // [rows, outputs] arrays follow.
   const std::uint32_t group_size = groups.group_size();
   float* const dots = stats.scratch.data() + outputs;
   float* const steps = dots + group_size * outputs;

@@ -20,8 +20,8 @@ inline __m128 load_four(const float* u, const std::uint32_t* feature) {
 /// Returns Σ value[i]·u(i) over `size` entries, where load(i) returns u(i), …, u(i + 3).
 ///
 /// Four scalar loads and three inserts are faster than a gather instruction. From the L1 cache they
-/// take 0.26 ns per entry, against 0.40 to 0.48 ns for gathers of any width (Zen 4, 3.5 GHz). From
-/// the L2 cache all take 0.53 ns. Intel's gathers are no faster.
+/// take 0.26 ns per entry, compared with 0.40 to 0.48 ns for gathers of any width (Zen 4, 3.5 GHz).
+/// From the L2 cache all take 0.53 ns. Intel's gathers are no faster.
 /// REQUIRES: kMaxOverread entries after the last one are readable and hold valid feature indices.
 template <typename LoadFour>
 inline float dot_by_fours(const float* value, std::size_t size, const LoadFour& load) {
@@ -50,14 +50,16 @@ inline float dot_by_fours(const float* value, std::size_t size, const LoadFour& 
 
 /// The dot products of a sparse row with dense weights, for the AVX2 kernels.
 struct X86DotProducts {
-  /// Returns Σ value[i]·u[feature[i]] over `size` entries. May read kMaxOverread further entries.
+  /// Returns Σ value[i]·u[feature[i]] over `size` entries. May read up to kMaxOverread entries past
+  /// the end.
   static float sparse_dot(const std::uint32_t* feature, const float* value, std::size_t size,
                           const float* u) {
     return dot_by_fours(value, size, [=](std::size_t i) { return load_four(u, feature + i); });
   }
 
   /// Returns Σ value[i]·u[feature[i]] over `size` entries, with each weight u[j] first shrunk
-  /// towards 0 by threshold·im[j] for L1 regularization. May read kMaxOverread further entries.
+  /// towards 0 by threshold·im[j] for L1 regularization. May read up to kMaxOverread entries past
+  /// the end.
   static float soft_dot(const std::uint32_t* feature, const float* value, std::size_t size,
                         const float* u, const float* im, float threshold) {
     const __m128 signs = _mm_set1_ps(-0.0F);

@@ -1,7 +1,8 @@
 #pragma once
 
-// The loop with which a worker shares what it has learned, and picks up the work of all others.
-// It handles one tile, which is kTileSize consecutive weights. kernels.hpp explains the symbols.
+// The exchange loop, which merges a worker's new gradients and picks up the updates from all other
+// workers. Each call handles one tile of kTileSize consecutive weights. kernels.hpp explains the
+// symbols.
 //
 // Include this header only through kernel_table.hpp, which explains how it is compiled.
 
@@ -19,8 +20,8 @@ namespace {
 /// exchanges, because nodes reject deltas with huge values (sgd/replica/delta.hpp).
 constexpr float kMaxMergeUnits = 1 << 22;
 
-/// Returns the integer from −kMaxMergeUnits to kMaxMergeUnits that is nearest to `units`. NaN
-/// becomes the lower bound, so the result can always be cast to an integer.
+/// Rounds `units` to the nearest integer between −kMaxMergeUnits and kMaxMergeUnits. NaN becomes
+/// the lower bound, so the result can always be cast to an integer.
 inline float round_to_merge(float units) {
   const float above_min = units > -kMaxMergeUnits ? units : -kMaxMergeUnits;
   const float clamped = above_min < kMaxMergeUnits ? above_min : kMaxMergeUnits;
@@ -31,16 +32,16 @@ inline float round_to_merge(float units) {
   return (clamped + kRoundingConstant) - kRoundingConstant;
 }
 
-/// Hands over what a worker has learned for kTileSize weights, and rebuilds its private copy of
-/// them as u = (kUnit·(S + cluster_lookahead·W) + lookahead·P)·inverse_scale.
+/// Merges a worker's new gradients for kTileSize weights, and rebuilds its private copy of them as
+/// u = (kUnit·(S + cluster_lookahead·W) + lookahead·P)·inverse_scale.
 ///
 ///   S   `shared`: the gradient sums that all nodes have published, as multiples of kUnit
 ///   W   `unsent`: the sums that this node has yet to publish, also as multiples of kUnit
 ///   P   the worker's new gradients, which move into W here; `start` is u without them
 ///
-/// The two look-aheads scale W and P up, to stand in for the unseen work of others. With
-/// kHasOverlap, they are smaller for features that the other nodes seldom have. The reduction
-/// becomes part of `inverse_scale`, so the SGD loop applies it at no cost.
+/// The two look-aheads scale W and P up, to stand in for the concurrent updates of other workers.
+/// With kHasOverlap, the look-aheads are reduced for features that are rare on the other nodes. The
+/// reduction becomes part of `inverse_scale`, so the SGD loop applies it at no cost.
 ///
 /// The arrays of `tile` are passed again as restricted pointers, and no branch depends on the data,
 /// so that the compiler can vectorize the loop.
@@ -75,7 +76,7 @@ inline TileResult exchange_arrays(const TileExchange& tile, float* __restrict u,
         static_cast<std::uint32_t>(unsent[i]) + static_cast<std::uint32_t>(merged);
     unsent[i] = static_cast<std::int32_t>(new_unsent);
 
-    // The top two bits of S + W differ exactly if that sum is outside [−2³⁰, 2³⁰).
+    // The top two bits of S + W differ if and only if that sum is outside [−2³⁰, 2³⁰).
     static_assert(SharedSums::kMaxSum == 1 << 30);
     const std::uint32_t sum = new_unsent + static_cast<std::uint32_t>(shared[i]);
     overflow_bits |= sum ^ (sum << 1U);

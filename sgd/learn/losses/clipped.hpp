@@ -4,7 +4,7 @@
 
 namespace hogwild::sgd {
 
-/// Returns `gradient`, limited to ±`limit` if the gradient of LossType grows with the error.
+/// Returns `gradient`, clipped to ±`limit` if the gradient of LossType grows with the error.
 template <class LossType, class T>
 [[nodiscard]] constexpr T clip_gradient(T gradient, T limit) {
   if constexpr (!LossType::kTraits.has_linear_gradient) return gradient;
@@ -12,8 +12,8 @@ template <class LossType, class T>
   return above < limit ? above : limit;
 }
 
-/// Applies clip_gradient() to a loss. In evaluate_classes(), it clips each term by itself, so that
-/// a class and its rival still get opposite steps.
+/// Wraps a loss and applies clip_gradient() to it. In evaluate_classes(), each term is clipped
+/// separately, so that a class and its rival still get opposite steps.
 template <class LossType>
 struct Clipped : LossType {
   float limit;

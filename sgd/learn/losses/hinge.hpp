@@ -18,18 +18,19 @@ struct HingeLoss {
       .logistic_l2_factor = 1.0,
       .liblinear_solver = "L2R_L1LOSS_SVC_DUAL"};
 
-  /// A parabola replaces the corner for the margins within width/2 of 1 (Chapelle 2007).
+  /// The smoothing width. For margins within width/2 of 1, a parabola replaces the corner (Chapelle
+  /// 2007).
   double width = 0.0;
 
-  /// Evaluates the smoothed hinge. With gap = 1 − m, the loss is 0 before the corner,
-  /// (gap + width/2)²/(2·width) within the corner, and gap beyond it.
+  /// Evaluates the smoothed hinge. With gap = 1 − m, the loss is 0 before the corner, (gap +
+  /// width/2)²/(2·width) within the corner, and gap beyond it.
   template <class T>
   [[nodiscard]] constexpr Derivatives<T> evaluate(T target, T score) const {
     const auto half = static_cast<T>(width / 2);
     const auto curvature = static_cast<T>(width > 0.0 ? 1.0 / width : 0.0);
     const T gap = 1 - target * score;
 
-    // The share of the full slope rises linearly from 0 to 1 across the corner.
+    // The fraction of the full slope rises linearly from 0 to 1 across the corner.
     const T share = gap <= -half ? 0 : gap < half ? (gap + half) * curvature : 1;
     return {.value = gap < half ? half * share * share : gap,
             .gradient = -target * share,

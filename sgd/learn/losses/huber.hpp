@@ -4,12 +4,12 @@
 
 namespace hogwild::sgd {
 
-/// The width of the Huber loss in SGD and in metrics, in units of Weights::unit. The value is a
-/// judgement: a narrower loss resists outliers better, but learns less from ordinary rows.
+/// The width of the Huber loss in SGD and in metrics, in units of Weights::unit. The value was
+/// chosen by hand: a narrower loss is more robust to outliers, but learns less from ordinary rows.
 inline constexpr float kHuberWidth = 0.5F;
 
-/// The loss ½r² for a residual r = score − target of up to `width`, and width·(|r| − width/2)
-/// beyond. Source: Huber (1964).
+/// The Huber loss: ½r² if the residual r = score − target is at most `width` in magnitude, and
+/// width·(|r| − width/2) otherwise. Source: Huber (1964).
 struct HuberLoss {
   static constexpr LossTraits kTraits{.name = "huber",
                                       .purpose = "regression that is robust to outliers",

@@ -4,11 +4,11 @@
 
 namespace hogwild::sgd {
 
-/// Under Link::kLog, larger scores count as this one. Its exponential is about the largest float,
-/// and thus the largest target, so sums of losses stay finite.
+/// The maximum score for Link::kLog; larger scores are clamped. Its exponential is roughly the
+/// largest float, and therefore the largest possible target, so sums of losses stay finite.
 inline constexpr double kMaxLogRate = 88.7;
 
-/// Returns `score`, limited to kMaxLogRate.
+/// Returns `score`, capped at kMaxLogRate.
 [[nodiscard]] constexpr double limit_log_rate(double score) {
   return score > kMaxLogRate ? kMaxLogRate : score;
 }

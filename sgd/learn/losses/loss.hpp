@@ -1,27 +1,28 @@
 #pragma once
 
-// sgd/learn/losses/ has one type and one file for each loss. SGD, the exact passes and the metrics
-// all compile their loops from these types, so each formula is written once.
+// sgd/learn/losses/ defines one type per loss, each in its own file. SGD, the exact passes and the
+// metrics all compile their loops from these types, so each formula is written once.
 //
-// The type of a loss has:
+// Each loss type provides:
 //
 //   kTraits                   its LossTraits: the name, the valid targets, the link, and so on
-//   evaluate(target, score)   its Derivatives, for floats and doubles. It has no branch, so that
-//                             loops over rows are vectorized. A NaN score gives a NaN value
-//   width                     if LossTraits::width says so
-//   curvature_at_minimum()    if its link is the logarithm. Its value must then be half a deviance
+//   evaluate(target, score)   its Derivatives, in float or double. The function is branch-free, so
+//                             that loops over rows can be vectorized. A NaN score gives a NaN loss
+//   width                     only if LossTraits::width is not kNone
+//   curvature_at_minimum()    only for the log link. The loss must then be half a deviance
 //
 // The target of a classification is +1 or −1; multiclass.hpp extends these losses to more classes.
-// Under the identity link, regression targets are normalized by their TargetScale.
+// With the identity link, regression targets are normalized by their TargetScale.
 //
-// To add a loss, write its file, and list it in Loss and in LossTypes. Other code makes three
+// To add a loss, create a file for it, and add it to Loss and LossTypes. Other code makes three
 // assumptions that the traits do not express. Change that code if the new loss breaks one of them:
 //
-// * A loss has no parameter that the user sets. evaluate_target() constructs `LossType()`, so no
-//   such parameter can reach SGD.
-// * Under the identity link, a regression loss grows with the square of the target's unit.
+// * A loss has no user-configurable parameters. evaluate_target() default-constructs `LossType`, so
+//   there is no way to pass a parameter to SGD.
+// * With the identity link, a regression loss scales with the square of the target's unit.
 //   RunSpec::loss_scale() relies on this, for the training loss and the penalty in has_diverged().
-// * Such a loss also aims at a low RMSE, by which describe_poor_metrics() judges the model.
+// * Minimizing such a loss also gives a low RMSE, which describe_poor_metrics() uses to judge the
+//   model.
 
 #include <array>
 #include <cstddef>
@@ -59,7 +60,8 @@ inline constexpr auto kLossNames =
   return kLossTraits[static_cast<std::size_t>(loss)];
 }
 
-/// Returns visit(object), for an object of the type of `loss` with its default width.
+/// Calls `visit` with a default-constructed instance of the type for `loss`, and returns the
+/// result.
 template <std::size_t kIndex = 0, class Visit>
 constexpr decltype(auto) visit_loss(Loss loss, const Visit& visit) {
   if constexpr (kIndex + 1 < kLossTraits.size()) {
@@ -68,7 +70,8 @@ constexpr decltype(auto) visit_loss(Loss loss, const Visit& visit) {
   return visit(std::tuple_element_t<kIndex, LossTypes>());
 }
 
-/// Returns visit(object), for an object of the type of `loss` with this `width`, if it has one.
+/// Calls `visit` with an instance of the type for `loss`, and returns the result. The instance uses
+/// the given `width`, if the loss has a width.
 template <class Visit>
 constexpr decltype(auto) visit_loss(Loss loss, double width, const Visit& visit) {
   return visit_loss(loss, [&]<class LossType>(LossType typed) {
@@ -80,12 +83,13 @@ constexpr decltype(auto) visit_loss(Loss loss, double width, const Visit& visit)
 /// Returns true if `loss` is a regression loss, and false if it is a classification loss.
 [[nodiscard]] constexpr bool is_regression(Loss loss) { return traits(loss).is_regression(); }
 
-/// Returns true if `loss` has a continuous gradient. The maximum over several classes is a corner.
+/// Returns true if `loss` has a continuous gradient. Multiclass hinge losses never do, because the
+/// maximum over classes is not differentiable.
 [[nodiscard]] constexpr bool is_smooth(Loss loss, bool is_multiclass) {
   return traits(loss).is_smooth && !(is_multiclass && traits(loss).width == WidthKind::kCorner);
 }
 
-/// Returns the name of `loss` as --loss spells it.
+/// Returns the name of `loss` as accepted by --loss.
 [[nodiscard]] constexpr std::string_view to_string(Loss loss) { return traits(loss).name; }
 
 /// Parses a value of --loss. Returns nullopt for unknown names.
@@ -97,7 +101,7 @@ constexpr decltype(auto) visit_loss(Loss loss, double width, const Visit& visit)
   return std::nullopt;
 }
 
-/// Returns the task of a model as reports state it: classification, multilabel or regression.
+/// Returns the task name shown in reports: classification, multilabel or regression.
 [[nodiscard]] constexpr std::string_view name_task(Loss loss, bool is_multilabel) {
   if (is_regression(loss)) return "regression";
   return is_multilabel ? "multilabel" : "classification";
@@ -118,9 +122,10 @@ template <class Predicate>
 /// Evaluates `loss` for a single score. Loops over many rows should use visit_loss() instead.
 [[nodiscard]] Derivatives<double> evaluate_loss(Loss loss, double target, double score);
 
-/// A model is small if it has at most this many parameters (weights and intercepts). Newton's
-/// method can then afford the full Hessian. The limit is a judgement: that Hessian takes 2 MiB, and
-/// the time to factorize it grows with the cube of the limit.
+/// A model is small if it has at most this many parameters (weights and intercepts). For a small
+/// model, Newton's method with the full Hessian is affordable. The limit was chosen by hand: at
+/// this size the Hessian takes 2 MiB, and the time to factorize it grows with the cube of the
+/// limit.
 inline constexpr std::uint64_t kMaxSmallModelParameters = 512;
 
 /// Returns true if a model with this many features and outputs is small.
@@ -129,9 +134,9 @@ inline constexpr std::uint64_t kMaxSmallModelParameters = 512;
 }
 
 /// Returns the factor r of the one-vs-rest sum in the multiclass hinge losses (multiclass.hpp). The
-/// one-vs-rest sum steadies SGD on text. Small models have r = 0, because with few features a class
-/// often lies between others, and cannot be separated from all of them at once. The 1/4 is a
-/// judgement between these two effects.
+/// one-vs-rest sum stabilizes SGD on text data. Small models have r = 0, because with few features
+/// a class often lies between others, and cannot be separated from all of them simultaneously. The
+/// value 1/4 is a hand-picked compromise between these two effects.
 [[nodiscard]] constexpr float one_vs_rest_weight(std::uint64_t features, std::uint64_t outputs) {
   return is_small_model(features, outputs) ? 0.0F : 0.25F;
 }

@@ -8,7 +8,7 @@
 
 namespace hogwild::sgd {
 
-/// The value of a loss for one target, and its first two derivatives by the score.
+/// The value of a loss for one target, and its first two derivatives with respect to the score.
 template <class T>
 struct Derivatives {
   T value;
@@ -16,10 +16,10 @@ struct Derivatives {
   T curvature;
 };
 
-/// Relates the score w·x + b of a row to its prediction.
+/// The link function, which relates the score w·x + b of a row to its prediction.
 enum class Link : std::uint8_t {
   kIdentity,  ///< The score is the prediction, or a margin whose sign selects the class.
-  kLogit,     ///< The score is the log-odds. Several classes use the softmax.
+  kLogit,     ///< The score is the log-odds. Multiclass models use the softmax.
   kLog,       ///< The score is the logarithm of the prediction; see to_rate().
 };
 
@@ -31,37 +31,38 @@ inline constexpr std::array<std::string_view, 3> kLinkNames{"identity", "logit",
   return kLinkNames[static_cast<std::uint8_t>(link)];
 }
 
-/// Says what the member `width` of a loss means, if it has one.
+/// The meaning of a loss type's `width` field, if it has one.
 enum class WidthKind : std::uint8_t {
   kNone,
-  /// The range of margins over which the refinement rounds the corners of a hinge. The width 0
-  /// gives the true, sharp loss.
+  /// The range of margins over which the refinement rounds the corners of a hinge. A width of 0
+  /// gives the original, unsmoothed loss.
   kCorner,
-  /// The residual from which the loss grows linearly, and so resists outliers.
+  /// The residual above which the loss grows only linearly, making it robust to outliers.
   kResidual,
 };
 
-/// The properties of a loss. Code outside this folder tests these properties, and never compares
-/// with a particular Loss.
+/// The properties of a loss. Code outside this folder tests these properties, rather than checking
+/// for a specific Loss.
 struct LossTraits {
   std::string_view name;     ///< The value of --loss.
   std::string_view alias{};  ///< Another value that --loss accepts, or empty.
-  std::string_view purpose;  ///< Its description in the help of --loss.
+  std::string_view purpose;  ///< The description shown in the help text for --loss.
   LabelKind targets;         ///< The valid targets.
   Link link = Link::kIdentity;
   WidthKind width = WidthKind::kNone;
-  bool is_smooth = true;      ///< True if the gradient of the loss of one score is continuous.
+  bool is_smooth = true;      ///< True if the single-score loss has a continuous gradient.
   bool is_quadratic = false;  ///< True if the curvature is the same for all scores and targets.
   /// True if the gradient grows in proportion to the error. SGD then clips it.
   bool has_linear_gradient = false;
-  /// True if a target is a count per unit of its sample weight, which is then called its exposure.
+  /// True if targets are counts per unit of sample weight. The sample weight is then called the
+  /// exposure.
   bool has_exposures = false;
   /// δ, the divisor of the weights before the first update.
-  /// The first steps of SGD have the length 1/δ.
+  /// The initial SGD step size is 1/δ.
   double initial_denominator = 1.0;
-  /// The L2 strength that regularizes this classification loss as much as the strength 1
-  /// regularizes the logistic loss. A hinge has no likelihood, so the refinement of a small model
-  /// chooses λ for the logistic loss, and multiplies that λ by this factor.
+  /// The L2 strength for this classification loss that is equivalent to a strength of 1 for the
+  /// logistic loss. A hinge loss has no likelihood, so the refinement of a small model chooses λ
+  /// for the logistic loss, and multiplies that λ by this factor.
   double logistic_l2_factor = 1.0;
   /// The `solver_type` of an equivalent LIBLINEAR model, or empty if there is none.
   std::string_view liblinear_solver{};

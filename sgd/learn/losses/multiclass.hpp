@@ -1,14 +1,14 @@
 #pragma once
 
-// Extends a classification loss ℓ of one score to rows that belong to one of several classes.
+// Extends a binary classification loss ℓ to multiclass classification.
 //
-// With the logit link, that is the softmax loss, ln Σ_c e^(s_c) − s_y, for the scores s and the
-// true class y. The other losses compare y with its best rival (Crammer and Singer 2001):
+// With the logit link, the result is the softmax loss, ln Σ_c e^(s_c) − s_y, for the scores s and
+// the true class y. The other losses compare y with its best rival (Crammer and Singer 2001):
 //
 //     ℓ(+1, s_y − max_{c≠y} s_c) + r·Σ_c ℓ(±1, s_c)
 //
-// where the sign is + for c = y, and r is one_vs_rest_weight(). If the loss has a width, a softmax
-// with a temperature of a quarter of that width stands in for the maximum.
+// where the sign is + for c = y, and r is one_vs_rest_weight(). If the loss has a width, the
+// maximum is replaced by a soft maximum with a temperature of width/4.
 
 #include <cmath>
 #include <cstddef>
@@ -27,12 +27,12 @@ struct ClassBlock {
   std::size_t classes;
   const std::uint32_t* labels;  ///< (rows): the true classes.
   const T* scores;              ///< (rows, classes)
-  T one_vs_rest;                ///< The factor r of the losses that have one.
+  T one_vs_rest;                ///< The one-vs-rest weight r, for losses that use it.
   T* values;                    ///< Out, (rows): the losses.
   T* gradients;                 ///< Out, (rows, classes).
   T* curvatures;                ///< Out, (rows, classes): the diagonals of the Hessians.
-  /// Out, (rows, classes), or both null. Off its diagonal, the Hessian of a row by its scores is
-  /// added·addedᵀ − subtracted·subtractedᵀ.
+  /// Out, (rows, classes), or both null. The off-diagonal entries of a row's Hessian with respect
+  /// to its scores are given by added·addedᵀ − subtracted·subtractedᵀ.
   T* added = nullptr;
   T* subtracted = nullptr;
 };
@@ -64,7 +64,7 @@ void evaluate_softmax(const ClassBlock<T>& block) {
 
   for (std::size_t row = 0, first = 0; row < block.rows; ++row, first += classes) {
     // loss = (highest score − s_y) + ln(own + others). Summing the odds of the other classes
-    // separately keeps the digits of a tiny loss.
+    // separately preserves precision when the loss is tiny.
     const std::uint32_t label = block.labels[row];
     const T own = odds[first + label];
     const T shortfall = -curvatures[first + label];
@@ -75,7 +75,7 @@ void evaluate_softmax(const ClassBlock<T>& block) {
     const T inverse = 1 / (own + others);
     values[row] = shortfall + vector_math::log1p(own - 1 + others);
 
-    // Normalize the odds to probabilities, from which the derivatives follow.
+    // Normalize the odds to probabilities, and use these to compute the derivatives.
     for (std::size_t c = first; c < first + classes; ++c) {
       odds[c] *= inverse;
       curvatures[c] = odds[c] * (1 - odds[c]);
@@ -91,8 +91,8 @@ void evaluate_softmax(const ClassBlock<T>& block) {
   }
 }
 
-/// Returns the best of the `scores` other than that of `label`, softened by `temperature`, and sets
-/// `shares` to its derivatives by all scores.
+/// Returns the maximum of `scores` over all classes except `label`, smoothed by `temperature`. Sets
+/// `shares` to the derivative of the result with respect to each score.
 template <class T>
 T find_best_rival(const T* __restrict scores, std::size_t classes, std::uint32_t label,
                   T temperature, T* __restrict shares) {
@@ -127,13 +127,13 @@ T find_best_rival(const T* __restrict scores, std::size_t classes, std::uint32_t
 ///
 ///     loss = ℓ(m) + one_vs_rest·Σ_c ℓ(±s_c),   m = s_y − (soft) max of the other scores
 ///
-/// where the sign is + for c = y. The derivative of m by s_c, or `direction`, is 1 for c = y, and
-/// otherwise minus the share of class c in the soft maximum.
+/// where the sign is + for c = y. The derivative of m with respect to s_c, called `direction`, is 1
+/// for c = y, and otherwise minus the weight of class c in the soft maximum.
 template <class MarginLoss, class T>
 void evaluate_rivals(const MarginLoss& loss, const ClassBlock<T>& block) {
   const std::size_t classes = block.classes;
 
-  // A hinge whose corner is rounded over some width gets a soft maximum too, so that it is smooth.
+  // A smoothed hinge also uses a soft maximum, so that the whole loss is smooth.
   const auto temperature = static_cast<T>(loss.width / 4);
   const T one_vs_rest = block.one_vs_rest;
   for (std::size_t row = 0, first = 0; row < block.rows; ++row, first += classes) {
@@ -145,7 +145,7 @@ void evaluate_rivals(const MarginLoss& loss, const ClassBlock<T>& block) {
       return loss.evaluate(static_cast<std::uint32_t>(c) == label ? T{1} : T{-1}, scores[c]);
     };
 
-    // Compute the loss. The shares borrow the memory of the gradients, which later replace them.
+    // Compute the loss. `shares` temporarily uses the gradient array.
     T* const shares = gradients;
     const T rival_score = find_best_rival(scores, classes, label, temperature, shares);
     const Derivatives<T> margin_loss = loss.evaluate(T{1}, scores[label] - rival_score);

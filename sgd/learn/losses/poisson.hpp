@@ -13,7 +13,8 @@ struct PoissonLoss {
                                       .link = Link::kLog,
                                       .has_exposures = true};
 
-  /// Computes in double precision, because the loss of a large count is a small difference.
+  /// Computes in double precision, because for a large count the loss is a small difference between
+  /// large terms.
   template <class T>
   [[nodiscard]] constexpr Derivatives<T> evaluate(T target, T score) const {
     constexpr double kNear = vector_math::kMaxExpRemainderArgument;

@@ -4,7 +4,7 @@
 
 namespace hogwild::sgd {
 
-/// The loss of least squares: ½r² for the residual r = score − target.
+/// The least-squares loss: ½r² for the residual r = score − target.
 struct SquaredLoss {
   static constexpr LossTraits kTraits{.name = "squared",
                                       .alias = "squared_error",  // scikit-learn's name

@@ -18,7 +18,7 @@ struct SquaredHingeLoss {
       .logistic_l2_factor = 8.0,
       .liblinear_solver = "L2R_L2LOSS_SVC_DUAL"};
 
-  /// The only corner is the maximum over several classes; see multiclass.hpp.
+  /// The smoothing width. It affects only the maximum over classes; see multiclass.hpp.
   double width = 0.0;
 
   template <class T>

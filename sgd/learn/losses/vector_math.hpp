@@ -2,8 +2,9 @@
 
 // The exponential, the logarithm and two reductions, written so that compilers vectorize them.
 //
-// A call to libm keeps a loop scalar, and its last bit depends on the library. These functions have
-// no branch and no table. Each is accurate to two units in the last place.
+// A call to libm prevents vectorization, and the last bit of its result varies between libraries.
+// These functions use no branches or lookup tables. Each is accurate to two units in the last
+// place.
 // Source: the argument reductions of Cody and Waite (1980), followed by Taylor series.
 
 #include <bit>
@@ -16,7 +17,7 @@
 
 namespace hogwild::sgd::vector_math {
 
-/// The constants of the functions below, for float or double.
+/// Floating-point constants used by the functions below, for float or double.
 template <std::floating_point T>
 struct Format {
   static constexpr bool kIsFloat = std::is_same_v<T, float>;
@@ -24,22 +25,22 @@ struct Format {
 
   static constexpr int kFractionBits = std::numeric_limits<T>::digits - 1;
   static constexpr Bits kExponentBias = std::numeric_limits<T>::max_exponent - 1;
-  /// From this number to its double, consecutive values are 1 apart.
+  /// Between this number and twice this number, consecutive floating-point values are 1 apart.
   static constexpr T kFirstInteger = static_cast<T>(Bits{1} << kFractionBits);
-  /// ln 2 in two parts. The product of the first one with an exponent is exact.
+  /// ln 2, split into two parts so that multiplying the high part by an exponent is exact.
   static constexpr T kLn2High = static_cast<T>(0x1.63p-1);
   static constexpr T kLn2Low = static_cast<T>(-2.121944400546905827679e-4);
-  /// exp() returns 0 below this argument. Squares of its results then stay clear of subnormal
-  /// numbers, on which many CPUs take a hundred times as long.
+  /// exp() returns 0 below this argument. This keeps the squares of its results out of the
+  /// subnormal range, where many CPUs are a hundred times slower.
   static constexpr T kMinExpArgument = kIsFloat ? -36 : -300;
   static constexpr int kExpDegree = kIsFloat ? 7 : 13;
   static constexpr int kLogTerms = kIsFloat ? 5 : 11;
 };
 
-/// The largest argument of exp_remainder().
+/// The largest valid argument for exp_remainder().
 inline constexpr double kMaxExpRemainderArgument = std::numbers::ln2 / 2;
 
-/// Returns the sum of x^(n − kFrom)/n! for n from kFrom on. `kFactorial` is kFrom!.
+/// Returns the sum of x^(n − kFrom)/n! over n ≥ kFrom. `kFactorial` is kFrom!.
 template <int kFrom, std::uint64_t kFactorial, std::floating_point T>
 [[nodiscard]] constexpr T sum_exp_series(T x) {
   constexpr auto kCoefficient = static_cast<T>(1.0 / kFactorial);
@@ -76,7 +77,7 @@ template <std::floating_point T>
   return x < F::kMinExpArgument ? 0 : result;
 }
 
-/// Returns the sum of x^(n − kFrom)/(2n + 1) for n from kFrom on.
+/// Returns the sum of x^(n − kFrom)/(2n + 1) over n ≥ kFrom.
 template <int kFrom, std::floating_point T>
 [[nodiscard]] constexpr T sum_artanh_series(T x) {
   constexpr auto kCoefficient = static_cast<T>(1.0 / (2 * kFrom + 1));
@@ -87,7 +88,7 @@ template <int kFrom, std::floating_point T>
   }
 }
 
-/// Returns ln x. The result has no meaning unless x is positive, finite and not subnormal.
+/// Returns ln x. The result is unspecified unless x is positive, finite and not subnormal.
 template <std::floating_point T>
 [[nodiscard]] constexpr T log(T x) {
   using F = Format<T>;
@@ -117,7 +118,8 @@ template <std::floating_point T>
 }
 
 /// Returns `result` combined with term(0), …, term(count − 1), in eight interleaved sequences.
-/// A compiler may not reorder a single sequence, and so could not use vector instructions for it.
+/// The compiler is not allowed to reorder a single sequence of operations, and so could not
+/// vectorize it.
 template <class T, class Term, class Combine>
 [[nodiscard]] constexpr T reduce(std::size_t count, T result, const Term& term,
                                  const Combine& combine) {
@@ -149,7 +151,7 @@ template <class Term>
   return reduce(count, T{0}, term, [](T a, T b) { return a + b; });
 }
 
-/// Returns the maximum of term(i) for i below `count`, or −∞ if there is none. May ignore NaN.
+/// Returns the maximum of term(i) for i below `count`, or −∞ if `count` is 0. May ignore NaN.
 template <class Term>
 [[nodiscard]] constexpr auto max(std::size_t count, const Term& term) {
   using T = std::remove_cvref_t<decltype(term(count))>;

@@ -56,7 +56,7 @@ class ChunkEvaluator {
   }
 
  private:
-  /// Adds a `row` of a regression, whose score is in `row_scores_`.
+  /// Adds a regression `row`, whose score is in `row_scores_`.
   void add_value(std::uint64_t row, double sample_weight, double loss) {
     const auto target = static_cast<double>(rows_.target(row));
     if (traits(loss_).has_log_link()) {
@@ -70,8 +70,8 @@ class ChunkEvaluator {
     if (options_.is_detailed) sums_.add_to_sample(target, row_scores_[0], sample_weight);
   }
 
-  /// Stores the true labels of `row` in `row_`,
-  /// divided into those that the model knows and the rest.
+  /// Stores the true labels of `row` in `row_`, separating labels seen in training from unseen
+  /// labels.
   void load_true_labels(std::uint64_t row) {
     const auto positives = positive_outputs(rows_, row);
     const std::size_t outputs = row_scores_.size();
@@ -92,7 +92,7 @@ class ChunkEvaluator {
     }
   }
 
-  /// Adds a `row` of a classification, whose scores are in `row_scores_`.
+  /// Adds a classification `row`, whose scores are in `row_scores_`.
   void add_labels(std::uint64_t row, double sample_weight, double loss) {
     row_.weight = sample_weight;
     load_true_labels(row);

@@ -1,20 +1,20 @@
 #pragma once
 
-// sgd/learn/metrics/ measures how good a model is. Its input is a Weights and a TrainingRows.
+// sgd/learn/metrics/ measures the quality of a model (Weights) on a set of rows (TrainingRows).
 //
-//   metric_sums.hpp   MetricSums compares predictions with true labels. The sums of chunks of rows,
-//                     and of nodes, add up. The Predictor (sgd/model/) fills them too.
-//   metrics.hpp       Metrics holds the figures that follow from the total of these sums.
+//   metric_sums.hpp   MetricSums compares predictions with true labels. Sums from different
+//                     chunks or nodes can be added. The Predictor (sgd/model/) also fills them.
+//   metrics.hpp       Metrics holds the final metrics, which are computed from these sums.
 //   evaluate.hpp      sum_metrics() scores rows, and returns their MetricSums with the loss.
-//                     penalty() returns the rest of the objective.
-//   probability.hpp   maps scores to probabilities, and decides by a threshold.
+//                     penalty() returns the regularization term of the objective.
+//   probability.hpp   maps scores to probabilities, and applies the decision threshold.
 //   history.hpp       HistoryPoint records one evaluation of a run.
-//   update_test.hpp   UpdateTest says how well an --init model predicts the new rows.
+//   update_test.hpp   UpdateTest records how well an --init model predicts the new rows.
 //   term_statistics.hpp
-//                     TermStatistics says what each column of a table is worth to the model.
+//                     TermStatistics records how much each table column contributes to the model.
 //   evaluation_report.hpp
-//                     EvaluationRequest and EvaluationReport, by which a Run (sgd/cluster/) asks
-//                     its caller to evaluate a model, and receives the result.
+//                     A Run (sgd/cluster/) uses an EvaluationRequest to ask its caller to evaluate
+//                     a model, and receives the result as an EvaluationReport.
 //
 // Results do not depend on the number of threads, because chunks of rows are combined in a fixed
 // order. The definitions of the metrics follow scikit-learn.
@@ -50,24 +50,24 @@ struct MetricOptions {
   std::span<const ClassWeight> class_weight{};
   DecisionRule decision{};
   bool is_detailed = false;  ///< If true, also calls MetricSums::add_scores() or add_to_sample().
-  /// If set, may change the scores of some rows, of the shape [rows, outputs].
-  /// Threads call it concurrently.
+  /// Optional callback that may modify the scores of a span of rows. `scores` has the shape [rows,
+  /// outputs]. It is called concurrently from several threads.
   std::function<void(const TrainingRows&, RowSpan, std::span<double> scores)> adjust_scores{};
 };
 
-/// Returns the options for the loss that reports show. Its scores are in the unit of the targets, a
-/// hinge is not smoothed, and a robust loss has the width kHuberWidth·`unit`. `class_weight` must
-/// outlive the result.
+/// Returns the options used to compute the loss shown in reports. Scores are in the units of the
+/// targets, hinge losses are not smoothed, and robust losses use the width kHuberWidth·`unit`.
+/// `class_weight` must outlive the result.
 [[nodiscard]] RowLossOptions describe_reported_loss(Loss loss, std::uint64_t features, double unit,
                                                     std::span<const ClassWeight> class_weight);
 
-/// Measures the model `weights` on the rows in `span`. Takes O(nonzeros·outputs) time.
+/// Evaluates the model `weights` on the rows in `span`. Takes O(nonzeros·outputs) time.
 /// REQUIRES: `weights` and `rows` have the same number of outputs; span.last ≤ rows.row_count().
 [[nodiscard]] MetricSums sum_metrics(const Weights& weights, const TrainingRows& rows, RowSpan span,
                                      const MetricOptions& options);
 
 /// Returns λ/2·‖W‖² + λ₁·‖W‖₁ for the weights of the standardized features, in units of the loss.
-/// λ is that of `rule` times `lambda_ratio`, and W is `weights` divided by `score_factor`.
+/// λ is rule.lambda times `lambda_ratio`, and W is `weights` divided by `score_factor`.
 [[nodiscard]] double penalty(const Weights& weights, const UpdateRule& rule,
                              double lambda_ratio = 1.0, double score_factor = 1.0);
 

@@ -14,16 +14,16 @@
 
 namespace hogwild::sgd {
 
-/// A request of a Run or of train() to compute the loss and other metrics of a model.
+/// A request from a Run or from train() to compute the loss and other metrics of a model.
 /// evaluate_state() responds with an EvaluationReport, or finish_training() if `is_final` is true.
 struct EvaluationRequest {
-  /// Identifies the request. The report must repeat it.
+  /// Identifies the request. The report must carry the same number.
   std::uint64_t number = 0;
   bool is_final = false;  ///< True if the training set is evaluated too, to compute the objective.
   /// The state from which the model's weights are computed.
   std::shared_ptr<const SumsSnapshot> sums;
-  bool skips_refinement = false;  ///< True if a final evaluation must make no exact pass.
-  bool lacks_memory = false;      ///< True if this process is too small to run the refinement.
+  bool skips_refinement = false;  ///< True if a final evaluation must skip all exact passes.
+  bool lacks_memory = false;      ///< True if there is too little memory for the refinement.
 };
 
 /// The metrics of a model, in response to an EvaluationRequest. Unknown values are NaN.
@@ -34,26 +34,26 @@ struct EvaluationReport {
   double test_rmse = kUnknown;  ///< Only for regression.
   double test_r2 = kUnknown;    ///< Only for regression.
   double objective = kUnknown;  ///< The regularized training loss. Only in a final evaluation.
-  Metrics metrics{};            ///< On the test rows. Detailed only in a final evaluation.
+  Metrics metrics{};            ///< Test metrics. Detailed only in a final evaluation.
   /// True if a final evaluation found that training diverged. The run then fails.
   bool has_diverged = false;
   UpdateTest update_test{};  ///< Only in a final evaluation with --init.
   bool is_checked = false;   ///< True if `has_diverged` was determined on training rows.
-  /// The result of the refinement, or null. If it is set, it is the model that was evaluated, in
-  /// place of the state in the request. Only in a final evaluation.
+  /// The result of the refinement, or null. If set, this model was evaluated instead of the state
+  /// in the request. Set only in a final evaluation.
   std::shared_ptr<const Solution> solution{};
   // The metrics on all training rows. Only in a final evaluation.
   double train_loss = kUnknown;
   double train_accuracy = kUnknown;
   double train_rmse = kUnknown;
-  std::shared_ptr<const TermStatistics> terms{};  ///< Null without a recipe.
-  /// True if --max-time cut the refinement short. Other members see that in the stop reason.
+  std::shared_ptr<const TermStatistics> terms{};  ///< Null if the run has no recipe.
+  /// True if --max-time cut the refinement short. Other members learn this from the stop reason.
   bool is_out_of_time = false;
-  bool lacks_memory = false;  ///< True if the refinement was left undone for lack of memory.
+  bool lacks_memory = false;  ///< True if the refinement was skipped due to insufficient memory.
 };
 
-/// Stores the metrics of the `test` rows in `report`. They stay unknown if there are no rows.
-/// `positive` is Metrics::positive.
+/// Stores the metrics of the `test` rows in `report`. The metrics remain unknown if there are no
+/// rows. `positive` is the index of the positive class; see Metrics::positive.
 void set_test_results(MetricSums test, EvaluationReport& report, std::size_t positive = 1,
                       unsigned threads = 1);
 

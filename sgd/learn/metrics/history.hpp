@@ -26,8 +26,9 @@ struct HistoryPoint {
   double test_accuracy = kUnknown;
   double test_rmse = kUnknown;  ///< regression only
   double test_r2 = kUnknown;    ///< regression only
-  /// The passes of the refinement. Only the last point can have any. It then describes the
-  /// refined model, on all training rows, and the point before it describes the end of SGD.
+  /// The number of passes made by the refinement. It can be nonzero only for the last point. In
+  /// that case, the last point describes the refined model, evaluated on all training rows, and the
+  /// previous point describes the model at the end of SGD.
   std::uint64_t exact_passes = 0;
 };
 
@@ -35,12 +36,13 @@ struct HistoryPoint {
 inline constexpr std::size_t kMaxHistoryPoints = 100'000;
 
 /// Returns the first milestone after `epoch`. Milestones are the epochs at which every run is
-/// evaluated, whatever its evaluation interval: 0.1, 0.2, 0.5, 1, 2, 3, 4, 5, 10, 20, 50, 100, …
+/// evaluated, regardless of its evaluation interval: 0.1, 0.2, 0.5, 1, 2, 3, 4, 5, 10, 20, 50, 100,
+/// …
 [[nodiscard]] double next_milestone_epoch(double epoch);
 
-/// Returns true if the history `points` may take another point, measured after `updates` updates.
-/// Once the history is half full, each point must have 0.02 % more updates than the previous one,
-/// so the second half covers a run that is 20,000 times as long.
+/// Returns true if a point measured after `updates` updates may be appended to the history
+/// `points`. Once the history is half full, each point must have 0.02 % more updates than the
+/// previous one, so the second half covers a run that is 20,000 times as long.
 [[nodiscard]] bool can_add_history_point(std::span<const HistoryPoint> points,
                                          std::uint64_t updates);
 

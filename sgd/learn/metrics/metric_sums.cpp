@@ -38,7 +38,7 @@ void append_scores(const ValueSketch& more, unsigned threads, ValueSketch& score
     reduce_many_scores(scores, kReducedScores, threads);
   }
 
-  // Growing by steps would copy the scores several times. Untouched pages cost no memory.
+  // Growing incrementally would copy the scores several times. Untouched pages cost no memory.
   if (scores.size() > kReducedScores) reserve_large(scores, kMaxExactScores);
   scores.insert(scores.end(), more.begin(), more.end());
 }
@@ -70,7 +70,7 @@ void fill_confusion_matrix(const MetricSums& sums, Metrics& metrics) {
     std::copy_n(&sums.confusion[i * known], known, &metrics.confusion[i * labels]);
   }
 
-  // Each unseen label gets a further row. Both lists of unseen labels are in ascending order.
+  // Each unseen label gets an additional row. Both lists of unseen labels are in ascending order.
   std::size_t row = known;
   for (const auto& [key, count] : sums.unseen) {
     const auto [label, predicted] = key;
@@ -100,8 +100,8 @@ RegressionScores compute_regression_scores(const MetricSums& sums) {
       .null_rmse = std::sqrt(sums.target_scatter / sums.weight),
       .mean_target = sums.target_mean};
 
-  // A deviance is twice a mean loss. Always predicting the mean target m has the mean loss
-  // mean ℓ(y, 0) − ℓ(m, 0); see DevianceSum.
+  // A deviance is twice a mean loss. Always predicting the mean target m has the mean loss mean
+  // ℓ(y, 0) − ℓ(m, 0); see DevianceSum.
   if (sums.deviance) {
     const double model_loss = sums.loss / sums.weight;
     const double baseline_loss = sums.deviance->at_zero / sums.weight -

@@ -15,7 +15,8 @@ inline constexpr std::size_t kMaxConfusionClasses = 64;
 /// The maximum size of Metrics::predictions.
 inline constexpr std::size_t kMaxSampledPredictions = 1000;
 
-/// The lower ends of the ProbabilityBins: each percent, and smaller steps for rare classes.
+/// The lower edges of the ProbabilityBins. Bins are one percentage point wide, and narrower near 0
+/// and 1 to resolve rare classes.
 inline constexpr auto kProbabilityBinEdges = [] {
   std::array<double, 106> edges{0.0, 0.001, 0.002, 0.005};
   std::size_t next = 4;
@@ -24,9 +25,10 @@ inline constexpr auto kProbabilityBinEdges = [] {
   return edges;
 }();
 
-/// The rows whose probability of the second class is above one edge, but not above the next.
+/// A histogram bin for the predicted probability of the second class. It excludes its lower edge
+/// and includes its upper edge.
 struct ProbabilityBin {
-  std::array<double, 2> rows{};  ///< By true class.
+  std::array<double, 2> rows{};  ///< The weighted row count for each true class.
   double probability_sum = 0.0;
 
   ProbabilityBin& operator+=(const ProbabilityBin& other);
@@ -36,7 +38,7 @@ struct ProbabilityBin {
 /// The true and the predicted value of one row of a regression.
 using PredictedValue = std::array<double, 2>;
 
-/// The weighted row counts from which the precision, recall and F1 score of one label follow.
+/// Weighted row counts for one label, used to compute its precision, recall and F1 score.
 struct LabelCounts {
   double actual = 0;          ///< Rows that have the label.
   double predicted = 0;       ///< Rows for which the label was predicted.
@@ -58,12 +60,13 @@ struct LabelCounts {
 /// The mean deviance per unit of weight, which includes the exposure.
 struct Deviance {
   double model = 0.0;
-  double baseline = 0.0;  ///< For always predicting the mean rate.
+  double baseline = 0.0;  ///< The deviance of always predicting the mean rate.
 
   friend bool operator==(const Deviance&, const Deviance&) = default;
 };
 
-/// The errors of a regression model, in the unit of the targets. All are 0 if there are no rows.
+/// The errors of a regression model, in the units of the targets. All fields are 0 if there are no
+/// rows.
 struct RegressionScores {
   double rmse = 0.0;  ///< The root mean squared error.
   double mae = 0.0;   ///< The mean absolute error.
@@ -71,40 +74,41 @@ struct RegressionScores {
   double r2 = 0.0;
   double null_rmse = 0.0;    ///< The RMSE of a baseline that always predicts the mean target.
   double mean_target = 0.0;  ///< Relative to the LabelEncoding::offset of the rows.
-  std::optional<Deviance> deviance{};  ///< Only under the log link.
+  std::optional<Deviance> deviance{};  ///< Set only for the log link.
 
   friend bool operator==(const RegressionScores&, const RegressionScores&) = default;
 };
 
-/// Returns the fraction of a label's predictions that were right, or 0 if it was never predicted.
+/// Returns the fraction of a label's predictions that were correct, or 0 if it was never predicted.
 [[nodiscard]] double compute_precision(const LabelCounts& counts);
 /// Returns the fraction of a label's rows for which it was predicted, or 0 if no row has it.
 [[nodiscard]] double compute_recall(const LabelCounts& counts);
 
-/// The quality of a model on a set of rows. A row of weight 3 counts as three rows in every figure
-/// but `rows`. Class weights affect only `mean_loss`.
+/// Quality metrics for a model on a set of rows. A row with sample weight 3 counts as three rows in
+/// every field except `rows`. Class weights affect only `mean_loss`.
 ///
 /// The model's labels are in ascending order.
 /// Labels that occur in the rows but not in the model come last. They are never predicted, and
-/// count in every metric, as in scikit-learn.
+/// are included in every metric, as in scikit-learn.
 struct Metrics {
   std::uint64_t rows = 0;  ///< The number of rows whose sample weight is not 0.
   double weight = 0.0;     ///< The total sample weight of the rows.
-  double correct = 0.0;    ///< The rows whose predicted labels equal their true labels.
+  double correct = 0.0;    ///< The weighted count of rows with exactly the right labels.
   /// The mean of the loss that training minimizes, without the regularization penalty.
   double mean_loss = 0.0;
   bool is_multilabel = false;
   std::vector<LabelCounts> labels{};  ///< The counts of each label; empty for regression.
-  std::vector<float> unseen{};        ///< The values of the labels that the model does not know.
+  std::vector<float> unseen{};        ///< The values of labels that were not seen in training.
   /// The confusion matrix: entry i·labels.size() + j counts the rows of class i that were predicted
   /// as class j. It is empty for multilabel data and for more than kMaxConfusionClasses classes.
   std::vector<double> confusion{};
   /// The area under the ROC curve: the probability that a positive row scores higher than a
-  /// negative row, with ties counted as ½. It is NaN unless there are two classes
-  /// and both have rows.
+  /// negative row, with ties counted as ½. It is NaN unless there are two classes and both have
+  /// rows.
   double roc_auc = std::numeric_limits<double>::quiet_NaN();
-  /// The mean, over the rows of the `positive` class, of the precision among the rows that rank at
-  /// least as high. It is NaN unless there are two classes and the positive one has rows.
+  /// The average precision: for each row of the `positive` class, the precision among all rows that
+  /// rank at least as high, averaged over these rows. It is NaN unless there are two classes and
+  /// the positive class has rows.
   double average_precision = std::numeric_limits<double>::quiet_NaN();
   /// The mean of −ln P(true label), with P clipped at 2⁻⁵², or NaN if the model has no
   /// probabilities. The mean is over the rows of known classes, and for multilabel data also over
@@ -112,11 +116,12 @@ struct Metrics {
   double log_loss = std::numeric_limits<double>::quiet_NaN();
   RegressionScores regression{};  ///< Only for regression.
   /// One bin per entry of kProbabilityBinEdges, if there are two classes. For a model without
-  /// probabilities, the logistic function of the score takes their place.
+  /// probabilities, the sigmoid of the score is used instead.
   std::vector<ProbabilityBin> probability_bins{};
-  /// A sample of a regression's rows. It quotes labels, so it must stay out of logs and uploads.
+  /// For regression, a sample of true and predicted values. It contains raw labels, so it must not
+  /// be logged or uploaded.
   std::vector<PredictedValue> predictions{};
-  std::size_t positive = 1;  ///< The index of the class that binary metrics describe.
+  std::size_t positive = 1;  ///< The index of the positive class for the binary metrics.
 
   [[nodiscard]] bool is_regression() const { return rows > 0 && labels.empty(); }
 
@@ -126,20 +131,20 @@ struct Metrics {
   }
   /// Returns the accuracy of always predicting the most frequent class. REQUIRES: !is_multilabel.
   [[nodiscard]] double majority_accuracy() const;
-  /// Returns the log loss of always predicting the shares p of the labels, which is their entropy,
-  /// −Σ p·ln p. It covers the same rows and labels as `log_loss`, and is NaN if that is.
+  /// Returns the log loss of always predicting the label frequencies p, which equals their entropy,
+  /// −Σ p·ln p. It covers the same rows and labels as `log_loss`, and is NaN if `log_loss` is NaN.
   [[nodiscard]] double constant_log_loss() const;
   /// Returns the mean recall of the L classes that have rows. A constant prediction scores 1/L.
   [[nodiscard]] double balanced_accuracy() const;
   /// Returns the fraction of correct rows. Returns 0 if there are no rows, and NaN for regression.
   [[nodiscard]] double accuracy() const;
-  /// Returns the model's error rate divided by that of always predicting the majority class, or
-  /// 1 − R² for regression, or the ratio of the deviances if there are any. 0 is perfect.
-  /// Returns 1 for multilabel data or if there are no rows.
+  /// Returns the model's error rate divided by the error rate of always predicting the majority
+  /// class. For regression, returns 1 − R², or the ratio of the deviances if they are available. A
+  /// perfect model scores 0. Returns 1 for multilabel data or if there are no rows.
   [[nodiscard]] double relative_error() const;
-  /// Returns true if a constant prediction is as good as the model by relative_error(). A model
-  /// that detects a rare class counts as better, even if its accuracy is lower. Returns false for
-  /// multilabel data.
+  /// Returns true if a constant prediction is as good as the model, as measured by
+  /// relative_error(). A model that detects a rare class counts as better, even if its accuracy is
+  /// lower. Returns false for multilabel data.
   [[nodiscard]] bool is_no_better_than_guessing() const;
   /// Returns the unweighted mean precision of all classes that occur or are predicted.
   [[nodiscard]] double macro_precision() const;
@@ -147,7 +152,7 @@ struct Metrics {
   [[nodiscard]] double macro_recall() const;
   /// Returns the unweighted mean F1 score of all classes that occur or are predicted.
   [[nodiscard]] double macro_f1() const;
-  /// Returns the F1 score of the counts of all labels together.
+  /// Returns the micro-averaged F1 score, computed from the counts summed over all labels.
   [[nodiscard]] double micro_f1() const;
 
   friend bool operator==(const Metrics&, const Metrics&) = default;

@@ -20,8 +20,8 @@ namespace hogwild::sgd {
   return (score > 0.0 ? 1.0 : odds) / (1.0 + odds);
 }
 
-/// Converts the scores of one row to probabilities, in place: each by itself if there is only one
-/// or if `is_multilabel`, and otherwise by the softmax.
+/// Converts the scores of one row to probabilities, in place. Applies the sigmoid to each score if
+/// there is only one score or `is_multilabel` is true, and the softmax otherwise.
 inline void to_probabilities(std::span<double> scores, bool is_multilabel) {
   if (is_multilabel || scores.size() == 1) {
     for (double& score : scores) score = sigmoid(score);
@@ -35,7 +35,8 @@ inline void to_probabilities(std::span<double> scores, bool is_multilabel) {
   for (double& probability : scores) probability /= sum;
 }
 
-/// Returns true if a model that is trained with `weights` needs kShiftedProbabilitiesWarning.
+/// Returns true if training with these class `weights` biases the predicted probabilities, in which
+/// case kShiftedProbabilitiesWarning should be shown.
 [[nodiscard]] inline bool shifts_probabilities(const ClassWeightSetting& weights) {
   return weights.is_balanced ||
          std::ranges::any_of(weights.by_label, [](const auto& each) { return each.second != 1; });
@@ -44,27 +45,28 @@ inline constexpr const char* kShiftedProbabilitiesWarning =
     "--class-weight inflates the probabilities of the classes that it favours, unless it makes up "
     "for downsampling";
 
-/// Returns true if `probability` is in the range of --threshold.
+/// Returns true if `probability` is a valid value for --threshold.
 [[nodiscard]] constexpr bool is_valid_threshold(double probability) {
   return probability > 0.0 && probability <= 1.0;
 }
-/// The error message for a model that cannot have a threshold.
+/// The error message for using --threshold with a model that does not support it.
 inline constexpr const char* kThresholdRequirement =
     "--threshold: expected a model of two classes with probabilities, which need --loss logistic";
 
-/// Decides from the scores of a row which labels are predicted.
+/// Converts the scores of a row into predicted labels.
 class DecisionRule {
  public:
-  /// Creates the rule that the score must exceed 0.
+  /// Creates the default rule, which predicts a label if its score exceeds 0.
   DecisionRule() = default;
-  /// Creates the rule that the probability of the class `positive`, 0 or 1, must exceed
-  /// `threshold`, if there is one.
+  /// Creates a rule that predicts the class `positive` (0 or 1) if its probability exceeds
+  /// `threshold`, which defaults to 0.5.
   explicit DecisionRule(std::optional<double> threshold, std::uint32_t positive = 1)
       : min_score_(threshold ? std::log(*threshold / (1.0 - *threshold)) : 0.0),
         positive_(positive) {}
 
   /// Sets `labels` to the ascending indices of the predicted labels. A single score decides between
-  /// the classes 0 and 1. Among more classes the highest score wins, and ties go to the first.
+  /// the classes 0 and 1. With more classes, the highest score wins, and ties are broken in favour
+  /// of the first class.
   void predict(std::span<const double> scores, bool is_multilabel,
                std::vector<std::uint32_t>& labels) const {
     labels.resize(is_multilabel ? 0 : 1);

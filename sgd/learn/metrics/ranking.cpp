@@ -15,7 +15,7 @@ namespace hogwild::sgd {
 namespace {
 
 constexpr double kBeyondAllScores = std::numeric_limits<double>::infinity();
-/// The size of a block, and the usual size of a range. So many scores fit into the CPU cache.
+/// The size of a block, and the usual size of a range. This many scores fit into the CPU cache.
 constexpr std::size_t kScoresPerTask = std::size_t{1} << 14U;
 
 void sort_scores(std::span<WeightedValue> scores) {
@@ -168,7 +168,8 @@ RankingMetrics measure_ranking(ValueSketch positives, ValueSketch negatives, boo
     sums.precision += part.precision;
   }
 
-  // The totals were added in another order than the sums, so rounding could give a share above 1.
+  // The totals were added in a different order from the sums, so rounding could give a fraction
+  // above 1.
   RankingMetrics metrics;
   const double positive_weight = positive.weight_from(0);
   const double pairs = positive_weight * negative.weight_from(0);

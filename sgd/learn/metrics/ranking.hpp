@@ -1,11 +1,12 @@
 #pragma once
 
-// Computes the metrics that depend on the order of the scores of two classes.
+// Computes the ranking metrics of a binary classifier, which depend only on the order of its
+// scores.
 //
-// Sorting millions of scores on one thread would take longer than predicting them on many. So the
-// scores are divided into ranges of their values, as in a sample sort, and each range is sorted and
-// measured on its own. A range needs to know only the total weight of the ranges above it. The
-// results do not depend on the number of threads.
+// Sorting millions of scores on one thread would take longer than computing them on many threads.
+// The scores are therefore partitioned into value ranges, as in a sample sort, and each range is
+// sorted and evaluated independently. The only information needed from other ranges is the total
+// weight of all higher ranges. The results do not depend on the number of threads.
 
 #include <cstddef>
 #include <optional>
@@ -14,24 +15,30 @@
 
 namespace hogwild::sgd {
 
-/// Says how well scores separate positive from negative rows, which count by their sample weights.
+/// Measures of how well the scores separate positive from negative rows. Rows are weighted by their
+/// sample weights.
 struct RankingMetrics {
-  /// The share of (positive, negative) pairs in the right order; ties count ½. Needs both classes.
+  /// The fraction of (positive, negative) pairs that are ranked correctly, with ties counted as ½.
+  /// Unset unless both classes have rows.
   std::optional<double> roc_auc{};
-  /// The mean over the positive rows of the precision at that row's score. Needs a positive row.
+  /// The precision at each positive row's score, averaged over the positive rows. Unset if there
+  /// are no positive rows.
   std::optional<double> average_precision{};
 };
 
-/// Returns the metrics of the scores of the `positives` and the `negatives`. High scores favour the
-/// positive class, unless they `are_reversed`. REQUIRES: no score is NaN.
+/// Returns the ranking metrics for the scores of the `positives` and the `negatives`. Higher scores
+/// indicate the positive class, unless `are_reversed` is true.
+/// REQUIRES: no score is NaN.
 [[nodiscard]] RankingMetrics measure_ranking(ValueSketch positives, ValueSketch negatives,
                                              bool are_reversed, unsigned threads);
 
-/// Replaces runs of similar `scores` by their medians, so that at most `count` remain. The runs
-/// narrow towards both ends, which decide the average precision, as in Dunning's t-digest.
+/// Replaces groups of similar `scores` with their medians, so that at most `count` remain. As in
+/// Dunning's t-digest, the groups are smaller near both ends of the distribution, which matter most
+/// for the average precision.
 void reduce_to_quantiles(ValueSketch& scores, std::size_t count);
 
-/// Reduces millions of `scores` in the same way to about `count`, on several `threads`.
+/// A parallel version of reduce_to_quantiles() for millions of `scores`. About `count` scores
+/// remain.
 void reduce_many_scores(ValueSketch& scores, std::size_t count, unsigned threads);
 
 }  // namespace hogwild::sgd

@@ -8,11 +8,12 @@
 
 namespace hogwild::sgd {
 
-/// The relative cost of leaving out one term of a table, or several that replace each other.
+/// The relative cost of removing one term of a table from the model, or a group of terms that can
+/// substitute for each other.
 struct ColumnShare {
   std::string name{};
   double share = 0.0;
-  std::vector<std::uint32_t> terms{};  ///< The terms of the recipe that `name` stands for.
+  std::vector<std::uint32_t> terms{};  ///< The recipe terms that `name` refers to.
 
   /// Returns true if the share is between 0 and 1, and all terms are below `term_count`.
   [[nodiscard]] bool is_valid(std::size_t term_count) const {
@@ -21,10 +22,12 @@ struct ColumnShare {
   friend bool operator==(const ColumnShare&, const ColumnShare&) = default;
 };
 
-/// The maximum number of ColumnShares of a model. The time to measure a row grows with its square.
+/// The maximum number of ColumnShares per model. The time needed to measure a row is quadratic in
+/// this number.
 inline constexpr std::size_t kMaxColumnShares = 129;
 
-/// Weighted means over the training rows of a table or of text. They can reveal single rows.
+/// Weighted means over the training rows of a table or of text. These means can leak information
+/// about individual rows.
 struct RowMoments {
   std::vector<float> features{};  ///< One per feature of the run, in the units of the input.
   std::vector<float> pairs{};     ///< See CrossTable::find_moment().
@@ -32,13 +35,14 @@ struct RowMoments {
   friend bool operator==(const RowMoments&, const RowMoments&) = default;
 };
 
-/// Holds what the end of a run has measured about the terms of its model.
+/// Statistics about a model's terms, computed at the end of a run.
 struct TermStatistics {
-  std::vector<double> means{};  ///< Like LinearModel::term_means, but they favour the larger label.
-  /// The ascending indices of the features that only held-out rows have, or rows without a weight.
+  /// Like LinearModel::term_means, but positive values favour the larger label.
+  std::vector<double> means{};
+  /// Sorted indices of the features that occur only in held-out rows or in rows with zero weight.
   std::vector<std::uint32_t> unseen_features{};
-  std::vector<ColumnShare> shares{};  ///< In descending order.
-  RowMoments moments{};               ///< Empty unless the model gets a TrainingState.
+  std::vector<ColumnShare> shares{};  ///< Sorted by descending share.
+  RowMoments moments{};               ///< Empty unless the model will have a TrainingState.
 };
 
 }  // namespace hogwild::sgd

@@ -5,9 +5,10 @@
 
 namespace hogwild::sgd {
 
-/// The main figures of some predictions. A figure that the task does not have is NaN.
+/// Summary metrics for a set of predictions. Metrics that do not apply to the task are NaN.
 struct PredictionQuality {
-  double loss = kUnknown;  ///< The mean loss; for probabilities, without class weights.
+  /// The mean loss. For a model with probabilities, class weights are ignored.
+  double loss = kUnknown;
   double accuracy = kUnknown;
   double rmse = kUnknown;
 };
@@ -15,9 +16,13 @@ struct PredictionQuality {
 /// The result of testing the --init model on the new rows, before it is trained on them.
 struct UpdateTest {
   PredictionQuality model{};
-  PredictionQuality best_constant{};  ///< Its loss is unknown for the hinges and for Huber's loss.
-  bool is_suspicious = false;  ///< True if the predictions are absurd, or may hide absurd values.
-  bool is_refused = false;  ///< True if the rows would damage the model, which is then left as is.
+  /// Metrics of the best constant prediction. The loss is unknown for hinge and Huber losses.
+  PredictionQuality best_constant{};
+  /// True if the predictions are implausible, or if outliers were clamped, which may hide
+  /// implausible values.
+  bool is_suspicious = false;
+  /// True if training on the rows would damage the model, so the model is left unchanged.
+  bool is_refused = false;
 };
 
 /// Encodes or decodes `test`, depending on the direction of `codec`.

@@ -12,7 +12,7 @@
 
 namespace hogwild::sgd {
 
-/// The factors by which one output of a model weights the loss of its positive and negative rows.
+/// The loss multipliers for the positive and negative rows of one model output.
 struct ClassWeight {
   float positive = 1.0F;
   float negative = 1.0F;
@@ -43,24 +43,25 @@ struct ClassWeightSetting {
   friend bool operator==(const ClassWeightSetting&, const ClassWeightSetting&) = default;
 };
 
-/// Checks that every label that the user weighted in `setting` is among the data's `labels`, and
-/// returns an error message if not. `names` holds the class names of the labels 1, 2, …, and is
-/// empty if classes have no names.
+/// Checks that every label listed in `setting` occurs in the data's `labels`, and returns an error
+/// message if not. `names` holds the class names of the labels 1, 2, …, and is empty if classes
+/// have no names.
 [[nodiscard]] std::expected<void, std::string> validate_class_weights(
     const ClassWeightSetting& setting, const LabelEncoding& labels,
     std::span<const std::string> names = {});
 
 /// Returns the class weights of each output of a model, or an empty vector if `setting` is empty.
 ///
-/// With two classes, each row gets the weight of its class. With more, only the positive rows of an
-/// output are weighted, as in LIBLINEAR's -wi and scikit-learn's one-vs-rest class_weight.
-/// `balanced` gives a class with n_c of n rows the weight n/(k·n_c), for k classes. In multilabel
-/// data, each output is balanced as a separate binary problem.
+/// With two classes, each row gets the weight of its class. With more classes, only the positive
+/// rows of an output are weighted, as in LIBLINEAR's -wi and scikit-learn's one-vs-rest
+/// class_weight. With `balanced`, a class that contains n_c of the n rows gets the weight
+/// n/(k·n_c), where k is the number of classes. In multilabel data, each output is balanced as a
+/// separate binary problem.
 ///
-/// `setting` is the user's --class-weight, and `labels` has the data's classes. `positive_shares`
-/// holds n_c/n for each output, where rows count by their sample weights, and `rows` is n. `names`
-/// holds the class names of the labels 1, 2, …, if they have any. REQUIRES:
-/// validate_class_weights() succeeds.
+/// `setting` is the user's --class-weight, and `labels` lists the classes in the data.
+/// `positive_shares` holds n_c/n for each output, with rows weighted by their sample weights, and
+/// `rows` is n. `names` holds the class names of the labels 1, 2, …, if the classes have names.
+/// REQUIRES: validate_class_weights() succeeds.
 [[nodiscard]] std::vector<ClassWeight> compute_class_weights(
     const ClassWeightSetting& setting, const LabelEncoding& labels,
     std::span<const double> positive_shares, std::uint64_t rows,

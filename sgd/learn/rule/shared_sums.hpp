@@ -34,11 +34,11 @@ struct SumsSnapshot {
 /// Returns the pseudo-random multiplier of `cell` in the digest (checksum) of SharedSums. It is
 /// odd, so any change to a single cell changes the digest.
 [[nodiscard]] constexpr std::uint64_t digest_weight(std::uint32_t cell) { return mix64(cell) | 1U; }
-/// Returns the checksum that SharedSums::digest() has when its cells equal `snapshot`.
+/// Returns the checksum of `snapshot`, which equals SharedSums::digest() for the same cell values.
 [[nodiscard]] std::uint64_t compute_digest(const SumsSnapshot& snapshot);
 
-/// The gradient sums of a SharedSums, as other threads read them while the network thread adds to
-/// them. SharedSums::install() replaces this object, so a reader should not keep it for long.
+/// The gradient sums of a SharedSums. Other threads may read them while the network thread adds to
+/// them. SharedSums::install() replaces this object, so readers should hold it only briefly.
 class GradientSums {
  public:
   /// Returns a counter that increases after each change to `tile`, a group of kTileSize consecutive
@@ -46,15 +46,15 @@ class GradientSums {
   [[nodiscard]] std::uint32_t version(std::uint32_t tile) const {
     return std::atomic_ref(versions_[tile]).load(std::memory_order_acquire);
   }
-  /// Returns a pointer to the sums from `index` on, for vector loads in the kernels. Each sum may
-  /// change at any time. REQUIRES: index < SumsLayout::sum_count().
+  /// Returns a pointer to the sums starting at `index`, for vector loads in the kernels. Each sum
+  /// may change at any time. REQUIRES: index < SumsLayout::sum_count().
   [[nodiscard]] const std::int32_t* data(std::uint32_t index) const { return sums_.data() + index; }
 
  private:
   friend class SharedSums;
 
   std::vector<std::int32_t> sums_;  ///< Padded to whole tiles.
-  /// One per tile. It is mutable because std::atomic_ref cannot refer to a const object.
+  /// One version counter per tile. Mutable because std::atomic_ref cannot refer to a const object.
   mutable std::vector<std::uint32_t> versions_;
 };
 
@@ -65,11 +65,12 @@ class GradientSums {
 ///
 /// Thread safety: only the network thread may modify the sums or read the digest. Any thread may
 /// call scalar(), updates() and gradient_sums(). The result may be stale, which has the same
-/// effect as a delayed message. Source: dual averaging for sparse data (Duchi, Jordan
-/// and McMahan 2013).
+/// effect as a delayed message.
+/// Source: dual averaging for sparse data (Duchi, Jordan and McMahan 2013).
 class SharedSums {
  public:
-  /// The maximum magnitude of a gradient sum. A run stops beyond it, well before the sum wraps.
+  /// The maximum magnitude of a gradient sum. A run stops if a sum exceeds this limit, well before
+  /// the sum would wrap around.
   static constexpr std::int32_t kMaxSum = 1 << 30;
 
   /// Creates a state in which all cells are 0.
@@ -80,8 +81,9 @@ class SharedSums {
   /// Adds `delta` to its cell and updates the digest. REQUIRES: delta.cell < layout().cell_count().
   void add(CellDelta delta) { add(std::span(&delta, 1)); }
 
-  /// Adds each of `deltas` to its cell and updates the digest. It is fastest if they are sorted by
-  /// cell. REQUIRES: every cell is below layout().cell_count().
+  /// Adds each of `deltas` to its cell and updates the digest. This is fastest if the deltas are
+  /// sorted by cell.
+  /// REQUIRES: every cell is below layout().cell_count().
   void add(std::span<const CellDelta> deltas);
 
   /// Returns a counter or intercept, which may be stale. REQUIRES: cell < layout().scalar_count().
@@ -95,7 +97,7 @@ class SharedSums {
   [[nodiscard]] std::uint64_t updates() const {
     return static_cast<std::uint64_t>(scalar(SumsLayout::kUpdatesCell));
   }
-  /// Returns the gradient sums for one exchange of a worker.
+  /// Returns the current gradient sums, for a worker to read during one exchange.
   [[nodiscard]] boost::shared_ptr<const GradientSums> gradient_sums() const {
     return published_.load();
   }
@@ -105,12 +107,13 @@ class SharedSums {
   [[nodiscard]] std::uint64_t digest() const { return digest_; }
   /// Returns the index of the latest sum that exceeded ±kMaxSum, or -1. Network thread only.
   [[nodiscard]] std::int64_t overflowed_index() const { return overflowed_index_; }
-  /// Returns true if SGD must end, because a long run has taken a sum beyond half of kMaxSum. That
-  /// is no fault: under a fixed penalty, a sum grows in proportion to the updates while its weight
-  /// stays the same. The other half is for the updates that are under way. Network thread only.
+  /// Returns true if SGD must stop because, in a long run, a sum has grown beyond half of kMaxSum.
+  /// This is not an error: with a fixed penalty, a sum grows in proportion to the number of updates
+  /// even though its weight stays the same. The remaining half is headroom for updates that are
+  /// still in flight. Network thread only.
   [[nodiscard]] bool is_full() const {
-    // A row adds up to about 2⁶ units, or some more with a large sample weight. A sum that grows 64
-    // times as fast shows that training diverges, and such a run goes on to overflow.
+    // A row adds up to about 2⁶ units, or somewhat more with a large sample weight. If a sum grows
+    // 64 times as fast, training is diverging, and the run continues until it overflows.
     constexpr std::uint64_t kMinUpdates = kMaxSum / 2 >> 12U;
     return has_large_sum_ && updates() >= kMinUpdates;
   }
@@ -125,8 +128,8 @@ class SharedSums {
   /// copy is complete. Additions between the calls also update the part that is already copied, so
   /// the result equals the cells at the time of the last call. Network thread only.
   [[nodiscard]] std::optional<SumsSnapshot> try_snapshot(std::size_t max_bytes);
-  /// Replaces all cells with `snapshot`. Copies no gradient sum if their vector has the capacity
-  /// SumsLayout::padded_sum_count(). Network thread only.
+  /// Replaces all cells with `snapshot`. The gradient sums are moved rather than copied if their
+  /// vector has a capacity of SumsLayout::padded_sum_count(). Network thread only.
   /// REQUIRES: `snapshot` has the sizes of layout(), and `digest` is compute_digest(snapshot).
   void install(SumsSnapshot snapshot, std::uint64_t digest);
 
@@ -140,10 +143,10 @@ class SharedSums {
   // Network thread only.
   boost::shared_ptr<GradientSums> gradients_ = boost::make_shared<GradientSums>();
   std::uint64_t digest_ = 0;
-  std::uint32_t last_version_ = 0;  ///< The version of the tiles that have changed last.
+  std::uint32_t last_version_ = 0;  ///< The version of the most recently changed tiles.
   std::int64_t overflowed_index_ = -1;
   bool has_large_sum_ = false;
-  std::vector<std::int32_t> partial_copy_;  ///< The first sums, which try_snapshot() has copied.
+  std::vector<std::int32_t> partial_copy_;  ///< The sums copied by try_snapshot() so far.
 };
 
 }  // namespace hogwild::sgd

@@ -11,15 +11,15 @@ inline constexpr std::uint32_t kTileSize = 64;
 
 /// Maps the replicated state of a run to one vector of integers, called cells.
 ///
-/// A delta adds integers to cells, whatever they mean. With K outputs (scores per row), and ℓ for
-/// the loss of a row, the cells are:
+/// A delta adds integers to cells without regard to their meaning. For a model with K outputs
+/// (scores per row), where ℓ is the loss of a row, the cells are:
 ///
 ///     cell 0                  the number of updates
 ///     cell 1                  the discount Σ (1 − θ), for the rows' decay factors θ, unit 2⁻⁸
 ///     cell 2 + 4c             output c: the gradient norm G = √(1 + Σ ℓ′²), minus 1, unit 2⁻²⁴
 ///     cell 3 + 4c             output c: the intercept times G, unit 2⁻²⁰
 ///     cell 4 + 4c             output c: Σ ℓ, each row measured before its own update, unit 2⁻⁸
-///     cell 5 + 4c             output c: the rows that were misclassified before their own update
+///     cell 5 + 4c             output c: the number of rows misclassified before their own update
 ///     cell 2 + 4·K + j·K + c  output c: the gradient sum S_j of feature j, unit 2⁻⁶
 ///
 /// Binary classification and regression have one output. Other models have one per class or label.
@@ -30,7 +30,7 @@ class SumsLayout {
   static constexpr std::uint32_t kUpdatesCell = 0;  ///< The cell that counts updates.
   /// The cell that sums 1 − decay over the trained rows. It grows only during the final decay.
   static constexpr std::uint32_t kDiscountCell = 1;
-  /// The number of 64-bit cells that belong to no output. They come first.
+  /// The number of 64-bit cells that are not specific to an output. These cells come first.
   static constexpr std::uint32_t kCommonScalars = 2;
 
   /// Creates the layout for a model with `features` features and `outputs` scores per row.
@@ -38,7 +38,8 @@ class SumsLayout {
       : features_(features), outputs_(outputs) {}
 
   [[nodiscard]] constexpr std::uint32_t features() const { return features_; }
-  /// Returns the number of scores per row: 1 for two classes or regression, else one per label.
+  /// Returns the number of scores per row: 1 for binary classification or regression, and otherwise
+  /// one per label.
   [[nodiscard]] constexpr std::uint32_t outputs() const { return outputs_; }
   /// Returns the number of 64-bit cells (counters and intercepts). They precede the gradient sums.
   [[nodiscard]] constexpr std::uint32_t scalar_count() const {
@@ -55,7 +56,7 @@ class SumsLayout {
   [[nodiscard]] constexpr std::size_t padded_sum_count() const {
     return std::size_t{tile_count()} * kTileSize;
   }
-  /// Returns the number of all cells: scalars and gradient sums.
+  /// Returns the total number of cells, including both scalars and gradient sums.
   [[nodiscard]] constexpr std::uint32_t cell_count() const { return scalar_count() + sum_count(); }
 
   /// Returns the index of the cell that holds the gradient norm of `output`, minus 1.
@@ -74,7 +75,8 @@ class SumsLayout {
   [[nodiscard]] static constexpr std::uint32_t errors_cell(std::uint32_t output) {
     return gradient_norm_cell(output) + 3;
   }
-  /// Returns true if `cell` only grows. Intercepts and gradient sums may also decrease.
+  /// Returns true if the value of `cell` never decreases. This is false for intercepts and gradient
+  /// sums.
   [[nodiscard]] constexpr bool is_counter(std::uint32_t cell) const {
     if (cell < kCommonScalars) return true;
     return cell < scalar_count() && cell != bias_cell((cell - kCommonScalars) / kScalarsPerOutput);

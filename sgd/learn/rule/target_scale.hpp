@@ -10,7 +10,7 @@ inline constexpr double kMadToStddev = 1.4826;
 /// The Huber width, in standard deviations, that keeps 95 % of the efficiency of least squares.
 inline constexpr double kHuberTuningConstant = 1.345;
 
-/// The location and spread of the targets of a regression. All fields are 0 for classification.
+/// The location and spread of regression targets. All fields are 0 for classification.
 struct TargetStats {
   double mean = 0.0;
   double stddev = 0.0;  ///< The standard deviation.
@@ -23,22 +23,22 @@ struct TargetStats {
 /// Returns the mean, median and deviations of `targets`.
 [[nodiscard]] TargetStats compute_target_stats(ValueSketch targets);
 
-/// The normalization of regression targets. Training sees (y − centre) / unit instead of y, so that
+/// The normalization of regression targets. Training uses (y − centre) / unit instead of y, so that
 /// its step sizes do not depend on the magnitude of the targets.
 struct TargetScale {
   double centre = 0.0;  ///< Exactly representable as a 32-bit float.
   double unit = 1.0;    ///< Always positive.
-  /// Under the log link, the mean curvature if every row predicts the mean target. The exact solver
+  /// For the log link, the mean curvature when every row predicts the mean target. The exact solver
   /// divides the loss by it. Always positive.
   double rate = 1.0;
 };
 
 /// Returns the normalization of regression targets for `loss`, or the identity for classification.
 ///
-/// The squared loss uses the mean and the standard deviation. The Huber loss must resist outliers,
-/// so it uses the median, and 1.4826 times the median absolute deviation. Without an intercept,
-/// targets are scaled but not centred. The log link only centres the scores, at the logarithm of
-/// the mean.
+/// The squared loss uses the mean and the standard deviation. The Huber loss must be robust to
+/// outliers, so it uses the median, and 1.4826 times the median absolute deviation. Without an
+/// intercept, targets are scaled but not centred. The log link only centres the scores, at the
+/// logarithm of the mean.
 [[nodiscard]] TargetScale make_target_scale(const TargetStats& stats, Loss loss, bool has_bias);
 
 }  // namespace hogwild::sgd

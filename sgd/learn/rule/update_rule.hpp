@@ -1,13 +1,13 @@
 #pragma once
 
-// sgd/learn/rule/ holds the mathematics of the learner: the replicated state, and the rule that
-// turns this state into weights. See docs/internals/algorithm.md for the derivation
-// and the sources.
+// sgd/learn/rule/ contains the mathematics of the learner: the replicated state, and the rule that
+// turns this state into weights. See docs/internals/algorithm.md for the derivation and the
+// sources.
 //
 // Nodes share sums of gradients instead of weights (dual averaging). The sums are integers, so
 // nodes that apply the same deltas in any order compute the same weights. The numerator and the
-// denominator of each weight are both linear in the state. So if two groups of nodes train apart
-// and then add their deltas, their models are averaged instead of added.
+// denominator of each weight are both linear in the state. As a result, if two groups of nodes
+// train separately and then add their deltas, their models are averaged instead of added.
 //
 //   SumsLayout    numbers the cells of the state: counters, intercepts and gradient sums.
 //   SharedSums    holds the cells. The network thread adds deltas, and workers read the sums.
@@ -18,11 +18,11 @@
 //
 // Terms and symbols that are used throughout sgd/learn/:
 //
-//   update     one training row processed; t counts the updates so far by their decay factors
+//   update     one training row processed; t is the number of updates, weighted by their decay
 //   output     one score of the model: one per class or label, but only one for two classes
 //   position   feature·outputs + output, an index into the gradient sums or the weights
 //   tile       kTileSize consecutive positions, the unit of change tracking
-//   gradient   ℓ′, the derivative of the loss by the score
+//   gradient   ℓ′, the derivative of the loss with respect to the score
 //   S_j, q     the gradient sum of feature j, and its unit kSumUnit
 //   A          the squared-gradient sum Σ ℓ′² of an output
 //   G          the gradient norm √(A + 1), which is replicated in place of A
@@ -49,12 +49,12 @@ inline constexpr double kDiscountUnit = 1.0 / 256.0;          ///< Unit of the d
 inline constexpr double kLossUnit = 1.0 / 256.0;              ///< Unit of the summed training loss.
 inline constexpr double kBiasUnit = 1.0 / (1 << 20);  ///< Unit of an intercept times its norm.
 
-/// Returns the gradient norm G for the value `units` of SumsLayout::gradient_norm_cell().
+/// Converts `units`, the value of SumsLayout::gradient_norm_cell(), to the gradient norm G.
 [[nodiscard]] constexpr double to_gradient_norm(double units) {
   return 1.0 + std::max(0.0, units) * kGradientNormUnit;
 }
 
-/// Returns the sum of the decay factors of all trained rows, for the values of
+/// Returns the sum of the decay factors of all rows trained on so far, given the values of
 /// SumsLayout::kUpdatesCell and SumsLayout::kDiscountCell.
 [[nodiscard]] constexpr double to_weighted_updates(double updates, double discount_units) {
   return std::max(0.0, updates - discount_units * kDiscountUnit);
@@ -73,31 +73,33 @@ struct UpdateRule {
   /// The L2 strength λ, converted to the scaled training rows.
   double lambda = 1e-4;
   double delta = 1.0;  ///< The divisor of all weights before the first update.
-  /// The preconditioner sv: each feature's root mean square. Larger values give shorter steps.
+  /// The preconditioner sv: each feature's root mean square. Larger values give smaller steps.
   std::vector<float> preconditioner;
   double l1 = 0.0;  ///< The L1 strength λ₁, converted to the scaled training rows.
-  /// The class weights of each output. Empty means that all are 1.
+  /// The class weights of each output. If empty, all class weights are 1.
   std::vector<ClassWeight> class_weight{};
   /// The factor by which training divides the objective; `lambda` and `l1` are already divided by
   /// it. Objectives that differ only by a factor therefore take the same steps. For classification
   /// it is the largest weighted −ℓ′ at margin 0, and for regression the square of `target.unit`.
-  /// Under the log link it is `target.rate`·mean(y²)/mean(y)². For counts, that is 1 if events are
-  /// rare, and their size if they are large.
+  /// Under the log link it is `target.rate`·mean(y²)/mean(y)². For count data, this is 1 if events
+  /// are rare, and the typical count if counts are large.
   double loss_scale = 1.0;
   TargetScale target{};  ///< The normalization of regression targets.
-  /// The number of updates after which the run ends, or 0 to turn off the final decay.
+  /// The number of updates after which the run ends, or 0 to disable the final decay.
   double total_updates = 0.0;
-  double epoch_updates = 1.0;  ///< The number of training rows of all nodes together.
-  std::shared_ptr<const ValidationRows> validation{};  ///< The rows that get no step, or null.
+  double epoch_updates = 1.0;  ///< The total number of training rows across all nodes.
+  /// Validation rows, which SGD skips. May be null.
+  std::shared_ptr<const ValidationRows> validation{};
 
   [[nodiscard]] std::uint32_t feature_count() const {
     return static_cast<std::uint32_t>(preconditioner.size());
   }
-  /// Returns the number of updates at the end of the run over which the decay factor falls,
-  /// which averages out the noise of single rows. Returns 0 if `total_updates` is 0.
+  /// Returns the number of updates at the end of the run over which the decay factor decreases. The
+  /// decay averages out the noise from individual rows. Returns 0 if `total_updates` is 0.
   [[nodiscard]] double decay_updates() const { return total_updates / 10.0; }
-  /// Returns the part of the divisor from gradient sums to weights that all features share. It
-  /// grows with training, so steps shrink. `weighted_updates` comes from to_weighted_updates().
+  /// Returns δ + λ·t, the part of the weight formula's denominator that is common to all features.
+  /// It grows during training, so steps become smaller. `weighted_updates` comes from
+  /// to_weighted_updates().
   [[nodiscard]] double denominator(double weighted_updates) const {
     return delta + lambda * weighted_updates;
   }
@@ -106,10 +108,10 @@ struct UpdateRule {
   [[nodiscard]] double threshold(double weighted_updates) const { return l1 * weighted_updates; }
 };
 
-/// Returns δ, the initial denominator of the update rule. The first steps have the length 1/δ.
+/// Returns δ, the initial denominator of the update rule. The initial step size is 1/δ.
 ///
-/// With a quadratic loss, δ grows with the number of training `nodes`. Each node makes its steps
-/// `nodes` times as long to stand in for the others, and a step that overshoots causes a still
+/// With a quadratic loss, δ grows with the number of training `nodes`. Each node multiplies its
+/// steps by `nodes` to stand in for the other nodes, and a step that overshoots causes an even
 /// larger step.
 [[nodiscard]] constexpr double initial_denominator(Loss loss, std::size_t nodes = 1) {
   return std::max(traits(loss).initial_denominator,
@@ -118,12 +120,12 @@ struct UpdateRule {
 
 /// Returns the maximum number of updates that the nodes of a regression run may make without seeing
 /// each other's work, once the cluster has made `updates` updates. Classification tolerates more,
-/// because there only some of the rows change the model.
+/// because only some of its rows change the model.
 [[nodiscard]] constexpr double max_regression_staleness(double updates) {
   return std::max(256.0, updates / 64);
 }
 
-/// Returns each feature's root mean square, by which training shortens that feature's steps:
+/// Returns each feature's root mean square, which training uses to scale down that feature's steps:
 /// √max(mean_square[j], 0.01/rows). mean_square[j] is the mean squared value of feature j over the
 /// `rows` training rows.
 [[nodiscard]] std::vector<float> compute_preconditioner(const std::vector<double>& mean_square,

@@ -16,8 +16,9 @@ constexpr std::uint64_t kArcs = 255;
 
 }  // namespace
 
-// Few features need higher frequencies to spread the rows, and add up fewer rounding errors. With
-// 12 bits, doubling a value takes a row around the circle up to eight times.
+// With few features, higher frequencies are needed to spread the rows, and are safe because fewer
+// rounding errors accumulate. With 12 bits, doubling a value takes a row around the circle up to
+// eight times.
 ValidationRows::ValidationRows(double share, std::size_t feature_count)
     : share_(share),
       fold_arcs_(static_cast<unsigned>(std::lround(share * kArcs))),
@@ -43,10 +44,10 @@ inline std::uint32_t ValidationRows::hash_value(std::size_t index, float value) 
 
 // Prepares the next feature's term of the hash that selects validation rows. A row's hash is
 // Σ frequency_j·log(factor_j·input_j) modulo 2³², where input = offset + scale·value undoes the
-// standardization. Unlike an ordinary hash, it hardly changes with rounding errors. A frequency is
+// standardization. Unlike an ordinary hash, it barely changes with rounding errors. A frequency is
 // a random multiplier, which must be large enough to spread different rows over all hashes.
 void ValidationRows::add_feature(const InputFeature& feature) {
-  // Choose the size of the feature's frequency. The logarithm of a column far from 0 hardly varies,
+  // Choose the size of the feature's frequency. The logarithm of a column far from 0 barely varies,
   // so such a column needs more bits. They grow in coarse steps, so that slightly different
   // estimates of the spread give the same result.
   constexpr int kBitsPerStep = 7;

@@ -1,16 +1,18 @@
 #pragma once
 
-// Selects the validation rows, on which λ is chosen. A hash of a row's group decides, if the rows
-// have groups. Otherwise a hash of its features decides, so that no row is validated on its own
-// copy, and so that every route (an input format and a division of the rows among nodes) gets the
-// same λ.
+// Selects the validation rows, which are used to choose λ. If the rows have groups, the selection
+// is based on a hash of each row's group. Otherwise it is based on a hash of the row's features.
+// This ensures that a validation row has no duplicate among the training rows, and that λ does not
+// depend on the input format or on how the rows are divided among nodes.
 //
-// But the learner's rows are renumbered, centred and scaled, and each route does that a little
-// differently. Undoing it gives the input values only up to rounding, which an ordinary hash would
-// turn into another result. Dropping digits does not help, since some value of a long row is always
-// near a boundary. So the hash is continuous: it adds up the logarithms of the values, each times a
-// random frequency, modulo 1. Different rows land anywhere on that circle, and rounding moves a row
-// so little that it nearly always stays on its arc (after Datar et al. 2004).
+// However, the learner's features are renumbered, centred and scaled, and the details vary slightly
+// with the input format and the division of the rows. Undoing these steps recovers the input values
+// only up to rounding errors, which would completely change an ordinary hash. Dropping digits does
+// not help, because a long row always has some value near a rounding boundary. The hash is
+// therefore continuous: it is the sum, modulo 1, of the logarithms of the values, each multiplied
+// by a random frequency. Different rows are spread around this circle, which is divided into arcs.
+// Rounding errors move a row so little that it nearly always stays in the same arc (after Datar et
+// al. 2004).
 
 #include <cstddef>
 #include <cstdint>
@@ -20,7 +22,7 @@
 
 namespace hogwild::sgd {
 
-/// Relates a feature of the training rows to the input, whose value is offset + scale·value.
+/// Maps a feature of the training rows back to the input: input value = offset + scale·value.
 struct InputFeature {
   std::uint32_t id = 0;
   double scale = 1.0;
@@ -28,23 +30,26 @@ struct InputFeature {
   double spread = 1.0;  ///< Roughly how far the input values lie from `offset`.
 };
 
-/// Selects the rows that SGD skips, and on which the solver measures each λ.
+/// Selects the validation rows, which SGD skips and the solver uses to evaluate each candidate λ.
 /// Thread safety: contains() may be called concurrently.
 class ValidationRows {
  public:
-  /// Selects about the fraction `share` of the rows, once add_feature() has described all their
-  /// `feature_count` features.
+  /// Creates a selector for approximately the fraction `share` of the rows. Before using it, call
+  /// add_feature() for each of the `feature_count` features.
   ValidationRows(double share, std::size_t feature_count);
 
-  /// Describes the next feature index. Further features are columns that always equal their offset.
+  /// Registers the feature with the next index. Any features added beyond `feature_count` are
+  /// constant columns, whose value always equals their offset.
   void add_feature(const InputFeature& feature);
 
   [[nodiscard]] double share() const { return share_; }
-  /// Returns true if `row` is a validation row. Each `fold` selects other rows. Only the first call
-  /// reads the row. REQUIRES: `rows` are not lazy.
+  /// Returns true if `row` is a validation row. Each `fold` selects a different set of rows. The
+  /// row's hash is cached, so only the first call reads the row.
+  /// REQUIRES: `rows` are not lazy.
   [[nodiscard]] bool contains(const TrainingRows& rows, std::uint64_t row,
                               unsigned fold = 0) const {
-    // Relaxed ordering suffices, because all threads store the same value, which publishes nothing.
+    // Relaxed ordering is sufficient, because all threads store the same value and no other data
+    // depends on it.
     const std::uint8_t cached_arc = rows.cached_hash(row).load(std::memory_order_relaxed);
     const unsigned arc = cached_arc != 0 ? cached_arc : find_arc(rows, row);
 
@@ -63,11 +68,12 @@ class ValidationRows {
   unsigned fold_arcs_;  ///< The number of consecutive arcs in each fold.
   int frequency_bits_;
   std::uint32_t empty_row_hash_ = 0x9e3779b9U;
-  // By feature index. Separate arrays let the compiler vectorize the loop over a dense row.
+  // Indexed by feature. Separate arrays let the compiler vectorize the loop over a dense row.
   std::vector<float> scales_;
   std::vector<float> offsets_;
   std::vector<std::uint32_t> frequencies_;
-  std::vector<std::uint32_t> zero_hashes_;  ///< hash_value() for a row that lacks the feature.
+  /// Hash_value() for a row in which the feature is absent.
+  std::vector<std::uint32_t> zero_hashes_;
 };
 
 }  // namespace hogwild::sgd

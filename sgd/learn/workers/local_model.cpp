@@ -9,7 +9,8 @@ namespace hogwild::sgd {
 namespace {
 
 /// An unchanged tile is rebuilt once the relative error of its weights may exceed this value. The
-/// value is a judgement, which trades the time for rebuilds against the accuracy of the scores.
+/// value was chosen by hand, as a trade-off between the cost of rebuilds and the accuracy of the
+/// scores.
 constexpr float kMaxScaleError = 0.02F;
 
 /// The number of weights that count as frequent. In a model of this size, each window writes most
@@ -17,8 +18,8 @@ constexpr float kMaxScaleError = 0.02F;
 constexpr std::uint32_t kFrequentWeights = 1 << 17;
 constexpr std::uint32_t kFrequentStripes = kFrequentWeights / PendingDelta::kStripeSize;
 
-/// The order in which an exchange takes the stripes: those of the frequent features, then those of
-/// its RareSlice, and last those that it does not cover.
+/// The order in which an exchange visits the stripes: first the stripes of the frequent features,
+/// then the stripes in its RareSlice, and finally the stripes that it does not cover.
 class StripeOrder {
  public:
   StripeOrder(std::uint32_t stripes, std::uint32_t first_stripe, RareSlice slice)
@@ -187,8 +188,8 @@ void LocalModel::exchange_stripe(std::uint32_t stripe, PendingDelta& pending,
     const TileResult result = rebuild(tile, pending, stripe, shared);
     if (result.has_changed) ++pending_version;
 
-    // A tile stays dirty if a gradient was too large to merge at once (has_more). Training sets the
-    // flags only in a wide model, so the tiles of a small model must always stay dirty.
+    // A tile stays dirty if a gradient was too large to merge in one step (has_more). Training sets
+    // the flags only in a wide model, so the tiles of a small model must always stay dirty.
     is_dirty_[tile] = result.has_more || !is_wide_ ? 1 : 0;
     has_unmerged_ = has_unmerged_ || result.has_more;
     has_overflowed_ = has_overflowed_ || result.has_overflowed;
@@ -236,8 +237,9 @@ const float* LocalModel::expand_to_tile(std::span<const float> by_feature, std::
   return buffer.data();
 }
 
-// Converts the unmerged gradients of a stripe that this exchange leaves out to the new look-ahead,
-// which the next gradients will use. The stripe keeps its old ρ until an exchange covers it.
+// Rescales the unmerged gradients of a stripe that this exchange does not cover, so that they match
+// the new look-ahead used for subsequent gradients. The stripe keeps its old ρ until an exchange
+// covers it.
 void LocalModel::rescale_stripe(std::uint32_t stripe, const PendingDelta& pending) {
   const float ratio = tracker_.factors.lookahead / tracker_.built_lookahead;
   float* const __restrict u = u_.data() + pending.stripe_begin(stripe);

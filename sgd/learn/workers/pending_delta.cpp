@@ -58,7 +58,7 @@ void PendingDelta::drain(const Consumer& consume, std::size_t max_sums) {
   if (!is_resuming) drain_scalars(consume);
 
   // A worker visits the stripes in the same order. If this thread waited for each busy one, it
-  // would follow the worker through its whole exchange. The limit is a judgement.
+  // would follow the worker through its whole exchange. The limit was chosen by hand.
   constexpr std::uint32_t kMaxWaits = 8;
   std::uint32_t waits = 0;
   std::size_t drained = 0;
@@ -117,7 +117,7 @@ std::span<const CellDelta> PendingDelta::take_tile(std::uint32_t tile) {
   const std::uint32_t first_cell = layout_.scalar_count();
   std::int32_t* const unsent = unsent_.data();
 
-  // Each sum is written to the next free place, which only a nonzero sum keeps.
+  // Each sum is written to the next free slot, but the slot is kept only if the sum is nonzero.
   std::size_t count = 0;
   for (std::uint32_t i = begin; i < end; ++i) {
     const std::int32_t value = unsent[i];

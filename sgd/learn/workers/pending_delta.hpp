@@ -13,7 +13,7 @@
 
 namespace hogwild::sgd {
 
-/// Accumulates the gradients that this node's workers have computed and that the node has not yet
+/// Accumulates the gradients that this node's workers have computed but the node has not yet
 /// published (W in docs/internals/algorithm.md).
 ///
 /// Workers add integers to it, and the network thread drains it to build the node's next deltas.
@@ -28,7 +28,7 @@ class PendingDelta {
   /// The number of tiles (groups of kTileSize gradient sums) that one mutex guards.
   static constexpr std::uint32_t kTilesPerStripe = kStripeSize / kTileSize;
 
-  /// Creates an all-zero accumulator for a state of the shape `layout`.
+  /// Creates an all-zero accumulator for a state with the given `layout`.
   explicit PendingDelta(SumsLayout layout);
 
   [[nodiscard]] const SumsLayout& layout() const { return layout_; }
@@ -38,22 +38,20 @@ class PendingDelta {
   [[nodiscard]] std::uint32_t stripe_begin(std::uint32_t stripe) const {
     return stripe * kStripeSize;
   }
-  /// Returns the number of gradient sums in `stripe`. Only the
-  /// last stripe may be short.
+  /// Returns the number of gradient sums in `stripe`. Only the last stripe may be short.
   [[nodiscard]] std::uint32_t stripe_size(std::uint32_t stripe) const;
 
   /// A lock on one stripe of the gradient sums. It converts to false if locking failed.
   using StripeLock = std::unique_lock<std::timed_mutex>;
 
-  /// Tries to lock `stripe` without blocking. The result is false
-  /// if another thread holds the lock.
+  /// Tries to lock `stripe` without blocking. The result is false if another thread holds the lock.
   /// REQUIRES: the caller does not hold this lock.
   [[nodiscard]] StripeLock try_lock_stripe(std::uint32_t stripe) {
     StripeLock lock(mutexes_[stripe], std::try_to_lock);
     if (lock) may_have_changed_[stripe].store(true, std::memory_order_relaxed);
     return lock;
   }
-  /// Locks `stripe`, and blocks until that is possible.
+  /// Locks `stripe`, blocking until the lock is available.
   /// REQUIRES: the caller holds no stripe lock.
   [[nodiscard]] StripeLock lock_stripe(std::uint32_t stripe) {
     StripeLock lock(mutexes_[stripe]);
@@ -65,7 +63,8 @@ class PendingDelta {
   [[nodiscard]] std::span<std::int32_t> unsent(std::uint32_t stripe);
 
   /// Returns one change counter for each tile (kTileSize sums) of the locked range `stripe`.
-  /// Increment a tile's counter after adding to unsent(), or the tile is not published.
+  /// The caller must increment a tile's counter after adding to unsent(); otherwise the tile is not
+  /// published.
   /// REQUIRES: the caller holds the stripe's lock.
   [[nodiscard]] std::span<std::uint32_t> versions(std::uint32_t stripe) {
     return std::span(version_).subspan(std::size_t{stripe} * kTilesPerStripe, kTilesPerStripe);
@@ -80,7 +79,7 @@ class PendingDelta {
     return merged_scalars_[cell].load(std::memory_order_relaxed) -
            sent_scalars_[cell].load(std::memory_order_relaxed);
   }
-  /// Returns the number of rows whose gradients the workers have added. Any thread may call it.
+  /// Returns the number of rows whose gradients the workers have merged. Any thread may call it.
   [[nodiscard]] std::uint64_t merged_updates() const {
     return static_cast<std::uint64_t>(
         merged_scalars_[SumsLayout::kUpdatesCell].load(std::memory_order_relaxed));
@@ -88,21 +87,23 @@ class PendingDelta {
 
   /// Drains all pending values, adds them to `shared`, and appends them to `out` in cell order.
   ///
-  /// Waits up to 1 ms for each locked stripe, and then leaves it for the next call. The wait
-  /// matters for small data sets, which get hundreds of epochs between two calls: old sums combined
-  /// with new counters would give a different model. Network thread only. Reads only the tiles that
-  /// have changed.
+  /// Waits up to 1 ms for each locked stripe. If the stripe is still locked, it is left for the
+  /// next call. Waiting matters for small data sets, where hundreds of epochs can pass between two
+  /// calls: old sums combined with new counters would give a different model. Network thread only.
+  /// Reads only the tiles that have changed.
   ///
   /// Pauses at the end of a stripe once it has drained `max_sums` gradient sums. The next call then
   /// continues with the remaining stripes only.
   void collect(SharedSums& shared, std::vector<CellDelta>& out, std::size_t max_sums = SIZE_MAX);
-  /// Returns true if the last collect() has paused before the last stripe. Network thread only.
+  /// Returns true if the last collect() paused before reaching the last stripe. Network thread
+  /// only.
   [[nodiscard]] bool is_partly_drained() const { return next_stripe_ > 0; }
   /// Drains all pending values and appends them to `out` in cell order. Unlike collect(), it leaves
-  /// the shared sums unchanged, as a synchronous round needs until its commit. Network thread only.
+  /// the shared sums unchanged, because a synchronous round must not change them before its commit.
+  /// Network thread only.
   void take(std::vector<CellDelta>& out);
   /// Drains all pending values and adds them to `shared`. Unlike collect(), it builds no list to
-  /// send, which saves a node without peers 16 bytes per cell. Network thread only.
+  /// send, which saves 16 bytes per cell on a node without peers. Network thread only.
   void publish_to(SharedSums& shared);
 
  private:
@@ -121,9 +122,9 @@ class PendingDelta {
   std::vector<std::int32_t> unsent_;
   std::vector<std::uint32_t> version_;  ///< One per tile.
   std::unique_ptr<std::timed_mutex[]> mutexes_;
-  /// One flag per stripe, written under its lock. A drain reads it without the lock. Relaxed order
-  /// suffices, because the next drain sees a missed flag,
-  /// and the last drain follows the workers' end.
+  /// One flag per stripe, written under its lock. A drain reads it without the lock. Relaxed
+  /// ordering is sufficient, because a missed flag is seen by the next drain, and the last drain
+  /// happens after the workers have exited.
   std::vector<std::atomic<bool>> may_have_changed_;
   // Written and read by any thread, relaxed.
   std::unique_ptr<std::atomic<std::int64_t>[]> merged_scalars_;
@@ -132,7 +133,7 @@ class PendingDelta {
   // Network thread only.
   std::uint32_t next_stripe_ = 0;                 ///< The stripe at which the next drain begins.
   std::vector<std::uint32_t> collected_version_;  ///< The values of version_ at the last drain.
-  std::array<CellDelta, kTileSize> tile_deltas_;  ///< The buffer of take_tile().
+  std::array<CellDelta, kTileSize> tile_deltas_;  ///< Output buffer for take_tile().
 };
 
 }  // namespace hogwild::sgd

@@ -26,10 +26,11 @@ namespace hogwild::sgd {
 class RoundBarrier {
  public:
   /// The maximum number of rows that a worker trains between two checks for the end of the round.
-  /// The value is a judgement: larger batches need fewer checks, but end a round later.
+  /// The value was chosen by hand: larger batches need fewer checks, but delay the end of a round.
   static constexpr std::uint32_t kMaxBatchRows = 256;
 
-  /// Creates a barrier for `workers` threads. The last worker of each round calls `on_finished`.
+  /// Creates a barrier for `workers` threads. The last worker to finish each round calls
+  /// `on_finished`.
   RoundBarrier(std::uint32_t workers, std::function<void()> on_finished);
 
   // ── Network thread ──
@@ -44,7 +45,8 @@ class RoundBarrier {
     // Acquire: the caller then sees everything that the workers wrote.
     return running_.load(std::memory_order_acquire) > 0;
   }
-  /// Returns the rows of the last round that no worker reached, in order. REQUIRES: !is_running().
+  /// Returns the rows that were left untrained in the last round, in order.
+  /// REQUIRES: !is_running().
   [[nodiscard]] std::vector<RowRange> untrained_rows() const;
 
   // ── Worker threads ──

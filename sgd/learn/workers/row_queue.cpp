@@ -6,8 +6,8 @@
 namespace hogwild::sgd {
 namespace {
 
-/// A slot packs a RowRange into one atomic word: the count in these low bits,
-/// and the first row above.
+/// A slot packs a RowRange into one atomic word: the count in these low bits, and the first row
+/// above.
 constexpr unsigned kCountBits = 20;
 
 RowRange decode_slot(std::uint64_t slot) {

@@ -10,17 +10,18 @@
 
 namespace hogwild::sgd {
 
-/// A bounded lock-free FIFO queue of row ranges,
-/// from which worker threads take their training rows.
+/// A bounded lock-free FIFO queue of row ranges, from which worker threads take their training
+/// rows.
 ///
-/// The single producer decides which rows are trained, in which order and how fast. Consumers block
-/// in wait() while the queue is empty, so a throttled or finished run uses no CPU.
+/// The single producer decides which rows are trained on, in what order and at what rate. Consumers
+/// block in wait() while the queue is empty, so a throttled or finished run uses no CPU.
 ///
 /// Thread safety: only the producer may call push(), close(), stop() and reopen(). Any thread may
 /// call pop() and wait().
 class RowQueue {
  public:
-  /// kClosed lets consumers drain the queue before they exit, and kStopped makes them exit at once.
+  /// kClosed lets consumers drain the queue before they exit, and kStopped makes them exit
+  /// immediately.
   enum class State : std::uint8_t { kOpen, kClosed, kStopped };
 
   /// Creates an open queue for `capacity` ranges. REQUIRES: `capacity` is a power of two.
@@ -30,7 +31,7 @@ class RowQueue {
   [[nodiscard]] bool push(RowRange range);
   /// Signals that no more ranges will be pushed. Consumers exit once the queue is empty.
   void close() { set_state(State::kClosed); }
-  /// Makes consumers exit at once, even if ranges remain in the queue.
+  /// Makes consumers exit immediately, even if ranges remain in the queue.
   void stop() { set_state(State::kStopped); }
   /// Empties the queue, opens it, and resets its counters. REQUIRES: no consumer is running.
   void reopen();
@@ -55,8 +56,8 @@ class RowQueue {
 
   // Fixed after construction.
   std::size_t mask_;
-  std::unique_ptr<std::atomic<std::uint64_t>[]> slots_;  ///< Each holds first << 20 | count.
-  // These are written constantly by different threads, so each counter has its own cache line.
+  std::unique_ptr<std::atomic<std::uint64_t>[]> slots_;  ///< Each slot holds first << 20 | count.
+  // Different threads write these counters frequently, so each counter has its own cache line.
   alignas(64) std::atomic<std::uint64_t> head_{0};
   alignas(64) std::atomic<std::uint64_t> tail_{0};
   alignas(64) std::atomic<std::uint32_t> signal_{0};

@@ -8,23 +8,24 @@
 namespace hogwild::sgd {
 namespace {
 
-/// The limits of a window, which are judgements. A shorter window would spend most of its time
-/// in the exchange, and a longer one would hide its gradients from the other workers for too long.
+/// The limits on the window size, chosen by hand. A shorter window would spend most of its time in
+/// the exchange, and a longer one would hide its gradients from the other workers for too long.
 constexpr std::uint64_t kMinWindowRows = 64;
 constexpr std::uint64_t kMaxWindowRows = 8192;
 
-/// The limit of the gradient of the two squared losses while steps are long. The scaled squared
-/// hinge loss reaches it at the margin −7.
+/// The gradient clipping threshold for the two squared losses while steps are large. The scaled
+/// squared hinge loss reaches it at the margin −7.
 constexpr float kMaxGradient = 8.0F;
 
-/// The fewest rows in which a node without peers sweeps over its rare weights, unless its epochs
-/// are short. Fewer rows would touch nearly as many tiles. Found by trial: with 2.1 million
+/// The minimum number of rows per sweep over the rare weights, for a node without peers, unless its
+/// epochs are short. Fewer rows would touch nearly as many tiles. Found by trial: with 2.1 million
 /// features, a nonzero took 25, 24 and 15 ns at 8,192, 16,384 and 32,768 rows, for the same
 /// objective (commit 0f863c65, whose benchmark has since been removed).
 constexpr double kMinLoneSweepRows = 32768;
-/// The fewest sweeps over the rare weights per epoch, for a node without and with peers. A feature
-/// that is rare in all rows may be frequent in some, so the other nodes must learn of it in time.
-/// The 16 was found by trial, on the sorted paths of `bench machines`.
+/// The minimum number of sweeps over the rare weights per epoch, for a node without and with peers.
+/// A feature that is rare overall may be frequent in part of the data, so its gradients must reach
+/// the other nodes promptly. The value 16 was found by trial, on the sorted paths of `bench
+/// machines`.
 constexpr double kMinLoneSweepsPerEpoch = 4;
 constexpr double kMinSweepsPerEpoch = 16;
 
@@ -38,15 +39,15 @@ constexpr double kMaxWindowLoss = 0x1p32;
 }  // namespace
 
 double compute_design_effect(const RowLabels& labels) {
-  // A larger design effect lengthens the steps. The limit is a judgement, which keeps a few extreme
-  // sample weights from making the steps unstable.
+  // A larger design effect lengthens the steps. The limit was chosen by hand, and keeps a few
+  // extreme sample weights from making the steps unstable.
   constexpr double kMaxDesignEffect = 32.0;
   const double mean = labels.mean_weight();
   return std::min(kMaxDesignEffect, labels.mean_squared_weight() / (mean * mean));
 }
 
 // Each worker starts merging at a different place in the weights (`first_stripe_` and `slice_`), so
-// that the workers seldom want the same lock.
+// that the workers rarely contend for the same lock.
 Worker::Worker(const WorkerContext& context, std::uint32_t index)
     : context_(context),
       index_(index),
@@ -91,7 +92,7 @@ void Worker::run() {
       run_windows();
     }
   } catch (const UnreadableRows&) {
-    // The reader of the rows has reported the error.
+    // The row reader has already reported the error.
     if (is_synchronous()) sit_out_rounds();
   }
 }
@@ -154,8 +155,8 @@ void Worker::sit_out_rounds() {
   } while (context_.barrier->wait_for_round(index_));
 }
 
-// The gradients that end_round() has merged are gone from the local model, and return through the
-// committed state. This exchange must therefore cover the same slice of the weights again.
+// The gradients merged by end_round() have been removed from the local model, and come back as part
+// of the committed state. This exchange must therefore cover the same slice of the weights again.
 void Worker::begin_round() { exchange(); }
 
 // A reproducible run ends with the commit of its last round, which must therefore merge everything.
@@ -164,8 +165,8 @@ void Worker::end_round() {
   if (slice_.is_whole()) merge_remaining();
 }
 
-// A worker knows only its own share of this round, and the size of the previous round. The round is
-// taken to be at most twice as large as either suggests.
+// A worker knows only its own share of this round, and the size of the previous round. The current
+// round is assumed to be at most twice the larger of these two estimates.
 bool Worker::may_be_last_round() const {
   if (context_.rule.total_updates == 0.0) return false;
   const double round_updates = std::max(params_.lookahead * static_cast<double>(stats_.updates),
@@ -192,7 +193,7 @@ std::uint64_t Worker::window_size() const {
   return std::clamp(rows_seen / (windows * context_.workers), kMinWindowRows, kMaxWindowRows);
 }
 
-// Returns the updates that the shared sums have gained since the last slice was chosen.
+// Returns the number of updates added to the shared sums since the last slice was chosen.
 double Worker::count_new_cluster_updates() const {
   const std::uint64_t updates = context_.shared.updates();  // A snapshot may have lowered it.
   return static_cast<double>(updates - std::min(updates, updates_at_slice_));
@@ -210,9 +211,9 @@ double Worker::choose_slice_size() const {
 
   const double affordable_sweeps = static_cast<double>(stats_.nonzeros) / rows.feature_count();
 
-  // With peers, sweep as often as is affordable, but at least kMinSweepsPerEpoch times per
-  // epoch. The node's look-ahead is the cluster's training rate divided by its own, and so 1 if
-  // it is alone.
+  // With peers, sweep as often as is affordable, but at least kMinSweepsPerEpoch times per epoch.
+  // The node's look-ahead is the cluster's training rate divided by the node's rate, which is 1 if
+  // the node has no peers.
   const bool has_peers = context_.control.lookahead.load(std::memory_order_relaxed) > 1.0F;
   if (has_peers) {
     const double epochs = count_new_cluster_updates() / context_.rule.epoch_updates;
@@ -241,7 +242,7 @@ bool Worker::take_rows() {
 // Runs the SGD loop on the first `count` rows of `rows_`, one segment of the data at a time.
 void Worker::train(std::uint32_t count) {
   while (count > 0) {
-    // With --split, this may read the segment first. A stop of the run cancels the reading.
+    // With --split, this may read the segment first. Stopping the run cancels the read.
     auto lease = context_.rows.load(rows_.first, [this] { return context_.queue.is_stopped(); });
     if (!lease) {
       rows_ = {};
@@ -273,7 +274,7 @@ void Worker::exchange_next_slice(double size) {
   exchange();
 }
 
-// Hands what this worker has learned in its window (the rows since the last exchange) to the node's
+// Moves the gradients of this worker's window (the rows since the last exchange) into the node's
 // PendingDelta, and prepares the next window: first the counters and intercepts, then the weights.
 void Worker::exchange() {
   const auto is_finite = [](double value) { return std::isfinite(value); };
@@ -324,17 +325,17 @@ void Worker::merge_scalars() {
   clear_stats();
 }
 
-// Hands the node this worker's change of the gradient norm G = √(Σ g² + 1) and of the intercept b,
-// from its window (the rows since its last merge).
+// Adds this worker's changes to the gradient norm G = √(Σ g² + 1) and the intercept b to the node's
+// pending delta. The changes come from one window (the rows since the last merge).
 //
 // The nodes add up changes of G and G·b, but these are not sums over rows. So this worker computes
 // the change that n concurrent windows like its own would cause, and adds 1/n of it. The shared
 // values are fixed-point: merge_scalar() hands over the whole units of a remainder, and leaves the
 // fraction for the next window.
 void Worker::merge_norm_and_bias(std::uint32_t output, double squared_gradients) {
-  // `lookahead` is about the number of workers in the cluster, and `cluster_lookahead` that
-  // of nodes. In asynchronous mode, the estimate below includes this node's other workers, so
-  // only nodes count.
+  // `lookahead` is about the number of workers in the cluster, and `cluster_lookahead` is about the
+  // number of nodes. In asynchronous mode, the estimate below includes this node's other workers,
+  // so only nodes count.
   const auto concurrent_windows =
       static_cast<double>(is_synchronous() ? factors_.lookahead : factors_.cluster_lookahead);
   const auto [norm, bias] = estimate_output(output);
@@ -347,8 +348,9 @@ void Worker::merge_norm_and_bias(std::uint32_t output, double squared_gradients)
   merge_scalar(SumsLayout::gradient_norm_cell(output), kGradientNormUnit, remainder.gradient_norm);
   if (!context_.rule.has_bias) return;
 
-  // Δ(G·b) = Δb·(new G) + b·ΔG. Δb gets the current step size, which is shorter than that of the
-  // window, because the gradient is stale if this thread was descheduled for long.
+  // Δ(G·b) = Δb·(new G) + b·ΔG. Δb uses the current step size, which is smaller than the step size
+  // during the window, because the gradient is stale if this thread was descheduled for a long
+  // time.
   const float total_bias_change =
       bias_increment(stats_.negative_gradient_sums[output], bias_step(new_norm),
                      static_cast<float>(params_.lookahead));
@@ -409,8 +411,8 @@ Worker::OutputEstimate Worker::estimate_output(std::uint32_t output) const {
 //
 // At first this is AdaGrad's 1/G. No penalty shortens the steps of the intercept later, so the last
 // term does: G² = Σ g² + 1 estimates the curvature of all rows so far. With a rare class it grows
-// slowly, and the steps stay long. The divisor is a judgement: a larger one lets the intercept
-// adapt for longer, but leaves more noise in it.
+// slowly, and the steps stay long. The divisor was chosen by hand: a larger divisor lets the
+// intercept adapt for longer, but leaves more noise in it.
 float Worker::bias_step(double gradient_norm) const {
   if (!context_.rule.has_bias) return 0.0F;
   constexpr double kCurvatureDivisor = 16.0;
@@ -458,7 +460,7 @@ void Worker::open_window() {
 
   schedule_decay();
 
-  // Each output's gradient norm G gives its step sizes: for the weights, through ρ = G/d.
+  // Each output's step sizes depend on its gradient norm G. The weights use it through ρ = G/d.
   for (std::uint32_t c = 0; c < remainders_.size(); ++c) {
     const auto [norm, bias] = estimate_output(c);
     factors_.rho[c] = static_cast<float>(norm / params_.denominator);
@@ -467,13 +469,14 @@ void Worker::open_window() {
   }
 }
 
-// Lets the gradients fade linearly over the last updates of a run of known length:
-// decay = remaining updates / decay_updates(). WindowParams::decay_after() caps that ratio at 1.
+// Decays the gradients linearly over the last updates of a run of known length: decay = remaining
+// updates / decay_updates(). WindowParams::decay_after() caps that ratio at 1.
 void Worker::schedule_decay() {
   const double decay_updates = context_.rule.decay_updates();
   if (decay_updates <= 0.0) return;
 
-  // For each row of this node, the run advances by `pace` rows. Repeated work is no progress.
+  // For each row of this node, the run advances by `pace` rows. Repeated work does not count as
+  // progress.
   const WorkerControl& control = context_.control;
   const std::uint64_t repeated = control.repeated_updates.load(std::memory_order_relaxed);
   const float pace =

@@ -1,7 +1,7 @@
 #pragma once
 
-// sgd/learn/workers/ holds the training loop of a worker thread, and everything that a node's
-// workers share with its network thread. It creates no threads itself.
+// sgd/learn/workers/ contains the training loop of a worker thread, and the objects that a node's
+// workers share with its network thread. The threads themselves are created elsewhere.
 //
 //     network thread ──> RowQueue (async) or RoundBarrier (sync) ──> Worker
 //                                                                      │ trains
@@ -9,28 +9,30 @@
 //         ^                                                            │ merges
 //         └── network thread (also sends deltas to peers) <──── PendingDelta
 //
-// Each Worker trains on a window of rows in its own LocalModel, without locks. Then it performs an
+// Each Worker trains on a window of rows in its own LocalModel, without locks. It then performs an
 // exchange: it merges its gradients as integers into the node's PendingDelta, and rebuilds the
 // local model from the SharedSums. The network thread drains the PendingDelta into the SharedSums,
-// to which it also adds the deltas of other nodes.
+// and also adds the deltas received from other nodes.
 //
-// An exchange of a wide model covers the frequent features, and only the next slice of the rare
-// ones. The slice is in proportion to the rows since the last exchange, so the cost of an epoch
-// grows with rows plus weights, and not with their product.
+// For a wide model, each exchange covers all frequent features but only the next slice of the rare
+// features. The slice size is proportional to the number of rows trained since the last exchange,
+// so the cost of an epoch is O(rows + weights) rather than O(rows × weights).
 //
-// A worker cannot see the concurrent work of others, so it estimates that work by multiplying the
-// gradients that it can see by a look-ahead. There are two, shown for 3 equal nodes of 4 workers:
+// A worker cannot see the concurrent updates of other workers. It approximates them by multiplying
+// the gradients that it can see by a factor called the look-ahead. There are two look-aheads. The
+// example values below are for 3 identical nodes with 4 workers each:
 //
-//   The node's look-ahead, s_cluster = 3, is the cluster's training rate divided by the node's,
-//   plus an allowance for latency. It multiplies the node's PendingDelta. The network thread
-//   writes it to WorkerControl::lookahead. A worker copies it to `node_lookahead_`, and passes it
-//   on as `cluster_lookahead`, except that synchronous rounds pass 0 to ignore the PendingDelta.
+//   The node's look-ahead, s_cluster = 3, is the ratio of the cluster's training rate to the
+//   node's, plus an allowance for latency. It scales the node's PendingDelta. The network thread
+//   writes it to WorkerControl::lookahead. Each worker copies it to `node_lookahead_` and passes it
+//   on as `cluster_lookahead`. Synchronous rounds pass 0 instead, to ignore the PendingDelta.
 //
-//   The worker's look-ahead, s = 12, is the node's times the number of its workers. It multiplies
-//   the worker's unmerged gradients. It is the `lookahead` of WindowParams, ExchangeFactors and
-//   TileExchange, and `built_lookahead` is its value in the previous window.
+//   The worker's look-ahead, s = 12, is s_cluster times the number of workers on the node. It
+//   scales the worker's unmerged gradients. It appears as `lookahead` in WindowParams,
+//   ExchangeFactors and TileExchange, and `built_lookahead` is its value in the previous window.
 //
-// Both are smaller for a feature that the other nodes seldom have (sgd/job/feature_overlap.hpp).
+// Both look-aheads are reduced for features that are rare on the other nodes
+// (sgd/job/feature_overlap.hpp).
 //
 // WorkerControl also carries the workers' requests for rows. WorkerContext bundles the references
 // to all shared objects.
@@ -58,8 +60,8 @@ namespace hogwild::sgd {
 /// Returns the design effect mean(w²)/mean(w)² of the sample weights w (Kish 1965), at most 32.
 ///
 /// Uneven weights inflate the squared-gradient sum by this factor, compared with repeated rows.
-/// Workers divide by it so that steps do not become too short. It is capped because a few very
-/// heavy rows do need shorter steps.
+/// Workers divide the sum by this factor so that steps do not become too small. The factor is
+/// capped because a few very heavily weighted rows do require smaller steps.
 [[nodiscard]] double compute_design_effect(const RowLabels& labels);
 
 /// References to the objects that all workers of a node share.
@@ -72,11 +74,11 @@ struct WorkerContext {
   RowQueue& queue;
   WorkerControl& control;
   const Kernels& kernels;
-  std::uint32_t workers = 1;  ///< The number of worker threads of this node.
+  std::uint32_t workers = 1;  ///< The number of worker threads on this node.
   /// The source of rows in synchronous mode, where it replaces `queue`. Null in asynchronous mode.
   RoundBarrier* barrier = nullptr;
   /// For each feature, how common it is on the other nodes relative to this node, from 0 to 1; see
-  /// measure_feature_overlap(). Empty means that all are 1. It must be empty with an L1 penalty.
+  /// measure_feature_overlap(). If empty, all values are 1. Must be empty if an L1 penalty is used.
   std::span<const float> overlap{};
 };
 
@@ -85,7 +87,7 @@ struct WorkerContext {
 ///
 /// In asynchronous mode, the worker takes rows from the RowQueue and trains its LocalModel on them.
 /// After each window of rows, it merges its gradients into the node's PendingDelta and rebuilds the
-/// local model from the SharedSums. In synchronous mode, it does so once per round. Its result then
+/// local model from the SharedSums. In synchronous mode, it does so once per round. The result then
 /// depends only on the committed state and its rows, and not on timing.
 ///
 /// Thread safety: any thread may call nonzeros(). All other calls must come from a single thread.
@@ -94,30 +96,34 @@ struct WorkerContext {
 class Worker {
  public:
   /// Creates worker number `index`, which uses the shared objects in `context`. The index
-  /// determines where it starts to merge its gradients, which reduces lock contention.
+  /// determines where in the weights the worker starts merging, so that workers rarely contend for
+  /// the same lock.
   /// REQUIRES: index < context.workers.
   Worker(const WorkerContext& context, std::uint32_t index);
 
-  /// Trains until the queue or the barrier ends the work or a value overflows. Merges all remaining
-  /// gradients before it returns, except after an overflow. It may be called again.
+  /// Trains until the queue or the barrier signals the end of the work, or until a value overflows.
+  /// Unless there was an overflow, merges all remaining gradients before returning. May be called
+  /// more than once.
   void run();
 
-  // The simulator, which supplies the rows and never blocks, calls these steps of run() directly.
+  // The individual steps of run(). The simulator calls them directly, because it supplies the rows
+  // itself and never blocks.
   /// Trains this worker's private model on `rows`, without sharing the gradients yet.
   /// REQUIRES: end_window() or begin_round() has been called.
   void train_rows(RowRange rows) {
     rows_ = rows;
     train(rows.count);
   }
-  /// Returns true if this worker has trained on enough rows since it last merged its gradients that
-  /// an asynchronous run would merge them now.
+  /// Returns true if the current window is full, that is, if an asynchronous run would merge this
+  /// worker's gradients now.
   [[nodiscard]] bool is_window_full() const { return stats_.updates >= window_size(); }
-  /// Merges the new gradients into the node's PendingDelta, and rebuilds the local model. Of the
-  /// rare weights of a wide model, it covers only the next slice.
+  /// Merges the new gradients into the node's PendingDelta, and rebuilds the local model. For a
+  /// wide model, only the next slice of the rare weights is included.
   void end_window();
-  /// Rebuilds the weights that the previous round has merged, from the committed state.
+  /// Starts a synchronous round by rebuilding, from the committed state, the weights that were
+  /// merged in the previous round.
   void begin_round();
-  /// Merges the gradients of a synchronous round, like end_window().
+  /// Ends a synchronous round by merging its gradients, like end_window().
   void end_round();
   /// Merges all gradients that are still in the local model, unless a value has overflowed.
   void merge_remaining();
@@ -126,7 +132,7 @@ class Worker {
   [[nodiscard]] std::uint64_t nonzeros() const { return nonzeros_.load(std::memory_order_relaxed); }
 
  private:
-  /// The rounding remainders of one output's scalars, which carry over to the next merge.
+  /// Rounding remainders of one output's scalar cells, carried over to the next merge.
   struct Remainders {
     double gradient_norm = 0.0;
     double loss = 0.0;
@@ -134,7 +140,7 @@ class Worker {
     double bias = 0.0;
   };
 
-  /// This worker's estimate of one output's scalars in the whole cluster.
+  /// This worker's estimate of the cluster-wide gradient norm and intercept of one output.
   struct OutputEstimate {
     double gradient_norm;
     double bias;
@@ -171,21 +177,22 @@ class Worker {
   std::uint32_t index_;
   std::uint32_t first_stripe_;
   double design_effect_;  ///< See compute_design_effect(). It is 1 without sample weights.
-  // The worker's thread only.
-  RowRange rows_;                       ///< Rows that were taken but are not yet trained.
-  TrainingRows::Lease lease_;           ///< The segment that this worker trained on last.
+  // Accessed only by the worker's thread.
+  RowRange rows_;                       ///< Dequeued rows that have not been trained on yet.
+  TrainingRows::Lease lease_;           ///< Keeps the most recently used segment in memory.
   bool has_skipped_stripe_ = false;     ///< True if the last exchange skipped a locked stripe.
-  RareSlice slice_;                     ///< The rare weights of the last exchange.
+  RareSlice slice_;                     ///< The rare weights covered by the last exchange.
   std::uint64_t updates_at_slice_ = 0;  ///< SharedSums::updates() when `slice_` was chosen.
   float node_lookahead_ = 1.0F;         ///< The value of WorkerControl::lookahead that is in use.
-  double lookahead_due_at_ = 0.0;       ///< The end of the slice at which that value is renewed.
+  /// The sweep position at which `node_lookahead_` is next refreshed.
+  double lookahead_due_at_ = 0.0;
   LocalModel model_;
   ExchangeFactors factors_;
   WindowParams params_;
   WindowStats stats_;
   std::vector<Remainders> remainders_;
   double discount_remainder_ = 0.0;
-  // Any thread, relaxed.
+  // May be read by any thread, with relaxed ordering.
   std::atomic<std::uint64_t> nonzeros_{0};
 };
 

@@ -10,13 +10,13 @@
 
 namespace hogwild::sgd {
 
-/// The objects through which a node's network thread and its workers communicate. Each of them does
-/// its own synchronization.
+/// The objects used for communication between a node's network thread and its workers. Each object
+/// handles its own synchronization.
 struct WorkerChannel {
   /// The capacity of `queue`, in row ranges.
   static constexpr std::size_t kQueueCapacity = 1024;
 
-  /// Creates the channel for `workers` threads and a state of the shape `layout`. `has_rounds`
+  /// Creates the channel for `workers` threads and a state with the given `layout`. `has_rounds`
   /// selects synchronous rounds. Workers call `wake` when they need the network thread.
   WorkerChannel(SumsLayout layout, std::uint32_t workers, bool has_rounds,
                 const std::function<void()>& wake)
@@ -25,7 +25,7 @@ struct WorkerChannel {
         barrier(has_rounds ? std::make_unique<RoundBarrier>(workers, wake) : nullptr) {}
 
   PendingDelta pending;                   ///< Gradients that have not been published yet.
-  RowQueue queue{kQueueCapacity};         ///< Row ranges that wait for a worker.
+  RowQueue queue{kQueueCapacity};         ///< Row ranges waiting for a worker.
   WorkerControl control;                  ///< Settings and signals for the workers.
   std::unique_ptr<RoundBarrier> barrier;  ///< Replaces `queue` in sync mode; otherwise null.
 };

@@ -10,22 +10,22 @@ namespace hogwild::sgd {
 
 /// The settings and signals that a node's network thread shares with its worker threads.
 ///
-/// Thread safety: the comment of each field names its writer. All accesses are relaxed, because a
-/// stale value only delays a change slightly.
+/// Thread safety: each field's comment specifies which thread writes it. All accesses are relaxed,
+/// because a stale value only delays a change slightly.
 struct WorkerControl {
   /// The node's look-ahead s_cluster (see worker.hpp): the training rate of the whole cluster
-  /// divided by that of this node, or 1 for a single node. The network thread writes it.
+  /// divided by this node's rate, or 1 for a single node. Written by the network thread.
   std::atomic<float> lookahead{1.0F};
-  /// The largest look-ahead with which a worker estimates how near the run is to its end. The
-  /// network thread writes it.
+  /// Upper limit on the look-ahead that a worker uses to estimate how close the run is to its end.
+  /// Written by the network thread.
   std::atomic<float> max_progress_lookahead{std::numeric_limits<float>::infinity()};
-  /// The number of the cluster's updates that repeated other updates, for example during a network
-  /// partition. They do not advance the decay at the end of the run. The network thread writes it
-  /// as soon as it has applied deltas, because a value
-  /// that is too low gives rows too little weight.
+  /// The number of updates in the cluster that duplicated earlier work, for example during a
+  /// network partition. These updates do not advance the end-of-run decay. The network thread
+  /// updates this count as soon as it has applied deltas, because an underestimate would give rows
+  /// too little weight.
   std::atomic<std::uint64_t> repeated_updates{0};
   /// True once a worker has computed a value that is not finite or too large for its cell. All
-  /// workers then stop. Workers set it, and the network thread reads it.
+  /// workers then stop. Set by the workers and read by the network thread.
   std::atomic<bool> has_overflowed{false};
   /// The value of RowQueue::popped() at which a worker requests more rows, or kNever. The network
   /// thread sets it when it fills the queue, and the requesting worker resets it to kNever.
@@ -36,10 +36,11 @@ struct WorkerControl {
   /// thread-safe. It is empty in `hogwild train`, which has no network thread.
   std::function<void()> wake;
 
-  /// The value of `refill_at` that turns refill requests off.
+  /// The value of `refill_at` that disables refill requests.
   static constexpr std::uint64_t kNever = ~std::uint64_t{0};
 
-  /// Requests more rows, once, when `popped` (the value of RowQueue::popped()) reaches `refill_at`.
+  /// Requests more rows the first time that `popped` (the value of RowQueue::popped()) reaches
+  /// `refill_at`.
   void on_popped(std::uint64_t popped) {
     if (popped < refill_at.load(std::memory_order_relaxed)) return;
     if (refill_at.exchange(kNever, std::memory_order_relaxed) != kNever) request_rows();
@@ -53,9 +54,10 @@ struct WorkerControl {
 
 /// Returns the node's look-ahead, increased for network latency.
 ///
-/// Deltas in flight are as invisible as unpublished ones. So the share of the other nodes,
-/// lookahead − 1, is multiplied by 1 + latency_s/(3·interval_s), at most by 4. `interval_s` is the
-/// time between two flushes. Returns `lookahead` unchanged unless both times are positive.
+/// Like unpublished deltas, deltas in flight are invisible to this node. The other nodes'
+/// contribution, lookahead − 1, is therefore multiplied by 1 + latency_s/(3·interval_s), capped at
+/// 4. `interval_s` is the time between two flushes. Returns `lookahead` unchanged unless both times
+/// are positive.
 ///
 /// This is an estimate. An exact correction would need a second array of the node's recent deltas.
 [[nodiscard]] inline double lookahead_with_latency(double lookahead, double latency_s,
