@@ -42,8 +42,8 @@ inline void to_probabilities(std::span<double> scores, bool is_multilabel) {
          std::ranges::any_of(weights.by_label, [](const auto& each) { return each.second != 1; });
 }
 inline constexpr const char* kShiftedProbabilitiesWarning =
-    "--class-weight inflates the probabilities of the classes that it favours, unless it makes up "
-    "for downsampling";
+    "--class-weight inflates the predicted probabilities of the upweighted classes, unless the "
+    "weights compensate for downsampling";
 
 /// Returns true if `probability` is a valid value for --threshold.
 [[nodiscard]] constexpr bool is_valid_threshold(double probability) {
@@ -51,7 +51,7 @@ inline constexpr const char* kShiftedProbabilitiesWarning =
 }
 /// The error message for using --threshold with a model that does not support it.
 inline constexpr const char* kThresholdRequirement =
-    "--threshold: expected a model of two classes with probabilities, which need --loss logistic";
+    "--threshold requires a model with two classes that was trained with --loss logistic";
 
 /// Converts the scores of a row into predicted labels.
 class DecisionRule {

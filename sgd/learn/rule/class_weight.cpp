@@ -79,8 +79,8 @@ std::expected<void, std::string> ClassWeightSetting::add(std::string_view text) 
     const auto item = parse_class_weight_item(take_until(text, ','));
     if (!item) {
       return std::unexpected(
-          "expected balanced, or LABEL=WEIGHT such as -1=1,1=5 or yes=5 with weights above 0, at "
-          "most 1e6");
+          "expected balanced, or LABEL=WEIGHT such as -1=1,1=5 or yes=5; each weight must be "
+          "greater than 0 and at most 1e6");
     }
 
     const auto& [label, class_weight] = *item;
@@ -122,8 +122,8 @@ std::expected<void, std::string> validate_class_weights(const ClassWeightSetting
   for (const float label : labels.labels) known.insert(format_label(label, names));
   for (const auto& [label, class_weight] : setting.by_label) {
     if (!known.contains(label)) {
-      return std::unexpected("--class-weight names the label " + label +
-                             ", which no training row has; expected one of " +
+      return std::unexpected("--class-weight refers to label " + label +
+                             ", which is not in the training data; expected one of " +
                              list_weightable_labels(labels, names));
     }
   }

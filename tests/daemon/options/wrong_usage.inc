@@ -117,7 +117,7 @@ $ train x --cv 2 --init m
 $ train x --cv 2 --test y --min-loss 3
 --cv and --min-loss: a model could depend on the rows that test it; use only one of them
 $ node --class-weight 5
---class-weight '5': expected balanced, or LABEL=WEIGHT such as -1=1,1=5 or yes=5 with weights above 0, at most 1e6
+--class-weight '5': expected balanced, or LABEL=WEIGHT such as -1=1,1=5 or yes=5; each weight must be greater than 0 and at most 1e6
 $ node --labels 1,1
 --labels '1,1': expected two or more different classes such as -1,1 or no,yes
 $ node --epochs 0

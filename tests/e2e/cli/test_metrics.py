@@ -122,7 +122,7 @@ def test_a_node_that_joins_gets_the_threshold(swarm, data, held_out):
 
 def test_a_threshold_needs_two_classes_and_probabilities(swarm, held_out):
     for arguments in [[held_out, "--loss", "hinge"], [swarm.write("three.svm", "1 1:1\n2 2:1\n3 3:1\n")]]:
-        assert "need --loss logistic" in hogwild("train", *arguments, "--threshold", 0.2, code=3).stderr
+        assert "trained with --loss logistic" in hogwild("train", *arguments, "--threshold", 0.2, code=3).stderr
 
 
 def test_all_nodes_end_with_the_same_probabilities(swarm, data, held_out):
