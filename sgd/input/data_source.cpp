@@ -225,7 +225,7 @@ std::string explain_error(const DataError& error, const DataSource& source) {
     return fmt::format("{0}: no labels; name their file after a comma: {0},y.npy", source.path);
   }
 
-  // Any line is a valid text, so a file in another format fails only for its lack of labels.
+  // Every line is valid text, so a file in another format only fails because it has no labels.
   if (source.format == InputFormat::kText && error.cause == DataError::Cause::kMissingLabel) {
     const auto foreign =
         describe_foreign_format(read_leading_text(list_files(source.path).front()));

@@ -1,6 +1,6 @@
 #pragma once
 
-// sgd/input/ chooses the reader for a DATA argument. From there, all rows take one route:
+// sgd/input/ chooses the reader for a DATA argument. All rows then pass through the same pipeline:
 //
 //   DATA argument
 //     | parse_data_source(), open_source()
@@ -9,12 +9,12 @@
 //     | read_segments()
 //     v
 //   batches       in a RowStore, with the ids, values and labels of the input (sgd/data/dataset/)
-//     | summarize_columns(), then the decisions of the job, then encode_rows()
+//     | summarize_columns(), then the job's settings are resolved, then encode_rows()
 //     v
 //   TrainingRows  renumbered, scaled and shuffled (sgd/data/training/)
 //
-// The rows never depend on the number of threads. Invalid input gives a DataError with its
-// position; running out of memory or disk space throws.
+// The rows never depend on the number of threads. Invalid input is reported as a DataError with its
+// position. Running out of memory or disk space throws an exception.
 
 #include <cstdint>
 #include <expected>
@@ -31,7 +31,7 @@
 
 namespace hogwild::sgd {
 
-/// A parsed DATA argument of the command line, which says where rows come from and in what format.
+/// A parsed DATA command-line argument, which specifies the location and format of the input.
 struct DataSource {
   /// The kinds of input, each of which has its own reader.
   enum class Kind : std::uint8_t {
@@ -44,49 +44,50 @@ struct DataSource {
   };
 
   Kind kind = Kind::kSvmlight;
-  std::string text{};  ///< the argument as the user gave it
+  std::string text{};  ///< the argument exactly as the user typed it
   std::string path{};  ///< a file, directory, glob or bucket; "-" is standard input
   /// The format that --from or the file extension indicates, if any. It may be set for a row
   /// file, too.
   std::optional<InputFormat> format{};
-  NpyPaths arrays{};  ///< the files of a NumPy source; `path` is that of its values
+  NpyPaths arrays{};  ///< the files of a NumPy source; `path` is the file of feature values
   // Parameters of `synth:` and `lyrl2004:` sources.
   DataSplit split = DataSplit::kTrain;
   std::uint64_t rows = 0;  ///< `synth:` only; defaults to 200,000 (train) or 23,149 (test)
   std::uint64_t seed = 1;  ///< `synth:` only
-  std::string topic{};     ///< `lyrl2004:` only: the positive topic; empty: all topics are labels
+  /// `lyrl2004:` only: the positive topic; if empty, all topics are used as labels
+  std::string topic{};
 
   /// Returns the canonical name: the path, or the full specification with all defaults filled in.
   [[nodiscard]] std::string name() const;
 };
 
 /// Parses a DATA argument: `PATH`, `-`, `X.npy[,y.npy[,weights.npy]]`,
-/// `synth:rcv1[?n=N&seed=S&part=train|test]` or `lyrl2004:DIR[?topic=T&part=train|test]`. An error
-/// message says what was expected.
+/// `synth:rcv1[?n=N&seed=S&part=train|test]` or `lyrl2004:DIR[?topic=T&part=train|test]`. On
+/// failure, returns a message that describes the expected syntax.
 ///
 /// Files are read as `format` if it is given. Otherwise, names that end in `.csv` or `.tsv`
-/// (optionally followed by an ending such as `.gz` or `.zst`) are CSV, and likewise for JSON Lines;
-/// the first of several files decides. Row files are recognized by their magic number or by `.hwd`.
-/// All other files are svmlight text. Parquet has the format of all tables, InputFormat::kTable.
-/// `default_split` applies if the argument has no `part=`.
+/// (optionally followed by a suffix such as `.gz` or `.zst`) are read as CSV, and JSON Lines is
+/// detected in the same way. If there are several files, the first determines the format. Row files
+/// are recognized by their magic number or by `.hwd`. All other files are svmlight text. Like every
+/// table, Parquet uses InputFormat::kTable. `default_split` applies if the argument has no `part=`.
 [[nodiscard]] std::expected<DataSource, std::string> parse_data_source(
     std::string_view text, std::optional<InputFormat> format = {},
     DataSplit default_split = DataSplit::kTrain);
 
-/// Returns true if `format` or the name of its first file shows that the DATA argument `text` is a
-/// table or text. Reads no file, so only parse_data_source() can tell for other arguments.
+/// Returns true if `format` or the first file's name shows that the DATA argument `text` is a table
+/// or text. Does not read any file; use parse_data_source() to detect the format from the content.
 [[nodiscard]] bool is_table_by_name(const std::string& text, std::optional<InputFormat> format);
 
-/// Returns all files that the DATA argument `text` names.
+/// Returns all files that the DATA argument `text` refers to.
 [[nodiscard]] std::vector<std::string> list_source_files(const std::string& text);
 
 /// Returns the Source that reads `input`. Fails if the start of the input is unreadable or invalid.
 [[nodiscard]] Result<std::unique_ptr<Source>> open_source(const DataSource& input,
                                                           const SourceOptions& options = {});
 
-/// Returns the message of an `error` from reading `source`, with a hint where one helps. If
-/// svmlight input is invalid from its first byte, the hint suggests --from. If a row lacks a label,
-/// it explains where row weights belong.
+/// Formats an `error` from reading `source`, and adds a hint where possible. If svmlight input is
+/// invalid from its first byte, the hint suggests --from. If a row has no label, the hint explains
+/// where to put row weights.
 [[nodiscard]] std::string explain_error(const DataError& error, const DataSource& source);
 
 }  // namespace hogwild::sgd

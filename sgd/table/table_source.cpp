@@ -203,8 +203,8 @@ class TableSource final : public Source {
     return {};
   }
 
-  /// Converts `chunk`, passes its rows to `sink`, and adds to `stats` and `keys`. Several
-  /// threads call this at once, and `ticket` lets them merge their results in input order.
+  /// Converts `chunk`, passes its rows to `sink`, and adds to `stats` and `keys`. Several threads
+  /// call this concurrently, and `ticket` lets them merge their results in input order.
   Result<void> convert_chunk(const TableChunk& chunk, const TextSegment& origin,
                              const BatchSink& sink, OrderedTicket& ticket, TableStats& stats,
                              JsonKeys& keys) {
@@ -348,8 +348,8 @@ class TableSource final : public Source {
     }
 
     // One correction can cause another: a new kind of a column changes its scale, and new classes
-    // change the set of rows. No table needs more passes than this,
-    // unless it changes while it is read.
+    // change the set of rows. No table needs more passes than this, unless it changes while it is
+    // read.
     constexpr int kMaxPasses = 6;
     ++passes_;
     if (passes_ == kMaxPasses) {
@@ -419,8 +419,9 @@ class TableSource final : public Source {
     return false;
   }
 
-  /// Records which of the columns of a given recipe and of --keep the `keys` of `origin` lack.
-  /// Fails if they seem to have other names for all inputs. A mere part of a file proves nothing.
+  /// Records which columns of a given recipe, and which --keep columns, are missing from the `keys`
+  /// of `origin`. Fails if the file seems to use different names for all inputs. No conclusion is
+  /// drawn from only part of a file.
   Result<void> check_file_keys(const TextSegment& origin, const JsonKeys& keys) {
     if (!options_.recipe || !origin.is_whole || keys.list().empty()) return {};
     const auto valid = validate_keys(*recipe_, keys);

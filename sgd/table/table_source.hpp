@@ -1,7 +1,7 @@
 #pragma once
 
-// sgd/table/ turns tables and plain text into the sparse numeric rows that the learner takes. Its
-// entry point is open_table(), which returns a Source. The subfolders are:
+// sgd/table/ converts tables and plain text into sparse numeric rows for the learner. Its entry
+// point is open_table(), which returns a Source. The subfolders are:
 //
 //   values/     typed batches of values, and the parsers of numbers, dates and words
 //   csv/        the syntax of CSV
@@ -23,8 +23,9 @@
 //            or frames      of whole      typed          Recipe
 //                           records       columns
 //
-// A chunk's rows depend only on the chunk and the recipe. So threads convert chunks in parallel,
-// nodes can read different parts of a file, and memory does not grow with the input.
+// A chunk's rows depend only on the chunk and the recipe. As a result, threads can convert chunks
+// in parallel, nodes can read different parts of a file, and memory use does not grow with the
+// input.
 //
 // Unless a recipe is given, open_table() fits one on a sample. If the statistics of all rows then
 // contradict it, Source::confirm() corrects the recipe, and the caller reads the rows again.
@@ -39,13 +40,14 @@ namespace hogwild::sgd {
 
 struct TableSample;
 
-/// Says which undecided columns of a given recipe are taken up; see take_up_columns().
+/// Selects which undecided columns of an existing recipe are assigned a kind; see
+/// take_up_columns().
 enum class Extension : std::uint8_t { kNone, kDeclared, kByValues };
 
-/// How an input is to be read. Formats with numeric features need only `is_divided` and `storage`.
+/// Options for reading an input. Formats with numeric features use only `is_divided` and `storage`.
 struct SourceOptions {
-  /// True if each node reads only some segments. Large files are then cut into several, and the
-  /// rows cannot correct a recipe, because all nodes must have the same.
+  /// True if each node reads only some segments. Large files are then split into several segments,
+  /// and the recipe is never corrected, because it must be identical on all nodes.
   bool is_divided = false;
   SharedRecipe recipe{};  ///< If null, a recipe is fitted on a sample of the input.
   /// With a given recipe and no `extension`, only `csv` and `needs_labels` apply.
@@ -55,23 +57,24 @@ struct SourceOptions {
   bool keeps_terms = false;         ///< If true, RowBatch::term_entries is filled in.
   bool finds_names = false;         ///< If true, SourceFindings::names is filled in.
   unsigned threads = 1;             ///< For fitting.
-  /// For a large pipe, which fitting must read more than once, and for the weights of svmlight
-  /// files.
+  /// Storage limits for svmlight weights, and for buffering a large pipe, which fitting must read
+  /// more than once.
   StorageLimits storage{};
-  ProgressMeter* progress = nullptr;  ///< Follows the copying of a pipe.
+  ProgressMeter* progress = nullptr;  ///< Reports progress while a pipe is being copied.
   std::optional<std::span<const std::uint32_t>> model_features{};  ///< See ConversionOptions.
   /// A recipe that the caller has fitted on this input. It is used if `recipe` is null, and unlike
   /// `recipe` it does not require the input to have any particular keys.
   SharedRecipe fitted_recipe{};
   Extension extension = Extension::kNone;  ///< For the training rows of an update.
-  /// For the training rows of an update, the recipe that gives RowBatch::rows_as_predicted.
+  /// For the training rows of an update, the recipe used to compute RowBatch::rows_as_predicted.
   SharedRecipe initial_recipe{};
   std::vector<std::string> kept_columns{};  ///< The columns for `keeps_records`, or empty for all.
 };
 
-/// Returns the source of the CSV, Parquet, frame or text files that `path` expands to. Its findings
-/// have the recipe at once, and Source::confirm() widens the ranges in it by those of the training
-/// rows. Errors: unreadable or malformed input; a recipe for another format; those of RecipeFitter.
+/// Returns a Source that reads the CSV, Parquet, frame or text files that `path` expands to. The
+/// recipe is available in the source's findings immediately, and Source::confirm() widens its
+/// ranges to cover the training rows.
+/// Errors: unreadable or malformed input; a recipe for another format; any error from RecipeFitter.
 [[nodiscard]] Result<std::unique_ptr<Source>> open_table(const std::string& path,
                                                          InputFormat format, SourceOptions options);
 

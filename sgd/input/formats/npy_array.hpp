@@ -28,7 +28,7 @@ class NpyArray {
   NpyArray(std::string path, ProgressMeter* progress) : input_(std::move(path), progress) {}
 
   /// Reads the header. Fails if it is malformed, if the elements are not numbers, or if the size of
-  /// a regular file does not match it. Call it once, before all other members.
+  /// a regular file does not match the header. Must be called once, before any other method.
   [[nodiscard]] Result<void> read_header();
 
   [[nodiscard]] const std::string& name() const { return input_.name(); }
@@ -36,8 +36,8 @@ class NpyArray {
   /// Returns the shape as NumPy prints it, such as "(3,)".
   [[nodiscard]] std::string format_shape() const;
 
-  /// Returns the next `rows` rows. A value beyond the range of Number becomes infinite. Fails if
-  /// the input ends early, or goes on after the last row.
+  /// Returns the next `rows` rows. A value outside the range of Number becomes infinite. Fails if
+  /// the input is truncated, or has trailing data after the last row.
   /// REQUIRES: the array has one or two dimensions, and at least `rows` rows are left.
   template <class Number = float>
   [[nodiscard]] Result<Array<Number>> read_rows(std::uint64_t rows);
@@ -57,8 +57,9 @@ class NpyArray {
   std::vector<std::uint64_t> shape_;
   Converters converters_{};
   std::size_t element_bytes_ = 0;
-  bool is_native_float_ = false;   ///< true if the elements need no conversion
-  bool is_fortran_order_ = false;  ///< false for a single column, where the orders agree
+  bool is_native_float_ = false;  ///< true if the elements need no conversion
+  /// false for a single column, where C and Fortran order are identical
+  bool is_fortran_order_ = false;
 
   std::uint64_t next_row_ = 0;
   std::vector<char> buffer_;

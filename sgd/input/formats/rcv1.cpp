@@ -64,7 +64,7 @@ struct Topics {
   std::vector<Judgement> judgements;  ///< sorted, without duplicates
 };
 
-/// Numbers the topics in alphabetical order, and sorts their judgements by document.
+/// Numbers the topics alphabetically, and sorts the topic assignments by document.
 Topics index_topics_by_document(
     const std::map<std::string_view, std::vector<std::uint32_t>>& documents_by_topic) {
   Topics topics;
@@ -144,7 +144,7 @@ Result<RowBatch> assign_topics(RowBatch rows, const Topics& topics, const std::s
       continue;
     }
 
-    // The first topic becomes the label, and all further topics become extra labels.
+    // The first topic becomes the label, and the remaining topics become extra labels.
     rows.label[row] = judgements.front().topic;
     for (const auto& extra : judgements.next()) {
       rows.extra_labels.push_back({.row = row, .label = static_cast<float>(extra.topic)});

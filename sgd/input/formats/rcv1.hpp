@@ -7,7 +7,7 @@
 
 namespace hogwild::sgd {
 
-/// Returns the source of the RCV1-v2 corpus in `directory`.
+/// Returns a Source that reads the RCV1-v2 corpus in `directory`.
 ///
 /// The files have their original names, optionally with `.gz` appended:
 ///

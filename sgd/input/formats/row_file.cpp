@@ -255,7 +255,7 @@ class RowFileSource final : public Source {
     const auto [rows, entries, extra_labels] = block.size;
     const std::uint32_t columns = header_.dense_columns;
 
-    // Allocate the arrays of the block, and read them. Arrays that this file lacks stay empty.
+    // Allocate and read the block's arrays. Arrays that are absent from this file stay empty.
     const bool is_sparse = columns == 0;
     RowBatch batch{.name = path_,
                    .label = RowVector<double>(rows),
@@ -402,8 +402,8 @@ void RowFileImage::lay_out(std::uint64_t rows, std::uint64_t entries, const Hash
   }
 }
 
-// Returns the bytes of one part of the file. Part 0 is its head, and each further part is a
-// block of rows.
+// Returns the bytes of one part of the file. Part 0 is the head, and each later part is a block of
+// rows.
 Bytes RowFileImage::make_part(std::size_t part) const {
   if (part == 0) return head_;
   const std::size_t block = part - 1;

@@ -19,7 +19,8 @@
 
 namespace hogwild::sgd {
 
-/// The first bytes of a row file. The rest of its head and its blocks follow without gaps.
+/// The fixed-size header of a row file. The rest of the file's head and the blocks follow without
+/// padding.
 struct RowFileHeader {
   static constexpr std::uint32_t kVersion = 13;
 
@@ -29,42 +30,47 @@ struct RowFileHeader {
   std::uint16_t has_checksums = 1;
   std::uint8_t has_weights = 0;
   std::uint8_t has_groups = 0;
-  /// 0 for rows with the ids and values of an input. Otherwise it identifies the encoded rows of a
-  /// run, which one node has sent to another. Their features need not ascend.
+  /// 0 if the rows have the original ids and values from the input. Otherwise, identifies a run's
+  /// encoded rows, which one node has sent to another. The features of encoded rows need not be
+  /// sorted.
   std::uint64_t encoded_id = 0;
   std::uint32_t dense_columns = 0;  ///< 0 for sparse rows.
   std::uint32_t blocks = 0;
-  std::uint32_t names = 0;       ///< The size of HashedNames::features, and of its terms.
+  std::uint32_t names = 0;       ///< The number of features (and of terms) in HashedNames.
   std::uint32_t name_bytes = 0;  ///< The size of HashedNames::joined.
 };
 
-/// The counts of one block of a row file, from which its size follows.
+/// The element counts of one block in a row file, used to compute the block's size.
 struct RowBlockSize {
   std::uint32_t rows = 0;
   std::uint32_t entries = 0;
   std::uint32_t extra_labels = 0;
 };
 
-/// Returns the source of the row file `path`, whose header must have `encoded_id`. If `is_divided`,
-/// it has several segments; see choose_segment_bytes(). Each block is copied and then validated, so
-/// neither a forged file nor one that changes can harm training.
+/// Returns a Source that reads the row file `path`. The id in the header must equal `encoded_id`.
+/// If `is_divided` is true, the file is split into segments; see choose_segment_bytes(). Each block
+/// is copied before it is validated, so neither a forged file nor concurrent modification can
+/// corrupt training.
 [[nodiscard]] Result<std::unique_ptr<Source>> open_row_file(const std::string& path,
                                                             bool is_divided = false,
                                                             std::uint64_t encoded_id = 0);
 
-/// Presents rows as the bytes of a row file, which are assembled on demand. Equal rows give equal
-/// bytes. Thread safety: const members may be called from any thread.
+/// A virtual row file whose bytes are generated on demand from rows in memory. Identical rows
+/// always produce identical bytes.
+/// Thread safety: const members may be called from any thread.
 class RowFileImage {
  public:
-  /// Creates the file of `batches`, which must outlive it.
+  /// Creates an image of `batches`, which must outlive it.
   /// REQUIRES: there is at least one batch, and each batch has rows.
   RowFileImage(std::span<const RowBatch> batches, const HashedNames& names);
-  /// Creates the file of the encoded `rows`, whose classes are those of `labels`. Regression
-  /// targets lack their offset. REQUIRES: the rows are not lazy.
+  /// Creates an image of the encoded `rows`, using the classes in `labels`. Regression targets are
+  /// written without their offset.
+  /// REQUIRES: the rows are not lazy.
   RowFileImage(TrainingRows rows, LabelEncoding labels, std::uint64_t encoded_id);
 
   [[nodiscard]] std::uint64_t file_bytes() const { return offsets_.back(); }
-  /// Fills `out` with the bytes from `offset` on. REQUIRES: offset + out.size() <= file_bytes().
+  /// Fills `out` with the bytes starting at `offset`.
+  /// REQUIRES: offset + out.size() <= file_bytes().
   void read(std::uint64_t offset, std::span<std::byte> out) const;
   /// Passes the whole file to `sink`.
   [[nodiscard]] WriteResult write(unsigned threads, const ByteSink& sink) const;
@@ -89,8 +95,9 @@ class RowFileImage {
   std::function<Row(std::uint64_t row, std::vector<double>& labels)> get_row_;
   RowFileHeader header_;
   Bytes head_;
-  std::vector<std::uint64_t> first_rows_{0};  ///< For each block, and for the end.
-  std::vector<std::uint64_t> offsets_{0};     ///< For each part, and for the end.
+  /// The first row of each block, followed by the row count.
+  std::vector<std::uint64_t> first_rows_{0};
+  std::vector<std::uint64_t> offsets_{0};  ///< The offset of each part, followed by the file size.
 };
 
 }  // namespace hogwild::sgd

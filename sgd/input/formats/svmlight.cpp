@@ -96,8 +96,8 @@ class SvmlightParser {
     return read_entries(at);
   }
 
-  /// Returns the start of the next line if `at` is at a line ending or a comment,
-  /// and null otherwise.
+  /// Returns the start of the next line if `at` is at a line ending or a comment, and null
+  /// otherwise.
   [[gnu::noinline]] const char* skip_line_end(const char* at) const {
     if (at == end_) return at;
     if (*at == '\n') return at + 1;

@@ -35,16 +35,16 @@ inline constexpr const char* kWeightHint =
 /// line may omit. A row may lack features or labels; blank and comment lines are skipped. Numbers
 /// round to the nearest float, exactly as in std::from_chars. Underflow gives 0; overflow fails.
 ///
-/// The features of each row are sorted. An error names the first
-/// invalid line, counted from the start of `text`, and uses `name` as the file name.
+/// The features of each row are sorted. An error reports the first invalid line, counted from the
+/// start of `text`, and uses `name` as the file name.
 [[nodiscard]] Result<RowBatch> parse_svmlight_lines(const TextBuffer& text,
                                                     const std::string& name);
 
-/// Writes `batches` as svmlight text, whose labels and entries parse back bit for bit.
+/// Writes `batches` as svmlight text. Labels and entries survive a round trip bit for bit.
 ///
 /// Each line is `label id:value id:value …`, with ascending ids and the shortest exact form of each
 /// value. The label 1 is written as +1 if the label -1 occurs. A row with neither a label nor a
-/// feature would be a blank line, so it gets the entry 1:0. Row weights are not written.
+/// feature would be a blank line, so it is written as 1:0. Row weights are not written.
 [[nodiscard]] WriteResult write_svmlight(std::span<const RowBatch> batches, unsigned threads,
                                          const ByteSink& write);
 

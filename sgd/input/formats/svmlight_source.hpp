@@ -13,8 +13,9 @@ namespace hogwild::sgd {
 /// A callback that parses a chunk of whole lines into rows. It must be safe to call concurrently.
 using ChunkParser = std::function<Result<RowBatch>(const TextBuffer&, const std::string& name)>;
 
-/// Returns the source of the svmlight `files`; see list_text_segments() for `is_divided`. The rows
-/// of FILE get the weights in FILE.weight, if that exists. They are kept within `storage`.
+/// Returns a Source that reads the svmlight `files`; see list_text_segments() for `is_divided`. If
+/// FILE.weight exists, it provides the sample weights for FILE. The weights are stored subject to
+/// the limits in `storage`.
 [[nodiscard]] std::unique_ptr<Source> open_svmlight(const std::vector<std::string>& files,
                                                     bool is_divided,
                                                     ChunkParser parse = parse_svmlight_lines,

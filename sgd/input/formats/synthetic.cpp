@@ -369,7 +369,7 @@ class SyntheticRowGenerator {
 
   /// Returns the rows [first, last).
   [[nodiscard]] RowBatch generate(std::size_t first, std::size_t last) const {
-    // Draw the lengths of all documents first, so that the matrix can be allocated at once.
+    // Draw the lengths of all documents first, so that the matrix needs only one allocation.
     std::vector<DocumentDraft> documents;
     std::uint64_t terms = 0;
     for (std::size_t row = first; row < last; ++row) {

@@ -70,9 +70,10 @@ class CategoricalEncoder final : public ColumnEncoder {
     }
   }
 
-  /// One-hot encodes a batch. A category that the recipe lists has a feature of its own, and any
-  /// other category is hashed to a bucket. Each lane of `block` is an array with one entry per row.
-  /// Prediction also counts the "novel" categories, which training has not seen, for a warning.
+  /// One-hot encodes a batch. Each category listed in the recipe has its own feature, and any other
+  /// category is hashed to a bucket. Each lane of `block` is an array with one entry per row.
+  /// During prediction, "novel" categories that did not occur in training are counted for a
+  /// warning.
   void encode(ColumnInput& input, FeatureBlock& block, NameProposals& names) const override {
     // Fast path: look up all values as they are written. An entry with the value 0 is a miss.
     const std::span<const std::string_view> texts = input.texts();

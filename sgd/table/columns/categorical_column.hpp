@@ -9,18 +9,18 @@
 
 namespace hogwild::sgd {
 
-/// A column with an indicator for each value. Values that it does not list are hashed.
-/// Column describes the members.
+/// A one-hot encoded column. Values that are not listed in `categories` are hashed.
+/// See Column for the documentation of the methods.
 struct CategoricalColumn {
   static constexpr ColumnTraits kTraits{
       .name = "categorical", .can_cross = true, .lists_values = true};
 
-  /// The ascending keys (see to_key()) of the categories that have features of their own.
+  /// Sorted keys (see to_key()) of the categories that have a dedicated feature.
   std::vector<std::string> categories{};
-  /// True if training is known to have had no other values, which then need not be hashed.
+  /// True if the training data is known to contain no other values, so hashing is unnecessary.
   bool has_all_categories = false;
-  /// True if --min-count has dropped some categories. Their rows were trained as if these
-  /// categories had the weight 0.
+  /// True if --min-count dropped some categories. Rows with these categories were trained as if the
+  /// category's weight were 0.
   bool is_thinned = false;
 
   [[nodiscard]] std::unique_ptr<ColumnEncoder> make_encoder(const EncoderSetup& setup) const;

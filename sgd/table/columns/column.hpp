@@ -1,18 +1,20 @@
 #pragma once
 
-// sgd/table/columns/ has one class for each kind of column. The class owns the column's parameters,
-// its features, their names, its charts, its messages and its part of the model file.
+// sgd/table/columns/ has one class for each kind of column. That class defines the column's
+// parameters, features, feature names, charts and messages, and its section of the model file.
 //
 //   ValueArray -> ColumnInput -> ColumnEncoder -> FeatureBlock -> sparse rows
-//                 also takes     one per column   lanes of
+//                 also collects  one per column   lanes of
 //                 TableStats     and recipe       entries
 //
-// Other code sees only a Column, and asks it for properties, never for its kind. To add a kind,
-// write its class, and list it in ColumnReading and ColumnKind. It needs kTraits and
-// make_encoder(). All other members of Column are optional, and have the defaults stated here.
+// Other code uses only Column, and queries its properties instead of switching on its kind. To add
+// a kind, write its class, and list it in ColumnReading and ColumnKind. The class must define
+// kTraits and make_encoder(). All other methods of Column are optional, and their defaults are
+// documented here.
 //
-// Two terms recur. A *lane* is an array with one entry per row of a batch; see FeatureBlock. A
-// *misfit* is a value that does not suit the kind of its column, such as a word among numbers.
+// Two terms are used throughout. A *lane* is an array with one entry per row of a batch; see
+// FeatureBlock. A *misfit* is a value that does not match its column's kind, such as a word in a
+// numeric column.
 
 #include <array>
 #include <cstdint>
@@ -36,11 +38,11 @@
 
 namespace hogwild::sgd {
 
-/// One of the kinds of columns, with its parameters.
+/// The kind of a column, together with the parameters for that kind.
 using ColumnReading =
     std::variant<NumericColumn, DateColumn, CategoricalColumn, TextColumn, EmbeddingColumn,
                  IgnoredColumn, WeightColumn, ExposureColumn, GroupColumn>;
-/// Names an alternative of ColumnReading.
+/// Identifies an alternative of the ColumnReading variant.
 enum class ColumnKind : std::uint8_t {
   kNumeric,
   kDate,
@@ -64,7 +66,7 @@ inline constexpr auto kColumnKindNames = [] {
   return names;
 }();
 
-/// Returns a column of `kind` whose parameters have their defaults.
+/// Returns a column of the given `kind` with default parameters.
 [[nodiscard]] ColumnReading make_reading(ColumnKind kind);
 
 /// Describes how the values of one column of a table are converted into features.
@@ -74,53 +76,55 @@ struct Column {
 
   [[nodiscard]] ColumnKind kind() const { return static_cast<ColumnKind>(reading.index()); }
   [[nodiscard]] const ColumnTraits& traits() const { return kColumnTraits[reading.index()]; }
-  /// Returns the member `scale` of a column whose value is one standardized feature, or else null.
+  /// Returns the column's NumberScale, or null if its value is not a single standardized feature.
   [[nodiscard]] const NumberScale* scale() const;
   [[nodiscard]] NumberScale* scale();
 
   // ── Converting ──
 
-  /// Returns the encoder, which refers to this column, or null if its values need not be read.
+  /// Returns an encoder that refers to this column, or null if the column does not need to be read.
   [[nodiscard]] std::unique_ptr<ColumnEncoder> make_encoder(const EncoderSetup& setup) const;
-  /// Returns the number that `text` stands for in a column with a scale(), or else nullopt.
+  /// Parses `text` as a number. Returns nullopt if it is invalid, or if the column has no scale().
   [[nodiscard]] std::optional<double> parse(std::string_view text, char decimal_separator) const;
 
   // ── Fitting ──
 
-  /// Sets the parameters that come from `sample`, which has `documents` rows.
+  /// Fits the column's parameters to `sample`, which has `documents` rows.
   void fit(const ColumnSample& sample, std::uint64_t documents);
-  /// Returns true if `numbers` need another scale() than the present one.
+  /// Returns true if the current scale() is unsuitable for `numbers` and must be refitted.
   [[nodiscard]] bool is_scale_off(const NumberStats& numbers, bool has_intercept) const;
   /// Sets the scale() from `numbers`. Without an intercept, numbers are not centred.
   void fit_scale(const NumberStats& numbers, bool has_intercept);
-  /// Returns true if `stats` suggest that the column has the wrong kind or format. That is so if
-  /// more than a fifth of its values are misfits, and a kind can add its own reasons.
+  /// Returns true if `stats` suggests that the column has the wrong kind or format. This is the
+  /// case if more than a fifth of the values are misfits. Each kind can add its own conditions.
   [[nodiscard]] bool is_contradicted_by(const ColumnStats& stats) const;
 
-  // ── Observed ranges, which further training widens without changing the set of features ──
+  // ── Observed ranges, which continued training widens without changing the feature set ──
 
-  /// Records `stats`, which cover all training rows if `is_complete`.
+  /// Records the observed `stats`. `is_complete` is true if they cover all training rows.
   void record(const ColumnStats& stats, bool is_complete);
-  /// Returns what record() has recorded, in the form in which nodes exchange it.
+  /// Returns the range stored by record(), in the form that nodes exchange.
   [[nodiscard]] std::optional<ObservedRange> find_range() const;
-  /// Widens the recorded range to include `seen`. A column without a range does not get one.
+  /// Widens the recorded range to include `seen`. Does nothing if the column has no range.
   void widen(const ObservedRange& seen);
   /// Records that --min-count has dropped some of the listed categories.
   void note_dropped_categories();
   [[nodiscard]] bool has_dropped_categories() const;
-  /// Forgets what record() has recorded, so that no value is clamped or dropped.
+  /// Clears the range stored by record(), so that no value is clamped or dropped.
   void forget_range();
-  /// Forgets the parameters that come from the machine, and not from the data.
+  /// Clears the parameters that depend on the local machine rather than on the data.
   void forget_local_state();
-  /// Forgets the hashes of training values, which only --init needs and which may reveal data.
+  /// Clears the hashes of training values. Only --init needs them, and they may leak data.
   void forget_values();
-  /// Returns true if the column is ignored only for lack of evidence; see take_up_columns().
+  /// Returns true if the column is ignored only because there was too little data to infer its
+  /// kind; see take_up_columns().
   [[nodiscard]] bool is_undecided() const;
 
   // ── Describing ──
 
   [[nodiscard]] FeatureCounts count_features() const;
-  /// Returns how a feature with the role kDimension, counted from the column's first, is scaled.
+  /// Returns the scaling of a kDimension feature. `dimension` is relative to the column's first
+  /// feature.
   [[nodiscard]] FeatureScale find_dimension_scale(std::uint32_t dimension) const;
   /// Returns the role of the column's hashed features, or nullopt if it has none.
   [[nodiscard]] std::optional<FeatureRole> find_hashed_role() const;
@@ -128,17 +132,18 @@ struct Column {
   void describe_features(const ColumnFeatures& first, std::span<FeatureDescription> features) const;
   /// Returns the name of each category or calendar value; see CrossValue::position.
   [[nodiscard]] std::vector<std::string> list_levels() const;
-  /// Returns the lines that a weight table needs besides the weights, to reproduce the scores.
+  /// Returns the extra lines that a weight table must include so that scores can be reproduced from
+  /// it.
   [[nodiscard]] std::vector<ScoreLine> list_score_lines(const ColumnFeatures& first) const;
-  /// Returns the charts whose sum is the column's contribution, one for each of its lanes of
-  /// CrossValue and in their order. A column with a scale() is shown at the ascending `numbers`.
+  /// Returns one chart per CrossValue lane, in lane order. The charts add up to the column's
+  /// contribution to the score. A column with a scale() is evaluated at the sorted `numbers`.
   [[nodiscard]] std::vector<ChartPlan> plan_charts(const ColumnFeatures& first,
                                                    std::span<const double> numbers) const;
-  /// Returns the corners of the column's curve, if it has one.
+  /// Returns the knots of the column's curve, if it has one.
   [[nodiscard]] std::vector<double> list_knots() const;
-  /// Returns one line for the user for each sort of value in `stats` that did not parse.
+  /// Returns one warning for each type of unparsable value in `stats`.
   [[nodiscard]] std::vector<std::string> describe_invalid(const ColumnStats& stats) const;
-  /// Returns a line on the novel values in `stats`. REQUIRES: there are some.
+  /// Returns a warning about the novel values in `stats`. REQUIRES: there is at least one.
   [[nodiscard]] std::string describe_novel(const ColumnStats& stats) const;
   /// Returns the error for a `text` that parse() rejects. REQUIRES: the column has a scale().
   [[nodiscard]] std::string format_invalid(std::string_view text) const;
@@ -146,9 +151,10 @@ struct Column {
   [[nodiscard]] std::string format_number(double number) const;
   /// Formats a result of parse() for the name of a feature: with all digits, or to the second.
   [[nodiscard]] std::string format_exactly(double number) const;
-  /// Returns a valid value for a sample request, or "" if a number or any text will do.
+  /// Returns a valid value for an example request, or "" if any number or text is valid.
   [[nodiscard]] std::string format_example() const;
-  /// Returns a word such as "higher" for a change of a column with a scale(), or else "".
+  /// Returns a word for the direction of a change, such as "higher", or "" if the column has no
+  /// scale().
   [[nodiscard]] std::string_view name_direction(bool is_rising) const;
 
   friend bool operator==(const Column&, const Column&) = default;

@@ -16,7 +16,7 @@
 
 namespace hogwild::sgd {
 
-/// The purpose for which a table is converted. It decides how to treat what the recipe lacks.
+/// The purpose of converting a table. It determines how values unknown to the recipe are handled.
 ///
 ///                an unknown class          an invalid number     a date outside the range
 ///   kFit         is recorded               is recorded           is used as it is
@@ -25,30 +25,32 @@ namespace hogwild::sgd {
 ///   kTest        is classes.size() + 1     is an error (1)       is clamped
 ///   kPredict     is classes.size() + 1     is an error (1)       is clamped
 ///
-/// (1) In a column with NumberScale::is_lenient, it counts as missing and is recorded.
-///     A value of another type also needs NumberScale::has_mixed_types, except for kTrainShare.
+/// (1) If NumberScale::is_lenient is set, the value is recorded and treated as missing. Except for
+///     kTrainShare, a value of another type also requires NumberScale::has_mixed_types.
 ///
-/// For kTest and kPredict, a curve continues for some way beyond its range; see NumericColumn.
+/// For kTest and kPredict, a curve is extrapolated a limited distance beyond its range; see
+/// NumericColumn.
 enum class TableUse : std::uint8_t {
   kFit,         ///< Training rows on which the recipe is being fitted.
-  kTrain,       ///< All training rows, for a given recipe whose ranges are then widened.
-  kTrainShare,  ///< Some training rows, for a recipe that must stay as it is, as with --split.
+  kTrain,       ///< All training rows, for an existing recipe whose ranges are then widened.
+  kTrainShare,  ///< Some training rows, for a recipe that must not change, as with --split.
   kTest,        ///< Rows on which a model is evaluated.
-  kPredict,     ///< Rows to predict. Every record gives a row, even an empty one.
+  kPredict,     ///< Rows to predict. Every record produces a row, even an empty record.
 };
 
 /// Returns true if rows of this `use` are training rows.
 [[nodiscard]] constexpr bool is_training(TableUse use) { return use <= TableUse::kTrainShare; }
 
-/// Presents the values of one column of a batch, and takes the reports on them: statistics,
-/// unexpected values and errors. One object serves all columns of a chunk in turn.
+/// Provides an encoder with one column of a batch, and collects the statistics, unexpected values
+/// and errors that the encoder reports. A single object is reused for all columns of a chunk.
 /// Thread safety: not thread-safe.
 class ColumnInput {
  public:
-  /// Returns the file and the position of a row's value in the current column, with the count 0.
+  /// Returns the file and position of a row's value in the current column. The count is left at 0.
   using Locator = std::function<Occurrences(std::size_t row)>;
 
-  /// Creates an input that adds to `stats`, which must outlive it and have room for all columns.
+  /// Creates an input that accumulates into `stats`, which must outlive it and be sized for all
+  /// columns.
   ColumnInput(TableUse use, char decimal_separator, Locator locate, TableStats& stats)
       : use_(use),
         decimal_separator_(decimal_separator),
@@ -72,24 +74,25 @@ class ColumnInput {
   }
   /// Returns the value of one row as text, for a message.
   [[nodiscard]] std::string format_text(std::size_t row) const;
-  /// Returns room for one number per row, which is valid until the next select().
+  /// Returns a buffer with one number per row, which is valid until the next select().
   [[nodiscard]] std::span<double> make_numbers();
-  /// Returns true if `row` counts in the statistics: it is a training row whose sample weight is
-  /// not 0.
+  /// Returns true if `row` is included in the statistics, that is, if it is a training row with a
+  /// nonzero sample weight.
   [[nodiscard]] bool is_trained(std::size_t row) const {
     return is_training(use_) && (sample_weights_.empty() || sample_weights_[row] != 0.0F);
   }
-  /// Returns is_missing(text) for a text that is not empty. Records its spelling while fitting.
+  /// Returns is_missing(text) for a non-empty `text`. While fitting, also records how the missing
+  /// value is spelled.
   [[nodiscard]] bool check_missing(std::string_view text);
 
   // ── Reports ──
 
-  /// Adds `numbers`, which has one element per row, to the statistics of the column. Only rows that
-  /// is_trained() accepts count. `calendar` is their NumberStats::calendar.
+  /// Adds `numbers`, which has one element per row, to the column's statistics. Rows for which
+  /// is_trained() is false are skipped. See NumberStats::calendar for `calendar`.
   void measure(std::span<const double> numbers, std::uint64_t calendar = 0);
-  /// Appends the trained rows of `numbers` to `collected`, unless they are missing.
+  /// Appends the non-missing `numbers` of the rows that pass is_trained() to `collected`.
   void collect(std::span<const double> numbers, std::vector<double>& collected) const;
-  /// Counts a hashed category in `row`.
+  /// Records that the category in `row` was hashed.
   void count_unlisted(std::size_t row) { stats_.unlisted[index_] += is_trained(row) ? 1U : 0U; }
   /// Counts the value of `row` in `occurrences`.
   void count(Occurrences& occurrences, std::size_t row) const {
@@ -99,11 +102,11 @@ class ColumnInput {
   void count(Occurrences UnexpectedValues::*member, std::size_t row) {
     count(stats_.unexpected[index_].*member, row);
   }
-  /// Counts the value of `row` like count(), and also as one of UnexpectedValues::misfits.
+  /// Like count(), but also increments UnexpectedValues::misfits.
   void count_misfit(Occurrences UnexpectedValues::*member, std::size_t row);
-  /// Reports an error in `row`. Of all errors, the first one in the earliest row is kept.
+  /// Reports an error in `row`. Only the first error in the earliest row is kept.
   void fail(std::size_t row, std::string reason);
-  /// Returns the error that fail() has kept, or success.
+  /// Returns the error recorded by fail(), or success.
   [[nodiscard]] const Result<void>& status() const { return status_; }
 
  private:

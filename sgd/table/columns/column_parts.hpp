@@ -1,6 +1,6 @@
 #pragma once
 
-// The types in which a kind of column describes itself; see column.hpp.
+// Types that each kind of column uses to describe itself; see column.hpp.
 
 #include <algorithm>
 #include <atomic>
@@ -21,40 +21,43 @@ namespace hogwild::sgd {
 class Archive;
 class TermWeights;
 
-/// The properties that all columns of one kind have.
+/// Properties shared by all columns of one kind.
 struct ColumnTraits {
-  /// Says which tables must have a column.
+  /// Specifies when a table is required to contain the column.
   enum class Presence : std::uint8_t {
     kAlways,
-    kWhileFitting,  ///< Later tables may lack it.
+    kWhileFitting,  ///< Optional in tables that are read after fitting.
     kNever,
   };
 
-  std::string_view name;  ///< In options, model files and messages.
+  std::string_view name;  ///< The name used in options, model files and messages.
   Presence presence = Presence::kAlways;
-  bool can_cross = false;        ///< True if it may be one of the two columns of a cross.
-  bool is_quantity = false;      ///< True if it may get a curve, or a level for each number.
-  bool has_numbers = false;      ///< True if its values show the decimal separator of a file.
-  bool lists_values = false;     ///< True if the recipe has its values, which shards thus share.
-  bool reads_lists = false;      ///< True if its values may be lists.
-  bool is_weight = false;        ///< True if it multiplies the sample weight of a row.
-  bool is_group = false;         ///< True if it says which rows belong together.
-  bool needs_counts = false;     ///< True if it suits only a loss for counts.
-  std::string_view if_absent{};  ///< Replaces the usual message for a table that lacks it.
+  bool can_cross = false;  ///< True if it may be one of the two columns of a cross.
+  /// True if the column can have a curve, or one level per distinct number.
+  bool is_quantity = false;
+  bool has_numbers = false;  ///< True if the values are used to detect a file's decimal separator.
+  /// True if the recipe lists the values, so shards must exchange them.
+  bool lists_values = false;
+  bool reads_lists = false;   ///< True if its values may be lists.
+  bool is_weight = false;     ///< True if it multiplies the sample weight of a row.
+  bool is_group = false;      ///< True if the column identifies groups of related rows.
+  bool needs_counts = false;  ///< True if the column requires a loss function for count data.
+  /// Replaces the default error text if a table is missing the column.
+  std::string_view if_absent{};
 
-  /// Returns true if rows to predict need the column.
+  /// Returns true if the column is required for prediction.
   [[nodiscard]] constexpr bool is_input() const { return presence == Presence::kAlways; }
-  /// Returns true if the column gives features, and is thus a term of the model.
+  /// Returns true if the column produces features, and is therefore a term of the model.
   [[nodiscard]] constexpr bool has_features() const { return is_input() && !is_weight; }
 };
 
-/// The numbers of unhashed features that a column has, besides the two of a NumberScale.
+/// A column's unhashed feature counts, excluding the two features of a NumberScale.
 struct FeatureCounts {
   std::uint32_t calendar = 0;
-  std::uint32_t listed = 0;  ///< Categories, basis functions, or the parts of an embedding.
+  std::uint32_t listed = 0;  ///< Categories, basis functions or embedding dimensions.
 };
 
-/// The first feature of each sort that belongs to one column; see FeatureLayout.
+/// Index of a column's first feature of each type; see FeatureLayout.
 struct ColumnFeatures {
   std::uint32_t value = 0;
   std::uint32_t missing = 0;
@@ -62,19 +65,19 @@ struct ColumnFeatures {
   std::uint32_t listed = 0;
 };
 
-/// Says what a feature stands for.
+/// Describes what a feature represents.
 enum class FeatureRole : std::uint8_t {
-  kWord,       ///< A term of a text. Features without a known column count as words too.
-  kValue,      ///< The standardized value of a number or a date.
-  kTrend,      ///< The linear part of a curve, whose sign alone shows no direction.
-  kCurve,      ///< A basis function of a curve.
-  kDimension,  ///< One number of an embedding, which alone means nothing to a reader.
+  kWord,   ///< A term of a text. Also used for features whose column is unknown.
+  kValue,  ///< The standardized value of a number or a date.
+  kTrend,  ///< The linear part of a curve. Its sign alone does not indicate the curve's direction.
+  kCurve,  ///< A basis function of a curve.
+  kDimension,  ///< One dimension of an embedding, which is not interpretable by itself.
   kIndicator,  ///< A missing value, an hour, a weekday or a month.
   kCategory,
   kProduct,  ///< A feature of a cross.
 };
 
-/// Says that a feature is (x − mean)/divisor, for a number x of the input.
+/// The scaling of a feature, which is computed as (x − mean)/divisor from the input value x.
 struct FeatureScale {
   double mean = 0.0;
   double divisor = 1.0;
@@ -82,10 +85,10 @@ struct FeatureScale {
 
 /// The name and the origin of one feature.
 struct FeatureDescription {
-  /// `COLUMN`, `COLUMN=VALUE`, `COLUMN:word` or `COLUMN~INDEX`. It is for people, and not unique.
+  /// Display name: `COLUMN`, `COLUMN=VALUE`, `COLUMN:word` or `COLUMN~INDEX`. It may not be unique.
   std::string name{};
   FeatureRole role = FeatureRole::kWord;
-  /// An index of Recipe::columns, or their number plus an index of Recipe::crosses.
+  /// An index into Recipe::columns, or the number of columns plus an index into Recipe::crosses.
   std::optional<std::uint32_t> term{};
 };
 
@@ -96,35 +99,35 @@ struct ScoreLine {
     double value;
   };
 
-  std::string suffix{};  ///< Follows the name of the column.
+  std::string suffix{};  ///< Appended to the column name.
   std::vector<Part> parts{};
 };
 
-/// Says how the levels of an axis relate to each other.
+/// Describes how the levels on an axis are ordered.
 enum class AxisKind : std::uint8_t {
-  kCategories,  ///< They have no order.
-  kSteps,       ///< They have an order, like weekdays or bins.
-  kNumbers,     ///< They are points of a line.
-  kDates,       ///< They are points of a line, in days since 1970.
-  kTimes,       ///< They are points of a line, in days since midnight.
+  kCategories,  ///< Unordered levels.
+  kSteps,       ///< Ordered levels, such as weekdays or bins.
+  kNumbers,     ///< Points on a continuous scale.
+  kDates,       ///< Points on a continuous scale, in days since 1970.
+  kTimes,       ///< Points on a continuous scale, in days since midnight.
 };
 
 /// One value on an axis. The default is the missing value.
 struct ChartLevel {
   std::string name{};
-  std::optional<double> position{};  ///< Orders the levels. Unset for categories.
+  std::optional<double> position{};  ///< Sort key of the level. Unset for categories.
 };
 
-/// The values of a column at which a chart shows the scores.
+/// The column values at which a chart plots the score.
 struct ChartAxis {
   std::string name{};  ///< The column, or a part of it such as `date@hour`.
   AxisKind kind = AxisKind::kCategories;
   std::string unit{};
   std::vector<ChartLevel> levels{};
-  std::uint64_t omitted = 0;  ///< The number of further levels for which the chart has no room.
+  std::uint64_t omitted = 0;  ///< The number of additional levels that do not fit in the chart.
 };
 
-/// Holds the features and the CrossValue that a column has at one level of a chart.
+/// A column's features and CrossValue at one level of a chart.
 struct ColumnPoint {
   std::vector<ScoreLine::Part> features{};  ///< The indicator or the standardized number is first.
   CrossValue value{};
@@ -136,8 +139,8 @@ struct ChartPlan {
   std::vector<ColumnPoint> points{};  ///< Parallel to ChartAxis::levels.
 };
 
-/// The numbers or dates that some training rows have in one column. For a categorical column, it
-/// only states that they have values that the recipe does not list.
+/// The range of numbers or dates observed in one column of some training rows. For a categorical
+/// column, it only indicates that the rows contain values that are not listed in the recipe.
 struct ObservedRange {
   NumberRange range{};
   std::uint64_t calendar = 0;  ///< See NumberStats::calendar.
@@ -145,12 +148,13 @@ struct ObservedRange {
   friend bool operator==(const ObservedRange&, const ObservedRange&) = default;
 };
 
-/// Takes the names that columns propose for their hashed features.
+/// Collects the names that columns propose for their hashed features.
 class NameProposals {
  public:
-  /// Creates an object that needs no names.
+  /// Creates a collector that does not request any names.
   NameProposals() = default;
-  /// Creates an object that adds to `votes` unless a bucket `is_decided`. Both must outlive it.
+  /// Creates a collector that adds proposals to `votes` for the buckets not marked in `is_decided`.
+  /// Both arguments must outlive it.
   NameProposals(std::span<const std::atomic<bool>> is_decided, NameVotes& votes)
       : is_decided_(is_decided), votes_(&votes) {}
 
@@ -169,41 +173,42 @@ class NameProposals {
   NameVotes* votes_ = nullptr;
 };
 
-/// Gives a column's encoder the shared parts of the recipe. The references must outlive it.
+/// The recipe-wide settings passed to a column's encoder. The references must outlive the encoder.
 struct EncoderSetup {
   const std::string& name;
-  std::size_t index;  ///< In Recipe::columns.
+  std::size_t index;  ///< Index into Recipe::columns.
   ColumnFeatures features;
-  std::uint32_t first_hashed;  ///< The feature of hash bucket 0.
+  std::uint32_t first_hashed;  ///< The feature index of hash bucket 0.
   unsigned hash_bits;
   unsigned ngrams;
   bool has_char_ngrams;
-  char decimal_separator;  ///< That of the training data, in which categories are spelled.
+  char decimal_separator;  ///< The training data's decimal separator, used to spell categories.
   bool is_crossed;         ///< If true, the encoder calls FeatureBlock::add_cross_values().
   bool collects_numbers;   ///< If true, ColumnEncoder::observe() collects numbers.
   const TermWeights& term_weights;
-  /// In prediction, the ascending features of the model that have a weight, and those that occurred
-  /// in training without getting one. If they are set, novel values are reported.
+  /// For prediction only: the sorted features that have a weight in the model, and the sorted
+  /// features that occurred in training but have no weight. If these are set, novel values are
+  /// reported.
   std::optional<std::span<const std::uint32_t>> weighted_features;
   std::span<const std::uint32_t> unweighted_features;
 
-  /// Returns true if the rows are predicted by a model whose training rows lacked `feature`.
+  /// Returns true during prediction if `feature` did not occur in the model's training rows.
   [[nodiscard]] bool is_unseen(std::uint32_t feature) const {
     return weighted_features && !std::ranges::binary_search(*weighted_features, feature) &&
            !std::ranges::binary_search(unweighted_features, feature);
   }
 };
 
-/// Converts the values of one column. It has the tables that a column computes once per recipe.
+/// Converts the values of one column to features, using lookup tables computed once per recipe.
 /// Thread safety: all members are const, and may be called concurrently.
 class ColumnEncoder {
  public:
   virtual ~ColumnEncoder() = default;
 
-  /// Adds the features of `input` to `block`, and reports to `input`.
+  /// Adds the features of `input` to `block`, and reports statistics and errors to `input`.
   virtual void encode(ColumnInput& input, FeatureBlock& block, NameProposals& names) const = 0;
-  /// Reports to `input` as encode() does, and adds to `values` what Column::fit() needs. It need
-  /// not add features to `block`.
+  /// Reports to `input` like encode(), and collects the data that Column::fit() needs in `values`.
+  /// Implementations do not have to add features to `block`.
   virtual void observe(ColumnInput& input, FeatureBlock& block, ColumnValues& /*values*/) const {
     NameProposals none;
     encode(input, block, none);

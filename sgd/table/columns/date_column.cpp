@@ -72,8 +72,8 @@ ChartPlan plan_calendar_chart(const DateColumn& column, const std::string& name,
   return {axis, points};
 }
 
-/// The encoder of a DateColumn. It represents a date as days since 1970,
-/// or as NaN if it is missing.
+/// The encoder of a DateColumn. It represents a date as days since 1970, or as NaN if it is
+/// missing.
 class DateEncoder final : public ColumnEncoder {
  public:
   DateEncoder(const DateColumn& column, const EncoderSetup& setup)
@@ -135,7 +135,7 @@ class DateEncoder final : public ColumnEncoder {
     return true;
   }
 
-  /// Fills `days` from the texts of `input`, and reports the values that do not suit the column.
+  /// Parses the texts of `input` into `days`, and reports values that are not valid for the column.
   void parse(ColumnInput& input, std::span<double> days) const {
     const std::span<const std::string_view> texts = input.texts();
     for (std::size_t row = 0; row < texts.size(); ++row) {
@@ -317,7 +317,8 @@ std::vector<ScoreLine> DateColumn::list_score_lines(const ColumnFeatures& first)
     // The trend stops at this end of the range.
     lines.push_back({'@' + sgd::format_number(days), {{first.value, scale.standardize(days)}}});
 
-    // A calendar value that training has not seen counts as that of the date at this end.
+    // A calendar value that did not occur in training is replaced by the corresponding value of the
+    // date at this end of the range.
     const auto nearest = find_calendar_values(days);
     for (unsigned value = 0; value < kCalendarValues; ++value) {
       const unsigned substitute = nearest[find_calendar_part(value)];

@@ -14,24 +14,26 @@ namespace hogwild::sgd {
 
 /// A column of dates, with or without times, or of times of day. It has the features of a
 /// NumberScale in days, and indicators for the hour, the weekday and the month.
-/// Column describes the members.
+/// See Column for the documentation of the methods.
 struct DateColumn {
   static constexpr ColumnTraits kTraits{.name = "date", .can_cross = true};
 
   NumberScale scale{};
   DateOrder order = DateOrder::kBySeparator;
-  bool is_order_guessed = false;  ///< True if all dates so far fit day/month and month/day.
-  unsigned first_year = kDefaultFirstYear;  ///< The earliest year that two digits stand for.
+  /// True if all dates so far are valid as both day/month and month/day.
+  bool is_order_guessed = false;
+  unsigned first_year = kDefaultFirstYear;  ///< The earliest year that a two-digit year can denote.
   bool is_time_of_day = false;
   std::optional<TimeZone> zone{};  ///< Unset if the values have no offset from UTC.
   /// The calendar values that all dates shared when the recipe was fitted, such as hour 0. Their
-  /// indicators would be constant, and are left out. The other values keep their features, so that
-  /// further training can learn them.
+  /// indicators would be constant, so they are omitted. All other calendar values keep their
+  /// features, so that continued training can learn weights for them.
   std::uint64_t calendar_baseline = 0;
   /// Bit i is set if a training date had the calendar value i. Valid if `scale` has a range.
   std::uint64_t calendar = 0;
 
-  /// Returns `time` in days on the clock of `zone`, or nullopt if it has another type.
+  /// Converts `time` to days in the local time of `zone`. Returns nullopt if `time` has a different
+  /// type than the column.
   [[nodiscard]] std::optional<double> convert(const WrittenTime& time) const;
   /// Parses `text` and converts it, or returns nullopt if it is missing or invalid.
   [[nodiscard]] std::optional<double> parse(std::string_view text, char decimal_separator) const;

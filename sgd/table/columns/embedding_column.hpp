@@ -10,13 +10,14 @@
 
 namespace hogwild::sgd {
 
-/// A column of lists that all have `length` numbers. It has the feature (x − mean)/divisor for each
-/// of these *dimensions*, and then an indicator for a missing list.
+/// A column of lists that each contain `length` numbers, called *dimensions*. It produces the
+/// feature (x − mean)/divisor for each dimension, followed by an indicator for a missing list.
 ///
-/// A divisor is about √length standard deviations. So the whole list has a norm of about 1, like a
-/// text or a single number, and its hundreds of features do not drown the other columns.
+/// Each divisor is about √length standard deviations. This scales the whole list to a norm of about
+/// 1, like a text or a single number, so that its hundreds of features do not dominate the other
+/// columns.
 ///
-/// Column describes the members.
+/// See Column for the documentation of the methods.
 struct EmbeddingColumn {
   static constexpr ColumnTraits kTraits{.name = "embedding", .reads_lists = true};
 

@@ -6,11 +6,12 @@
 
 namespace hogwild::sgd {
 
-/// A column with the time or the size over which the label of each row was counted.
+/// An exposure column: the duration or size over which each row's label was counted.
 ///
-/// It divides the label and multiplies the sample weight. The Poisson loss of the resulting rate
-/// equals the loss of the count with the offset ln(exposure), so the learner needs no offsets.
-/// Column describes the members.
+/// The label is divided by the exposure, and the sample weight is multiplied by it. The Poisson
+/// loss of the resulting rate equals the loss of the count with the offset ln(exposure), so the
+/// learner does not need to support offsets.
+/// See Column for the documentation of the methods.
 struct ExposureColumn {
   static constexpr ColumnTraits kTraits{
       .name = "exposure",

@@ -15,26 +15,26 @@
 
 namespace hogwild::sgd {
 
-/// One feature of a row, or one hash bucket, with its value. The value 0 stands for no entry.
+/// A feature or hash bucket in a row, with its value. A value of 0 means that there is no entry.
 struct FeatureEntry {
   std::uint32_t feature = 0;
   float value = 0.0F;
 };
 
-/// The value of one column in one row, for the crosses of that column. A column has one lane of
-/// these, and a date has another for each of kCalendarParts.
+/// A column's value in one row, as used by crosses. Each column has one lane of CrossValues, and a
+/// date column has an additional lane for each of kCalendarParts.
 struct CrossValue {
-  /// The number in the unit of the column, or an index of Column::list_levels(). It is NaN if the
-  /// value is missing or not listed.
+  /// The value in the column's unit, or an index into Column::list_levels(). NaN if the value is
+  /// missing or not listed.
   double position = std::numeric_limits<double>::quiet_NaN();
   float multiplier = 0.0F;      ///< The standardized number; 1 for a category; 0 for no feature.
-  std::string_view unlisted{};  ///< A category that has no position.
+  std::string_view unlisted{};  ///< The category, if it is not listed in the recipe.
 };
 
-/// Any number of entries for each row, in one array.
+/// A variable-length list of entries for each row, stored in one flat array.
 struct EntryLists {
   std::vector<FeatureEntry> entries{};
-  std::vector<std::uint32_t> ends{};  ///< For each row, the end of its entries.
+  std::vector<std::uint32_t> ends{};  ///< The end offset of each row in `entries`.
 
   [[nodiscard]] std::span<const FeatureEntry> row(std::size_t index) const {
     const std::uint32_t start = index == 0 ? 0 : ends[index - 1];
@@ -42,11 +42,11 @@ struct EntryLists {
   }
 };
 
-/// Sorts the hashed entries of one row, and adds up those in the same bucket.
+/// Sorts the hashed entries of one row, and sums entries that fall into the same bucket.
 ///
-/// A comparison sort would mispredict a branch per comparison. So short rows are sorted by counting
-/// smaller keys, and longer ones by their top bits, which for uniform hashes leaves little to do.
-/// Whole documents get a radix sort of two passes.
+/// A comparison sort would mispredict one branch per comparison. Instead, short rows are sorted by
+/// counting smaller keys. Longer rows are bucketed by the top bits of their keys, which leaves them
+/// almost sorted because hashes are uniform. Whole documents use a two-pass radix sort.
 class EntrySorter {
  public:
   explicit EntrySorter(unsigned hash_bits) : hash_bits_(hash_bits) {}
@@ -62,7 +62,7 @@ class EntrySorter {
   std::vector<FeatureEntry> sorted_;
 };
 
-/// The names that one chunk proposes for hashed features, in the order in which it met them.
+/// The names that one chunk proposes for hashed features, in order of occurrence.
 struct NameVotes {
   struct Vote {
     std::uint32_t bucket;
@@ -82,9 +82,9 @@ struct NameVotes {
 
 /// Collects features column by column, and turns them into sparse rows.
 ///
-/// A column writes into *lanes*, which have one entry for each row of the current batch, and start
-/// out without values. So its loop knows only its own kind, and has few branches. The spans that
-/// this class returns are valid until finish_batch().
+/// Each column writes into *lanes*, which have one entry per row of the current batch and are
+/// initially empty. A column's inner loop therefore handles only one kind of value, and has few
+/// branches. The spans that this class returns are valid until finish_batch().
 /// Thread safety: not thread-safe.
 class FeatureBlock {
  public:
@@ -92,22 +92,22 @@ class FeatureBlock {
   FeatureBlock(std::uint32_t first_hashed, unsigned hash_bits)
       : first_hashed_(first_hashed), sorter_(hash_bits) {}
 
-  /// Starts a batch of rows with the `labels`, which must stay valid until finish_batch().
+  /// Starts a new batch of rows. `labels` must stay valid until finish_batch().
   void start_batch(std::span<double> labels);
-  /// Turns the lanes of the batch into sparse rows, and keeps these for take_rows().
+  /// Converts the batch's lanes to sparse rows, and stores the rows for take_rows().
   void finish_batch();
   /// Appends one list per row of the batch to `lists`, with the features that were added since the
   /// previous call or start_batch(), in any order.
   void copy_new_entries(EntryLists& lists);
 
-  /// Adds a lane for unhashed features. In each row, the features must ascend with the `order` of
-  /// their lanes, and with the time of this call if the orders are equal.
+  /// Adds a lane for unhashed features. Lanes are sorted by `order`, with ties in insertion order,
+  /// and the features in each row must be ascending in that sequence.
   [[nodiscard]] std::span<FeatureEntry> add_lane(std::uint32_t order);
   /// Adds a lane for hash buckets.
   [[nodiscard]] std::span<FeatureEntry> add_hashed_lane();
-  /// Adds empty lists for hash buckets. Each row must get its list, with ascending buckets.
+  /// Adds empty lists for hash buckets. The caller must append one list per row, sorted by bucket.
   [[nodiscard]] EntryLists& add_hashed_lists();
-  /// Adds a lane with which the column `column` takes part in crosses.
+  /// Adds a lane for the values that `column` contributes to crosses.
   [[nodiscard]] std::span<CrossValue> add_cross_values(std::size_t column);
   /// Returns a copy of `category` for a CrossValue.
   [[nodiscard]] std::string_view keep(std::string_view category) {
@@ -118,24 +118,24 @@ class FeatureBlock {
       std::size_t column) const;
 
   [[nodiscard]] std::span<double> labels() { return labels_; }
-  /// Returns the sample weight of each row, or nothing before scale_sample_weights().
+  /// Returns each row's sample weight. Empty until scale_sample_weights() is called.
   [[nodiscard]] std::span<const float> sample_weights() const { return sample_weights_; }
-  /// Returns the sample weight of each row, for a column to multiply.
+  /// Returns each row's sample weight, so that a column can scale it in place.
   [[nodiscard]] std::span<float> scale_sample_weights();
-  /// Returns the exposure of each row, or nothing if no column has called scale_exposures().
+  /// Returns each row's exposure. Empty until scale_exposures() is called.
   [[nodiscard]] std::span<const double> exposures() const { return exposures_; }
-  /// Returns the exposure of each row, for a column to multiply.
+  /// Returns each row's exposure, so that a column can scale it in place.
   [[nodiscard]] std::span<double> scale_exposures();
-  /// Returns the group of each row, or nothing if no column has called refine_groups().
+  /// Returns each row's group id. Empty until refine_groups() is called.
   [[nodiscard]] std::span<const std::uint32_t> groups() const { return groups_; }
-  /// Returns the group of each row, for a column to combine with its value. They start as 0.
+  /// Returns each row's group id (initially 0), so that a column can mix its own value into it.
   [[nodiscard]] std::span<std::uint32_t> refine_groups();
 
-  /// Makes room for `entries` entries in all batches together.
+  /// Reserves memory for a total of `entries` entries across all batches.
   void reserve(std::size_t entries);
   /// Returns the rows of all batches.
   [[nodiscard]] RowMatrix take_rows() &&;
-  /// Returns one more than the largest feature of all batches, or 0 if they have none.
+  /// Returns the largest feature index in any batch plus one, or 0 if there are no features.
   [[nodiscard]] std::uint32_t feature_count() const { return feature_count_; }
 
  private:
@@ -171,13 +171,15 @@ class FeatureBlock {
   Pool<std::vector<FeatureEntry>> lane_pool_;
   Pool<EntryLists> list_pool_;
   Pool<std::string> category_pool_;
-  Pool<std::pair<std::size_t, std::vector<CrossValue>>> cross_pool_;  ///< With their columns.
-  std::vector<std::pair<std::uint32_t, const FeatureEntry*>> lanes_;  ///< With their orders.
+  /// Pairs of a column index and its lane.
+  Pool<std::pair<std::size_t, std::vector<CrossValue>>> cross_pool_;
+  /// Pairs of a sort order and a lane.
+  std::vector<std::pair<std::uint32_t, const FeatureEntry*>> lanes_;
   std::vector<const FeatureEntry*> hashed_lanes_;
   std::vector<const EntryLists*> hashed_lists_;
-  LaneCounts copied_;                 ///< At the last call of copy_new_entries().
-  std::vector<FeatureEntry> hashed_;  ///< The current row.
-  // All batches so far. The two arrays have room beyond starts_.back().
+  LaneCounts copied_;                 ///< The lane counts at the last copy_new_entries().
+  std::vector<FeatureEntry> hashed_;  ///< The hashed entries of the current row.
+  // The rows of all finished batches. The two arrays have spare capacity beyond starts_.back().
   std::vector<std::uint64_t> starts_{0};
   Array<std::uint32_t> features_;
   Array<float> values_;

@@ -6,9 +6,10 @@
 
 namespace hogwild::sgd {
 
-/// A column that says which rows belong together, such as those of one patient. It has no features,
-/// and gives each training row its RowBatch::group. With several such columns, each combination of
-/// their values is a group. Column describes the members.
+/// A column that identifies groups of related rows, such as the rows of one patient. It produces no
+/// features, and sets RowBatch::group for each training row. If there are several group columns,
+/// each combination of their values forms a group.
+/// See Column for the documentation of the methods.
 struct GroupColumn {
   static constexpr ColumnTraits kTraits{
       .name = "group", .presence = ColumnTraits::Presence::kWhileFitting, .is_group = true};

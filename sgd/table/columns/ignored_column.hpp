@@ -8,19 +8,19 @@
 
 namespace hogwild::sgd {
 
-/// A column without features. Column describes the members.
+/// A column that produces no features. See Column for the documentation of the methods.
 struct IgnoredColumn {
   static constexpr ColumnTraits kTraits{.name = "ignored",
                                         .presence = ColumnTraits::Presence::kNever};
 
-  /// True if it is ignored only because it had no values. Later values are then reported.
+  /// True if the column is ignored only because it was empty. Values in later inputs are reported.
   bool is_empty = false;
-  /// The smallest hashes of the values, in ascending order, if the column is ignored only because
-  /// no value has repeated. A run with --init uses them to see whether the values occur again.
+  /// The smallest value hashes, sorted. Only set if the column is ignored because all of its values
+  /// were unique. A run with --init uses the hashes to detect whether the values recur.
   std::vector<std::uint32_t> value_hashes{};
   static constexpr std::size_t kMaxHashes = 64;
 
-  /// Returns the part of a value's `hash` that `value_hashes` keeps.
+  /// Truncates a value's `hash` to the bits that are stored in `value_hashes`.
   [[nodiscard]] static std::uint32_t shorten(std::uint64_t hash) {
     return static_cast<std::uint32_t>(hash >> 32U);
   }

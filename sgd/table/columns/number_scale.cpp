@@ -116,8 +116,8 @@ void NumberScale::encode(std::span<const double> numbers, const EncoderSetup& se
       input.count(&UnexpectedValues::novel_missing, row);
     }
 
-    // A huge number is no error while fitting,
-    // which corrects the scale and converts the rows again.
+    // A huge number is not an error while fitting, because the fitter then corrects the scale and
+    // converts the rows again.
     const bool is_huge = std::abs(scale.standardize(numbers[row])) > kMaxStandardized;
     if (is_huge && input.use() != TableUse::kFit) {
       input.fail(row, expected.format_invalid(input.format_text(row)));

@@ -10,66 +10,70 @@
 
 namespace hogwild::sgd {
 
-/// Numeric and date columns share this part: the feature (x − mean)/deviation, an indicator for
-/// a missing value, and the rules for values that do not parse.
+/// The logic shared by numeric and date columns: the feature (x − mean)/deviation, an indicator for
+/// a missing value, and the handling of unparsable values.
 ///
-/// The mean and the deviation only bring numbers into the range and the precision of a float. Their
-/// scale in the objective comes from fit_standardization(), as for every other format.
+/// The mean and the deviation only serve to bring numbers within the range and precision of a
+/// float. The scale used in the objective comes from fit_standardization(), as for every other
+/// format.
 struct NumberScale {
   double mean = 0.0;        ///< Subtracted from each value; 0 if most values are 0.
   double deviation = 0.0;   ///< 0 if the column was constant; see divisor().
   bool is_lenient = false;  ///< If true, unparsable values count as missing instead of as errors.
-  /// True if training had values of other types too. Otherwise such a value is an error.
+  /// True if the training data also had values of other types. If false, such values are errors.
   bool has_mixed_types = false;
-  /// Spans the training values. Updates widen it, and hash_recipe() ignores it. It is unset
-  /// if no process has seen all training rows.
+  /// The range of the training values. Updates widen it, and hash_recipe() ignores it. Unset if no
+  /// process has seen all training rows.
   std::optional<NumberRange> range{};
 
-  /// Returns the number that divides each value. A constant column may vary in further training.
+  /// Returns the divisor for standardization. It is 1 for a constant column, whose values may vary
+  /// in later training.
   [[nodiscard]] double divisor() const { return deviation > 0.0 ? deviation : 1.0; }
   [[nodiscard]] FeatureScale to_feature_scale() const { return {mean, divisor()}; }
   [[nodiscard]] double standardize(double number) const { return (number - mean) / divisor(); }
-  /// Returns the point of `number`, or of a missing value, in a column that starts at `first`.
+  /// Returns the chart point for `number`, or for a missing value. `first` locates the column's
+  /// features.
   [[nodiscard]] ColumnPoint make_point(const ColumnFeatures& first,
                                        std::optional<double> number) const {
     if (!number) return {.features = {{first.missing, 1.0}}};
     const double standardized = standardize(*number);
     return {{{first.value, standardized}}, {*number, static_cast<float>(standardized)}};
   }
-  /// Returns the values that a chart spans: the range, or else two deviations around the mean.
+  /// Returns the range to plot: the training range if known, otherwise the mean ± two deviations.
   [[nodiscard]] NumberRange find_chart_range() const {
     return range.value_or(NumberRange{mean - 2.0 * deviation, mean + 2.0 * deviation});
   }
 
-  /// Returns true if `numbers`, less `centre`, are so much larger than expected that a float might
-  /// not hold them well.
+  /// Returns true if `numbers`, after subtracting `centre`, are so much larger than expected that a
+  /// float might not represent them accurately.
   [[nodiscard]] bool is_far_off(const NumberStats& numbers, double centre) const;
   /// Sets the mean to `centre`, and the deviation from `numbers`.
   void fit(const NumberStats& numbers, double centre);
-  /// Records the range and the irregular values in `stats`, which cover all rows if `is_complete`.
+  /// Records the range and the irregular values in `stats`. `is_complete` is true if `stats` covers
+  /// all rows.
   void record(const ColumnStats& stats, bool is_complete);
   void archive(Archive& archive);
 
-  /// The words in which the errors of a column state what it expects.
+  /// Phrases that describe a column's expected values in error messages.
   struct Expectation {
-    std::string column;  ///< Its name.
+    std::string column;  ///< The column name.
     std::string kind;    ///< Such as "numeric".
-    std::string type;    ///< As from describe_value_type().
+    std::string type;    ///< A result of describe_value_type().
     std::string value;   ///< Such as "a number".
 
     /// Returns the message for a `text` that is not a valid value.
     [[nodiscard]] std::string format_invalid(std::string_view text) const;
   };
-  /// Reports that `row` of `input` has a value of the type `found`, which is not the expected one.
-  /// Such a value is an error unless the column tolerates it.
+  /// Reports that the value in `row` of `input` has the unexpected type `found`. This is an error
+  /// unless the column tolerates mixed types.
   void check_other_type(ColumnInput& input, std::size_t row, const std::string& found,
                         const Expectation& expected) const;
-  /// Reports that `row` of `input` has a value that counts as missing if the column tolerates it.
-  /// `found` is its type, if it has one.
+  /// Reports an invalid value in `row` of `input`. If the column tolerates invalid values, the
+  /// value is treated as missing. `found` is the value's type, if it has one.
   void reject(ColumnInput& input, std::size_t row, const std::string& found,
               const Expectation& expected) const;
-  /// Adds the two features of `numbers`, in which NaN is missing, and their factors for crosses.
-  /// If `levels` is set, a number outside it gets the CrossValue::position of the nearest end.
+  /// Adds the value and missing-value features for `numbers`, where NaN means missing, along with
+  /// their values for crosses. If `levels` is set, CrossValue::position is clamped to that range.
   void encode(std::span<const double> numbers, const EncoderSetup& setup,
               const Expectation& expected, ColumnInput& input, FeatureBlock& block,
               std::optional<NumberRange> levels = {}) const;
@@ -77,18 +81,19 @@ struct NumberScale {
   friend bool operator==(const NumberScale&, const NumberScale&) = default;
 };
 
-/// A number is far from a range if it lies this many widths of the range outside it.
+/// A number counts as far outside a range if its distance from the range is this multiple of the
+/// range's width.
 inline constexpr double kFarRangeWidths = 3.0;
-/// Clamping is reported if it moves a number by this many widths of the training range. The
-/// prediction then lacks that fraction of the whole trend that training has seen.
+/// Clamping is reported if it moves a number by this fraction of the training range's width. The
+/// prediction then omits the same fraction of the total trend seen in training.
 inline constexpr double kReportedClampWidths = 0.1;
 
-/// Adds the `numbers` of `input` that lie outside `range` to `counter`, and returns true if there
-/// are any. If the range has no width, none are counted.
+/// Counts the `numbers` of `input` that lie outside `range` in `counter`, and returns true if there
+/// are any. Counts nothing if the range has zero width.
 bool count_outside(std::span<const double> numbers, NumberRange range,
                    Occurrences UnexpectedValues::*counter, ColumnInput& input);
 
-/// The number that stands for a missing value.
+/// The sentinel for a missing value.
 inline constexpr double kMissingNumber = std::numeric_limits<double>::quiet_NaN();
 
 }  // namespace hogwild::sgd

@@ -80,8 +80,8 @@ class NumericEncoder final : public ColumnEncoder {
     return numbers;
   }
 
-  /// Parses the text of each row, and reports the texts that are neither
-  /// numbers nor missing values.
+  /// Parses the text of each row, and reports the texts that are neither numbers nor missing
+  /// values.
   std::span<const double> parse(ColumnInput& input) const {
     const std::span<const std::string_view> texts = input.texts();
     const std::span<double> numbers = input.make_numbers();

@@ -11,23 +11,24 @@
 
 namespace hogwild::sgd {
 
-/// A column of numbers, booleans or durations. It has the features of a NumberScale. With knots it
-/// also has evaluate_spline_basis() of the value, or of the mean if the value is missing.
+/// A column of numbers, booleans or durations. It produces the features of a NumberScale. If it has
+/// knots, it also produces spline features by calling evaluate_spline_basis() on the value, or on
+/// the mean if the value is missing.
 ///
-/// Beyond the training range, such a curve continues with the slope between its two ends, for half
-/// of the range's width. From there on it is flat, which limits the harm of a wrong value. The
-/// slope of the last segment would rest on few rows, and that of the linear term alone is
-/// arbitrary.
+/// Outside the training range, the curve is extrapolated with the slope between its two endpoints,
+/// for up to half the range's width. Beyond that it is flat, which limits the effect of an
+/// erroneous value. The slope of the last segment is not used because it depends on few rows, and
+/// the slope of the linear term alone is arbitrary.
 ///
-/// Column describes the members.
+/// See Column for the documentation of the methods.
 struct NumericColumn {
   static constexpr ColumnTraits kTraits{
       .name = "numeric", .can_cross = true, .is_quantity = true, .has_numbers = true};
 
   NumberScale scale{};
   std::string unit{};           ///< A suffix that numbers may have; see find_unit().
-  bool is_duration = false;     ///< If true, the values are durations, which count in seconds.
-  std::vector<double> knots{};  ///< The corners of the column's curve, if it has one.
+  bool is_duration = false;     ///< If true, the values are durations, measured in seconds.
+  std::vector<double> knots{};  ///< The knots of the column's curve, if it has one.
 
   /// Parses `text`, or returns nullopt if it is missing or invalid.
   [[nodiscard, gnu::always_inline]] std::optional<double> parse(std::string_view text,

@@ -13,8 +13,8 @@ namespace {
 /// cost accuracy on real texts.
 constexpr std::uint32_t kMinCommonFrequency = 5;
 /// The squared norm of a text is at least this share of the average. New words can then inflate an
-/// average text by at most √2. A share of 1 costs half a point of accuracy
-/// on WordNet's short texts.
+/// average text by at most √2. A share of 1 costs half a point of accuracy on WordNet's short
+/// texts.
 constexpr double kMinSquaredNormShare = 0.5;
 
 /// Splits the texts of one column into terms, and hashes them. Thread safety: not thread-safe.
@@ -37,7 +37,8 @@ class TermHasher {
 
  private:
   const EncoderSetup& setup_;
-  /// Separates the hashes of this column from those of the others. It is 0 without a name.
+  /// Hash seed that separates this column's terms from other columns. It is 0 for an unnamed
+  /// column.
   const std::uint32_t seed_ = murmur3(setup_.name);
   Tokenizer words_;
   CharacterTokenizer pieces_;
@@ -147,7 +148,7 @@ void TextColumn::archive(Archive& archive) {
   archive.check(mean_terms >= 0.0 && mean_terms <= kMaxTerms);
   if (archive.is_reading() || reads_lists) archive.field("reads_lists", reads_lists);
 
-  // Older models lack this field. Omitting it again on writing preserves the hash of their recipe.
+  // Older models do not have this field. Omitting it on writing preserves their recipe hash.
   if (archive.is_reading()) keeps_digits = false;
   if (archive.is_reading() || keeps_digits) archive.field("keeps_digits", keeps_digits);
 }

@@ -7,7 +7,7 @@
 
 namespace hogwild::sgd {
 
-/// A column with the sample weight of each row. Column describes the members.
+/// A column with each row's sample weight. See Column for the documentation of the methods.
 struct WeightColumn {
   static constexpr ColumnTraits kTraits{.name = "weight",
                                         .presence = ColumnTraits::Presence::kWhileFitting,
@@ -19,7 +19,7 @@ struct WeightColumn {
   friend bool operator==(const WeightColumn&, const WeightColumn&) = default;
 };
 
-/// Returns the value of each row of `input` as a number, or as NaN if it is none.
+/// Returns each value of `input` as a number, or NaN if the value is not a number.
 [[nodiscard]] std::span<const double> read_plain_numbers(ColumnInput& input);
 
 }  // namespace hogwild::sgd

@@ -1,6 +1,6 @@
 #pragma once
 
-// sgd/table/crosses/ has the terms of a model that are derived from its columns.
+// sgd/table/crosses/ implements the model terms that are derived from columns.
 //
 // A Factor divides one column into levels: its categories, its bins, or the hours of its dates. A
 // Cross has a cell for each combination of the levels of its factors, and behaves like a
@@ -8,8 +8,8 @@
 //
 //   ColumnEncoder -> CrossValue -> Factor -> level -> CrossEncoder -> the feature of a cell
 //
-// The columns keep their own features. So a row in a cell that training has not seen still gets the
-// effect of each column alone.
+// The columns keep their own features, so if a row falls into a cell that did not occur in
+// training, the main effect of each column still applies.
 
 #include <cstddef>
 #include <cstdint>
@@ -23,24 +23,26 @@
 
 namespace hogwild::sgd {
 
-/// The product of two factors, or a single factor with bins or values. The argument `columns` of
-/// each member is Recipe::columns.
+/// The product of two factors, or a single factor with bins or values. In all methods, the
+/// `columns` argument is Recipe::columns.
 ///
-/// Cell i·n + j has level i of the first factor and level j of the n levels of the second. Each
-/// cell is a feature of its own. Products with a category or a value that the recipe does not list
-/// are hashed.
+/// Cell i·n + j combines level i of the first factor with level j of the second, which has n
+/// levels. Each cell has its own feature. Products that involve a category or value not listed in
+/// the recipe are hashed.
 struct Cross {
-  /// A cross with more cells hashes all of them.
+  /// If a cross has more cells than this, all of its cells are hashed.
   static constexpr std::uint32_t kMaxListedCells = 1U << 18U;
 
   std::vector<Factor> factors{};
 
-  /// Parses a value of --cross, whose columns are among `names`. Otherwise returns a message.
+  /// Parses an argument of --cross, which must refer to columns in `names`. Returns an error
+  /// message on failure.
   [[nodiscard]] static std::expected<Cross, std::string> parse(
       std::string_view text, const std::vector<std::string>& names);
-  /// Returns the factors, joined by `separator`. With a colon, that is the text that parse() takes.
+  /// Returns the factors joined by `separator`. With a colon, this is the inverse of parse().
   [[nodiscard]] std::string format(std::span<const Column> columns, char separator = ':') const;
-  /// Returns a message unless the factors suit their columns. REQUIRES: these columns exist.
+  /// Returns an error message if a factor is not valid for its column's kind.
+  /// REQUIRES: the columns exist.
   [[nodiscard]] std::expected<void, std::string> validate(std::span<const Column> columns) const;
 
   /// Returns the number of cells, or 0 if they are hashed.
@@ -50,7 +52,7 @@ struct Cross {
   friend bool operator==(const Cross&, const Cross&) = default;
 };
 
-/// The most listed cells that all crosses of a recipe may have together.
+/// The maximum total number of listed cells in a recipe's crosses.
 inline constexpr std::uint64_t kMaxRecipeCells = 1U << 30U;
 /// Returns the sum of Cross::count_listed_cells().
 [[nodiscard]] std::uint64_t count_listed_cells(std::span<const Cross> crosses,
@@ -62,7 +64,7 @@ void archive_crosses(Archive& archive, std::vector<Cross>& crosses,
 /// Locates the features of one cross; see FeatureLayout.
 struct CrossFeatures {
   std::uint32_t term = 0;   ///< See FeatureDescription::term.
-  std::uint32_t first = 0;  ///< The feature of cell 0.
+  std::uint32_t first = 0;  ///< The feature index of cell 0.
   std::uint32_t count = 0;  ///< Cross::count_listed_cells().
 };
 
@@ -74,13 +76,15 @@ class CrossEncoder {
   CrossEncoder(const Cross& cross, std::span<const Column> columns, CrossFeatures features,
                unsigned hash_bits);
 
-  /// Adds the features to `block`, which has the lanes of CrossValue of the columns.
+  /// Adds the cross's features to `block`, which must already contain the columns' CrossValue
+  /// lanes.
   void encode(FeatureBlock& block, NameProposals& names) const;
-  /// Describes the listed cell whose feature is `feature`.
+  /// Describes the listed cell that corresponds to `feature`.
   [[nodiscard]] FeatureDescription describe(std::uint32_t feature) const;
 
  private:
-  /// A factor with its tables. The default stands for the second factor of a cross that has none.
+  /// A factor and its lookup tables. A single-factor cross uses a default Side as its second
+  /// factor.
   struct Side {
     const Factor* factor = nullptr;
     bool has_slope = true;

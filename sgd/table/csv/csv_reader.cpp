@@ -15,7 +15,7 @@ constexpr std::size_t kNotFound = std::string_view::npos;
 
 bool is_line_end(char c) { return c == '\n' || c == '\r'; }
 
-/// The number of bytes that are scanned at once: one for each bit of a 64-bit mask.
+/// The number of bytes scanned at a time: one for each bit of a 64-bit mask.
 constexpr std::size_t kBlockBytes = 64;
 
 /// Returns a mask whose bit i is set if block[i] is `delimiter`, LF or CR, for kBlockBytes bytes.
@@ -37,8 +37,8 @@ std::uint64_t find_field_ends(const char* block, char delimiter) {
   return mask;
 }
 
-/// Returns the offset of the first delimiter or line ending at or after `from`,
-/// or the end of `text`.
+/// Returns the offset of the first delimiter or line ending at or after `from`, or the end of
+/// `text`.
 std::size_t find_field_end(std::string_view text, std::size_t from, char delimiter) {
   for (; from + kBlockBytes <= text.size(); from += kBlockBytes) {
     const std::uint64_t ends = find_field_ends(text.data() + from, delimiter);
@@ -167,8 +167,8 @@ bool CsvReader::next() {
 
   const std::size_t first = at_;
   while (true) {
-    // The fast path stops at a field that needs more care,
-    // at the latest at the record's last field.
+    // The fast path stops at a field that needs more care, at the latest at the record's last
+    // field.
     read_plain_fields();
 
     starts_.push_back(at_);
@@ -203,8 +203,8 @@ inline void CsvReader::read_unquoted(std::size_t start, bool starts_with_quote) 
 }
 
 // Reads fields for as long as they end in a delimiter and need neither trimming nor unquoting,
-// which is nearly every field. Finding the ends a block at a time avoids a
-// mispredicted branch per field.
+// which is nearly every field. Finding the ends a block at a time avoids a mispredicted branch per
+// field.
 inline void CsvReader::read_plain_fields() {
   const char* const text = text_.data();
   const char delimiter = dialect_.delimiter;

@@ -1,13 +1,13 @@
 #pragma once
 
-// sgd/table/csv/ knows the syntax of CSV, and nothing about the meaning of columns.
+// sgd/table/csv/ handles CSV syntax only, and does not interpret the columns.
 //
 //   detect_delimiter(), detect_quoting()   guess the CsvDialect from the start of a file
 //   find_whole_records()                   finds where text can be cut into chunks for threads
 //   CsvReader                              splits a chunk into records and fields
 //   append_field(), escape_formula()       write CSV
 //
-// Everything here works on text in memory. Files and their headers belong to sgd/table/readers/.
+// Everything here operates on text in memory. sgd/table/readers/ handles files and their headers.
 
 #include <array>
 #include <cstddef>
@@ -23,9 +23,9 @@ namespace hogwild::sgd {
 
 /// Selects what a double quote at the start of a CSV field means.
 enum class Quoting : std::uint8_t {
-  kStandard,   ///< RFC 4180: it opens a field in which "" stands for a quote.
-  kBackslash,  ///< Like kStandard, but \" and \\ stand for a quote and a backslash too.
-  kNone,       ///< It protects neither delimiters nor line breaks.
+  kStandard,   ///< RFC 4180: the quote opens a field, in which "" is an escaped quote.
+  kBackslash,  ///< Like kStandard, but \" and \\ are also escapes for a quote and a backslash.
+  kNone,       ///< Quotes do not escape delimiters or line breaks.
 };
 /// The names of the Quoting values in options and messages.
 inline constexpr std::array<std::string_view, 3> kQuotingNames{"standard", "backslash", "none"};
@@ -34,9 +34,9 @@ inline constexpr std::array<std::string_view, 3> kQuotingNames{"standard", "back
 struct CsvDialect {
   char delimiter = ',';  ///< Never a quote, CR or LF.
   Quoting quoting = Quoting::kStandard;
-  /// True if the file showed too few quoted fields to be sure of `quoting`.
+  /// True if too few quoted fields were seen to detect `quoting` reliably.
   bool is_quoting_uncertain = false;
-  /// True if `quoting` is a guess, and the lines also have equal widths with Quoting::kNone.
+  /// True if `quoting` was guessed, and Quoting::kNone would also yield consistent field counts.
   bool is_also_valid_unquoted = false;
 };
 
@@ -58,15 +58,16 @@ class CsvReader {
 
   /// Returns the fields of the current record. Their text is valid as long as this reader.
   [[nodiscard]] std::vector<std::string_view>& fields() { return fields_; }
-  /// Returns fields()[index] with the blanks that trimming has removed.
+  /// Returns fields()[index] with its surrounding whitespace intact.
   [[nodiscard]] std::string_view read_untrimmed(std::size_t index);
   /// Returns the text of the current record as it is in the input, without its line ending.
   [[nodiscard]] std::string_view record() const { return record_; }
   /// Returns the line on which the current record starts.
   [[nodiscard]] std::uint64_t line() const { return line_; }
-  /// Returns where field `index` of the current record starts, or its last field if it has fewer.
+  /// Returns the start position of field `index` in the current record, or of the last field if
+  /// `index` is out of range.
   [[nodiscard]] TextPosition position(std::size_t index) const;
-  /// Returns the number of bytes up to the start of the next record.
+  /// Returns the byte offset of the next record.
   [[nodiscard]] std::size_t offset() const { return at_; }
   /// Returns true if the current record has a quoted field.
   [[nodiscard]] bool has_quoted_field() const { return has_quoted_field_; }
@@ -92,7 +93,7 @@ class CsvReader {
   bool has_quoted_field_ = false;
   std::vector<std::string_view> fields_;
   std::vector<std::size_t> starts_;    ///< The offset of each field in text_.
-  std::deque<std::string> unescaped_;  ///< Holds the fields that differ from their text.
+  std::deque<std::string> unescaped_;  ///< Storage for fields that had to be unescaped.
 };
 
 /// Returns the length of the longest prefix of `text` that does not end inside a quoted field, and
@@ -100,26 +101,28 @@ class CsvReader {
 /// REQUIRES: `text` starts with a record, and ends at the end of a line.
 [[nodiscard]] std::size_t find_whole_records(std::string_view text, CsvDialect dialect);
 
-/// Returns true if `record` has several lines, most of which look like rows of `field_count`
-/// fields. Two stray quotes may then have joined them.
+/// Returns true if `record` spans several lines, most of which look like rows of `field_count`
+/// fields. This suggests that two stray quotes have merged separate rows.
 [[nodiscard]] bool has_lines_like_rows(std::string_view record, char delimiter,
                                        std::size_t field_count);
 
 /// Guesses the delimiter from `head`, the start of a CSV file. The candidates are `preferred` (if
-/// not '\0'), tab, semicolon, bar and comma; the one that gives the first lines equal numbers of
-/// fields wins. If the first line has none of them, returns `preferred` or a comma.
+/// not '\0'), tab, semicolon, bar and comma. Picks the candidate that splits the first lines into
+/// equal numbers of fields. If the first line contains no candidate, returns `preferred` or a
+/// comma.
 [[nodiscard]] char detect_delimiter(std::string_view head, char preferred = '\0');
 
-/// Guesses the quoting from `head`, some records of a CSV file, which ends there if `is_whole`.
-/// Standard quoting wins unless it fails or the quotes are evidently stray, and another one fits.
+/// Guesses the quoting style from `head`, which holds some records of a CSV file. `is_whole` is
+/// true if the file ends there. Chooses standard quoting, unless it fails or the quotes are clearly
+/// stray, and another style fits.
 [[nodiscard]] CsvDialect detect_quoting(std::string_view head, char delimiter, bool is_whole);
 
 /// Appends `field` to `out` as CSV. It is quoted if it contains a quote, a line break, `delimiter`,
 /// or any common delimiter (comma, semicolon, tab or bar).
 void append_field(std::string_view field, std::string& out, char delimiter = ',');
 
-/// Returns `name` with an apostrophe in front if a spreadsheet would take it for a formula. Numbers
-/// and bare signs stay as they are. docs/reference/formats.md says how to reverse this.
+/// Prefixes `name` with an apostrophe if a spreadsheet would interpret it as a formula. Numbers and
+/// bare signs are left unchanged. docs/reference/formats.md explains how to reverse this.
 [[nodiscard]] std::string escape_formula(std::string_view name);
 
 }  // namespace hogwild::sgd

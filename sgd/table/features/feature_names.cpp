@@ -8,8 +8,8 @@
 namespace hogwild::sgd {
 namespace {
 
-// The limits in this file are judgements, which trade time and memory against how many hashed
-// features get the right name.
+// The limits in this file were chosen by hand. They trade time and memory against the number of
+// hashed features that are named correctly.
 
 constexpr std::size_t kMaxNames = std::size_t{1} << 20U;
 constexpr std::size_t kMaxNameBytes = 100;
@@ -94,8 +94,8 @@ std::vector<FeatureDescription> describe_features(const Recipe& recipe,
   }
   std::vector<FeatureDescription> column_features = list_column_features(recipe);
 
-  // Feature ids form three ranges: those of single columns, those of crosses from `first_cell` on,
-  // and hash buckets from `first_hashed` on. The recipe describes the first two.
+  // Feature ids form three ranges: single-column features, cross features starting at `first_cell`,
+  // and hash buckets starting at `first_hashed`. The recipe describes the first two ranges.
   std::vector<FeatureDescription> described(features.size());
   for (std::uint32_t i = 0; i < features.size(); ++i) {
     if (features[i] < layout.first_cell) {
@@ -156,9 +156,9 @@ FeatureNames::FeatureNames(const Recipe& recipe)
       is_decided_(std::size_t{1} << recipe.hash_bits),
       vote_numbers_(is_decided_.size()) {}
 
-/// Several words or categories may hash to one `bucket`, which is named after the most common. This
-/// counts one occurrence of `name` in the column or cross `term`, by the majority vote algorithm of
-/// Boyer and Moore. Returns true if the bucket needs no further votes.
+/// Several words or categories may hash to one `bucket`, which is named after the most common one.
+/// This function counts one occurrence of `name` in the column or cross `term`, using the
+/// Boyer-Moore majority vote algorithm. Returns true if the bucket needs no more votes.
 inline bool FeatureNames::count_vote(std::uint32_t bucket, std::uint32_t term,
                                      std::string_view name) {
   // vote_numbers_ has 1 + the bucket's index in votes_, or 0 if it has no entry there yet.

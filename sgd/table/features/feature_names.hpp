@@ -15,12 +15,12 @@ namespace hogwild::sgd {
 /// Describes the features below FeatureLayout::first_cell, in order.
 [[nodiscard]] std::vector<FeatureDescription> list_column_features(const Recipe& recipe);
 
-/// Describes the distinct `features`, which may have any order. A hashed feature has a name and a
-/// term if it is among `names`, which may come from an untrusted source.
+/// Describes the given `features`, which must be distinct but can be in any order. A hashed feature
+/// has a name and a term only if it appears in `names`, which may come from an untrusted source.
 [[nodiscard]] std::vector<FeatureDescription> describe_features(
     const Recipe& recipe, std::span<const std::uint32_t> features, const HashedNames& names = {});
 
-/// The amount of text that belongs to a model, including the escapes of JSON and CSV.
+/// The sizes of the strings in a model, including JSON and CSV escapes.
 struct NameSizes {
   std::uint64_t feature_bytes = 0;   ///< The names of all features.
   std::uint64_t hashed_bytes = 0;    ///< The size of the HashedNames.
@@ -29,22 +29,23 @@ struct NameSizes {
   std::uint64_t category_count = 0;
 };
 
-/// Estimates the text of a model with `recipe`, the ids `features` and the hashed `names`.
+/// Estimates the string sizes of a model from its `recipe`, its feature ids and its hashed `names`.
 [[nodiscard]] NameSizes measure_names(const Recipe& recipe, std::span<const std::uint32_t> features,
                                       const HashedNames& names);
 
 /// Finds readable names for the hashed features while the training rows are converted:
 /// `COLUMN=VALUE`, `COLUMN:term`, `term`, or `A:B=VALUE` for a cross.
 ///
-/// If several names hash to one feature, a majority vote (Boyer and Moore) over its first few
-/// occurrences picks one. Only the first 2^20 hashed features get names, of at most 100 bytes.
-/// These names reveal the data, so row files keep them, but models and logs do not.
-/// Thread safety: any thread may use collect_in(). Calls of the other members must not overlap.
+/// If several names hash to the same feature, a majority vote (Boyer and Moore) over the feature's
+/// first few occurrences picks one. Only the first 2^20 hashed features are named, and names are
+/// limited to 100 bytes. The names reveal the training data, so they are stored in row files, but
+/// not in models or logs.
+/// Thread safety: any thread may call collect_in(). Calls to other methods must not overlap.
 class FeatureNames {
  public:
   explicit FeatureNames(const Recipe& recipe);
 
-  /// Returns an object that adds to `votes` the names of buckets that are still undecided.
+  /// Returns a collector that adds proposed names for undecided buckets to `votes`.
   [[nodiscard]] NameProposals collect_in(NameVotes& votes) const { return {is_decided_, votes}; }
   /// Counts the votes of the next chunk. The result depends only on the order of the chunks.
   void add(const NameVotes& votes);
@@ -56,7 +57,7 @@ class FeatureNames {
   struct MajorityVote {
     std::string candidate{};  ///< The leading name.
     std::uint32_t term = 0;   ///< The column or cross of the candidate.
-    std::uint8_t lead = 0;    ///< The votes for the candidate, less the votes against it.
+    std::uint8_t lead = 0;    ///< Votes for the candidate minus votes against it.
     std::uint8_t votes = 0;
   };
 

@@ -13,10 +13,11 @@
 
 namespace hogwild::sgd {
 
-/// The text of those columns of a chunk that are copied into a table of predictions.
+/// The text of a chunk's columns that are copied to the prediction output.
 class KeptValues {
  public:
-  /// Creates a table without rows for the columns `selection` of `file`, or for all if it is empty.
+  /// Creates an empty table for the columns of `file` in `selection`, or for all columns if
+  /// `selection` is empty.
   KeptValues(std::shared_ptr<const TableFile> file, std::vector<std::string> selection)
       : file_(std::move(file)), selection_(std::move(selection)) {}
 
@@ -29,7 +30,7 @@ class KeptValues {
   }
 
   [[nodiscard]] const TableFile& file() const { return *file_; }
-  /// Returns true if the user has named the columns, and false if they are all columns of file().
+  /// Returns true if the user selected the columns, or false if all columns of file() are kept.
   [[nodiscard]] bool is_selection() const { return !selection_.empty(); }
   [[nodiscard]] const std::vector<std::string>& names() const {
     return is_selection() ? selection_ : file_->names;

@@ -1,7 +1,7 @@
 #pragma once
 
-// Compares the keys of JSON rows with a recipe. A row may lack any key, so only the keys of many
-// rows together can show that a name is misspelled, or that a sample has missed a column.
+// Compares the keys of JSON rows with a recipe. Any key may be absent from a single row, so a
+// misspelled name, or a column that the sample missed, can only be detected across many rows.
 
 #include <expected>
 #include <optional>
@@ -15,10 +15,10 @@ namespace hogwild::sgd {
 /// The key that holds the text in a row for a model that was trained on lines of text.
 inline constexpr std::string_view kTextKey = "text";
 
-/// Returns the keys from which a model with `recipe` takes its features.
+/// Returns the keys that a model with `recipe` uses as inputs.
 [[nodiscard]] std::vector<std::string> list_input_keys(const Recipe& recipe);
 
-/// Returns a message if there are `keys`, but none of them is an input of `recipe`.
+/// Returns an error message if `keys` is not empty, but contains none of the inputs of `recipe`.
 [[nodiscard]] std::expected<void, std::string> validate_keys(const Recipe& recipe,
                                                              const JsonKeys& keys);
 
@@ -26,7 +26,7 @@ inline constexpr std::string_view kTextKey = "text";
 [[nodiscard]] std::optional<std::string> describe_absent_keys(const Recipe& recipe,
                                                               const JsonKeys& keys);
 
-/// Returns the `keys` that could give features, but are not columns of `recipe`.
+/// Returns the `keys` that could produce features, but are not columns of `recipe`.
 [[nodiscard]] std::vector<std::string> list_late_keys(const Recipe& recipe, const JsonKeys& keys);
 
 /// Lists `keys` for a message. Each is quoted, and shortened if it is long.

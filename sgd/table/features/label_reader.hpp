@@ -14,36 +14,39 @@ namespace hogwild::sgd {
 /// The settings of a RowConverter.
 struct ConversionOptions {
   TableUse use = TableUse::kPredict;
-  bool skips_unlabeled = false;  ///< If true, records without a label are counted but give no row.
+  bool skips_unlabeled = false;  ///< If true, unlabeled records are counted and then skipped.
   bool is_regression = false;    ///< For kFit: if true, a label that is not a number is an error.
-  /// If true, the rows get no features. ConvertedChunk::values has what a recipe is fitted on.
+  /// If true, no features are produced. Instead, ConvertedChunk::values receives the data used to
+  /// fit a recipe.
   bool is_sample = false;
-  /// For a sample, empty or parallel to Recipe::columns. It selects ColumnValues::numbers.
+  /// Only for a sample: selects the columns that collect ColumnValues::numbers. Either empty or
+  /// parallel to Recipe::columns.
   std::vector<NumberUses> number_uses{};
-  /// If true, the rows get no features, and ConvertedChunk::positions is filled in.
+  /// If true, no features are produced, and ConvertedChunk::positions is filled in.
   bool lists_positions = false;
-  /// For kPredict, the ascending features of the model. If they are given, categories that are
-  /// neither among them nor in Recipe::unweighted_features are recorded as novel.
+  /// For kPredict, the model's sorted features. If set, a category is recorded as novel if it is
+  /// neither in this list nor in Recipe::unweighted_features.
   std::optional<std::span<const std::uint32_t>> model_features{};
-  bool keeps_records = false;  ///< If true, the rows of a TableChunk get RowBatch::kept.
+  bool keeps_records = false;  ///< If true, RowBatch::kept is filled in for a TableChunk.
   std::vector<std::string> kept_columns{};  ///< The columns of RowBatch::kept, or empty for all.
 };
 
-/// The index of each name in Recipe::classes.
+/// Maps each class name to its index in Recipe::classes.
 using ClassIndices = std::map<std::string_view, std::size_t, KeyLess>;
 
-/// Converts the label column of one chunk, and decides which records give a row.
+/// Converts the label column of one chunk, and decides which records become rows.
 /// Thread safety: not thread-safe.
 class LabelReader {
  public:
-  /// Creates a reader that adds to `stats`. All arguments must outlive it. `has_labels` says that
-  /// the file has a label column.
+  /// Creates a reader that accumulates into `stats`. All arguments must outlive it. `has_labels` is
+  /// true if the file has a label column.
   LabelReader(const Recipe& recipe, const ClassIndices& classes, const ConversionOptions& options,
               bool has_labels, TableStats& stats);
   ~LabelReader();
 
-  /// Reads the labels of `batch` from `input`, to which it also reports errors. Sets `rows` to the
-  /// records that give a row, and appends the label of each to `labels`, or kNoLabel.
+  /// Reads the labels of `batch` from `input`, and reports errors to `input`. Sets `rows` to the
+  /// indices of the records that become rows, and appends each row's label, or kNoLabel, to
+  /// `labels`.
   void read(const RecordBatch& batch, ColumnInput& input, std::vector<std::uint32_t>& rows,
             RowVector<double>& labels);
 

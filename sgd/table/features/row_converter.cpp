@@ -86,9 +86,9 @@ class RowConverter::Conversion {
   [[nodiscard]] bool is_text() const { return file_.format == InputFormat::kText; }
   [[nodiscard]] bool is_fitting() const { return options_.use == TableUse::kFit; }
 
-  /// Finds the field of the file for the label and for each column that has an encoder. Fails if a
-  /// required column is absent. In a line of text, field 0 is the label and field 1 is the text.
-  /// A chunk of JSON may lack any key; key_checks.hpp looks at all chunks together.
+  /// Looks up the file's field index for the label and for each column that has an encoder. Fails
+  /// if a required column is absent. In a line of text, field 0 is the label and field 1 is the
+  /// text. Any key may be absent from a JSON chunk, so key_checks.hpp checks all chunks together.
   Result<void> bind_columns() {
     // Columns with sample weights come first, because the statistics of the other columns leave out
     // the rows whose sample weight is 0.

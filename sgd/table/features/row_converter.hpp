@@ -2,15 +2,15 @@
 
 // sgd/table/features/ applies a Recipe: it converts the records of a table into sparse rows.
 //
-// RowConverter takes each batch of a BatchReader through these steps:
+// RowConverter passes each batch from a BatchReader through these steps:
 //
-//   LabelReader     converts the labels, and decides which records give a row
+//   LabelReader     converts the labels, and decides which records become rows
 //   ColumnEncoder   adds the features of one column to a FeatureBlock, and fills in TableStats
 //   CrossEncoder    adds the features of one cross
 //   FeatureBlock    transposes the features into rows
 //
-// FeatureNames finds readable names for the hashed features on the way, and table_notes.hpp turns
-// the TableStats into warnings for the user.
+// During the conversion, FeatureNames finds readable names for the hashed features. Afterwards,
+// table_notes.hpp turns the TableStats into warnings for the user.
 
 #include <memory>
 #include <set>
@@ -32,7 +32,7 @@ struct ConvertedChunk {
   TableStats stats{};
   NameVotes names{};
   std::vector<ColumnValues> values{};  ///< For a sample, parallel to Recipe::columns.
-  /// For each column, its lanes with the CrossValue::position of each row.
+  /// The CrossValue::position values, indexed by column, lane and row.
   std::vector<std::vector<std::vector<double>>> positions{};
   std::vector<JsonKey> json_keys{};  ///< See BatchReader::json_keys().
 };
@@ -48,14 +48,14 @@ class RowConverter {
   RowConverter(const Recipe& recipe, const ConversionOptions& options);
   RowConverter(const RowConverter&) = delete;  // The encoders refer to a member.
 
-  /// Converts all records of `chunk`. If `names` is not null, also proposes names for the hashed
-  /// features that it has not decided. With `keeps_terms`, also fills in RowBatch::term_entries.
-  /// Takes O(bytes) time.
+  /// Converts all records of `chunk` in O(bytes) time. If `names` is not null, also proposes names
+  /// for the hashed features whose names are still undecided. If `keeps_terms` is true, also fills
+  /// in RowBatch::term_entries.
   /// Errors: a malformed chunk; a missing column; an invalid number, date, weight or label.
   [[nodiscard]] Result<ConvertedChunk> convert(const TableChunk& chunk,
                                                const FeatureNames* names = nullptr,
                                                bool keeps_terms = false) const;
-  /// Converts all records of `reader` in the same way. The first is on line 1.
+  /// Converts all records of `reader` in the same way. Line numbers start at 1.
   [[nodiscard]] Result<ConvertedChunk> convert(BatchReader& reader, bool keeps_terms = false) const;
   /// Fails like convert() if a required column is missing from the file of `chunk`.
   [[nodiscard]] Result<void> validate_columns(const TableChunk& chunk) const;

@@ -114,8 +114,9 @@ std::optional<std::string> describe_separated_tags(std::span<const std::string> 
     }
   }
 
-  // Few tags give many classes, and a tag's position depends on which others are present. The parts
-  // of names such as "Paris, France" or "red, large" stay in place. The limits are judgements.
+  // A few tags produce many classes, and a tag's position depends on which other tags are present.
+  // In contrast, the parts of names such as "Paris, France" or "red, large" keep their positions.
+  // The limits are heuristics.
   constexpr std::size_t kMinLists = 3;
   constexpr std::ptrdiff_t kMaxTagsPerMovingTag = 8;
   const auto moving_tags = std::ranges::count_if(

@@ -16,8 +16,8 @@ namespace {
 
 using SampledValues = std::span<const SampledValue>;
 
-/// Returns the number of `values` for which `try_value(value)` returns true. Stops early if hardly
-/// any are valid. Stores the first invalid value in `first_invalid`, unless that is null.
+/// Returns the number of `values` for which `try_value(value)` returns true. Stops early if almost
+/// none are valid. Stores the first invalid value in `first_invalid`, unless that is null.
 double count_valid(SampledValues values, Example* first_invalid, const auto& try_value) {
   constexpr std::size_t kMinInvalidToGiveUp = 200;
   std::size_t valid = 0;
@@ -86,8 +86,8 @@ std::optional<std::uint64_t> find_sole_value_with_unit(SampledValues values,
   return hash_chunk(sole_value);
 }
 
-/// Returns true if the valid number `text` is a boolean, or has only a sign, digits,
-/// a point and an exponent.
+/// Returns true if the valid number `text` is a boolean, or has only a sign, digits, a point and an
+/// exponent.
 bool is_plain(std::string_view text) {
   const auto is_plain_byte = [](char c) {
     return is_digit(c) || c == '.' || c == '-' || c == '+' || c == 'e' || c == 'E';
@@ -166,8 +166,8 @@ std::optional<unsigned> find_short_year(std::string_view text, DateOrder order) 
   return static_cast<unsigned>(static_cast<int>(to_calendar_date(*days).year()) % 100);
 }
 
-/// Parses `values` as dates with the given `order` of day, month and year,
-/// and describes the result.
+/// Parses `values` as dates with the given `order` of day, month and year, and describes the
+/// result.
 DateProfile profile_dates(SampledValues values, DateOrder order) {
   DateProfile dates;
 
@@ -183,8 +183,8 @@ DateProfile profile_dates(SampledValues values, DateOrder order) {
     if (time->offset_seconds && dates.zone != "") merge_zones(time->format_zone(), dates.zone);
 
     dates.range.merge({days, days});
-    // Note whether all dates are the first of a month, and add two-digit years to a set
-    // of 100 bits.
+    // Note whether all dates are the first of a month, and add two-digit years to a set of 100
+    // bits.
     dates.are_all_first_of_month =
         dates.are_all_first_of_month && to_calendar_date(days).day() == std::chrono::day(1);
     if (const auto year = find_short_year(value.text, order)) {
@@ -246,8 +246,8 @@ void add_word_profile(SampledValues values, const std::vector<std::uint64_t>& ha
     words.spaces += static_cast<std::uint64_t>(std::ranges::count(value.text, ' '));
   }
 
-  // Long values and numbers are recognized without looking at their words. So skip tokenizing,
-  // estimate the words from the spaces, and take all of them to be different.
+  // Long values and numbers are recognized without looking at their words, so skip tokenizing.
+  // Estimate the word count from the spaces, and assume that all words are distinct.
   if (profile.has_long_values() || profile.numbers.plain == profile.filled_rows) {
     const std::uint64_t distinct_values = profile.distinct.count_in_parts;
     const std::uint64_t words_in_all_values = words.spaces + profile.values;

@@ -18,18 +18,18 @@ namespace hogwild::sgd {
 /// One sampled field of a column.
 struct SampledValue {
   std::string_view text{};
-  char decimal_separator = '.';  ///< The separator of the value's file.
+  char decimal_separator = '.';  ///< The decimal separator of the value's file.
   std::uint64_t line = 0;        ///< 0 if the line is unknown.
 };
 
-/// A value for a message. It never leaves its node.
+/// An example value to show in a message. It is never sent to other nodes.
 struct Example {
   std::string text{};  ///< Empty if there is none.
   std::uint64_t line = 0;
 };
 
-/// Describes how the values of a column parse as numbers. The counts of type double are numbers of
-/// rows, and are scaled like ColumnProfile::filled_rows.
+/// Describes how the values of a column parse as numbers. The `double` fields are row counts,
+/// scaled in the same way as ColumnProfile::filled_rows.
 struct NumberProfile {
   double valid = 0.0;      ///< Numbers in any format, with or without `unit`, and booleans.
   double plain = 0.0;      ///< The valid values without grouping, a currency or a unit.
@@ -37,75 +37,80 @@ struct NumberProfile {
   std::string unit{};      ///< The unit of the first number, if most values have it.
   bool are_integers = true;
   bool has_leading_zero = false;
-  /// The length of all values, if all are digits and equally long, or else 0. Unset without values.
+  /// The common length of the values if they are all digit strings of equal length, otherwise 0.
+  /// Unset if there are no values.
   std::optional<std::uint64_t> code_length{};
-  // Whether the column numbers the rows. A step leads from one valid value of a part to the next.
+  // Used to detect row numbers. A pair consists of two consecutive valid values in the same part.
   bool is_ascending = true;
   std::uint64_t adjacent_pairs = 0;
   std::uint64_t pairs_rising_by_one = 0;
   NumberRange range = kEmptyRange;  ///< Only kept while `is_ascending` and `are_integers`.
-  /// The hash of the only distinct value that has `unit`, if most valid values are that value. Such
-  /// a value is probably a name, such as 4G, and not a quantity.
+  /// If only one distinct value has `unit`, and it accounts for most valid values, this is its
+  /// hash. Such a value is probably a name, such as 4G, rather than a quantity.
   std::optional<std::uint64_t> sole_value_with_unit{};
   Example first_invalid{};
 };
 
-/// How the values of a column read as dates in one DateOrder.
+/// Describes how the values of a column parse as dates in one DateOrder.
 struct DateProfile {
   double valid = 0.0;
-  double dated = 0.0;                  ///< The valid values that are not just a time of day.
-  double zoned = 0.0;                  ///< The valid values that have an offset.
-  std::optional<std::string> zone{};   ///< The zone of all of these, or "" if they have several.
-  NumberRange range = kEmptyRange;     ///< In days.
-  bool are_all_first_of_month = true;  ///< True if each date is the first of its month.
-  std::array<std::uint64_t, 2> short_years{};  ///< Bit i is set if a year is written as i, of 100.
+  double dated = 0.0;  ///< The valid values that are not just a time of day.
+  double zoned = 0.0;  ///< The valid values that have an offset.
+  /// The zone shared by all values with an offset, or "" if their zones differ.
+  std::optional<std::string> zone{};
+  NumberRange range = kEmptyRange;             ///< In days.
+  bool are_all_first_of_month = true;          ///< True if each date is the first of its month.
+  std::array<std::uint64_t, 2> short_years{};  ///< Bit i is set if the two-digit year i occurs.
   Example first_invalid{};
   Example first_short_year{};
 };
 
 /// Describes the words in the distinct values of a column.
 struct WordProfile {
-  std::uint64_t spaces = 0;  ///< In all sampled values.
-  std::uint64_t terms = 0;   ///< In the distinct values of each part.
+  std::uint64_t spaces = 0;  ///< The number of spaces in all sampled values.
+  std::uint64_t terms = 0;   ///< The number of terms in the distinct values of each part.
   DistinctValues distinct_terms{};
 };
 
-/// Records whether any file gives a column one WriterType, and whether it has values there.
+/// Records whether a column has a given WriterType in any file, and whether it has values of that
+/// type.
 struct TypeCounts {
   bool is_present = false;
-  std::uint64_t values = 0;  ///< A lower bound on the values that are not missing.
-  std::string file{};        ///< The first file with such values. It never leaves its node.
+  std::uint64_t values = 0;  ///< A lower bound on the number of non-missing values.
+  std::string file{};        ///< The first file with such values. Never sent to other nodes.
 };
 
-/// The statistics from which fit_column() decides how to read one column.
+/// The statistics that fit_column() uses to decide how to read a column.
 ///
-/// A profile holds only counts, extremes and hashes, and decides nothing. Merging the profiles of
-/// the *parts* of a table, such as its shards, thus gives the profile of the whole table, however
-/// the rows were divided.
+/// A profile contains only counts, extremes and hashes, and no decisions. Merging the profiles of a
+/// table's *parts*, such as its shards, therefore produces the profile of the whole table,
+/// regardless of how the rows were divided.
 struct ColumnProfile {
   /// With fewer values, patterns such as "no value repeats" arise by chance.
   static constexpr std::uint64_t kMinValuesForPatterns = 20;
-  /// Values with more words than this on average are texts, unless they come from a short list.
+  /// Values that average more words than this are treated as text, unless there are few distinct
+  /// values.
   static constexpr std::uint64_t kMaxCategoryWords = 3;
 
   std::array<TypeCounts, kWriterTypes> types{};
-  NestingProfile nesting{};  ///< The other members do not count lists and objects.
-  double rows = 0.0;         ///< The rows that the profile stands for.
+  NestingProfile nesting{};  ///< Lists and objects, which the other fields exclude.
+  double rows = 0.0;         ///< The number of rows that the profile represents.
   double filled_rows = 0.0;  ///< The number of these rows that have a value.
-  std::uint64_t values = 0;  ///< The sampled values that are not missing.
+  std::uint64_t values = 0;  ///< The number of non-missing sampled values.
   MissingSpellings missing{};
   DistinctValues distinct{};
   NumberProfile numbers{};
-  std::array<DateProfile, 4> dates{};  ///< By DateOrder. kMonthFirst is tried only on request.
-  bool do_orders_differ = false;       ///< True if some value is another date with the day first.
-  double rows_hinting_day_first =
-      0.0;  ///< The rows of parts whose dots or decimal comma suggest the day first.
+  /// Indexed by DateOrder. kMonthFirst is only tried on request.
+  std::array<DateProfile, 4> dates{};
+  bool do_orders_differ = false;  ///< True if reading the day first changes some date.
+  /// The number of rows in parts whose dots or decimal comma suggest day-first dates.
+  double rows_hinting_day_first = 0.0;
   WordProfile words{};
   Example first{};
   Example first_ambiguous_date{};
 
-  /// Returns the profile of `values`, which are in input order and stand for `rows` rows. Empty
-  /// values may be left out. `order` is a further DateOrder to try.
+  /// Returns the profile of `values`, which are in input order and represent `rows` rows. Empty
+  /// values may be omitted. `order` is an additional DateOrder to try.
   [[nodiscard]] static ColumnProfile from_values(std::span<const SampledValue> values, double rows,
                                                  std::optional<DateOrder> order = std::nullopt);
 
@@ -120,16 +125,17 @@ struct ColumnProfile {
     return words.spaces + values > kMaxCategoryWords * values;
   }
 
-  /// Adds another part of the column.
+  /// Merges in the profile of another part of the column.
   void merge(const ColumnProfile& other);
-  /// Multiplies the rows that each sampled value stands for.
+  /// Multiplies the number of rows that each sampled value represents by `factor`.
   void scale(double factor);
-  /// Takes the examples and the names of files from `own`, a part of this profile.
+  /// Copies the examples and file names from `own`, which is one of the parts merged into this
+  /// profile.
   void copy_examples(const ColumnProfile& own);
 };
 
-/// Encodes or decodes `profile` without its examples and the names of its files, depending on the
-/// direction of `codec`. Decoding validates it.
+/// Encodes or decodes `profile`, depending on the direction of `codec`. Examples and file names are
+/// omitted. Decoding validates the profile.
 void code(Codec& codec, ColumnProfile& profile);
 
 }  // namespace hogwild::sgd

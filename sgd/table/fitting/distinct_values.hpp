@@ -8,11 +8,11 @@ namespace hogwild::sgd {
 
 class Codec;
 
-/// Estimates how many distinct values several parts of a column have together.
+/// Estimates the number of distinct values across several parts of a column.
 ///
-/// Each part counts its own values exactly. It also keeps those with the smallest hashes, so all
-/// parts sample the same values, and these show how much the parts overlap. The estimate is exact
-/// for one part, and for up to kMaxHashes values.
+/// Each part counts its own distinct values exactly, and keeps the values with the smallest hashes.
+/// All parts therefore sample the same values, which shows how much the parts overlap. The estimate
+/// is exact for a single part, and for up to kMaxHashes values.
 /// Source: the KMV synopsis with counters (Beyer et al., 2007).
 struct DistinctValues {
   static constexpr std::size_t kMaxHashes = 256;
@@ -20,23 +20,23 @@ struct DistinctValues {
   /// One of the sampled values.
   struct Entry {
     std::uint64_t hash = 0;
-    std::uint32_t count = 0;  ///< Its occurrences in all parts.
-    std::uint32_t parts = 1;  ///< The parts that have it.
+    std::uint32_t count = 0;  ///< Total number of occurrences in all parts.
+    std::uint32_t parts = 1;  ///< Number of parts containing this value.
   };
 
-  std::uint64_t count_in_parts = 0;  ///< The sum of the distinct values of each part.
-  std::vector<Entry> smallest{};     ///< By ascending hash. A part may keep its hashes to itself.
+  std::uint64_t count_in_parts = 0;  ///< Sum of the parts' distinct value counts.
+  std::vector<Entry> smallest{};     ///< Sorted by hash. A part may withhold its hashes.
 
   /// Returns the synopsis of one part, given the hash of each occurrence.
   [[nodiscard]] static DistinctValues from_hashes(const std::vector<std::uint64_t>& hashes);
   void merge(const DistinctValues& other);
 
-  /// Returns the average number of parts that have a value. It is at least 1.
+  /// Returns the average number of parts in which a value occurs, which is at least 1.
   [[nodiscard]] double estimate_overlap() const;
   [[nodiscard]] double estimate_count() const {
     return static_cast<double>(count_in_parts) / estimate_overlap();
   }
-  /// Returns true if `smallest` has all values.
+  /// Returns true if `smallest` contains every distinct value.
   [[nodiscard]] bool is_complete() const;
 };
 

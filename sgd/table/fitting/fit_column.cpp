@@ -14,8 +14,8 @@
 namespace hogwild::sgd {
 namespace {
 
-// The thresholds in this file are judgements about what tables usually hold. Each trades one wrong
-// guess about a column against the opposite one, and --columns overrides the guessed kind.
+// The thresholds in this file are heuristics based on typical tables. Each one balances two
+// opposite ways of misclassifying a column. Users can override the inferred kind with --columns.
 
 constexpr std::uint64_t kMinPatternValues = ColumnProfile::kMinValuesForPatterns;
 /// A category with fewer rows than this is learned poorly.
@@ -186,11 +186,11 @@ class ColumnFitter {
     return "strings or categories";
   }
 
-  /// Returns the column that follows from its type in a typed input, such as Parquet or a
-  /// DataFrame. Returns nullopt if the kind must be inferred from the values.
+  /// Infers the column from its stored type in a typed input, such as Parquet or a DataFrame.
+  /// Returns nullopt if the kind must be inferred from the values.
   [[nodiscard]] std::optional<FittedColumn> infer_from_stored_type() const {
-    // Writers give an arbitrary type to an empty column. So the type of a file without values
-    // counts only if no file has any.
+    // Writers assign an arbitrary type to an empty column, so the type in a file without values is
+    // only used if no file has any values.
     const bool has_typed_values = std::ranges::any_of(profile_.types, &TypeCounts::values);
     const auto has_type = [&](WriterType type) {
       return has_typed_values ? has_values(type)
@@ -383,8 +383,8 @@ class ColumnFitter {
       return make_result(NumericColumn{.is_duration = true});
     }
 
-    // A shard that starts with a typo such as "12o" reports a unit,
-    // so require it of over 1 % of rows.
+    // A shard that starts with a typo such as "12o" reports a unit, so require it of over 1 % of
+    // rows.
     const bool has_unit = 100 * (numbers_.valid - numbers_.plain) > profile_.filled_rows;
     FittedColumn fitted =
         make_result(NumericColumn{.unit = has_unit ? numbers_.unit : ""}, note, topic);
@@ -434,8 +434,8 @@ class ColumnFitter {
            room >= value_count_ * numbers_.valid / profile_.filled_rows - 0.5;
   }
 
-  /// Returns a date column. Infers the order,
-  /// the century and the time zone unless they are `declared`.
+  /// Returns a date column. Infers the order, the century and the time zone unless they are
+  /// `declared`.
   [[nodiscard]] FittedColumn fit_dates(const DeclaredColumn& declared) const {
     DateColumn column = declared.date_order ? DateColumn{.order = *declared.date_order} : order_;
     const DateProfile& dates = profile_.date(column.order);

@@ -26,30 +26,31 @@ enum class NoteTopic {
 
 /// The result of fit_column().
 struct FittedColumn {
-  Column column{};     ///< Has its name, its kind and the format of its values, but no statistics.
+  Column column{};     ///< The name, kind and value format are set, but not the statistics.
   std::string note{};  ///< Explains a guess that the user may want to override, or is empty.
   NoteTopic topic = NoteTopic::kOther;
-  /// True if the decision has depended on how often values repeat, or might in more rows. Other
-  /// shards then need the hashes in the profile.
+  /// True if the decision depended on how often values repeat, or might depend on it with more
+  /// rows. In that case, other shards need the profile's hashes.
   bool needs_hashes = false;
 };
 
-/// Decides how to read the column `name`. This is the only place that does, for every route.
+/// Decides how to read the column `name`. All input formats and modes use this one function.
 ///
-/// If the user has `declared` the kind, only the format is inferred. Otherwise the types of its
-/// writer decide, if it has any and they leave no doubt. Then the first rule that applies decides:
+/// If the user has `declared` the kind, only the format is inferred. Otherwise, if the file stores
+/// unambiguous column types, they determine the kind. Failing that, the first matching rule
+/// applies:
 ///
-///   embedding    it has lists of numbers of one length; other lists are ignored
-///   ignored      it has no values, or numbers the rows
-///   categorical  it has codes of equal length with leading zeros, such as 02134, or repeating
-///                integers and a name such as user_id
-///   numeric      99 % of its values are numbers, or 90 % if they hardly repeat; likewise date
-///   categorical  it has a few values that repeat, however long they are
-///   text         its values are long, or their words repeat while the values do not
+///   embedding    the values are equal-length lists of numbers; other lists are ignored
+///   ignored      the column is empty, or contains row numbers
+///   categorical  the values are equal-length codes with leading zeros, such as 02134, or repeated
+///                integers in a column with a name such as user_id
+///   numeric      99 % of the values are numbers, or 90 % if they rarely repeat; likewise for dates
+///   categorical  there are a few repeated values, of any length
+///   text         the values are long, or their words repeat while the values do not
 ///   ignored      no value repeats
 ///   categorical  in all other cases
 ///
-/// Returns a message for the user if files have values of types that contradict each other.
+/// Returns an error message if the column has conflicting types in different files.
 [[nodiscard]] std::expected<FittedColumn, std::string> fit_column(
     std::string name, const ColumnProfile& profile, const DeclaredColumn* declared = nullptr);
 

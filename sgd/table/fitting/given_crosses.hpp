@@ -9,12 +9,13 @@
 
 namespace hogwild::sgd {
 
-/// Returns the crosses that `options` name among the `columns`, each once and without its points.
-/// Returns a message if one is malformed. The caller must still validate them.
+/// Parses the crosses in `options` against `columns`, and returns them without duplicates. Their
+/// points are not fitted yet, and the caller must still validate them. Returns an error message if
+/// a cross is malformed.
 [[nodiscard]] std::expected<std::vector<Cross>, std::string> list_given_crosses(
     const RecipeOptions& options, std::span<const Column> columns);
 
-/// Returns what the curves and the crosses of `recipe` need from a sample of each column.
+/// Returns, for each column, the sample summaries needed to fit the curves and crosses of `recipe`.
 [[nodiscard]] std::vector<NumberUses> list_number_uses(const Recipe& recipe);
 
 }  // namespace hogwild::sgd

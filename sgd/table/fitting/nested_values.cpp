@@ -17,7 +17,7 @@
 namespace hogwild::sgd {
 namespace {
 
-/// A column with more lengths than this is no embedding, so the further lengths are not counted.
+/// A column with more distinct list lengths than this is not an embedding, so counting stops here.
 constexpr std::size_t kMaxCountedLengths = 64;
 
 void count_length(std::uint32_t length, std::uint64_t lists, NestingProfile& profile) {

@@ -60,10 +60,11 @@ std::optional<Recipe> fit_term_matrix(const Recipe& recipe, const TableStats& st
   return unscaled.is_plain_matrix() ? std::optional(std::move(unscaled)) : std::nullopt;
 }
 
-/// Estimates the profile of all rows of a column, after reading them has revealed misfits: values
-/// that do not suit the kind that a sample suggested, such as words among numbers. The `sampled`
-/// profile stands for the values that fit, and `stats.unexpected.examples`, the first few misfits,
-/// stand for all misfits. REQUIRES: there is an example.
+/// Estimates the profile of all rows of a column after reading them has revealed misfits, which are
+/// values that do not match the kind inferred from the sample, such as words among numbers. The
+/// `sampled` profile represents the values that fit, and the first few misfits, in
+/// `stats.unexpected.examples`, represent all misfits.
+/// REQUIRES: there is at least one example.
 ColumnProfile add_misfits(ColumnProfile sampled, const ColumnStats& stats, char decimal_separator,
                           const DeclaredColumn* declared) {
   // Profile the examples. Messages may cite a line, which was recorded only for the first value
@@ -95,8 +96,8 @@ ColumnProfile add_misfits(ColumnProfile sampled, const ColumnStats& stats, char 
   return sampled;
 }
 
-/// Returns `recipe` with the ranges and the irregular values of `stats`,
-/// which covers all rows if `is_complete`.
+/// Returns `recipe` with the ranges and the irregular values of `stats`, which covers all rows if
+/// `is_complete`.
 Recipe add_observations(Recipe recipe, const TableStats& stats, bool is_complete) {
   for (std::size_t i = 0; i < recipe.columns.size(); ++i) {
     recipe.columns[i].record(stats.column(i), is_complete);
@@ -137,8 +138,8 @@ Result<void> RecipeFitter::fit(const TableSample& sample, unsigned threads) {
     const auto has_new_kinds = revise_columns();
     if (!has_new_kinds) return std::unexpected(has_new_kinds.error());
 
-    // Decide from stats_ what the labels mean, which sets recipe_.classes or
-    // profile_.is_regression. The conversion skips records without a valid label. So if "NA" has
+    // Use stats_ to decide what the labels mean, which sets recipe_.classes or
+    // profile_.is_regression. The conversion skips records without a valid label, so if "NA" has
     // become a class, or the labels must now be numbers, stats_ has counted the wrong records.
     const bool was_regression = profile_.is_regression;
     const auto has_new_labels = update_labels(sample.is_complete);
@@ -257,14 +258,15 @@ Result<bool> RecipeFitter::revise_column(std::size_t index) {
   auto fitted = fit_column(column.name, profile, declared);
   if (!fitted) return file_error(name_, fitted.error());
 
-  // Never return to an earlier decision. If neither of two formats fits all values, each would
-  // otherwise replace the other for ever.
+  // Never return to an earlier decision. Otherwise, if neither of two formats fits all values, the
+  // fitter would alternate between them forever.
   const bool was_tried = fitted->column == decisions_[index].column ||
                          std::ranges::count(earlier_decisions, fitted->column) > 0;
   if (was_tried) return false;
 
   earlier_decisions.push_back(decisions_[index].column);
-  // The sample may lack these values, so add_misfit_categories() later lists them as categories.
+  // These values may not be in the sample, so add_misfit_categories() adds them as categories
+  // later.
   std::ranges::copy(examples, std::back_inserter(misfit_values_[column.name]));
   profile_.columns[index] = std::move(profile);
   decisions_[index] = std::move(*fitted);
@@ -274,7 +276,7 @@ Result<bool> RecipeFitter::revise_column(std::size_t index) {
 
 // ── The crosses ──
 
-/// Sets the crosses of the recipe to those of --cross. A shard only checks that they parse.
+/// Sets the recipe's crosses from --cross. A shard only checks that they parse.
 Result<void> RecipeFitter::find_crosses() {
   auto crosses = list_given_crosses(options_, recipe_.columns);
   if (!crosses) return file_error(name_, crosses.error());
@@ -296,8 +298,8 @@ Result<void> RecipeFitter::validate_crosses() const {
       name_, fmt::format("--cross gives {} features; expected at most {}", cells, kMaxRecipeCells));
 }
 
-/// Returns true if the curves have more weights than there are rows, and than a small model may
-/// have. The solver would then not give each curve a penalty of its own.
+/// Returns true if the curves have more weights than there are rows, and more than the limit for a
+/// small model. The solver would then not use a separate penalty for each curve.
 /// Test: test_few_rows_of_many_numbers_get_no_curves.
 bool RecipeFitter::has_excess_curves() const {
   std::uint64_t weights = 0;
@@ -370,8 +372,8 @@ Result<void> RecipeFitter::validate_numbers() const {
   return {};
 }
 
-// The categories, the knots and the document frequencies stay those of the sample,
-// so that nodes that read only some of the rows get the same features as a process that reads all.
+// The categories, knots and document frequencies always come from the sample, so that nodes that
+// read only some of the rows get the same features as a process that reads all of them.
 Result<void> RecipeFitter::observe_sample(const TableSample& sample, unsigned threads) {
   if (auto found = find_crosses(); !found) return found;  // Drops any searched crosses.
   auto summary = summarize_sample(sample, recipe_, conversion_options(), options_.holdout, threads);
@@ -382,8 +384,8 @@ Result<void> RecipeFitter::observe_sample(const TableSample& sample, unsigned th
   return {};
 }
 
-/// Adds to `summary` the values that have made a column categorical,
-/// since the sample may lack them.
+/// Adds the values that caused a column to become categorical to `summary`, because they may not be
+/// in the sample.
 void RecipeFitter::add_misfit_categories(const Recipe& recipe, SampleSummary& summary) const {
   for (std::size_t i = 0; i < recipe.columns.size(); ++i) {
     const auto found = misfit_values_.find(recipe.columns[i].name);

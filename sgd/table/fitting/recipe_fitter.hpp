@@ -1,19 +1,20 @@
 #pragma once
 
-// sgd/table/fitting/ fits a Recipe. It first collects evidence, merges it, and decides only once:
+// sgd/table/fitting/ fits a Recipe. It collects and merges statistics first, and then makes each
+// decision once:
 //
 //   sample -> TableProfile -> fit_column() -> SampleSummary -> Column::fit() -> Recipe
 //             counts by type  the kinds       categories,      the parameters
 //                                             knots, words
 //
-// One machine takes these steps in turn. Private shards merge their profiles and their summaries in
-// between (shard_statistics.hpp), and so get the recipe of one machine.
+// A single machine runs these steps in sequence. Private shards merge their profiles and summaries
+// between the steps (shard_statistics.hpp), and so arrive at the same recipe as a single machine.
 //
-// The recipe is needed before the rows can be converted, so it comes from a sample that is spread
-// over the files. The pass then collects statistics of all rows. If they contradict the recipe, for
-// example with a class that the sample lacked, they join the evidence, and the input is read again.
-// The alternative, a full pass for the statistics, would double the time of every large job to help
-// a rare one.
+// The recipe is needed before the rows can be converted, so it is fitted on a sample that is spread
+// over the files. The conversion pass then collects statistics on all rows. If these contradict the
+// recipe, for example because a class was missing from the sample, the recipe is corrected and the
+// input is read again. The alternative, a separate full pass for the statistics, would double the
+// time of every large job for the sake of a rare case.
 
 #include <map>
 #include <optional>
@@ -26,44 +27,45 @@
 
 namespace hogwild::sgd {
 
-/// Fits a Recipe on a sample of a table, and corrects it if all rows contradict the sample.
+/// Fits a Recipe on a sample of a table, and corrects it if the full data contradicts the sample.
 ///
 /// Call fit(). Then convert all rows with recipe() and pass their statistics to confirm(), and
 /// repeat that until it returns true. The result does not depend on the number of threads.
 /// Thread safety: not thread-safe.
 class RecipeFitter {
  public:
-  /// Creates a fitter for the input `name`, which is used in messages. If `is_shard`, the recipe
-  /// serves only to collect statistics. It then has no crosses, and the fitter postpones errors
-  /// that the rows of other shards may resolve.
+  /// Creates a fitter. `name` identifies the input in messages. If `is_shard` is true, the recipe
+  /// is only used to collect statistics. It then has no crosses, and the fitter defers errors that
+  /// rows in other shards may resolve.
   RecipeFitter(RecipeOptions options, std::string name, bool is_shard = false);
 
-  /// Decides the label, the kinds of the columns and their parameters from `sample`.
-  /// Errors: those of profile_table() and fit_column(); a bad cross; too many classes; a declared
-  /// numeric column without numbers.
+  /// Determines the label, the column kinds and the column parameters from `sample`.
+  /// Errors: any error from profile_table() or fit_column(); an invalid cross; too many classes; a
+  /// column that is declared numeric but contains no numbers.
   [[nodiscard]] Result<void> fit(const TableSample& sample, unsigned threads);
   /// Checks the recipe against `stats`, the statistics of all rows. If they agree, records their
   /// ranges and returns true. Otherwise corrects the recipe and returns false; the rows must then
   /// be converted again. Fails like fit().
   [[nodiscard]] Result<bool> confirm(const TableStats& stats);
-  /// Sets the categories, the knots and the document frequencies from `sample`, which is that of
-  /// fit(). Call it whenever confirm() has returned false, since kinds may have changed.
+  /// Sets the categories, knots and document frequencies from `sample`, which must be the sample
+  /// passed to fit(). Call this whenever confirm() returns false, because column kinds may have
+  /// changed.
   [[nodiscard]] Result<void> observe_sample(const TableSample& sample, unsigned threads);
 
-  /// With --auto-features, drops the curves if they do not pay off, and adds the crosses of
-  /// search_crosses(). Call it after fit() and after observe_sample(), with their `sample`.
+  /// With --auto-features, drops the curves if they are not worthwhile, and adds the crosses found
+  /// by search_crosses(). Call this after fit() and after observe_sample(), with the same `sample`.
   /// Fails like draw_search_sample().
   [[nodiscard]] Result<void> choose_auto_features(const TableSample& sample, TableReader& reader,
                                                   std::size_t segments, unsigned threads);
 
-  /// Returns the recipe for use without confirm(), by nodes that each read only some of the rows.
-  /// Unless the sample was complete, it tolerates invalid values, and keeps constant columns. Its
-  /// ranges are those of the sample, so they must be widened.
+  /// Returns a recipe that can be used without confirm(), for nodes that each read only some of the
+  /// rows. Unless the sample was complete, the recipe tolerates invalid values and keeps constant
+  /// columns. Its ranges cover only the sample, so they must be widened later.
   [[nodiscard]] Recipe make_provisional_recipe() const;
 
   // ── The three rounds of a shard. REQUIRES: confirm() has returned true. ──
 
-  /// Returns the answer of round 1.
+  /// Returns this shard's answer for round 1.
   [[nodiscard]] ShardStatistics share_profile() const;
   /// Returns a fitter whose kinds and classes come from the merged statistics of `all` shards. If
   /// these include a sample summary, its make_provisional_recipe() is the common recipe.
@@ -77,9 +79,9 @@ class RecipeFitter {
   [[nodiscard]] const Recipe& recipe() const { return recipe_; }
   /// Returns the options with which to convert rows for confirm().
   [[nodiscard]] ConversionOptions conversion_options() const;
-  /// Returns lines for the user that list the columns by kind.
+  /// Returns a user-facing summary that lists the columns by kind.
   [[nodiscard]] std::vector<std::string> summary() const;
-  /// Returns one line for the user per decision or value that may be a mistake.
+  /// Returns one warning for each decision or value that may be a mistake.
   [[nodiscard]] std::vector<std::string> warnings() const;
 
  private:
@@ -109,23 +111,24 @@ class RecipeFitter {
   bool is_shard_;
   TableProfile profile_;
   std::vector<FittedColumn> decisions_;  ///< Parallel to Recipe::columns, without the parameters.
-  /// For columns whose kind was revised, values that the sample may lack.
+  /// For each column whose kind was revised, values that may be missing from the sample.
   std::map<std::string, std::vector<std::string>> misfit_values_;
-  std::map<std::string, std::vector<Column>>
-      earlier_decisions_;  ///< The earlier decisions, by column.
+  /// Previous decisions, by column name.
+  std::map<std::string, std::vector<Column>> earlier_decisions_;
   Recipe recipe_;
   TableStats stats_;  ///< The latest statistics: of the sample, or of all rows.
   /// The quantiles, histogram and categories of each column; kept only for --auto-features.
   std::vector<ColumnSample> column_summaries_;
   bool is_sample_complete_ = false;
   bool is_sample_spread_ = true;
-  /// The number of leading rows from which the search has drawn, unless they cover the input.
+  /// The number of leading rows that the cross search sampled from. Unset if it covered the whole
+  /// input.
   std::optional<std::uint64_t> searched_prefix_rows_;
   bool may_memorize_neighbours_ = false;  ///< See ChosenCrosses.
 };
 
-/// Checks that no column of `recipe` has so many invalid values in `stats` that its kind must be
-/// wrong. The error names the column. `options` are those with which the recipe was fitted.
+/// Fails if a column of `recipe` has so many invalid values in `stats` that its kind must be wrong.
+/// The error names the column. `options` must be the options used to fit the recipe.
 [[nodiscard]] Result<void> validate_column_kinds(const Recipe& recipe, const TableStats& stats,
                                                  const RecipeOptions& options);
 

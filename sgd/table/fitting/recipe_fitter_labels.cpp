@@ -52,8 +52,8 @@ std::vector<float> list_label_values(std::span<const std::string> names, char de
 }  // namespace
 
 /// Returns true if the labels look like regression targets. This only decides whether labels such
-/// as "$5" are parsed as numbers. The task follows later from the converted labels,
-/// as in every format.
+/// as "$5" are parsed as numbers. The task follows later from the converted labels, as in every
+/// format.
 bool RecipeFitter::has_numbers_to_predict() const {
   std::map<double, std::uint64_t> numbers;
   std::uint64_t other_rows = 0;
@@ -91,8 +91,8 @@ std::vector<std::string> RecipeFitter::list_missing_labels() const {
   return {spellings.begin(), spellings.end()};
 }
 
-/// Returns the sorted labels of stats_, except the `missing` ones. Fails if --labels is given and
-/// lacks one of them.
+/// Returns the sorted labels in stats_, excluding those in `missing`. Fails if --labels is given
+/// and does not include all of them.
 Result<std::vector<std::string>> RecipeFitter::list_class_labels(
     const std::vector<std::string>& missing) const {
   const std::vector<std::string>& allowed = options_.classes;
@@ -116,8 +116,8 @@ Result<std::vector<std::string>> RecipeFitter::list_class_labels(
   return names;
 }
 
-/// Returns true if the labels `names` include a number,
-/// and all others are numbers or missing values.
+/// Returns true if the labels `names` include a number, and all others are numbers or missing
+/// values.
 bool RecipeFitter::are_numeric_classes(std::span<const std::string> names) const {
   // For training, a class must be exact as a float. `hogwild data convert` keeps any number.
   constexpr double kExactFloatLimit = 0x1p24;

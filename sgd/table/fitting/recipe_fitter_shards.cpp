@@ -128,8 +128,8 @@ Result<SampleSummary> RecipeFitter::share_sample(const RecipeFitter& common,
     const bool is_number_or_date = recipe.columns[i].scale() != nullptr;
     if (!is_number_or_date) continue;
 
-    // If round 1 has read the column in the format that the shards then agreed on, its statistics
-    // of all rows are valid. Otherwise only those of the sample are available.
+    // If round 1 read the column in the format that the shards later agreed on, the statistics of
+    // all rows are valid. Otherwise, only the sample statistics are available.
     const std::size_t own_index = find_column(recipe.columns[i].name);
     if (own_index == decisions_.size()) continue;  // Only other shards have this key.
     if (decisions_[own_index].column == common.decisions_[i].column) {

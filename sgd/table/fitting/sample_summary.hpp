@@ -12,26 +12,26 @@
 
 namespace hogwild::sgd {
 
-/// The statistics of a sample whose column kinds are known. The columns fit their parameters to it.
+/// Statistics of a sample whose column kinds are known, used to fit the column parameters.
 struct SampleSummary {
-  TableStats stats{};  ///< Only its numbers, and whether there are misfits, are encoded.
+  TableStats stats{};  ///< Only the numeric statistics and the presence of misfits are serialized.
   std::vector<ColumnSample> columns{};  ///< Parallel to Recipe::columns.
-  std::uint64_t documents = 0;          ///< The rows that are not held out.
+  std::uint64_t documents = 0;          ///< The number of rows that are not held out.
   DocumentFrequencies frequencies{};
-  bool is_complete = false;  ///< True if `stats` has the misfits of all rows.
+  bool is_complete = false;  ///< True if `stats` includes the misfits from all rows.
 };
 
-/// Reads `sample` by the columns and classes of `recipe`, whose other parameters do not matter. The
-/// words of the rows that `holdout` selects do not count. The result does not depend on the number
-/// of threads. Fails like RowConverter::convert().
+/// Summarizes `sample` using only the columns and classes of `recipe`. Words in the rows selected
+/// by `holdout` are not counted. The result does not depend on the number of threads. Fails like
+/// RowConverter::convert().
 [[nodiscard]] Result<SampleSummary> summarize_sample(const TableSample& sample,
                                                      const Recipe& recipe,
                                                      ConversionOptions options,
                                                      const std::optional<Holdout>& holdout,
                                                      unsigned threads);
 
-/// Returns the summary of all `parts` together, or a message if they have different columns.
-/// REQUIRES: there is a part.
+/// Merges the summaries in `parts`. Returns an error message if they have different columns.
+/// REQUIRES: `parts` is not empty.
 [[nodiscard]] std::expected<SampleSummary, std::string> merge_samples(
     std::span<const SampleSummary* const> parts);
 

@@ -16,7 +16,7 @@ struct CommonRecipe {
   SharedRecipe recipe;
   std::vector<std::string> summary;   ///< See RecipeFitter::summary().
   std::vector<std::string> warnings;  ///< See RecipeFitter::warnings().
-  SharedShardStatistics answer;       ///< Has the hash that shows whether all shards agree.
+  SharedShardStatistics answer;  ///< Contains the recipe hash, used to check that all shards agree.
 };
 
 /// Computes one shard's answers in the three rounds of shard_statistics.hpp. It does no I/O.
@@ -29,7 +29,7 @@ class ShardRounds {
   ShardRounds(std::string name, std::shared_ptr<const RecipeFitter> fitter)
       : name_(std::move(name)), fitter_(std::move(fitter)) {}
 
-  /// Answers round 1 with the counts from which the kinds of the columns are decided.
+  /// Answers round 1 with the counts used to decide the column kinds.
   [[nodiscard]] Result<SharedShardStatistics> share_profile() const;
   /// Answers round 2 with the categories, quantiles and means of this shard's `sample`.
   [[nodiscard]] Result<SharedShardStatistics> share_sample(const ShardStatistics& request,

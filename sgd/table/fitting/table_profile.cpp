@@ -20,8 +20,8 @@
 namespace hogwild::sgd {
 namespace {
 
-// The sample sizes in this file are judgements, which trade the time before training against the
-// chance of missing a column's rare values.
+// The sample sizes in this file were chosen by hand. They trade startup time against the risk of
+// missing a column's rare values.
 
 /// The columns are profiled in this many rows, or in fewer if the table is wide.
 constexpr std::size_t kMaxProfiledRows = 10'000;
@@ -51,8 +51,8 @@ class ChunkSample {
     }
   };
 
-  /// Samples the columns `names` from `chunk`, and copies their text. The earlier chunks
-  /// of the sample have `lines_before` lines. About `rate` records are picked per line.
+  /// Samples the columns `names` from `chunk`, and copies their text. The earlier chunks of the
+  /// sample have `lines_before` lines. About `rate` records are picked per line.
   void read(const TableChunk& chunk, std::span<const std::string> names, std::uint64_t lines_before,
             double rate) {
     const auto reader = make_batch_reader(chunk);
@@ -188,7 +188,8 @@ class SampledTable {
     const double rate =
         static_cast<double>(rows) / std::max(1.0, static_cast<double>(lines.back()));
 
-    // Merge each chunk at once, because in a wide table its columns are far larger than its text.
+    // Merge each chunk immediately, because in a wide table its columns are far larger than its
+    // text.
     const auto read = [&](std::size_t i, std::size_t /*last*/, OrderedTicket& ticket) {
       chunks_[i].read(sample.chunks[i], file_.names, lines[i], rate);
       const std::vector<ChunkSample::Column> parts = std::exchange(chunks_[i].columns, {});
@@ -253,7 +254,7 @@ class SampledTable {
   }
 
  private:
-  /// Returns true if no value occurs only once, so that a further row hardly has a new value.
+  /// Returns true if no value occurs only once, so that another row is unlikely to add a new value.
   static bool has_few_values(const ColumnProfile& profile) {
     return std::ranges::count(profile.distinct.smallest, 1U, &DistinctValues::Entry::count) == 0;
   }
@@ -264,7 +265,7 @@ class SampledTable {
   double rows_ = 0.0;
 };
 
-/// Returns the error for an option that names a column which `file` lacks.
+/// Returns the error for an option that names a column that is not in `file`.
 std::unexpected<DataError> unknown_column_error(const TableFile& file, const std::string& name) {
   const std::string names = format_column_names(file.names, name);
   if (file.is_json) {

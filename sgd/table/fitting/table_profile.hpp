@@ -13,10 +13,11 @@
 
 namespace hogwild::sgd {
 
-/// The evidence from which the columns and the classes of a Recipe are decided.
+/// The statistics used to decide the columns and classes of a Recipe.
 struct TableProfile {
-  std::uint64_t options_hash = 0;  ///< Covers the RecipeOptions that all shards must share.
-  // As in Recipe. They come from the first file, except that any shard may show a decimal comma.
+  /// Hash of the RecipeOptions that must be identical on all shards.
+  std::uint64_t options_hash = 0;
+  // See Recipe. These fields come from the first file, but a decimal comma in any shard is adopted.
   char delimiter = ',';
   char decimal_separator = '.';
   bool has_header = true;
@@ -25,32 +26,35 @@ struct TableProfile {
 
   std::vector<std::string> names{};      ///< All named columns except the label.
   std::vector<ColumnProfile> columns{};  ///< Parallel to `names`.
-  std::vector<std::string> unnamed{};    ///< The numbers of the other columns; not encoded.
-  std::vector<std::string> notes{};      ///< Lines on the nested fields left out; not encoded.
+  std::vector<std::string> unnamed{};    ///< The numbers of the unnamed columns; not encoded.
+  std::vector<std::string> notes{};      ///< Notes about omitted nested fields; not encoded.
   bool has_optional_columns = false;     ///< True for JSON, where other rows may have other keys.
 
-  std::string label_unit{};    ///< Recipe::label_unit, in case the labels are numbers to predict.
-  bool is_regression = false;  ///< True if the labels are targets. `labels` is then empty.
+  /// The value for Recipe::label_unit, if the labels are regression targets.
+  std::string label_unit{};
+  /// True if the labels are regression targets. `labels` is then empty.
+  bool is_regression = false;
   LabelOccurrences labels{};
-  std::uint64_t rows = 0;  ///< The rows in which `labels` were counted.
+  std::uint64_t rows = 0;  ///< The number of rows counted in `labels`.
 };
 
-/// Returns the profile of some rows from all over `sample`, without TableProfile::labels. `name` is
-/// that of the input. The result does not depend on the number of threads.
+/// Profiles a subset of rows spread across `sample`, leaving TableProfile::labels empty. `name` is
+/// the name of the input. The result does not depend on the number of threads.
 /// Errors: malformed input; a header that looks like data; a missing label or declared column.
 [[nodiscard]] Result<TableProfile> profile_table(const TableSample& sample,
                                                  const RecipeOptions& options,
                                                  const std::string& name, unsigned threads);
 
-/// Returns the profiles of only the columns `names`. That of an absent column is empty.
+/// Profiles only the columns in `names`. An absent column has an empty profile.
 /// Errors: malformed input.
 [[nodiscard]] Result<std::vector<ColumnProfile>> profile_columns(const TableSample& sample,
                                                                  std::span<const std::string> names,
                                                                  const RecipeOptions& options,
                                                                  unsigned threads);
 
-/// Returns the profile of all `parts` together, with the columns in the order of the first. Returns
-/// a message for the user if they cannot be parts of one table. REQUIRES: there is a part.
+/// Merges the profiles in `parts`, keeping the column order of the first part. Returns an error
+/// message if they cannot belong to the same table.
+/// REQUIRES: `parts` is not empty.
 [[nodiscard]] std::expected<TableProfile, std::string> merge_profiles(
     std::span<const TableProfile* const> parts);
 

@@ -14,8 +14,8 @@ namespace hogwild::sgd {
 namespace {
 
 /// Returns true if at least half of the new `values` of `column` repeat a value of the new rows or
-/// of earlier training. It compares the smallest hashes,
-/// which sample the same values on both sides.
+/// of earlier training. It compares the smallest hashes, which sample the same values on both
+/// sides.
 bool do_values_recur(const IgnoredColumn& column, const DistinctValues& values) {
   constexpr std::uint64_t kMinOccurrences = 10;  // A few repeated ids prove nothing.
   const std::vector<std::uint32_t>& earlier = column.value_hashes;
@@ -88,16 +88,17 @@ Result<void> fit_newly_used_columns(const std::vector<std::size_t>& newly_used,
   return {};
 }
 
-/// Reconsiders, in a run with --init, a `column` that was ignored so far for lack of evidence. It
-/// gets the kind that the user has `declared`, or else one inferred from the `profile` of the new
-/// rows. Returns whether it is used from now on, and explains the outcome in `notes`.
+/// In a run with --init, reconsiders a `column` that was ignored because there was too little data.
+/// The column is assigned the `declared` kind, or else a kind inferred from the `profile` of the
+/// new rows. Returns whether the column is used from now on, and explains the outcome in `notes`.
 std::expected<bool, std::string> take_up_column(Column& column, const ColumnProfile& profile,
                                                 const DeclaredColumn* declared, bool is_shard,
                                                 std::vector<std::string>& notes) {
   if (declared == nullptr && profile.values + profile.nesting.nested == 0) return false;
 
-  // With --shard, nodes have different rows but need the same recipe. So a shard applies only a
-  // declared kind, without looking at its values. A kind that it infers only leads to advice.
+  // With --shard, nodes have different rows but need the same recipe. A shard therefore only
+  // applies a declared kind, without looking at the values. An inferred kind is only used for
+  // advice.
   const auto fitted = declared == nullptr
                           ? decide_again(column, profile)
                           : fit_column(column.name, is_shard ? ColumnProfile() : profile, declared);

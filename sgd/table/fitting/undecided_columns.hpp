@@ -1,8 +1,9 @@
 #pragma once
 
-// The first file of a model may say too little about a column: it is empty, or has a different
-// value in each row, as the shops in a file of one day do. Such a column is ignored, but remains
-// undecided, and each run with --init looks at it again. It had no weights to convert.
+// A model's first training file may contain too little information to infer a column's kind. The
+// column may be empty, or have a different value in each row, like the shop id in a file that
+// covers one day. Such a column is ignored but remains undecided, and each run with --init
+// reconsiders it. An ignored column has no weights that would need converting.
 
 #include <string>
 #include <vector>
@@ -15,15 +16,16 @@ namespace hogwild::sgd {
 /// The result of take_up_columns().
 struct ExtendedRecipe {
   Recipe recipe;
-  std::vector<std::string> notes{};  ///< For the user, on each column with new evidence.
+  std::vector<std::string> notes{};  ///< One note for the user about each column with new evidence.
 };
 
-/// Returns a copy of `recipe` in which an undecided column gets a kind if `options` declare one, or
-/// if `sample` has enough values to infer one. translate_features() converts the old feature ids.
+/// Returns a copy of `recipe` in which each undecided column is assigned a kind, if `options`
+/// declares one or `sample` has enough values to infer one. Use translate_features() to convert the
+/// old feature ids.
 ///
-/// Private shards have different samples, but need the same recipe. So if `is_shard`, only the
-/// declarations change the recipe, and the sample only leads to notes.
-/// Errors: malformed input; those of fit_column().
+/// Private shards have different samples, but need the same recipe. If `is_shard` is true, only
+/// declarations change the recipe, and the sample is only used for notes.
+/// Errors: malformed input; any error from fit_column().
 [[nodiscard]] Result<ExtendedRecipe> take_up_columns(const Recipe& recipe,
                                                      const TableSample& sample,
                                                      const RecipeOptions& options, bool is_shard,

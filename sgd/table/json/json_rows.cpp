@@ -219,8 +219,9 @@ bool starts_with_surrogate(std::string_view text, unsigned first) {
   return unit >= first && unit < first + 0x400;
 }
 
-/// Returns `json` with U+FFFD in place of each surrogate that lacks its partner, as happens if a
-/// text is cut in the middle of an emoji. No byte moves. Boost.JSON 1.81 has no option for this.
+/// Returns `json` with each unpaired surrogate replaced by U+FFFD. Unpaired surrogates occur if a
+/// text is cut in the middle of an emoji. Byte offsets are preserved. Boost.JSON 1.81 has no option
+/// for this.
 std::string replace_lone_surrogates(std::string_view json) {
   constexpr unsigned kFirstHigh = 0xd800;
   constexpr unsigned kFirstLow = 0xdc00;
@@ -239,8 +240,9 @@ std::string replace_lone_surrogates(std::string_view json) {
   return repaired;
 }
 
-/// Returns the length of the string or the bare word at the start of `json`. Any other character
-/// is a token of its own. REQUIRES: `json` is not empty.
+/// Returns the length of the string or bare word at the start of `json`. Any other character is a
+/// single-character token.
+/// REQUIRES: `json` is not empty.
 std::size_t measure_json_token(std::string_view json) {
   if (json.front() != '"') {
     return std::clamp<std::size_t>(json.find_first_of("[]{},:\" \t\r\n"), 1, json.size());

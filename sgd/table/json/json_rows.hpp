@@ -10,10 +10,11 @@
 //   meta.url   kString   a.org
 //   vector     kList     [0.5,1]
 //
-// Boost.JSON checks the syntax and decodes the strings. Numbers stay text, so that they are rounded
-// exactly as in a CSV file, and an id of 64 bits or a code such as 1.10 keeps all of its digits.
-// Web text is often damaged: invalid UTF-8 is passed on, and a lone surrogate becomes U+FFFD.
-// Python's NaN is null. Its Infinity stays text, and is invalid only where a number is read.
+// Boost.JSON checks the syntax and decodes the strings. Numbers are kept as text, so that they are
+// rounded exactly as in a CSV file, and so that a 64-bit id or a code such as 1.10 keeps all its
+// digits. Web text is often malformed, so invalid UTF-8 is passed through, and a lone surrogate
+// becomes U+FFFD. Python's NaN is read as null. Infinity is kept as text, and is only invalid where
+// a number is expected.
 
 #include <cstddef>
 #include <cstdint>
@@ -27,16 +28,16 @@
 
 namespace hogwild::sgd {
 
-/// A distinct key of some rows, and the types of value that it has had.
+/// A distinct key in a set of rows, and the value types seen for it.
 struct JsonKey {
-  std::string name{};      ///< The keys from the row down to the value, joined by dots.
+  std::string name{};      ///< The path of keys from the row to the value, joined by dots.
   bool is_nested = false;  ///< True for a field of an object within a row.
-  bool has_value = false;  ///< True if it has had a boolean, a number, a string or a list.
+  bool has_value = false;  ///< True if a boolean, number, string or list has been seen.
   bool has_object = false;
 
   /// Returns false if the key merely holds an object, whose fields are the columns.
   [[nodiscard]] bool is_column() const { return !name.empty() && (has_value || !has_object); }
-  /// Adds the types that the same key has had in other rows.
+  /// Merges in the types seen for the same key in other rows.
   void merge(const JsonKey& other) {
     is_nested |= other.is_nested;
     has_value |= other.has_value;
@@ -48,7 +49,8 @@ struct JsonKey {
 struct JsonField {
   enum class Type : std::uint8_t { kNull, kBoolean, kNumber, kString, kList, kObject };
 
-  std::uint32_t key = 0;  ///< An index of JsonRows::keys. Its name is empty outside of objects.
+  /// An index into JsonRows::keys. The key's name is empty outside objects.
+  std::uint32_t key = 0;
   Type type = Type::kNull;
   // A range of JsonRows::texts.
   std::size_t begin = 0;
@@ -60,7 +62,7 @@ struct JsonRow {
   enum class Shape : std::uint8_t { kObject, kArray, kScalar };
 
   Shape shape = Shape::kObject;
-  std::uint64_t line = 0;  ///< In a request, the number of the row, from 1.
+  std::uint64_t line = 0;  ///< The line number, or the 1-based row number in a request.
   // A range of JsonRows::fields.
   std::size_t begin = 0;
   std::size_t end = 0;
@@ -76,15 +78,15 @@ struct JsonRows {
   [[nodiscard]] std::span<const JsonField> list_fields(const JsonRow& row) const {
     return std::span(fields).subspan(row.begin, row.end - row.begin);
   }
-  /// Returns the content of a string, a number or a boolean as it is written, or a list as compact
-  /// JSON. It is empty for null and for an object.
+  /// Returns the text of a field: the contents of a string, a number or boolean as written, or a
+  /// list as compact JSON. Returns an empty string for null or an object.
   [[nodiscard]] std::string_view text(const JsonField& field) const {
     return std::string_view(texts).substr(field.begin, field.end - field.begin);
   }
 };
 
-/// Parses the untrusted `text`, in which each line is an object or is blank, into the empty `rows`.
-/// The text starts on `first_line` of `file`. After an error, `rows` has the lines before it.
+/// Parses the untrusted `text` into `rows`, which must be empty. Each line must be an object or
+/// blank. The text starts on `first_line` of `file`. On error, `rows` contains the preceding lines.
 [[nodiscard]] Result<void> parse_json_lines(std::string_view text, const std::string& file,
                                             std::uint64_t first_line, JsonRows& rows);
 
@@ -99,8 +101,8 @@ struct JsonList {
   bool is_nested = false;  ///< True if the list holds a list or an object.
 };
 
-/// Reads a list in compact JSON, such as the text of a JsonField. Its numbers get the
-/// `decimal_separator`. Malformed text is safe, but gives arbitrary values.
+/// Parses a list in compact JSON, such as the text of a JsonField. Numbers are rewritten to use
+/// `decimal_separator`. Malformed text is safe to pass, but produces arbitrary values.
 [[nodiscard]] JsonList read_json_list(std::string_view json, char decimal_separator);
 
 }  // namespace hogwild::sgd

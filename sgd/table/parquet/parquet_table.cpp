@@ -30,15 +30,15 @@ InputVersion take_version_fields(std::string_view& frame) {
   return version;
 }
 
-/// Returns the error for the input `name` if starting Python has failed with
-/// the errno value `error`.
+/// Returns the error for the input `name` if starting Python has failed with the errno value
+/// `error`.
 std::unexpected<DataError> python_start_error(const std::string& name, int error) {
   auto failure =
       file_error(name, fmt::format("Parquet needs python3, which cannot be started: {}; install "
                                    "Python, and then: python3 -m pip install 'pyarrow>=18'",
                                    std::generic_category().message(error)));
 
-  // Other errors, such as a lack of memory, may be gone at a later attempt.
+  // Other errors, such as running out of memory, may be transient.
   const bool is_python_unusable = error == ENOENT || error == EACCES || error == ENOEXEC;
   if (!is_python_unusable) failure.error().cause = DataError::Cause::kUnreadable;
   return failure;

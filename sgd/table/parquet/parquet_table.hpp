@@ -1,8 +1,9 @@
 #pragma once
 
 // sgd/table/parquet/ reads Parquet. Arrow's libraries are several times the size of this program,
-// and Debian 12 lacks them. So pyarrow reads in a PythonProcess, and sends its buffers with the
-// code that the Python package uses for DataFrames. python/hogwild/_parquet.py lists the requests.
+// and are not packaged in Debian 12. Instead, pyarrow reads the files in a PythonProcess, and sends
+// the buffers using the same code that the Python package uses for DataFrames. The requests are
+// listed in python/hogwild/_parquet.py.
 
 #include <memory>
 
@@ -10,9 +11,10 @@
 
 namespace hogwild::sgd {
 
-/// Returns the reader of the Parquet files of `input`, on disk or in a bucket. `input` must outlive
-/// it. A segment is a row group, and the line of a record is the number of its row in the file.
-/// If the child process dies, its requests fail, and the next request starts another.
+/// Returns a reader for the Parquet files of `input`, which may be on disk or in a bucket. `input`
+/// must outlive the reader. Each row group is one segment, and row numbers are used as line
+/// numbers. If the child process dies, its requests fail, and the next request starts a new
+/// process.
 [[nodiscard]] std::unique_ptr<TableReader> make_parquet_reader(const TableInput& input);
 
 }  // namespace hogwild::sgd

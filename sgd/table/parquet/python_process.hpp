@@ -17,9 +17,10 @@ namespace hogwild::sgd {
 
 /// A Python program that runs in a child process, and answers requests about one input.
 ///
-/// The child's standard output is a Unix socket, on which it receives a new socket for each
-/// request. So requests run concurrently, and closing a socket cancels one. A response is a
-/// sequence of frames: a FrameType and a length, each of 64 bits, and then that many bytes.
+/// The child's standard output is a Unix socket, over which it receives a new socket for each
+/// request. This lets requests run concurrently, and a request can be cancelled by closing its
+/// socket. A response is a sequence of frames. Each frame has a 64-bit FrameType and a 64-bit
+/// length, followed by the payload.
 ///
 /// The child never outlives this program, even if the child is stuck and the program is killed.
 /// Thread safety: after start(), request() may be called concurrently.
@@ -44,7 +45,7 @@ class PythonProcess : public std::enable_shared_from_this<PythonProcess> {
 
     /// Returns the next frame of data, or nullopt at the end or after an error.
     [[nodiscard]] std::optional<TextBuffer> next();
-    /// Returns the error of the child. A response that just breaks off is an error too.
+    /// Returns the error reported by the child, if any. A truncated response is also an error.
     [[nodiscard]] const Result<void>& status() const { return status_; }
 
    private:
@@ -63,7 +64,7 @@ class PythonProcess : public std::enable_shared_from_this<PythonProcess> {
     Result<void> status_;
   };
 
-  /// Creates a process that has not started yet. Errors name the file `input`.
+  /// Creates a process that has not started yet. `input` is the file name to use in errors.
   explicit PythonProcess(std::string input) : input_(std::move(input)) {}
   ~PythonProcess();
 
@@ -72,20 +73,20 @@ class PythonProcess : public std::enable_shared_from_this<PythonProcess> {
   /// Sends `message` to the child. The response reports any failure.
   /// REQUIRES: a std::shared_ptr owns this process.
   [[nodiscard]] Response request(std::string_view message) const;
-  /// Returns true if a request has found that the child has ended.
+  /// Returns true if a request has detected that the child has exited.
   [[nodiscard]] bool has_ended() const { return has_ended_; }
 
  private:
   /// Creates a pair of connected Unix sockets. Returns false, and sets errno, on failure.
   [[nodiscard]] static bool connect(Descriptor& parent_end, Descriptor& child_end);
-  /// Ends a child whose connection has broken off, and returns an error that says why it stopped.
+  /// Terminates a child whose connection was lost, and returns an error explaining why it stopped.
   [[nodiscard]] std::unexpected<DataError> ended_early_error() const;
 
   std::string input_;
   std::optional<pid_t> pid_;
   mutable std::atomic<bool> has_ended_ = false;
   Descriptor control_;   ///< The socket over which the child receives the socket of each request.
-  Descriptor messages_;  ///< An anonymous file with the child's standard error.
+  Descriptor messages_;  ///< An anonymous file that captures the child's standard error.
   Descriptor lifeline_;  ///< A pipe without data. When it closes, the kernel kills the child.
 };
 

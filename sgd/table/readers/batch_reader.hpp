@@ -11,27 +11,27 @@
 
 namespace hogwild::sgd {
 
-/// Delivers consecutive records of one file as batches of typed columns.
+/// Reads consecutive records of one file as batches of typed columns.
 /// Thread safety: not thread-safe.
 class BatchReader {
  public:
   virtual ~BatchReader() = default;
 
-  /// Returns the description of the file, whose fields read() takes.
+  /// Returns the description of the file. The field indices passed to read() refer to it.
   [[nodiscard]] virtual const TableFile& file() const = 0;
-  /// Replaces `batch` by the next records. It gets one column for each of `fields`, in which
-  /// kNoField has only missing values. Its strings are valid as long as this reader. Returns false
-  /// at the end, and after the last record before an error.
+  /// Reads the next records into `batch`, with one column for each of `fields`. The column for
+  /// kNoField contains only missing values. The strings are valid for the lifetime of this reader.
+  /// Returns false at the end of the input, or once all records before an error have been returned.
   [[nodiscard]] virtual bool read(std::span<const std::size_t> fields, RecordBatch& batch) = 0;
-  /// Returns the error that has ended reading, or success.
+  /// Returns the error that stopped reading, or success.
   [[nodiscard]] virtual Result<void> status() const { return {}; }
-  /// Returns the place of `field` in the record `row` of the last batch, with the count 0.
+  /// Returns the location of `field` in record `row` of the last batch. The count is left at 0.
   [[nodiscard]] virtual Occurrences locate(std::size_t row, std::size_t field) const = 0;
-  /// Returns the keys of all records if they are JSON, and otherwise nothing.
+  /// Returns the keys of all records for JSON input, or an empty span for other formats.
   [[nodiscard]] virtual std::span<const JsonKey> json_keys() const { return {}; }
 };
 
-/// Returns the reader of `chunk`, which must outlive it.
+/// Returns a reader for `chunk`, which must outlive it.
 [[nodiscard]] std::unique_ptr<BatchReader> make_batch_reader(const TableChunk& chunk);
 
 }  // namespace hogwild::sgd

@@ -7,11 +7,13 @@
 
 namespace hogwild::sgd {
 
-/// Returns the reader of the frame file at `path`, in which the Python package passes a table.
+/// Returns a reader for the frame file at `path`. The Python package uses frame files to pass
+/// tables.
 ///
-/// After kFrameFileMagic, the file has one or more ArrowBatch, each after its size in 8 bytes. All
-/// have the same columns, but their types may differ. For lines of text, the two columns are the
-/// label and the text. The file is one segment, and the line of a record is the number of its row.
+/// The file consists of kFrameFileMagic and one or more ArrowBatches, each preceded by its 8-byte
+/// size. All batches have the same columns, but the column types may differ. For plain text, the
+/// two columns are the label and the text. The file is a single segment, and row numbers are used
+/// as line numbers.
 [[nodiscard]] std::unique_ptr<TableReader> make_frame_reader(std::string path,
                                                              const TableHints& hints);
 

@@ -48,7 +48,7 @@ JsonBatchReader::JsonBatchReader(const TableChunk& chunk) : has_true_lines_(chun
   file_ = describe_json_columns(*chunk.file, rows_.keys);
   map_keys_to_fields();
 
-  // A directory such as year=2026 gives its value to all rows that lack the key.
+  // A directory such as year=2026 provides the value for all rows that do not have the key.
   path_.name = file_.name;
   add_partition_columns(path_);
   for (const std::string& name : std::span(file_.names).subspan(file_.width())) {

@@ -1,8 +1,9 @@
 #pragma once
 
-// Presents JSON rows as a table. JSON Lines are cut into chunks and segments like CSV without
-// quotes, but they have no header: any line may bring a new key. So each chunk has the columns that
-// its own lines have, and a column that it lacks counts as missing. JsonKeys adds them up.
+// Presents JSON rows as a table. JSON Lines files are split into chunks and segments like unquoted
+// CSV, but they have no header, and any line may introduce a new key. Each chunk therefore has only
+// the columns that occur in its own lines, and all other columns are treated as missing. JsonKeys
+// collects the keys across chunks.
 
 #include <cstddef>
 #include <deque>
@@ -22,23 +23,23 @@ namespace hogwild::sgd {
 /// Collects the distinct keys of many chunks, in bounded memory. Thread safety: not thread-safe.
 class JsonKeys {
  public:
-  /// The limit on the keys of the rows themselves, and also on the fields of nested objects. More
-  /// keys are data and not columns, as in an object that maps words to their counts.
+  /// The maximum number of top-level keys, and separately of nested fields. If there are more, the
+  /// keys are data rather than column names, as in an object that maps words to counts.
   static constexpr std::size_t kMaxKeys = 20'000;
 
-  /// Creates an empty set, in which the keys `wanted` have room beyond the limit.
+  /// Creates an empty set. The keys in `wanted` are exempt from the limit.
   explicit JsonKeys(std::set<std::string> wanted = {}) : wanted_(std::move(wanted)) {}
 
   void add(std::span<const JsonKey> keys);
   /// Returns the key `name`, or null. The pointer is valid until the next add().
   [[nodiscard]] const JsonKey* find(const std::string& name) const;
-  /// Returns true if some row has the column `name`, if only with the value null.
+  /// Returns true if any row has the column `name`, even if its value is null.
   [[nodiscard]] bool has_column(const std::string& name) const;
   /// Returns the keys in the order of their first appearance.
   [[nodiscard]] std::span<const JsonKey> list() const { return keys_; }
   /// Returns the names of the keys that are columns, in the same order.
   [[nodiscard]] std::vector<std::string> list_columns() const;
-  /// Returns true if the keys that are not nested have reached the limit.
+  /// Returns true if the number of top-level keys has reached the limit.
   [[nodiscard]] bool is_full() const { return flat_count_ >= kMaxKeys; }
 
  private:
@@ -49,8 +50,8 @@ class JsonKeys {
   std::size_t nested_count_ = 0;
 };
 
-/// Arranges JSON rows by column. Values stay text, and so mean the same as in CSV. If a row repeats
-/// a key, its last value counts, as in Python and jq.
+/// Arranges JSON rows by column. Values are kept as text, so they are interpreted as in CSV. If a
+/// row has duplicate keys, the last value wins, as in Python and jq.
 class JsonBatchReader final : public BatchReader {
  public:
   /// Parses `chunk`, which has JSON Lines. file() has a field for each key of the chunk.
@@ -70,25 +71,27 @@ class JsonBatchReader final : public BatchReader {
 
   JsonRows rows_;
   TableFile file_;
-  TableFile path_;  ///< Has only the columns that come from the directories of the file.
+  TableFile path_;  ///< Contains only the partition columns from the file's path.
   bool is_request_ = false;
   bool has_true_lines_ = true;
   Result<void> status_;
   std::vector<std::size_t> field_of_key_;  ///< For each of JsonRows::keys, a field or kNoField.
-  std::deque<std::string> rewritten_;      ///< Owns the numbers that have got a decimal comma.
+  std::deque<std::string> rewritten_;      ///< Storage for numbers rewritten with a decimal comma.
   // The last batch.
   std::vector<std::vector<ValueArray*>> columns_of_field_;
   std::size_t first_ = 0;
   std::size_t end_ = 0;
 };
 
-/// Returns the description of the JSON Lines `name`, like inspect_table(). The columns are those of
-/// `first`, or else those of the lines in `head`. Fails if the file is one JSON array.
+/// Like inspect_table(), but for the JSON Lines file `name`. The columns are taken from `first` if
+/// it is not null, and otherwise from the lines in `head`. Fails if the file is a single JSON
+/// array.
 [[nodiscard]] Result<TableFile> inspect_json_lines(std::string name, std::string_view head,
                                                    bool is_whole, const TableHints& hints,
                                                    const TableFile* first);
 
-/// Returns a description of `file` whose columns are `keys`, and those that come from its path.
+/// Returns a description of `file` whose columns are `keys` plus the partition columns from its
+/// path.
 [[nodiscard]] TableFile describe_json_columns(const TableFile& file, std::span<const JsonKey> keys);
 
 }  // namespace hogwild::sgd

@@ -67,8 +67,8 @@ std::string unescape_partition(std::string_view text) {
   return plain == "__HIVE_DEFAULT_PARTITION__" ? "" : std::string(trim(plain));
 }
 
-/// Returns the names of the `width` columns of a file without a header: those of the recipe, with
-/// or without the label, or else 1, 2, ….
+/// Returns names for the `width` columns of a file without a header. These are the recipe's column
+/// names, with or without the label, or else 1, 2, ….
 Result<std::vector<std::string>> name_by_position(std::size_t width, const Recipe* recipe,
                                                   const std::string& file) {
   std::vector<std::string> names;
@@ -85,7 +85,7 @@ Result<std::vector<std::string>> name_by_position(std::size_t width, const Recip
   }
   if (width == names.size()) return names;
 
-  // One further field is the label, in the position that it had in training.
+  // If there is one extra field, it is the label, in the same position as in training.
   if (width != names.size() + 1 || recipe->label_position >= width) {
     return error_at(file, {},
                     fmt::format("{} fields; without a header, expected the {} columns of the "
@@ -120,8 +120,8 @@ void index_names(TableFile& file) {
 
 /// Returns true if `record`, which has a quoted field of several lines, is probably several rows
 /// that stray quotes have joined. The test reads each line as a row and compares it with `fields`,
-/// the fields of the whole record: the lines must have numbers in the same columns,
-/// or repeat a value.
+/// the fields of the whole record: the lines must have numbers in the same columns, or repeat a
+/// value.
 bool encloses_rows(std::string_view record, std::span<const std::string_view> fields,
                    char delimiter) {
   // A doubled quote shows that the writer has quoted the field on purpose.
@@ -293,8 +293,8 @@ char choose_file_delimiter(std::string_view table, const TableHints& hints,
   return detect_delimiter(table);
 }
 
-/// Sets the delimiter and the quoting of `file` from `head`, and returns `head` without any `sep=`
-/// line. The other arguments are those of inspect_table().
+/// Detects the delimiter and quoting of `file` from `head`, and returns `head` without any `sep=`
+/// line. The other arguments are the same as for inspect_table().
 std::string_view detect_file_dialect(std::string_view head, bool is_whole, const TableHints& hints,
                                      const TableFile* first, TableFile& file) {
   std::string_view table = head;

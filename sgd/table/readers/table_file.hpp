@@ -23,18 +23,19 @@ class ArrowBatch;
 /// The field index that means "no such column".
 inline constexpr std::size_t kNoField = static_cast<std::size_t>(-1);
 
-/// The syntax and the column names of one file of a table or of text. A line of text is a record of
-/// two unnamed fields: the label, which may be empty, and the text.
+/// The syntax and column names of one table or text file. A line of text is treated as a record
+/// with two unnamed fields: the label, which may be empty, and the text.
 struct TableFile {
-  std::string name{};  ///< For messages.
+  std::string name{};  ///< The file name to use in messages.
   bool is_one_of_several = false;
   InputFormat format = InputFormat::kTable;
   bool is_binary = false;  ///< True if each chunk is an ArrowBatch, and not text.
-  bool is_json = false;  ///< True for JSON Lines, where a chunk may have other columns than these.
+  bool is_json = false;    ///< True for JSON Lines, where each chunk may have different columns.
   CsvDialect dialect{};
-  bool is_quoting_pending = false;  ///< True until a quote shows how the file uses quotes.
+  /// True until the first quote is seen and the quoting style is detected.
+  bool is_quoting_pending = false;
   char decimal_separator = '.';
-  bool has_header = false;            ///< True if the file names its columns itself.
+  bool has_header = false;            ///< True if the file contains column names.
   std::size_t header_bytes = 0;       ///< The length of the text before the first record.
   std::vector<std::string> header{};  ///< The header's fields as they are written.
   std::vector<std::string> names{};   ///< One per column: unique, or empty if it has no name.
@@ -42,8 +43,8 @@ struct TableFile {
   std::set<std::string> nested_names{};  ///< The `names` that are fields of objects, such as a.b.
   bool has_bare_quotes = false;      ///< True if unquoted fields contain quotes, as in `5" pipe`.
   bool has_labeled_lines = false;    ///< Text only: true if the first lines have a label.
-  std::vector<std::string> notes{};  ///< The guesses that the user should know about.
-  /// The values of the last columns of `names`, which come from the path and not from the records.
+  std::vector<std::string> notes{};  ///< Guesses to report to the user.
+  /// Values of the partition columns, which come from the file's path and are last in `names`.
   std::vector<std::string> partition_values{};
 
   /// Returns the number of fields in the text of a record.
@@ -55,7 +56,7 @@ struct TableFile {
   }
 };
 
-/// What is known about a file of CSV or text before it is read.
+/// What is known about a CSV or text file before it is read.
 struct TableHints {
   InputFormat format = InputFormat::kTable;
   CsvOptions csv{};
@@ -64,14 +65,15 @@ struct TableHints {
 
 /// Detects the syntax and the column names of the file `name` from `head`, its first lines.
 ///
-/// `is_whole` says that there are no more lines. `first` is the first file of the same input, or
-/// null; a later file without a header has its columns. Fails if the text is not UTF-8, if the
-/// header is malformed, or if a file without a header has a different width than the recipe.
+/// `is_whole` is true if `head` is the entire file. `first` is the first file of the same input, or
+/// null. A later file without a header inherits the columns of `first`. Fails if the text is not
+/// UTF-8, if the header is malformed, or if a file without a header has a different number of
+/// columns than the recipe.
 [[nodiscard]] Result<TableFile> inspect_table(std::string name, std::string_view head,
                                               bool is_whole, const TableHints& hints,
                                               const TableFile* first = nullptr);
 
-/// Returns the description of the binary file `name`, whose batches have the columns of `first`.
+/// Returns the description of the binary file `name`, taking the columns from its `first` batch.
 [[nodiscard]] TableFile describe_binary_table(std::string name, const ArrowBatch& first,
                                               const TableHints& hints);
 
@@ -79,18 +81,18 @@ struct TableHints {
 /// them, unless the file has a column of that name.
 void add_partition_columns(TableFile& file);
 
-/// Detects the quoting of `file` from `text`, the first of its records that contain a quote.
-/// `is_whole` says that the file ends with `text`.
+/// Detects the quoting style of `file` from `text`, which holds the first records that contain a
+/// quote. `is_whole` is true if `text` extends to the end of the file.
 void settle_quoting(std::string_view text, bool is_whole, TableFile& file);
 
-/// Consecutive whole records of one file. It is the unit of work of a thread.
+/// A sequence of complete records from one file, which is the unit of work for a thread.
 struct TableChunk {
   std::shared_ptr<const TableFile> file{};
   TextBuffer text{};
   std::size_t header_bytes = 0;  ///< The length of the text to skip, at the start of a file.
   std::uint64_t first_line = 1;  ///< The line on which `text` starts.
   std::uint64_t line_count = 0;
-  bool has_true_lines = true;  ///< False if first_line counts from the middle of the file.
+  bool has_true_lines = true;  ///< False if first_line is relative to the middle of the file.
 };
 
 /// Returns all of `text` as one chunk, as if it were the file `name`. Fails like inspect_table().
@@ -99,13 +101,14 @@ struct TableChunk {
 
 /// Sets `file.decimal_separator` from the numbers in `chunks`, which are parts of that file.
 ///
-/// Values such as 2,5 decide. If there are only values such as 2,125, a file with the delimiter of
-/// the training data also has its separator. In any other file, the reading that lies closer to the
-/// training data wins, and a note says so.
+/// Unambiguous values such as 2,5 determine the separator. If there are only ambiguous values such
+/// as 2,125, and the file uses the same delimiter as the training data, it is assumed to use the
+/// same decimal separator too. Otherwise, the interpretation closer to the training data is chosen,
+/// and a note is added.
 void detect_decimal_separator(std::span<const TableChunk> chunks, const TableHints& hints,
                               TableFile& file);
 
-/// Iterates over the records of a TableChunk of text, and gives each exactly one field per column.
+/// Iterates over the records in a textual TableChunk. Each record has exactly one field per column.
 ///
 /// It skips repetitions of the header, as in concatenated files. It also skips blank lines, unless
 /// a blank line is a valid record: in text, and in a table with one column.
@@ -122,7 +125,7 @@ class RecordCursor {
 
   /// Returns the fields of the current record. Their text is valid as long as this cursor.
   [[nodiscard]] std::span<const std::string_view> fields() const { return fields_; }
-  /// Returns fields()[index] with the blanks that surround it in the file.
+  /// Returns fields()[index] with its surrounding whitespace intact.
   [[nodiscard]] std::string_view read_untrimmed(std::size_t index) {
     const bool is_csv_field = file_.format == InputFormat::kTable && index < file_.width();
     return is_csv_field ? reader_.read_untrimmed(index) : fields_[index];
@@ -131,7 +134,7 @@ class RecordCursor {
   [[nodiscard]] std::string_view record() const { return record_; }
   /// Returns the line on which the current record starts.
   [[nodiscard]] std::uint64_t line() const { return line_; }
-  /// Returns true if the current record may be several rows that two stray quotes have joined.
+  /// Returns true if the current record may consist of several rows merged by two stray quotes.
   [[nodiscard]] bool may_join_rows() const { return may_join_rows_; }
 
  private:
@@ -151,8 +154,8 @@ class RecordCursor {
   Result<void> status_;
 };
 
-/// Formats `names` as a list for an error message, those most similar to `wanted` first. Adds a
-/// hint if they look like a title line.
+/// Formats `names` as a list for an error message, sorted by similarity to `wanted`. Adds a hint if
+/// the names look like a title line.
 [[nodiscard]] std::string format_column_names(const std::vector<std::string>& names,
                                               std::string_view wanted = {});
 

@@ -17,8 +17,8 @@
 namespace hogwild::sgd {
 namespace {
 
-// The sizes in this file are judgements: reading more gives safer guesses about the table, but
-// takes time and memory before training starts.
+// The sizes in this file were chosen by hand. Reading more makes the guesses about the table more
+// reliable, but takes time and memory before training starts.
 
 constexpr std::uint64_t kMiB = std::uint64_t{1} << 20U;
 /// A longer record almost certainly comes from a quote that is never closed.
@@ -319,14 +319,16 @@ std::optional<TableChunk> read_small_file(TableFileReader& reader) {
   return is_small && reader.status() ? std::move(chunk) : std::nullopt;
 }
 
-/// Returns how much `chunk` contributes to a place. A header counts only as far as it exceeds half
-/// of the text, which bounds the memory for files with hardly any rows.
+/// Returns the number of bytes that `chunk` contributes to a sample location. A header only counts
+/// to the extent that it exceeds half of the text, which bounds memory use for files with very few
+/// rows.
 std::size_t count_sampled_bytes(const TableChunk& chunk) {
   return chunk.text.size() - std::min(chunk.header_bytes, chunk.text.size() / 2);
 }
 
-/// Returns the files with evenly spaced places of the concatenated files, which have `total` bytes.
-/// A small file is read at once, and its place continues in the next files.
+/// Chooses evenly spaced sample locations in the concatenated files, which have `total` bytes. A
+/// small file is read immediately, and the rest of that location's sample comes from the next
+/// files.
 Result<std::vector<SampledFile>> choose_places(const TableInput& input, const TableHints& hints,
                                                std::uint64_t total) {
   // Small files get here only if decompression has made them large.
@@ -477,7 +479,8 @@ TableFileReader::TableFileReader(const TableInput::File& file, const TableHints&
     : name_(file.name),
       lines_({.file = file.path, .is_whole = true}, LineReader::kChunkBytes, progress) {
   // Detect the syntax and the column names from the start of the file.
-  // read_more() fills pending_. It also returns false for an empty file, which is no error here.
+  // read_more() fills pending_. It also returns false for an empty file, which is not an error
+  // here.
   if (!read_more() && !status_) return;
   const bool is_json = hints.format == InputFormat::kTable &&
                        (has_json_ending(name_) || starts_like_json_object(pending_.view()));
@@ -523,7 +526,7 @@ Result<void> TableFileReader::finish(Result<void> converted) {
   return result;
 }
 
-/// Appends further lines to pending_. Returns false at the end of the input, or after an error.
+/// Appends more lines to pending_. Returns false at the end of the input, or after an error.
 bool TableFileReader::read_more() {
   std::optional<TextBuffer> text = lines_.next();
   if (!lines_.status()) status_ = finish({});

@@ -7,8 +7,8 @@
 
 namespace hogwild::sgd {
 
-/// Returns the reader of the CSV, JSON Lines or text files of `input`, which must outlive it. If
-/// `is_divided`, large files have several segments.
+/// Returns a reader for the CSV, JSON Lines or text files of `input`, which must outlive it. If
+/// `is_divided` is true, large files are split into several segments.
 [[nodiscard]] std::unique_ptr<TableReader> make_text_reader(const TableInput& input,
                                                             const TableHints& hints,
                                                             bool is_divided,

@@ -10,16 +10,17 @@
 
 namespace hogwild::sgd {
 
-/// Describes how an input identifies its features: by names or words, by their position in an
-/// array, or by sparse ids. The first member that is set decides.
+/// Describes how an input identifies its features: by names or words, by position in an array, or
+/// by sparse ids. The first field that is set determines which of these applies.
 struct InputSchema {
   std::optional<InputFormat> format{};  ///< Set for CSV and text, which a Recipe converts.
   std::uint32_t array_columns = 0;      ///< The width of an array, or 0.
   std::uint32_t feature_count = 0;      ///< The highest one-based id, or 0 if it is unknown.
-  std::uint64_t rows = 0;  ///< With `nonzeros`, it shows if sparse rows are really a full table.
+  /// Used with `nonzeros` to detect sparse rows that are really a dense table.
+  std::uint64_t rows = 0;
   std::uint64_t nonzeros = 0;
 
-  /// Adds the rows of `batch`, which are already numbers.
+  /// Adds the rows of `batch`, which are already numeric.
   void add(const RowBatch& batch) {
     array_columns = batch.array_columns;
     feature_count = std::max(feature_count, batch.feature_count);
@@ -34,8 +35,8 @@ struct InputSchema {
   }
 };
 
-/// Checks that a model which was trained on `trained` can read `given`, or returns a message that
-/// names both. The names of a table's columns are checked later, when RowConverter looks them up.
+/// Checks that a model trained on the schema `trained` can read the schema `given`. If not, returns
+/// a message that describes both. Column names are checked later, when RowConverter looks them up.
 ///
 ///   trained on     accepts
 ///   CSV or text    the same format, and sparse rows if `is_converted` by its recipe
@@ -45,7 +46,8 @@ struct InputSchema {
                                                               const InputSchema& given,
                                                               bool is_converted = false);
 
-/// Returns a note on what validate_input() assumes when it accepts `given`, but cannot check.
+/// Returns a note about any unverifiable assumption that validate_input() makes when it accepts
+/// `given`.
 [[nodiscard]] std::optional<std::string> describe_input_assumption(const InputSchema& trained,
                                                                    const InputSchema& given);
 

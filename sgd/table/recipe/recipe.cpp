@@ -43,7 +43,7 @@ void archive_table(Archive& archive, Recipe& recipe) {
     archive.check(columns.size() == 1 && columns[0].name.empty() &&
                   columns[0].kind() == ColumnKind::kText);
   } else {
-    // The names must be unique, and neither empty nor that of the label.
+    // The names must be unique, non-empty and different from the label column's name.
     std::set<std::string_view> names{"", recipe.label_column};
     for (const Column& column : columns) archive.check(names.insert(column.name).second);
   }
@@ -134,8 +134,8 @@ bool RecipeOptions::names_column(const std::string& name) const {
 }
 
 FeatureLayout::FeatureLayout(const Recipe& recipe) : columns(recipe.columns.size()) {
-  // Gives each column the next count(column) features,
-  // and stores their start in the member `first`.
+  // Gives each column the next count(column) features, and stores their start in the member
+  // `first`.
   std::uint32_t next_feature = 0;
   const auto assign = [&](std::uint32_t ColumnFeatures::*first, const auto& count) {
     for (std::size_t i = 0; i < columns.size(); ++i) {
@@ -243,9 +243,8 @@ Recipe copy_without_values(Recipe recipe) {
   return recipe;
 }
 
-// Converts feature ids of the recipe `from` into those of `to`, which is the same recipe
-// except that some formerly ignored columns have features. Ids below `first_cell` belong
-// to single columns.
+// Maps feature ids from the recipe `from` to the recipe `to`, which is identical except that some
+// formerly ignored columns have features. Ids below `first_cell` belong to single columns.
 std::vector<std::uint32_t> translate_features(std::vector<std::uint32_t> features,
                                               const Recipe& from, const Recipe& to) {
   const FeatureLayout before(from);

@@ -4,8 +4,8 @@
 //
 //   RecipeOptions   the user's settings
 //   Recipe          the fitted conversion, like a scikit-learn ColumnTransformer
-//   FeatureLayout   the feature ids that a recipe gives to its columns and crosses
-//   InputSchema     tells whether a model can read an input at all (input_schema.hpp)
+//   FeatureLayout   the feature ids that a recipe assigns to its columns and crosses
+//   InputSchema     used to check that a model can read an input (input_schema.hpp)
 //
 // A recipe is plain data. It is fitted once on the training rows (sgd/table/fitting/), stored in
 // the model, and applied to all later rows (sgd/table/features/). This folder also writes,
@@ -43,7 +43,7 @@ template <std::size_t N, typename Enum>
   return std::string(words[static_cast<std::size_t>(value)]);
 }
 
-/// The user's statement about one column. Whatever is unset is inferred.
+/// The user's declaration for one column. Unset fields are inferred.
 struct DeclaredColumn {
   std::string name{};
   ColumnKind kind = ColumnKind::kIgnored;
@@ -51,27 +51,29 @@ struct DeclaredColumn {
   std::optional<unsigned> first_year{};
   std::optional<std::string> zone{};  ///< A name for TimeZone::load().
 
-  /// Returns true if `column` is read as this statement says, or an update may yet read it so.
+  /// Returns true if `column` agrees with this declaration, or if an update could still make it
+  /// agree.
   [[nodiscard]] bool matches(const Column& column) const;
 
   friend bool operator==(const DeclaredColumn&, const DeclaredColumn&) = default;
 };
 
-/// The user's statements about the syntax of CSV files. Whatever is unset is detected per file.
+/// User-specified CSV syntax. Unset fields are detected for each file.
 struct CsvOptions {
   char delimiter = '\0';
   std::optional<Quoting> quoting{};
-  char decimal_separator = '\0';     ///< '.' or ','
-  std::optional<bool> has_header{};  ///< If unset, as in the training data, or else true.
+  char decimal_separator = '\0';  ///< '.' or ','
+  /// If unset, the same as in the training data, or true if there is none.
+  std::optional<bool> has_header{};
 };
 
-/// The user's settings for fitting a Recipe. Whatever they leave open is inferred from the data.
+/// The user's settings for fitting a Recipe. Anything unspecified is inferred from the data.
 struct RecipeOptions {
   InputFormat format = InputFormat::kText;
   unsigned hash_bits = 18;  ///< Words are hashed into 2^hash_bits features.
   unsigned ngrams = 1;      ///< The maximum number of consecutive words in a term.
   CsvOptions csv{};
-  std::string label_column{};  ///< Tables only. If empty, the column "label", if it exists.
+  std::string label_column{};  ///< Tables only. If empty, the column "label" is used if it exists.
   bool needs_labels = false;   ///< If true, rows without a label are left out.
   LabelKind label_kind = LabelKind::kClasses;  ///< Class names turn kGuess into kClasses.
   bool has_intercept = true;                   ///< If false, numbers are not centred.
@@ -79,15 +81,17 @@ struct RecipeOptions {
   std::vector<DeclaredColumn> columns{};  ///< Overrides inferred kinds.
   std::vector<std::string> crosses{};     ///< See Cross::parse().
   bool has_splines = false;               ///< If true, numeric columns get knots.
-  std::optional<Holdout> holdout{};       ///< The test rows, whose words must stay unknown.
-  bool has_char_ngrams = false;           ///< See CharacterTokenizer.
-  bool has_auto_features = false;         ///< If true, search_crosses() adds to `crosses`.
-  std::optional<Loss> loss{};             ///< The loss for search_crosses(), if it was given.
-  bool may_omit_curves = false;  ///< True if only `has_auto_features` has set `has_splines`.
-  bool is_shard = false;  ///< True if other nodes have further rows, which may have further keys.
-  std::vector<std::string> late_keys{};  ///< Keys of JSON Lines that an earlier sample has missed.
+  /// Selects the test rows, whose words are excluded from fitting.
+  std::optional<Holdout> holdout{};
+  bool has_char_ngrams = false;    ///< See CharacterTokenizer.
+  bool has_auto_features = false;  ///< If true, search_crosses() adds to `crosses`.
+  std::optional<Loss> loss{};      ///< The loss for search_crosses(), if it was given.
+  bool may_omit_curves = false;  ///< True if `has_splines` is only implied by `has_auto_features`.
+  /// True if other nodes have additional rows, which may contain other keys.
+  bool is_shard = false;
+  std::vector<std::string> late_keys{};  ///< JSON Lines keys that an earlier sample missed.
 
-  /// Returns the statement about the column `name`, or null.
+  /// Returns the declaration for the column `name`, or null.
   [[nodiscard]] const DeclaredColumn* find_declaration(std::string_view name) const;
   /// Returns true if the column `name` is the label, is declared, or is a factor of a cross.
   [[nodiscard]] bool names_column(const std::string& name) const;
@@ -95,24 +99,25 @@ struct RecipeOptions {
 
 /// A fitted description of how a table or text is converted into rows.
 ///
-/// Its *terms* are the columns, each of which gives the features of its kind (see Column), and the
-/// crosses. Words, categories that are not listed, and their crosses are hashed. Everything else
-/// has features of its own; see FeatureLayout.
+/// A recipe's *terms* are its columns and its crosses. Each column produces features according to
+/// its kind; see Column. Words, unlisted categories and their crosses are hashed. Everything else
+/// has dedicated features; see FeatureLayout.
 ///
 /// Unnamed columns of a table are ignored. Numeric labels are used as they are. Class names are
 /// sorted and numbered from 1.
 struct Recipe {
   InputFormat format = InputFormat::kText;
-  unsigned hash_bits = 18;       ///< 1 to 24.
-  unsigned ngrams = 1;           ///< 1 to 5; the maximum number of words in a term.
-  bool has_splines = false;      ///< True if numeric columns get knots where their values allow it.
-  bool has_char_ngrams = false;  ///< True if texts also give the terms of a CharacterTokenizer.
-  bool has_auto_features = false;  ///< True if a search has completed the crosses.
-  // The syntax of the training data. It serves as the default where a later file is ambiguous.
+  unsigned hash_bits = 18;   ///< 1 to 24.
+  unsigned ngrams = 1;       ///< 1 to 5; the maximum number of words in a term.
+  bool has_splines = false;  ///< True if numeric columns get knots where their values allow it.
+  /// True if texts are also split into character n-grams; see CharacterTokenizer.
+  bool has_char_ngrams = false;
+  bool has_auto_features = false;  ///< True if the cross search was used to extend `crosses`.
+  // The syntax of the training data, used as the default if a later file is ambiguous.
   char delimiter = ',';
   char decimal_separator = '.';
   bool has_header = true;            ///< If false, the columns are named 1, 2, ….
-  std::optional<Quoting> quoting{};  ///< Set if the user stated it. It replaces the detection.
+  std::optional<Quoting> quoting{};  ///< Set if the user specified it. Overrides detection.
 
   std::string label_column{};          ///< Tables only; empty if there was none.
   std::size_t label_position = 0;      ///< How many of `columns` came before the label column.
@@ -127,13 +132,13 @@ struct Recipe {
 
   std::uint64_t document_count = 0;  ///< The number of sampled training rows.
   DocumentFrequencies document_frequency{};
-  /// In a model, the ascending features that occurred in training but have no weight. Prediction
-  /// needs them to tell a value without an effect from a value that training has never seen.
+  /// In a model, the sorted features that occurred in training but have no weight. Prediction uses
+  /// them to distinguish values that have no effect from values that were never seen in training.
   std::vector<std::uint32_t> unweighted_features{};
 
   /// Returns true if all features are the unchanged values of numeric columns.
   [[nodiscard]] bool is_plain_matrix() const;
-  /// Returns true if some column has the `trait`.
+  /// Returns true if `trait` is set for any column.
   [[nodiscard]] bool has_column(bool ColumnTraits::*trait) const;
   [[nodiscard]] std::size_t term_count() const { return columns.size() + crosses.size(); }
   /// Returns the name of a column, or `A:B` for a cross; see FeatureDescription::term.
@@ -144,29 +149,29 @@ struct Recipe {
   friend bool operator==(const Recipe&, const Recipe&) = default;
 };
 
-/// A fitted recipe that a job, its data and its models share. It is null for numeric input.
+/// A fitted recipe, shared by a job, its data and its models. Null for numeric input.
 using SharedRecipe = std::shared_ptr<const Recipe>;
 
-/// Assigns the zero-based features of a recipe. With k columns that have a NumberScale, the first k
-/// features are their values, and the next k their indicators of a missing value. The calendar
-/// indicators follow, and then the listed categories, the basis functions of curves and the
-/// embeddings, in the order of their columns. Next are the cells of the crosses, and last
-/// the 2^hash_bits hashed features.
+/// Assigns zero-based feature ids for a recipe. If k columns have a NumberScale, the first k
+/// features are their values, and the next k are their missing-value indicators. The calendar
+/// indicators follow, and then the listed categories, curve basis functions and embeddings, in
+/// column order. Next are the cells of the crosses, and finally the 2^hash_bits hashed features.
 struct FeatureLayout {
   explicit FeatureLayout(const Recipe& recipe);
 
   std::vector<ColumnFeatures> columns;  ///< Parallel to Recipe::columns.
   std::vector<CrossFeatures> crosses;   ///< Parallel to Recipe::crosses.
-  std::uint32_t first_cell = 0;         ///< The first feature after those of the columns.
-  std::uint32_t first_hashed = 0;       ///< The feature of hash bucket 0.
+  std::uint32_t first_cell = 0;         ///< The first feature index after the columns' features.
+  std::uint32_t first_hashed = 0;       ///< The feature index of hash bucket 0.
 };
 
 /// Writes or reads `recipe` as a field of a model file, and validates it.
 void archive_recipe(Archive& archive, SharedRecipe& recipe);
-/// Returns a model file that has only `recipe`. Equal recipes give equal bytes.
+/// Serializes `recipe` as a model file with no other content. Equal recipes produce identical
+/// bytes.
 [[nodiscard]] std::string format_recipe(const Recipe& recipe);
-/// Returns the recipe in the contents of a model file. Fails if they are invalid or have no recipe.
-/// `name` is the file name for that message.
+/// Parses the recipe from the contents of a model file. Fails if the file is invalid or has no
+/// recipe. `name` is the file name to use in error messages.
 [[nodiscard]] Result<SharedRecipe> parse_recipe(std::string_view file, const std::string& name);
 /// Reads a model file, which may be compressed, and returns its recipe as parse_recipe() does.
 [[nodiscard]] Result<SharedRecipe> load_recipe(const std::string& path);
@@ -175,10 +180,10 @@ void archive_recipe(Archive& archive, SharedRecipe& recipe);
 void code(Codec& codec, SharedRecipe& recipe);
 
 /// Returns a hash of the features that `recipe` defines, as 16 hexadecimal digits, or "" for null.
-/// It ignores what training has merely observed, such as ranges, which further training widens.
+/// The hash excludes observed statistics such as ranges, which continued training may widen.
 [[nodiscard]] std::string hash_recipe(const SharedRecipe& recipe);
 
-/// Records which values some training rows have in one column.
+/// The range of values observed in one column of some training rows.
 struct ColumnRange {
   std::uint64_t column = 0;  ///< An index into Recipe::columns.
   ObservedRange seen{};
@@ -186,22 +191,22 @@ struct ColumnRange {
   friend bool operator==(const ColumnRange&, const ColumnRange&) = default;
 };
 
-/// Returns the ranges of the columns of `recipe` that have one.
+/// Returns the range of each column in `recipe` that has one.
 [[nodiscard]] std::vector<ColumnRange> list_ranges(const Recipe& recipe);
-/// Widens the ranges in `recipe` to include `ranges`. A column without a range keeps none.
+/// Widens the ranges in `recipe` to include `ranges`. Columns without a range are left unchanged.
 void widen_ranges(const std::vector<ColumnRange>& ranges, Recipe& recipe);
 /// Widens the ranges in `recipe` likewise to include the training rows that `stats` describes.
 void widen_ranges(const TableStats& stats, Recipe& recipe);
-/// Returns a copy of `recipe` after Column::forget_range(), or null for null.
+/// Returns a copy of `recipe` with Column::forget_range() applied, or null if `recipe` is null.
 [[nodiscard]] SharedRecipe copy_without_ranges(const SharedRecipe& recipe);
-/// Returns a copy of `recipe` after Column::forget_values().
+/// Returns a copy of `recipe` with Column::forget_values() applied.
 [[nodiscard]] Recipe copy_without_values(Recipe recipe);
-/// Returns the ids that the `features` of the recipe `from` have in `to`, which may have decided on
-/// columns that `from` ignores. Their order stays the same.
+/// Maps `features` from their ids in the recipe `from` to their ids in `to`, which may use columns
+/// that `from` ignores. The order of the ids is preserved.
 [[nodiscard]] std::vector<std::uint32_t> translate_features(std::vector<std::uint32_t> features,
                                                             const Recipe& from, const Recipe& to);
-/// Returns the columns of `recipe` that have a NumberScale, and so give its first features. Returns
-/// none for null.
+/// Returns the columns of `recipe` that have a NumberScale, which produce the first features. The
+/// result is empty if `recipe` is null.
 [[nodiscard]] std::vector<const Column*> list_number_columns(const SharedRecipe& recipe);
 /// Returns the names of the labels 1, 2, …; none if `recipe` is null or the labels are numeric.
 [[nodiscard]] std::vector<std::string> list_class_names(const SharedRecipe& recipe);

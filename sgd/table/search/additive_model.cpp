@@ -10,8 +10,8 @@
 namespace hogwild::sgd {
 namespace {
 
-// The limits and numbers of sweeps in this file are judgements. This model only selects terms, so
-// they favour speed over a precise fit.
+// The limits and sweep counts in this file were chosen by hand. This model is only used to select
+// terms, so they favour speed over a precise fit.
 
 /// The penalty of a new term, as a number of average observations in each cell.
 constexpr double kFirstPenaltyRows = 5.0;
@@ -187,7 +187,7 @@ void AdditiveModel::add_curve(std::span<const double> numbers, std::span<const d
 ///
 /// If that part is small, it is a *contrast*: the difference of similar columns, such as the
 /// planned and the actual time. Backfitting would take hundreds of sweeps to learn its effect, so
-/// update_contrasts() gives it a step of its own. Test: test_additive_effects_get_no_pair.
+/// update_contrasts() takes a separate step for it. Test: test_additive_effects_get_no_pair.
 void AdditiveModel::add_direction(std::span<const double> numbers) {
   constexpr std::size_t kMaxOrthogonalColumns = 48;  // The time grows with their square.
   constexpr double kMaxContrastShare = 0.2;

@@ -16,62 +16,68 @@ struct Cells {
   std::size_t count = 1;
 };
 
-/// The derivatives of the weighted loss of one row by one of its scores.
+/// The derivatives of one row's weighted loss with respect to one of its scores.
 struct RowDerivatives {
   double gradient = 0.0;
   double curvature = 0.0;
 };
 
-/// A rough model of a SearchSample, whose residuals show which crosses the real model lacks.
+/// An approximate model of a SearchSample. Its residuals show which crosses would improve the real
+/// model.
 ///
 /// A score is a sum of terms, each of which is a table of cells or a piecewise-linear curve. The
-/// terms take their Newton steps in turn (backfitting; Hastie and Tibshirani 1990, chapter 6), and
-/// each revises its own penalty by the evidence (MacKay 1992).
+/// terms are updated in turn with Newton steps (backfitting; Hastie and Tibshirani 1990, chapter
+/// 6), and each term's penalty is tuned by evidence maximization (MacKay 1992).
 /// Thread safety: const members may be called concurrently.
 class AdditiveModel {
  public:
-  /// Creates a model that has only intercepts. `sample` must have a row, and must outlive it. Any
-  /// `loss` for classes stands for the logistic loss, and the rarest of many classes count as one.
+  /// Creates an intercept-only model. `sample` must not be empty, and must outlive the model. Any
+  /// classification `loss` is replaced by the logistic loss. If there are many classes, the rarest
+  /// are merged into one.
   AdditiveModel(const SearchSample& sample, Loss loss);
 
   /// Adds a term with a weight for each of the `cells`.
   void add_cells(Cells cells);
-  /// Adds a curve of `numbers`, in which NaN is missing. REQUIRES: two or more ascending `knots`.
+  /// Adds a curve over `numbers`, where NaN means missing.
+  /// REQUIRES: there are at least two `knots`, in ascending order.
   void add_curve(std::span<const double> numbers, std::span<const double> knots);
-  /// Updates all terms until the loss hardly falls. A sweep takes O(rows·terms·outputs) time.
+  /// Updates all terms until the loss barely decreases. A sweep takes O(rows·terms·outputs) time.
   void fit();
   /// Updates only the term that was added last.
   void fit_last_term();
 
   [[nodiscard]] std::size_t output_count() const { return outputs_.size(); }
-  /// Returns the derivatives of each row at the present scores of `output`.
+  /// Returns each row's derivatives at the current scores of `output`.
   [[nodiscard]] std::span<const RowDerivatives> derivatives(std::size_t output) const {
     return outputs_[output].derivatives;
   }
-  /// Returns the loss that stands for one nat. In a regression, it is the variance of the noise.
+  /// Returns the amount of loss that corresponds to one nat. For regression, this is the noise
+  /// variance.
   [[nodiscard]] double dispersion() const { return dispersion_; }
-  /// Returns the loss of all rows, without most of the part that outliers add to a robust loss.
+  /// Returns the total loss over all rows. For a robust loss, most of the outliers' contribution is
+  /// excluded.
   [[nodiscard]] double reducible_loss() const { return reducible_loss_; }
 
  private:
   struct Term {
-    Cells cells;  ///< For a curve, the knot before the value of each row.
-    /// For a curve, how far each row is on its way to the next knot. Missing values have a segment
-    /// of their own after the last knot.
+    Cells cells;  ///< For a curve, the index of the knot preceding each row's value.
+    /// For a curve, each row's fractional position between its knot and the next. Missing values
+    /// have their own segment after the last knot.
     std::vector<float> fractions{};
     std::vector<double> weights{};    ///< (outputs, cells)
     std::vector<double> penalties{};  ///< For each output.
   };
-  /// The part of a numeric column that is orthogonal to the earlier ones, with the norm 1.
+  /// The component of a numeric column that is orthogonal to the earlier columns, scaled to unit
+  /// norm.
   struct Direction {
     std::vector<double> values{};
-    bool is_contrast = false;  ///< True if it is only a small part of its column.
+    bool is_contrast = false;  ///< True if this component is only a small part of its column.
   };
   struct Output {
     std::vector<double> scores{};
-    std::vector<double> odds{};  ///< e^score, if the outputs are those of a softmax.
+    std::vector<double> odds{};  ///< e^score, if the model uses a softmax.
     std::vector<RowDerivatives> derivatives{};
-    double mean_curvature = 0.0;  ///< For one observation.
+    double mean_curvature = 0.0;  ///< Mean curvature per observation.
   };
 
   void add_term(Term term);
@@ -90,7 +96,8 @@ class AdditiveModel {
   // Fixed after construction.
   const SearchSample& sample_;
   Loss loss_;
-  std::vector<double> targets_;  ///< Numbers; ±1 for two classes; else the index of the output.
+  /// The regression target, ±1 for two classes, or the output index for more.
+  std::vector<double> targets_;
   double observations_ = 0.0;
   double min_dispersion_ = 0.0;
   // The fit.

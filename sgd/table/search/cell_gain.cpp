@@ -8,8 +8,8 @@
 namespace hogwild::sgd {
 namespace {
 
-/// The penalties that are tried, as numbers of average observations in each cell. The grid is a
-/// judgement: a finer one would take more time for every candidate.
+/// The candidate penalties, in units of average observations per cell. The grid was chosen by hand;
+/// a finer grid would take more time for every candidate cross.
 constexpr std::array kCellPenalties{2.0F, 10.0F, 50.0F, 250.0F};
 constexpr float kModerateCellPenalty = kCellPenalties[1];
 
@@ -77,12 +77,12 @@ GainEstimator::GainEstimator(const AdditiveModel& model, const SearchSample& sam
 }
 
 // Calls visit(cell, sums of derivatives) for each unit, which is an independent observation: a
-// single row, or related rows such as those of one patient. `cells` assigns each row to a cell of a
-// candidate cross, such as (Rome, Monday). unit_starts_ has the first row of each unit of several
-// rows, and then the number of all rows.
+// single row, or related rows such as one patient's rows. `cells` assigns each row to a cell of a
+// candidate cross, such as (Rome, Monday). unit_starts_ holds the first row of each multi-row unit,
+// followed by the total row count.
 void GainEstimator::for_each_unit(const std::vector<Sums>& rows, const Cells& cells,
                                   const auto& visit) const {
-  // The leading rows are independent observations, and so are units of their own.
+  // The leading rows are independent observations, so each one is a separate unit.
   const std::uint16_t* const cell = cells.of_row.data();
   for (std::size_t row = 0, end = unit_starts_.front(); row < end; ++row) {
     visit(cell[row], rows[row]);
@@ -108,8 +108,8 @@ void GainEstimator::for_each_unit(const std::vector<Sums>& rows, const Cells& ce
   }
 }
 
-// Estimates how much the loss on new rows would fall if each cell, a set of rows such as those with
-// (Rome, Monday), got a weight of its own.
+// Estimates how much the loss on new rows would fall if each cell had its own weight. A cell is a
+// set of rows, such as all rows with (Rome, Monday).
 //
 // Each unit (an independent observation) is scored with the weight that the other units of its cell
 // would give it. Let a cell have n units with the total gradient G, squared gradients S and

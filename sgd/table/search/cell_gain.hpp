@@ -7,37 +7,38 @@
 
 namespace hogwild::sgd {
 
-/// Returns the level of `factor` in each row of `sample`. Rows without one get a further cell.
+/// Returns the level of `factor` in each row of `sample`. Rows without a level share an extra cell.
 /// REQUIRES: the factor has no slope, and `source` is its column.
 [[nodiscard]] Cells assign_cells(const Factor& factor, const Column& source,
                                  const SearchSample& sample);
-/// Returns a cell for each combination of `a` and `b`. REQUIRES: there are at most 2^16.
+/// Returns a cell for each combination of `a` and `b`.
+/// REQUIRES: there are at most 2^16 combinations.
 [[nodiscard]] Cells combine_cells(const Cells& a, const Cells& b);
 
-/// Estimates how much a new term with a weight for each cell would improve an
-/// AdditiveModel on new rows.
+/// Estimates how much a new term with one weight per cell would improve an AdditiveModel on unseen
+/// rows.
 ///
 /// Let the units of a cell have the gradients g_u and the curvatures h_u, with the sums G and H.
 /// Without unit u, a Newton step with the penalty p gives the cell the weight
 /// w_u = −(G − g_u)/(H − h_u + p), and unit u then gains −g_u·w_u − h_u·w_u²/2. If each h_u is
-/// taken to be their mean, the sum of these leave-one-out gains needs only one histogram.
+/// approximated by the mean, the sum of these leave-one-out gains needs only one histogram.
 /// A *unit* is an independent observation, usually one row; see SearchSample.
 ///
 /// Thread safety: all members are const, and may be called concurrently.
 class GainEstimator {
  public:
-  /// Copies the present derivatives of `model`, which is fitted to `sample`.
+  /// Copies the current derivatives of `model`, which must be fitted to `sample`.
   GainEstimator(const AdditiveModel& model, const SearchSample& sample);
 
-  /// Returns the gain with the best of a few penalties, in the unit of the loss.
+  /// Tries a few penalties and returns the best gain, in units of the loss.
   /// Takes O((rows + cells)·outputs) time.
   [[nodiscard]] double estimate_gain(const Cells& cells) const;
-  /// Returns by how many standard deviations the gradients within each cell agree more than they
-  /// would with random signs. Unlike the gain, it stays small if a few outliers share a cell.
+  /// Returns a z-score for how much better the gradients within each cell agree than they would
+  /// with random signs. Unlike the gain, the z-score stays small if a few outliers share a cell.
   [[nodiscard]] double measure_significance(const Cells& cells) const;
 
  private:
-  /// Sums over units, scaled so that an average one has the curvature 1, and a gain is in nats.
+  /// Sums over units, scaled so that the average unit has curvature 1 and gains are in nats.
   struct alignas(16) Sums {
     float gradient = 0.0F;
     float curvature = 0.0F;
@@ -50,7 +51,8 @@ class GainEstimator {
     }
   };
 
-  /// Calls visit(cell, sums) for the part of each unit in each cell, given the sums of the `rows`.
+  /// Calls visit(cell, sums) for each unit and each cell that it occupies. `rows` has the per-row
+  /// sums.
   void for_each_unit(const std::vector<Sums>& rows, const Cells& cells, const auto& visit) const;
 
   double dispersion_;

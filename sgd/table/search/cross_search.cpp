@@ -15,18 +15,19 @@
 namespace hogwild::sgd {
 namespace {
 
-// Thresholds without a derivation in this file are judgements: looser ones find weaker effects, but
-// take longer and admit more noise. `bench trees` measures the result on real tables.
+// Unless a derivation is given, the thresholds in this file are heuristics. Looser thresholds find
+// weaker effects, but take longer and admit more noise. `bench trees` measures the result on real
+// tables.
 
 /// A reader can still look at the charts of this many crosses.
 constexpr std::size_t kMaxChosenCrosses = 16;
 
 // A cross must pass three thresholds. Test: test_noise_gets_no_term.
-/// Among some thousand candidates, chance seldom gains this many nats.
+/// Even among a few thousand candidates, a gain of this many nats rarely occurs by chance.
 constexpr double kMinCrossGainNats = 6.0;
 /// A smaller share of the loss is not worth a term.
 constexpr double kMinCrossGainShare = 0.002;
-/// A few outliers in one cell seldom reach this z-score.
+/// A few outliers in one cell rarely reach this z-score.
 constexpr double kMinCrossSignificance = 3.5;
 
 // These limits bound the time. All pairs of kMaxPairedAxes axes are scored with coarse bins, and
@@ -45,7 +46,7 @@ struct SampledFactor {
 /// A cross that may be chosen.
 struct CrossCandidate {
   std::vector<const SampledFactor*> factors;
-  double gain = 0.0;  ///< The latest estimate. Further crosses seldom raise it.
+  double gain = 0.0;  ///< The latest estimate. Adding other crosses rarely increases it.
 
   [[nodiscard]] std::size_t count_cells() const {
     return factors[0]->cells.count * (factors.size() > 1 ? factors[1]->cells.count : 1);
@@ -73,7 +74,7 @@ using CrossCandidates = std::vector<CrossCandidate>;
 /// Tests: test_rows_in_time_order_get_a_warning, test_sorting_independent_rows_causes_no_warning.
 class NeighbourTest {
  public:
-  /// `model` is fitted to `sample`, and lacks the cross. Both must outlive this object.
+  /// `model` must be fitted to `sample` without the cross. Both must outlive this object.
   NeighbourTest(const SearchSample& sample, const AdditiveModel& model)
       : sample_(sample), model_(model) {}
 
@@ -235,7 +236,7 @@ class CrossSearch {
   /// rows (by category, bin, weekday, …) that the search may pair into crosses. Without
   /// `has_curves`, a number gets a straight line.
   void add_column(std::size_t column, bool has_curves) {
-    // lanes[0] has each row's number or category index. Only a date has further lanes.
+    // lanes[0] has each row's number or category index. Only dates have additional lanes.
     const auto& lanes = sample_.positions[column];
     if (lanes.empty()) return;  // The column cannot be crossed.
 
@@ -280,8 +281,8 @@ class CrossSearch {
     return {range.min, range.max};
   }
 
-  /// Adds a weight for each level of `factor`, and makes it an axis,
-  /// unless all rows have one level.
+  /// Adds a weight for each level of `factor`, and makes it an axis, unless all rows have one
+  /// level.
   void add_indicators(const SampledFactor* factor) {
     const std::vector<std::uint16_t>& cells = factor->cells.of_row;
     if (std::ranges::count(cells, cells.front()) == std::ssize(cells)) return;
@@ -303,8 +304,8 @@ class CrossSearch {
 
   // ── Candidates ──
 
-  /// Returns the gain of `candidate`, or −∞ if it has too many cells or its axes
-  /// have a cross already.
+  /// Returns the gain of `candidate`, or −∞ if it has too many cells or its axes have a cross
+  /// already.
   [[nodiscard]] double estimate_gain(const CrossCandidate& candidate) const {
     constexpr std::size_t kMaxCellsPerRow = 4;
     const std::size_t limit = std::min(kMaxCandidateCells, kMaxCellsPerRow * sample_.row_count());
@@ -399,8 +400,8 @@ class CrossSearch {
   /// Adds the best `candidates` to the model, one at a time, while they gain enough. Returns true
   /// if the search should refit the model and go on with new candidates, and false if it is done.
   bool choose_among(CrossCandidates candidates) {
-    // While a strong cross is missing, it hides weak crosses and disturbs the other terms like
-    // noise. So a new round starts once the loss has fallen by a fifth.
+    // While a strong cross is missing, it hides weak crosses and acts as noise for the other terms.
+    // A new round therefore starts once the loss has fallen by a fifth.
     const double loss_for_new_round = 0.8 * model_.reducible_loss();
     while (!candidates.empty() && chosen_.size() < kMaxChosenCrosses) {
       const auto leader = std::ranges::max_element(candidates, {}, &CrossCandidate::gain);
@@ -410,8 +411,8 @@ class CrossSearch {
                                        kMinCrossGainShare * model_.reducible_loss());
       if (!(leader->gain > min_gain)) break;
 
-      // Gains seldom rise as crosses are added. So only the leader needs a new estimate, and it is
-      // the best if it still leads (the lazy greedy algorithm; Minoux 1978).
+      // Gains rarely rise as crosses are added, so only the leader needs a new estimate. If it
+      // still leads, it is the best candidate (the lazy greedy algorithm; Minoux 1978).
       leader->gain = estimate_gain(*leader);
       if (leader->gain <= min_gain ||
           leader != std::ranges::max_element(candidates, {}, &CrossCandidate::gain)) {
@@ -539,8 +540,9 @@ ChosenCrosses search_crosses(const SearchSample& sample, const Recipe& recipe,
   return CrossSearch(sample, recipe, columns, loss, threads).run();
 }
 
-// Real effects are seldom linear, and few rows can hide that. So curves are dropped only if the
-// table is small, shows no bends, and does clearly better with lines in a cross-validation.
+// Real effects are rarely linear, but a small sample can hide the nonlinearity. Curves are
+// therefore only dropped if the table is small, shows no curvature, and is clearly better fitted by
+// lines in cross-validation.
 // Test: test_few_rows_of_straight_effects_lose_little.
 bool are_curves_worthwhile(const SearchSample& sample, const Recipe& recipe,
                            std::span<const ColumnSample> columns, Loss loss) {
@@ -561,9 +563,9 @@ bool are_curves_worthwhile(const SearchSample& sample, const Recipe& recipe,
       CrossSearch(sample, recipe, columns, loss, /*threads=*/1).estimate_gain_of_bends();
   if (gain > 1.0 + static_cast<double>(curves) / 2) return true;
 
-  // A curve also tames the tail of a skewed column, which only the errors on held-out rows show.
-  // The curves of this trial model lack the separate linear weight that they get in real training,
-  // so the lines must win clearly.
+  // A curve also tames the tail of a skewed column, which only shows in the errors on held-out
+  // rows. The curves in this trial model do not have the separate linear weight that they have in
+  // real training, so the lines must win by a clear margin.
   constexpr double kHandicapOfRoughCurves = 1.25;
   const double with_curves =
       cross_validate_terms(sample, recipe, columns, loss, /*has_curves=*/true);

@@ -39,7 +39,7 @@ class RowReservoir {
         max_seen_(std::clamp(kMaxSeenValues / columns, capacity_, kMaxSeenRows)),
         held_out_(holdout.value_or(0.0)) {}
 
-  /// Returns true if further rows would be ignored.
+  /// Returns true if any additional rows would be ignored.
   [[nodiscard]] bool is_done() const { return is_done_; }
 
   /// Takes the next rows of the stream, for a uniform sample of the training rows. The key of a row
@@ -74,8 +74,8 @@ class RowReservoir {
     if (keys_.size() > 2 * capacity_) shrink();
   }
 
-  /// Returns the sample. `may_have_frequencies` says that the sample
-  /// weights may count observations.
+  /// Returns the sample. `may_have_frequencies` says that the sample weights may count
+  /// observations.
   SearchSample finish(bool may_have_frequencies) && {
     shrink();
     if (is_done_) sample_.prefix_rows = seen_;
@@ -94,7 +94,7 @@ class RowReservoir {
   }
 
  private:
-  /// The limits are judgements: a larger sample reveals weaker effects, but slows the search.
+  /// The limits were chosen by hand. A larger sample reveals weaker effects, but slows the search.
   static constexpr std::size_t kMinKeptRows = 1'000;
   static constexpr std::size_t kMaxKeptRows = 50'000;
   static constexpr std::size_t kMaxKeptValues = 3'000'000;
@@ -292,7 +292,7 @@ Result<SearchSample> draw_search_sample(const SearchInput& input, Recipe recipe,
   options.lists_positions = true;  // Gives raw numbers and category indices, not sparse rows.
   const RowConverter converter(recipe, options);
 
-  // Without groups, the holdout selects rows by their numbers, which a sample with gaps lacks.
+  // Without groups, the holdout selects rows by row number, which is unknown in a sample with gaps.
   RowReservoir reservoir(recipe.columns.size(), holdout);
   const TableSample& sample = input.sample;
   const bool needs_row_numbers = holdout && !recipe.has_column(&ColumnTraits::is_group);

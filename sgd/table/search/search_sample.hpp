@@ -10,23 +10,25 @@
 
 namespace hogwild::sgd {
 
-/// The training rows on which crosses are chosen. Each vector of values has one for each row.
+/// The training rows used to choose crosses. Each vector of values has one element per row.
 ///
-/// A *unit* is one independent observation: a group, a row with its copies, or else a single row.
-/// The rows that are units of their own come first, and the rows of each other unit are adjacent.
+/// A *unit* is one independent observation: a group, a row and its duplicates, or a single row.
+/// Single-row units come first, and the rows of every other unit are adjacent.
 struct SearchSample {
   std::vector<double> labels{};
   std::vector<double> sample_weights{};  ///< Positive; the mean is 1 unless `has_frequencies`.
-  bool has_frequencies = false;          ///< True if a sample weight counts the units in its row.
-  /// For each column of the recipe, its lanes of CrossValue::position. Some columns have none.
+  /// True if the sample weights are frequency weights, which count units.
+  bool has_frequencies = false;
+  /// The CrossValue::position values, indexed by recipe column, lane and row. Some columns have no
+  /// lanes.
   std::vector<std::vector<std::vector<double>>> positions{};
-  /// The first row of each unit that has several, and then the number of all rows.
+  /// The first row of each multi-row unit, followed by the total row count.
   std::vector<std::size_t> unit_starts{};
-  /// The number of leading rows of the input from which these were drawn, if it has more.
+  /// If the sample was drawn from only a prefix of the input, the number of rows in that prefix.
   std::optional<std::uint64_t> prefix_rows{};
 
   [[nodiscard]] std::size_t row_count() const { return labels.size(); }
-  /// Returns how many equal observations `row` stands for.
+  /// Returns the number of identical observations that `row` represents.
   [[nodiscard]] double count_observations(std::size_t row) const {
     return has_frequencies ? sample_weights[row] : 1.0;
   }
@@ -36,16 +38,16 @@ struct SearchSample {
 struct SearchInput {
   const TableSample& sample;
   TableReader& reader;
-  std::size_t segments;  ///< The number of its segments.
+  std::size_t segments;  ///< The number of segments in the table.
 };
 
-/// Draws up to 50,000 random rows, converted by `recipe` and `options`. It leaves out the rows that
-/// `holdout` selects, and those without a label or with the sample weight 0.
+/// Draws up to 50,000 random rows, converted with `recipe` and `options`. Skips held-out rows,
+/// unlabeled rows and rows with a sample weight of 0.
 ///
-/// The rows normally come from the sample of the input. They come from its first few million rows
-/// instead if the sample is not spread over the files, or if it has gaps and `holdout` needs the
-/// row numbers. The result depends neither on the threads nor on the segments.
-/// Errors: those of TableReader::read() and RowConverter::convert().
+/// The rows are normally drawn from the input's sample. They are drawn from the first few million
+/// rows of the input instead if the sample is not spread over the files, or if it has gaps and
+/// `holdout` needs row numbers. The result does not depend on the number of threads or segments.
+/// Errors: any error from TableReader::read() or RowConverter::convert().
 [[nodiscard]] Result<SearchSample> draw_search_sample(const SearchInput& input, Recipe recipe,
                                                       ConversionOptions options,
                                                       const std::optional<Holdout>& holdout,

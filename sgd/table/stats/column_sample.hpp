@@ -17,13 +17,13 @@ class Codec;
 /// A fitted recipe lists at most this many values of one categorical column.
 inline constexpr std::size_t kMaxCategories = 10'000;
 
-/// An embedding has at most this many numbers.
+/// The maximum number of dimensions in an embedding.
 inline constexpr std::uint32_t kMaxEmbeddingLength = 65'536;
 
 /// A column can be cut into at most this many bins.
 inline constexpr unsigned kMaxBins = 256;
 
-/// Says which summaries of a column's numbers are needed. A shard reveals only these summaries.
+/// Specifies which summaries of a numeric column are needed. A shard reveals only these summaries.
 struct NumberUses {
   bool has_knots = false;   ///< For ColumnSample::quantiles.
   bool has_bins = false;    ///< For ColumnSample::histogram.
@@ -32,7 +32,7 @@ struct NumberUses {
   [[nodiscard]] bool has_any() const { return has_knots || has_bins || has_values; }
 };
 
-/// A category, with the number of rows that have it.
+/// A category and its row count.
 struct CategoryCount {
   std::string key{};  ///< See to_key().
   double rows = 0.0;
@@ -43,44 +43,46 @@ class CategoryCounter {
  public:
   /// Adds `rows` rows with the category `key`.
   void add(std::string_view key, double rows = 1.0);
-  /// Returns the categories in the order of their first rows.
+  /// Returns the categories in order of first occurrence.
   [[nodiscard]] std::span<const CategoryCount> counts() const { return counts_; }
 
  private:
   [[nodiscard]] std::uint64_t& find_slot(std::uint64_t hash, std::string_view key);
 
   std::vector<CategoryCount> counts_;
-  /// A hash table with linear probing. A slot has the upper half of a hash and 1 + an index.
+  /// A hash table with linear probing. Each slot packs the upper half of a hash with an index into
+  /// `counts_` plus 1.
   std::vector<std::uint64_t> slots_;
 };
 
-/// The values that a column has picked from one chunk of a sample, for its parameters.
+/// The values collected from one column of a sample chunk, used to fit the column's parameters.
 struct ColumnValues {
   std::vector<double> numbers{};
   CategoryCounter categories{};
   std::vector<std::uint32_t> terms{};      ///< The hash buckets of all texts, with repeats.
-  std::vector<std::uint32_t> term_ends{};  ///< For each row, the end of its terms.
+  std::vector<std::uint32_t> term_ends{};  ///< The end offset of each row in `terms`.
   std::vector<NumberStats> dimensions{};   ///< For each position in an embedding.
 };
 
-/// The statistics of a sample from which a column takes its parameters, besides its NumberStats.
-/// They are small, and those of several shards can be merged.
+/// Sample statistics used, together with NumberStats, to fit a column's parameters. They are small,
+/// and can be merged across shards.
 struct ColumnSample {
-  /// The knots that a curve would get, each with the rows around it. Empty without --splines.
+  /// Candidate knots for a curve, each weighted by the number of nearby rows. Empty without
+  /// --splines.
   ValueSketch quantiles{};
   std::vector<CategoryCount> categories{};  ///< Up to kMaxCategories, by ascending key.
-  double terms = 0.0;                       ///< The sum of the distinct terms of each text.
+  double terms = 0.0;  ///< The number of distinct terms per text, summed over all texts.
   /// Up to kMaxBins ascending bins, each given by its lowest number and its number of rows.
   ValueSketch histogram{};
-  ValueSketch frequent_values{};  ///< Up to kMaxCategories ascending numbers, with their rows.
+  ValueSketch frequent_values{};  ///< Up to kMaxCategories sorted numbers, with their row counts.
   std::vector<NumberStats> dimensions{};  ///< For each position in an embedding.
 
   /// Returns the statistics of the `chunks` of one column, except for its terms.
   [[nodiscard]] static ColumnSample from_values(std::span<const ColumnValues* const> chunks,
                                                 NumberUses uses);
-  /// Returns the statistics of all `parts` together.
+  /// Merges the statistics in `parts`.
   [[nodiscard]] static ColumnSample merge(std::span<const ColumnSample* const> parts);
-  /// Lets each row of the sample stand for `factor` rows, except in the terms.
+  /// Multiplies all row counts by `factor`. `terms` is not scaled.
   void scale(double factor);
 };
 
@@ -88,7 +90,7 @@ struct ColumnSample {
 void code(Codec& codec, ColumnSample& sample);
 
 /// Returns up to kMaxKnots strictly ascending quantiles of `values`, including both extremes. Each
-/// has the weight of the values around it.
+/// quantile carries the total weight of the values near it.
 /// REQUIRES: the values are finite, and their weights are positive numbers of rows.
 [[nodiscard]] ValueSketch choose_quantiles(ValueSketch values);
 

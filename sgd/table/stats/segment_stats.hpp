@@ -16,9 +16,9 @@ namespace hogwild::sgd {
 /// early as possible. Thread safety: not thread-safe.
 class SegmentStats {
  public:
-  /// Creates an empty sum. Normally a segment waits for all earlier segments, so that the rounding
-  /// does not depend on the order of arrival. With `expects_gaps`, any neighbours are merged; the
-  /// counts, ranges and first occurrences are still exact.
+  /// Creates an empty accumulator. Normally, a segment is only merged after all earlier segments,
+  /// so that rounding does not depend on the order of arrival. If `expects_gaps` is true, any
+  /// adjacent segments are merged; the counts, ranges and first occurrences are still exact.
   explicit SegmentStats(bool expects_gaps) : expects_gaps_(expects_gaps) {}
 
   /// Adds the `stats` of all rows of `segment`, unless that segment has been added before.
@@ -49,10 +49,10 @@ class SegmentStats {
  private:
   /// The merged statistics of consecutive segments.
   struct Run {
-    std::size_t end;  ///< The segment after the last.
+    std::size_t end;  ///< One past the last segment.
     TableStats stats;
   };
-  using Runs = std::map<std::size_t, Run>;  ///< By their first segment.
+  using Runs = std::map<std::size_t, Run>;  ///< Keyed by first segment.
 
   /// Merges the directly following runs into the run at `position`, unless that run must wait.
   void extend(Runs::iterator position) {

@@ -1,8 +1,8 @@
 #pragma once
 
-// sgd/table/stats/ holds what the columns of a table report about their values. TableStats covers
-// every converted row, and leads to corrections and warnings. ColumnSample covers only the sample,
-// and gives a column its parameters. Both can be merged across chunks and shards.
+// sgd/table/stats/ holds the statistics that columns collect about their values. TableStats covers
+// every converted row, and is used for corrections and warnings. ColumnSample covers only the
+// sample, and is used to fit a column's parameters. Both can be merged across chunks and shards.
 
 #include <algorithm>
 #include <cmath>
@@ -29,9 +29,10 @@ struct Occurrences {
   std::string value{};
   std::string file{};  ///< Empty if the values are on other nodes.
   TextPosition position{};
-  /// False if the line is unknown, or counts from the middle of a file.
+  /// False if the line number is unknown, or relative to the middle of a file.
   bool has_true_line = false;
-  bool is_file_named = false;  ///< True if messages name the file, as it is one of several.
+  /// True if messages should name the file, because the input has several.
+  bool is_file_named = false;
 
   /// Adds the occurrences of a later part of the input.
   void merge(const Occurrences& later);
@@ -62,7 +63,7 @@ struct NumberRange {
 
   friend bool operator==(const NumberRange&, const NumberRange&) = default;
 };
-/// The range of no values, which changes no other range in NumberRange::merge().
+/// An empty range, which is the identity element of NumberRange::merge().
 inline constexpr NumberRange kEmptyRange{std::numeric_limits<double>::infinity(),
                                          -std::numeric_limits<double>::infinity()};
 
@@ -75,7 +76,7 @@ struct NumberStats {
   NumberRange range = kEmptyRange;
   std::uint64_t calendar = 0;  ///< Bit i is set if a date has the calendar value i.
 
-  /// Returns the statistics of those `values` that are not NaN.
+  /// Returns the statistics of `values`, ignoring NaNs.
   [[nodiscard]] static NumberStats measure(std::span<const double> values);
   /// Adds the values of `other`. Source: Chan, Golub and LeVeque (1979).
   void merge(const NumberStats& other);
@@ -87,51 +88,52 @@ struct NumberStats {
   }
 };
 
-/// Merges each of `later` into the element of `all` with the same index, which is added if needed.
+/// Merges `later` into `all` element by element, and extends `all` if necessary.
 void merge_each(std::span<const NumberStats> later, std::vector<NumberStats>& all);
 /// Encodes or decodes `numbers`, depending on the direction of `codec`.
 void code(Codec& codec, NumberStats& numbers);
 
-/// The distinct ways in which a column spells a missing value, such as "NA" and "?".
+/// The distinct spellings of a missing value in a column, such as "NA" and "?".
 struct MissingSpellings {
   static constexpr std::size_t kMaxCount = 16;
   static constexpr std::size_t kMaxBytes = 20;
 
   std::set<std::string, std::less<>> texts{};
 
-  /// Adds `text`, unless it is empty or too long, or there are enough already.
+  /// Adds `text`, unless it is empty or too long, or the set is full.
   void add(std::string_view text);
   void merge(const MissingSpellings& other);
 };
 
-/// The values of one column that are not what its kind reads.
+/// The values in one column that do not match the column's kind or its training data.
 struct UnexpectedValues {
   static constexpr std::size_t kMaxExamples = 1000;
 
   /// Values that do not parse as the column's kind, and any values of a column that was empty.
   Occurrences invalid{};
-  /// Values of another type. Times count as they are written; all others are also `invalid`.
+  /// Values of another type. Times are used as written; all other such values are also counted in
+  /// `invalid`.
   Occurrences other_type{};
-  std::uint64_t misfits = 0;            ///< The values that are in either of the two counts.
-  std::vector<std::string> examples{};  ///< While fitting, the first of the misfits.
+  std::uint64_t misfits = 0;  ///< The number of values counted in `invalid` or `other_type`.
+  std::vector<std::string> examples{};  ///< The first few misfits. Only collected while fitting.
   MissingSpellings missing{};           ///< Only while fitting.
   /// In prediction: numbers and dates far outside the training range, and new categories.
   Occurrences novel{};
-  /// In prediction: values that a curve or the trend of a date has clearly stopped following. They
-  /// include the novel values of such a column.
+  /// In prediction: values that were clamped significantly, because a curve or date trend does not
+  /// extend that far. This includes the novel values of such a column.
   Occurrences clamped{};
   /// The novel values that may be mistakes, but whose predictions look harmless after clamping.
   Occurrences clamped_outliers{};
   /// In prediction: missing numbers or dates in a column that had none in training.
   Occurrences novel_missing{};
-  /// Local times whose offset is not the one that their column has in place of a named zone.
+  /// Local times whose UTC offset differs from the column's fixed offset, if it has no named zone.
   Occurrences other_offset{};
 
   /// Returns the values that are novel or clamped.
   [[nodiscard]] const Occurrences& out_of_reach() const {
     return clamped.count > 0 ? clamped : novel;
   }
-  /// Returns the number of predicted values about which the model has learnt nothing.
+  /// Returns the number of values in the prediction input that the model has learnt nothing about.
   [[nodiscard]] std::uint64_t count_unknown() const {
     // An invalid value counts as missing, so `novel_missing` includes it unless that count is 0.
     return out_of_reach().count + std::max(novel_missing.count, invalid.count);
@@ -140,12 +142,12 @@ struct UnexpectedValues {
   void merge(UnexpectedValues later);
 };
 
-/// A view of all that a TableStats knows about one column.
+/// A view of one column's statistics in a TableStats.
 struct ColumnStats {
   const NumberStats& numbers;
   const UnexpectedValues& unexpected;
   std::uint64_t unlisted;  ///< The number of hashed categories in training rows.
-  std::uint64_t rows;      ///< The rows of the table.
+  std::uint64_t rows;      ///< The number of rows in the table.
 };
 
 /// The number of rows with each label.
@@ -159,20 +161,20 @@ struct TableStats {
   std::map<std::size_t, UnexpectedValues> unexpected{};  ///< By index in Recipe::columns.
   Occurrences joined{};                                  ///< See RecordBatch::joined_rows.
   Occurrences unlabeled{};                               ///< Records without a label.
-  /// While fitting classes, the distinct labels; otherwise the labels that the recipe lacks.
+  /// While fitting classes, all distinct labels. Otherwise, the labels that are not in the recipe.
   LabelOccurrences labels{};
-  NumberStats targets{};         ///< The labels that are numbers.
+  NumberStats targets{};         ///< Statistics of the numeric labels.
   Occurrences extreme_target{};  ///< The target with the largest magnitude.
 
   /// Returns the statistics of Recipe::columns[index]. They are empty if there were no rows.
   [[nodiscard]] ColumnStats column(std::size_t index) const;
-  /// Adds the statistics of a later part of the input. The order fixes the rounding, so merge in
+  /// Adds the statistics of a later part of the input. Rounding depends on the order, so merge in
   /// input order to get the same result with any number of threads.
   void merge(TableStats later);
 };
 
-/// Adds the `later` labels to `labels`. New labels are dropped once there are more than a model can
-/// have classes, which bounds the memory.
+/// Adds the `later` labels to `labels`. To bound memory use, new labels are dropped once their
+/// number exceeds the maximum number of classes.
 void merge_labels(const LabelOccurrences& later, LabelOccurrences& labels);
 
 /// Returns `column "NAME": 3 of 100 values PROBLEM, such as "VALUE" in line 7`.

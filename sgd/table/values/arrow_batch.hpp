@@ -5,13 +5,14 @@
 //   batch   ROWS COLUMNS column...
 //   column  name format WRITER_TYPE OFFSET validity offsets values
 //
-// Capitals are unsigned 64-bit numbers, and the other parts are bytes after their 64-bit length.
-// `format`, OFFSET and the three buffers are those of Arrow's C data interface, except that
-// `values` starts at the first of `offsets`. All numbers are little-endian. Arrow's own streams
-// wrap the same buffers in FlatBuffers, for which the program would need one more library.
+// Names in capitals are unsigned 64-bit numbers. The other parts are byte strings with a 64-bit
+// length prefix. `format`, OFFSET and the three buffers are defined as in Arrow's C data interface,
+// except that `values` starts at the first offset in `offsets`. All numbers are little-endian.
+// Arrow's own stream format wraps the same buffers in FlatBuffers, which would require another
+// library.
 //
-// A field of a struct is a column of its own, and has 256 added to its WRITER_TYPE. The formats
-// +Lf, +Lg and +Ll are lists of floats, doubles and integers. They have the layout of large
+// Each field of a struct is sent as a separate column, with 256 added to its WRITER_TYPE. The
+// formats +Lf, +Lg and +Ll are lists of floats, doubles and integers. They have the layout of large
 // strings, except that their offsets count elements.
 
 #include <cstddef>
@@ -41,10 +42,11 @@ class ArrowBatch {
   [[nodiscard]] std::size_t row_count() const { return rows_; }
   /// Returns the trimmed names of the columns.
   [[nodiscard]] std::vector<std::string> list_names() const;
-  /// Returns those of the names that are fields of structs.
+  /// Returns the names of the columns that are struct fields.
   [[nodiscard]] std::set<std::string> list_nested_names() const;
-  /// Reads `count` rows of `column` from `first` on into `out`. Numbers that are stored as strings
-  /// get the `decimal_separator`. The strings are valid as long as this object.
+  /// Decodes `count` rows of `column`, starting at row `first`, into `out`. Numbers stored as
+  /// strings are rewritten to use `decimal_separator`. The strings are valid for the lifetime of
+  /// this object.
   /// REQUIRES: the column and the rows exist, and count > 0.
   void decode(std::size_t column, std::size_t first, std::size_t count, char decimal_separator,
               ValueArray& out);

@@ -103,8 +103,8 @@ std::optional<WrittenDateFields> take_date_fields(std::string_view& text) {
   return written;
 }
 
-/// Reorders the `written` fields into year, month and day, or returns nullopt if they are no date.
-/// A year of four digits and a month's name identify themselves, and `order` decides the rest.
+/// Reorders the `written` fields into year, month and day, or returns nullopt if they are not a
+/// date. A four-digit year and a month name are unambiguous, and `order` resolves the rest.
 std::optional<DateFields> to_year_month_day(const WrittenDateFields& written, DateOrder order) {
   const auto [first, second, third] = written.fields;
   const bool has_dots = written.separator == '.';

@@ -145,7 +145,7 @@ std::optional<double> parse_grouped_number(std::string_view text, char decimal_s
   return parse_finite(plain);
 }
 
-/// Returns true if the `suffix` of a number is a further dimension, as in 300x250 or 4 × 6.
+/// Returns true if the `suffix` of a number is another dimension, as in 300x250 or 4 × 6.
 bool is_further_dimension(std::string_view suffix) {
   const std::size_t digit = suffix.find_first_of("0123456789");
   if (digit == std::string_view::npos) return false;

@@ -42,18 +42,18 @@ enum class DateOrder : std::uint8_t {
   kYearFirst,
   kBySeparator,  ///< The day comes first if dots separate the numbers, and otherwise the month.
 };
-/// The names of the DateOrder values that options and model files can state.
+/// The names of the DateOrder values that can appear in options and model files.
 inline constexpr std::array<std::string_view, 3> kDateOrderNames{"mdy", "dmy", "ymd"};
-/// The first of the 100 years that two digits stand for in POSIX.
+/// The start of the 100-year window that POSIX uses for two-digit years.
 inline constexpr unsigned kDefaultFirstYear = 1969;
-/// The latest start of 100 years that all have four digits.
+/// The latest start of a 100-year window in which all years have four digits.
 inline constexpr unsigned kMaxFirstYear = 9900;
 
-/// A date, a time of day, or both, as it is written.
+/// A date, a time of day, or both, as written in the input.
 struct WrittenTime {
   double seconds = 0.0;  ///< Since 1970-01-01: in UTC if there is an offset, else as written.
   bool has_date = false;
-  std::optional<int> offset_seconds{};  ///< How far the written clock is ahead of UTC.
+  std::optional<int> offset_seconds{};  ///< The UTC offset, positive if ahead of UTC.
   std::string_view zone_name{};         ///< Such as America/Denver. It is a view of the text.
 
   /// Returns the days since 1970-01-01 on a clock that is `offset` seconds ahead of UTC.
@@ -68,31 +68,34 @@ struct WrittenTime {
 ///   21 Aug 2026  Aug 21, 2026  August 2026   21-Aug-26
 ///
 /// A time (14:30, 2:30 PM, 14:30:15.250+02:00) may follow a space or a T, or stand alone. A missing
-/// day means the first of the month. Two digits stand for one of the 100 years from `first_year`
-/// on. `order` decides what a month's name or a year of four digits leaves open. The name of a zone
-/// may follow its offset, as in 14:30+02:00[Europe/Rome] (RFC 9557).
+/// day means the first of the month. A two-digit year is mapped to the 100 years starting at
+/// `first_year`. `order` resolves any ambiguity that a month name or a four-digit year does not. A
+/// zone name may follow the offset, as in 14:30+02:00[Europe/Rome] (RFC 9557).
 [[nodiscard]] std::optional<WrittenTime> parse_time(std::string_view text, DateOrder order,
                                                     unsigned first_year = kDefaultFirstYear);
 /// Returns the result of parse_time() as days since 1970-01-01, in UTC if it has a zone.
 [[nodiscard]] std::optional<double> parse_date(std::string_view text, DateOrder order,
                                                unsigned first_year = kDefaultFirstYear);
 
-/// Parses a duration as ISO 8601 (P2DT1H30M, PT0.5S) or pandas (2 days 01:30:00) writes it, and
-/// returns its seconds, or nullopt. Months and years have no fixed length, and are invalid.
+/// Parses a duration in ISO 8601 format (P2DT1H30M, PT0.5S) or pandas format (2 days 01:30:00).
+/// Returns its length in seconds, or nullopt. Months and years are rejected because they have no
+/// fixed length.
 [[nodiscard]] std::optional<double> parse_seconds(std::string_view text);
 
-/// A time zone with its rules. A model stores them, so that it predicts the same on every machine,
-/// with or without a database of zones. The default, UTC, is used for a column with several zones.
+/// A time zone and its rules. Models store the rules, so that predictions are the same on every
+/// machine, with or without a time zone database. The default, UTC, is used for a column with
+/// several zones.
 struct TimeZone {
   std::string name = "+00:00";        ///< An offset, or a name such as Europe/Rome or UTC.
   std::vector<double> transitions{};  ///< The ascending Unix times at which the offset changes.
-  std::vector<double> offsets{0.0};  ///< Seconds ahead of UTC: at first, and after each transition.
+  /// UTC offsets in seconds: the initial offset, and the offset after each transition.
+  std::vector<double> offsets{0.0};
 
   /// Returns the zone `name` with the system's rules up to 2100, or nullopt if it is unknown.
   [[nodiscard]] static std::optional<TimeZone> load(const std::string& name);
-  /// Returns true if the name is a mere offset, which says nothing about summer time.
+  /// Returns true if the name is just a fixed offset, which has no daylight saving rules.
   [[nodiscard]] bool is_offset() const { return name.starts_with('+') || name.starts_with('-'); }
-  /// Returns the seconds by which the zone is ahead of UTC at the Unix time `seconds`.
+  /// Returns the zone's UTC offset, in seconds, at the Unix time `seconds`.
   [[nodiscard]] double find_offset(double seconds) const;
 
   friend bool operator==(const TimeZone&, const TimeZone&) = default;
@@ -116,7 +119,7 @@ inline constexpr std::array<CalendarPart, 3> kCalendarParts{{{0, 24}, {24, 7}, {
 /// The total number of calendar values.
 inline constexpr unsigned kCalendarValues = 43;
 
-/// Returns the index in kCalendarParts of the part that has the calendar `value`.
+/// Returns the index of the entry in kCalendarParts that contains the calendar `value`.
 [[nodiscard]] constexpr std::size_t find_calendar_part(unsigned value) {
   if (value < kCalendarParts[1].first) return 0;
   return value < kCalendarParts[2].first ? 1 : 2;

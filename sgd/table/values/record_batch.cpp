@@ -94,8 +94,8 @@ std::string_view trim_white_space(std::string_view text) {
 /// Says how much of a list of numbers a text holds.
 enum class NumberList : std::uint8_t { kNone, kShortened, kComplete };
 
-/// Appends the numbers of `text` to `list`. It reads JSON's "[0.5, 1]", and NumPy's forms
-/// "[0.5 1. ]", "array([0.5, 1. ], dtype=float32)" and "[np.float32(0.5), np.float32(1.0)]".
+/// Appends the numbers of `text` to `list`. It reads JSON's "[0.5, 1]", and NumPy's forms "[0.5 1.
+/// ]", "array([0.5, 1. ], dtype=float32)" and "[np.float32(0.5), np.float32(1.0)]".
 NumberList parse_number_list(std::string_view text, std::vector<double>& list) {
   if ((text.starts_with("array([") || text.starts_with("tensor([")) && text.ends_with(')')) {
     text.remove_prefix(text.find('['));

@@ -2,11 +2,11 @@
 
 // sgd/table/values/ holds the values of a table before they become features.
 //
-// Every reader of tables, whether of CSV, JSON, Parquet or a DataFrame, delivers a RecordBatch: a
-// few rows, as one typed ValueArray per column. CSV has only strings. The others keep the types of
-// their writer, so that nothing is printed only to be parsed again. If a column of the model meets
-// a type that it does not expect, it reads the text of the values. A typed value therefore never
-// means something else than the same value in a CSV file.
+// Every table reader, whether for CSV, JSON, Parquet or a DataFrame, produces RecordBatches. A
+// batch holds a few rows, as one typed ValueArray per column. CSV has only strings. The other
+// formats keep their original types, so that values are not formatted only to be parsed again. If a
+// model's column encounters an unexpected type, it falls back to the values' text. A typed value
+// therefore always means the same as the corresponding value in a CSV file.
 //
 // parse_values.hpp reads numbers, dates and durations, and Tokenizer splits texts into words.
 
@@ -19,10 +19,10 @@
 
 namespace hogwild::sgd {
 
-/// The type that the program which wrote a table has given to a column. fit_column() takes it into
-/// account when it chooses the kind of the column.
+/// A column's type, as declared by the program that wrote the table. fit_column() takes it into
+/// account when choosing the column's kind.
 enum class WriterType : std::uint8_t {
-  kUntyped,     ///< A field of CSV, or a column without a type.
+  kUntyped,     ///< A CSV field, or a column without a type.
   kString,      ///< Categories, texts or formatted values, but not plain numbers.
   kCategory,    ///< Categories, whatever their values look like.
   kNumberOrId,  ///< Numbers in a file, where they may also be ids or row numbers.
@@ -39,7 +39,8 @@ struct ValueArray {
   /// How the values are stored.
   enum class Type : std::uint8_t {
     kStrings,
-    kLists,  ///< `strings` has the binary elements of each list, and `numbers` their count.
+    /// `strings` holds each list's binary elements, and `numbers` holds each list's length.
+    kLists,
     kBooleans,
     kIntegers,
     kFloats,
@@ -58,10 +59,11 @@ struct ValueArray {
   std::string_view zone{};                  ///< For kTimestamps: a name, an offset, or empty.
   bool has_infinity = false;
   Type element_type = Type::kFloats;  ///< For kLists: kIntegers (64 bits), kFloats or kDoubles.
-  /// The ascending rows that have a list: of the type kLists, or as JSON text.
+  /// Sorted indices of the rows that contain a list, either as kLists or as JSON text.
   std::vector<std::uint32_t> list_rows{};
   std::vector<std::uint32_t> object_rows{};  ///< Likewise for JSON objects, whose string is empty.
-  /// Set before reading, to ask for values that will be copied: strings then keep their blanks.
+  /// Set this before reading if the values will be copied to the output. Strings are then not
+  /// trimmed.
   bool is_verbatim = false;
 
   [[nodiscard]] std::size_t size() const {
@@ -72,23 +74,23 @@ struct ValueArray {
     return type >= Type::kBooleans && type <= Type::kDoubles && !has_infinity;
   }
   [[nodiscard]] bool has_lists() const { return type == Type::kLists; }
-  /// Replaces `list` by the numbers in `row`, which has a list of numbers or a string such as
-  /// "[0.5, 1]" or "[0.5 1.]". A null among them gives NaN. Returns false for any other value.
+  /// Parses the value in `row` into `list`. The value must be a numeric list, or a string such as
+  /// "[0.5, 1]" or "[0.5 1.]". Null elements become NaN. Returns false for any other value.
   [[nodiscard]] bool read_numbers(std::size_t row, std::vector<double>& list) const;
-  /// Appends the value of `row` to `out` as it would be in a CSV file, where it has the same
-  /// meaning. Whole numbers have no fraction, because pandas turns a column of integers into floats
-  /// if one of them is missing.
+  /// Appends the value in `row` to `out`, formatted as the equivalent CSV field. Whole numbers are
+  /// written without a fraction, because pandas converts an integer column to floats if any value
+  /// is missing.
   void append_text(std::size_t row, char decimal_separator, std::string& out) const;
-  /// Makes this an array of `rows` missing values without a type.
+  /// Resets this array to `rows` untyped missing values.
   void assign_missing(std::size_t rows);
-  /// Keeps only the ascending `rows`.
+  /// Keeps only the given `rows`, which must be sorted.
   void keep_rows(std::span<const std::uint32_t> rows);
 };
 
 /// Returns true for a `text` such as "[0.1 0.2 ... 0.9]", in which NumPy has left out numbers.
 [[nodiscard]] bool is_shortened_array(std::string_view text);
 
-/// Provides the text of the values in a ValueArray, and reuses its memory for the next array.
+/// Formats the values in a ValueArray as text, reusing its buffers between calls.
 class TextFormatter {
  public:
   /// Returns ValueArray::append_text() of each of `values`. The views are valid until the next
@@ -105,13 +107,14 @@ class TextFormatter {
 /// Consecutive records of a table, arranged by column. It is small enough for the CPU cache.
 struct RecordBatch {
   std::vector<ValueArray> columns{};
-  /// The line on which each record starts. In a binary file it is the number of the row.
+  /// The line on which each record starts. For a binary file, this is the row number.
   std::vector<std::uint64_t> lines{};
-  std::vector<std::uint32_t> blank_rows{};   ///< Ascending; records of text without any value.
+  /// Sorted indices of the text records that contain no value.
+  std::vector<std::uint32_t> blank_rows{};
   std::vector<std::uint32_t> joined_rows{};  ///< Records that stray quotes may have joined.
 
   [[nodiscard]] std::size_t row_count() const { return lines.size(); }
-  /// Returns the number of rows that a batch of `columns` columns should have at most.
+  /// Returns the recommended maximum number of rows for a batch with `columns` columns.
   [[nodiscard]] static std::size_t choose_row_limit(std::size_t columns);
 };
 

@@ -155,7 +155,7 @@ std::uint64_t gather_top_bits(std::uint64_t matches) {
   return length;
 }
 
-/// The number of bytes that take_ascii_blocks() examines at once, with one bit for each.
+/// The number of bytes that take_ascii_blocks() examines at a time, with one mask bit per byte.
 constexpr unsigned kAsciiBlockBytes = 64;
 
 /// Consumes whole words and separators for as long as `text` starts with a block of ASCII, and

@@ -11,15 +11,15 @@
 
 namespace hogwild::sgd {
 
-/// Returns MurmurHash3_x86_32 (Appleby) of `bytes`. With seed 0,
-/// it is the hash of scikit-learn's HashingVectorizer.
+/// Returns MurmurHash3_x86_32 (Appleby) of `bytes`. With seed 0, this matches the hash used by
+/// scikit-learn's HashingVectorizer.
 [[nodiscard, gnu::always_inline]] inline std::uint32_t murmur3(std::string_view bytes,
                                                                std::uint32_t seed = 0) {
   const auto scramble = [](std::uint32_t k) {
     return std::rotl(k * 0xcc9e2d51U, 15) * 0x1b873593U;
   };
 
-  // Mix in each block of four bytes. All constants are those of the reference implementation.
+  // Mix in each block of four bytes. All constants come from the reference implementation.
   std::uint32_t hash = seed;
   std::size_t at = 0;
   for (; at + 4 <= bytes.size(); at += 4) {
@@ -72,9 +72,9 @@ class Tokenizer {
   explicit Tokenizer(unsigned ngrams, bool keeps_digits = true)
       : ngrams_(ngrams), keeps_digits_(keeps_digits) {}
 
-  /// Calls visit(term) for each n-gram of `text`. In scripts without spaces, it also visits each
-  /// single character, because many Chinese words have only one.
-  /// The term is valid only during the call.
+  /// Calls visit(term) for each n-gram of `text`. In scripts without spaces, also visits each
+  /// single character, because many Chinese words are one character long. The term is valid only
+  /// during the call.
   template <typename Visit>
   void for_each(std::string_view text, Visit visit) {
     for_each_ngram(text, visit);
@@ -105,14 +105,17 @@ class Tokenizer {
   std::vector<std::string_view> paired_characters_;  ///< Views of the text.
 };
 
-/// Splits UTF-8 text into its pieces of three and four characters, in lower case.
+/// Splits UTF-8 text into lower-case character n-grams of length 3 and 4.
 ///
-/// Each run of characters between blanks gets a space at both ends, and keeps its punctuation, as
-/// with scikit-learn's `char_wb`. So "Free!" has " fr", "ree!" and others. Pieces relate words with
-/// the same stem or with a typo (Bojanowski et al. 2017). Thread safety: not thread-safe.
+/// Each whitespace-delimited word is padded with a space at both ends, and keeps its punctuation,
+/// as with scikit-learn's `char_wb`. For example, "Free!" produces " fr", "ree!" and others.
+/// Character n-grams let the model relate words that share a stem or differ by a typo (Bojanowski
+/// et al. 2017).
+/// Thread safety: not thread-safe.
 class CharacterTokenizer {
  public:
-  /// Calls visit(piece) for each piece of `text`. The piece is valid only during the call.
+  /// Calls visit(ngram) for each character n-gram of `text`. The view is valid only during the
+  /// call.
   template <typename Visit>
   void for_each(std::string_view text, Visit visit) {
     while (take_word(text)) {
