@@ -222,7 +222,7 @@ Result<std::unique_ptr<Source>> open_source(const DataSource& input, const Sourc
 std::string explain_error(const DataError& error, const DataSource& source) {
   if (source.kind == Kind::kNpy && source.arrays.labels.empty() &&
       error.cause == DataError::Cause::kMissingLabel) {
-    return fmt::format("{0}: no labels; name their file after a comma: {0},y.npy", source.path);
+    return fmt::format("{0}: no labels; add the label file after a comma: {0},y.npy", source.path);
   }
 
   // Every line is valid text, so a file in another format only fails because it has no labels.
@@ -239,8 +239,8 @@ std::string explain_error(const DataError& error, const DataSource& source) {
   const bool fails_at_start = error.line == 1 && error.cause == DataError::Cause::kSvmlightSyntax;
   if (!fails_at_start) return error.message();
   return error.message() +
-         "; for a table add --from csv (without a header, also --header=false --label NUMBER), for "
-         "lines of text --from text";
+         "; for a table, add --from csv (without a header, also --header=false --label NUMBER); "
+         "for lines of text, add --from text";
 }
 
 }  // namespace hogwild::sgd

@@ -354,7 +354,8 @@ class TableSource final : public Source {
     ++passes_;
     if (passes_ == kMaxPasses) {
       return file_error(input_.name,
-                        "the rows differ each time they are read; the files must not change");
+                        "the rows changed between two reads of the input; do not modify the files "
+                        "while they are being read");
     }
 
     is_revising_ = true;  // If revise_recipe() fails, the next confirm() calls it again.
@@ -447,10 +448,11 @@ class TableSource final : public Source {
 
     for (const std::string& name : options_.kept_columns) {
       if (keys_.list().empty() || keys_.has_column(name)) continue;
-      return file_error(input_.name,
-                        fmt::format(R"(no column "{}", which --keep names; the rows have {})", name,
-                                    format_keys(find_similar_names(name, keys_.list_columns(),
-                                                                   JsonKeys::kMaxKeys))));
+      return file_error(
+          input_.name,
+          fmt::format(
+              R"(no column "{}", which is listed in --keep; the rows have {})", name,
+              format_keys(find_similar_names(name, keys_.list_columns(), JsonKeys::kMaxKeys))));
     }
     return {};
   }
@@ -462,21 +464,20 @@ class TableSource final : public Source {
 
     if (options_.recipe) {
       if (const auto absent = describe_absent_keys(*recipe_, keys_)) {
-        add_warnings(options_.is_divided ? "in this node's share, " : prefix, {*absent});
+        add_warnings(options_.is_divided ? "in this node's part of the data, " : prefix, {*absent});
       }
     } else if (const auto late = list_late_keys(*recipe_, keys_); !late.empty()) {
-      add_warnings(prefix, {fmt::format("these keys are ignored, because a sample of the rows "
-                                        "lacks them: {}; use --columns '{}=KIND' to learn from one",
-                                        format_keys(late), late.front())});
+      add_warnings(prefix,
+                   {fmt::format("these keys are ignored, because they were not in the sampled "
+                                "rows: {}; use --columns '{}=KIND' to include a key",
+                                format_keys(late), late.front())});
     }
 
     for (const auto& [name, files] : files_without_key_) {
       if (!keys_.has_column(name)) continue;  // That was reported above.
-      add_warnings(
-          "",
-          {fmt::format(
-              R"(column "{}" is not in {} of {} files, such as {}; its values count as missing there)",
-              name, files.size(), input_.files.size(), *files.begin())});
+      add_warnings("", {fmt::format("column \"{}\" is not in {} of {} files, such as {}; its "
+                                    "values count as missing there",
+                                    name, files.size(), input_.files.size(), *files.begin())});
     }
 
     if (!options_.keeps_records || !options_.kept_columns.empty()) return;
@@ -484,8 +485,8 @@ class TableSource final : public Source {
     std::erase_if(uncopied,
                   [&](const std::string& name) { return first_file_->fields.contains(name); });
     if (uncopied.empty()) return;
-    add_warnings(prefix, {fmt::format("the output lacks these keys, because the first rows do not "
-                                      "have them: {}; use --keep to choose the columns",
+    add_warnings(prefix, {fmt::format("these keys are omitted from the output, because the first "
+                                      "rows do not have them: {}; use --keep to choose the columns",
                                       format_keys(uncopied))});
   }
 
@@ -501,7 +502,8 @@ class TableSource final : public Source {
     const bool is_test = options_.use == TableUse::kTest;
     // Say where the values are if that is not evident: in the test file, or in the part of the
     // input that this node reads under --split (`is_divided`).
-    const std::string place = options_.is_divided ? "in this node's share, " : input_.name + ": ";
+    const std::string place =
+        options_.is_divided ? "in this node's part of the data, " : input_.name + ": ";
     const std::string prefix = is_test || options_.is_divided ? place : "";
 
     add_warnings(prefix, describe_invalid_values(recipe, stats));
@@ -513,7 +515,7 @@ class TableSource final : public Source {
     // A run with --init also tests the old model on these training rows.
     if (init_model_converter_) {
       for (const std::string& line : describe_novel_values(*options_.initial_recipe, stats)) {
-        findings().suspicious_values.push_back(prefix + "in the test of the old model, " + line);
+        findings().suspicious_values.push_back(prefix + "when testing the old model, " + line);
       }
     }
 

@@ -101,13 +101,13 @@ Result<void> NpyArray::read_header() {
   std::array<char, kNpyMagic.size() + 2> start{};
   const auto has_start = read_exactly(start);
   if (std::string_view(start.data(), kNpyMagic.size()) != kNpyMagic) {
-    return file_error(name(), "is not a NumPy array; expected a file that numpy.save() wrote");
+    return file_error(name(), "is not a NumPy array; expected a file written by numpy.save()");
   }
   if (!has_start) return has_start;
 
   const int version = static_cast<unsigned char>(start[kNpyMagic.size()]);
   if (version < 1 || version > 3) {
-    return file_error(name(), fmt::format("has the format version {}; expected 1 to 3", version));
+    return file_error(name(), fmt::format("has format version {}; expected 1 to 3", version));
   }
 
   // Then come a little-endian length, and a Python dictionary of that length.
@@ -133,7 +133,7 @@ Result<void> NpyArray::parse_dictionary(std::string_view text) {
   constexpr std::size_t kTypeLength = 5;  // as in '<f4', with the quotes
   const bool has_order = is_fortran_order_ || order.starts_with("False");
   if (type.size() < kTypeLength || !has_order || !shape || !text.ends_with('\n')) {
-    return file_error(name(), "the header is damaged; expected a file that numpy.save() wrote");
+    return file_error(name(), "the header is damaged; expected a file written by numpy.save()");
   }
   shape_ = std::move(*shape);
 
@@ -174,8 +174,8 @@ Result<void> NpyArray::validate_layout() {
   is_fortran_order_ &= column_count() > 1;
   if (is_fortran_order_ && file_bytes == 0) {
     return file_error(name(),
-                      "an array in Fortran order cannot come through a pipe; "
-                      "write numpy.ascontiguousarray(X)");
+                      "an array in Fortran order cannot be read from a pipe; write "
+                      "numpy.ascontiguousarray(X) instead");
   }
   return {};
 }
@@ -247,7 +247,7 @@ Result<Array<Number>> NpyArray::read_rows(std::uint64_t rows) {
 
   const bool has_read_all_rows = next_row_ == shape_[0];
   if (has_read_all_rows && !input_.peek(1).empty()) {
-    return file_error(name(), "goes on after the array; expected only one array");
+    return file_error(name(), "has extra data after the array; expected only one array");
   }
   return values;
 }

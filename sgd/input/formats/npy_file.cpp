@@ -71,7 +71,7 @@ Result<void> read_matrix_header(NpyArray& matrix, std::uint64_t columns) {
                                                  matrix.format_shape(), expected));
   };
 
-  if (shape.size() != 2) return wrong_shape("(rows, columns), as X.reshape(len(X), -1) has");
+  if (shape.size() != 2) return wrong_shape("(rows, columns); try X.reshape(len(X), -1)");
   if (shape[1] == 0 || shape[1] > kMaxArrayColumns) {
     return wrong_shape(fmt::format("1 to {} columns", kMaxArrayColumns));
   }
@@ -220,9 +220,9 @@ Result<std::vector<std::string>> list_companions(const std::string& pattern,
   if (pattern.empty()) return std::vector<std::string>(matrices.size());
   std::vector<std::string> files = list_files(pattern);
   if (files.size() == matrices.size()) return files;
-  return file_error(pattern, fmt::format("the number of matching files is {}; expected {}, one for "
-                                         "each array of rows",
-                                         files.size(), matrices.size()));
+  return file_error(pattern,
+                    fmt::format("found {} matching files; expected {}, one for each feature array",
+                                files.size(), matrices.size()));
 }
 
 /// Returns true if `path` is a whole file name: "-", a name that ends in .npy, or an existing file.

@@ -95,7 +95,7 @@ std::expected<void, std::string> validate_stored_row(std::size_t row, bool must_
   for (std::size_t i = 1; i < features.size(); ++i) {
     descents += features[i] <= features[i - 1] ? 1U : 0U;
   }
-  if (must_ascend && descents > 0) return std::unexpected("the features do not ascend strictly");
+  if (must_ascend && descents > 0) return std::unexpected("the ids are not strictly ascending");
 
   const std::uint32_t largest = descents > 0 ? std::ranges::max(features) : features.back();
   if (largest >= kMaxFeatures) {
@@ -121,7 +121,7 @@ class RowFileSource final : public Source {
 
     // Check the untrusted counts against the size of the file before allocating memory for them.
     if (count_row_file_head_bytes(header_) > file_bytes) {
-      return damaged("the file ends within its head");
+      return damaged("the file ends in the middle of its header");
     }
     std::vector<RowBlockSize> sizes(header_.blocks);
     HashedNames& names = findings().names;
@@ -177,7 +177,7 @@ class RowFileSource final : public Source {
       first_row += size.rows;
       const bool has_overflowed =
           __builtin_add_overflow(offset, count_block_bytes(header_, size), &offset);
-      if (has_overflowed) return damaged("the counts are impossible");
+      if (has_overflowed) return damaged("the block sizes are too large");
 
       // End the current segment if it is large enough, or if this is the last block.
       // first_blocks_ has the first block of each segment, including the current one.

@@ -22,7 +22,7 @@ namespace hogwild::sgd {
 
 /// A hint that is appended to errors about a row whose first token may be meant as LABEL:WEIGHT.
 inline constexpr const char* kWeightHint =
-    "; if that is LABEL:WEIGHT, put the weights into DATA.weight";
+    "; if you meant LABEL:WEIGHT, put the weights in DATA.weight instead";
 
 /// Parses whole lines of svmlight/LIBSVM text into a RowBatch, which may have no rows.
 ///
@@ -32,7 +32,7 @@ inline constexpr const char* kWeightHint =
 ///   number  = [+|-] digits [. digits] [e[+|-]digits], and ".5", "1."
 ///
 /// Spaces and tabs separate tokens and may indent a line. Lines end in LF or CRLF, which the last
-/// line may omit. A row may lack features or labels; blank and comment lines are skipped. Numbers
+/// line may omit. A row may omit features or labels; blank and comment lines are skipped. Numbers
 /// round to the nearest float, exactly as in std::from_chars. Underflow gives 0; overflow fails.
 ///
 /// The features of each row are sorted. An error reports the first invalid line, counted from the

@@ -100,7 +100,7 @@ class SvmlightSource final : public Source {
       if (!has_weight_file(file)) continue;
       sample_weights_.try_emplace(file);
       findings().warnings.push_back(
-          fmt::format("rows have the weights in {}{}", file, kWeightSuffix));
+          fmt::format("using the row weights in {}{}", file, kWeightSuffix));
     }
   }
 

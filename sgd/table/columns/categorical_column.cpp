@@ -227,7 +227,8 @@ std::string CategoricalColumn::describe_novel(const std::string& name, const Col
   const Occurrences& novel = stats.unexpected.novel;
   std::string note = describe_values(name, novel, stats.rows, "did not occur in training");
   if (novel.value.empty()) {
-    note += R"(; a missing value is a category of its own, and differs from one such as "NA")";
+    note +=
+        "; an empty value is treated as a separate category, distinct from values such as \"NA\"";
   }
   return note;
 }

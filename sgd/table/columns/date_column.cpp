@@ -361,15 +361,16 @@ std::vector<std::string> DateColumn::describe_invalid(const std::string& name,
   if (has_times_of_other_type) {
     notes.push_back(describe_values(
         name, values.other_type, stats.rows,
-        fmt::format("are not {}, and count as they are written", describe_expectation(name).type)));
+        fmt::format("are not {}, and are used as written", describe_expectation(name).type)));
   }
 
   // A column with a fixed offset such as +01:00 shifts the hours of, for example, summer times.
   if (const Occurrences& other = values.other_offset; other.count > 0) {
-    notes.push_back(fmt::format(
-        "column \"{0}\": {1} of {2} times are converted to the offset {3}, {4}; for local hours "
-        "all year, train a new model with --columns '{0}=date@ZONE' and a zone such as Europe/Rome",
-        name, other.count, stats.rows, zone->name, other.format_example()));
+    notes.push_back(
+        fmt::format("column \"{0}\": {1} of {2} times are converted to the offset {3}, {4}; to use "
+                    "local time all year round, train a new model with --columns '{0}=date@ZONE' "
+                    "and a zone such as Europe/Rome",
+                    name, other.count, stats.rows, zone->name, other.format_example()));
   }
 
   if (values.invalid.count > 0) {
@@ -384,7 +385,7 @@ std::string DateColumn::describe_novel(const std::string& name, const ColumnStat
       fmt::format("are far outside the training range of {} to {}", format_date(scale.range->min),
                   format_date(scale.range->max));
   return describe_values(name, stats.unexpected.out_of_reach(), stats.rows, problem) +
-         "; they are clamped, so a trend does not continue";
+         "; they are clamped, so the trend is not extrapolated";
 }
 
 std::string DateColumn::format_number(double days) {

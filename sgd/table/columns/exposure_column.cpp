@@ -35,8 +35,8 @@ class ExposureEncoder final : public ColumnEncoder {
       double& label = block.labels()[row];
       const bool would_rate_overflow = label > kMaxFloat * exposure;
       if (would_rate_overflow) {
-        input.fail(row, fmt::format("found the count {} at the exposure {}; expected a "
-                                    "larger exposure, or the count 0",
+        input.fail(row, fmt::format("found the count {} with the exposure {}; expected a larger "
+                                    "exposure, or a count of 0",
                                     label, exposure));
         return;
       }

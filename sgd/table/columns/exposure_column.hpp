@@ -13,12 +13,13 @@ namespace hogwild::sgd {
 /// learner does not need to support offsets.
 /// See Column for the documentation of the methods.
 struct ExposureColumn {
-  static constexpr ColumnTraits kTraits{
-      .name = "exposure",
-      .has_numbers = true,
-      .is_weight = true,
-      .needs_counts = true,
-      .if_absent = "which is the exposure; add it, with the value 1 for counts per unit"};
+  static constexpr ColumnTraits kTraits{.name = "exposure",
+                                        .has_numbers = true,
+                                        .is_weight = true,
+                                        .needs_counts = true,
+                                        .if_absent =
+                                            "which is the exposure column; add it, with the value "
+                                            "1 to get counts per unit of exposure"};
 
   [[nodiscard]] static std::unique_ptr<ColumnEncoder> make_encoder(const EncoderSetup& setup);
 

@@ -20,7 +20,7 @@ class GroupEncoder final : public ColumnEncoder {
     for (std::size_t row = 0; row < texts.size(); ++row) {
       if (texts[row].empty()) {
         input.fail(row, "found no value in the group column \"" + setup_.name +
-                            "\"; expected the group of each training row");
+                            "\"; every training row needs a group");
         return;
       }
       const std::uint64_t hash = hash_chunk(to_key(texts[row], setup_.decimal_separator));

@@ -243,7 +243,7 @@ std::string NumericColumn::describe_novel(const std::string& name, const ColumnS
   if (knots.empty()) return values;
 
   const NumberRange reach = find_reach(*scale.range);
-  return fmt::format("{}; they are clamped, as the curve continues only from {:.7g} to {:.7g}",
+  return fmt::format("{}; they are clamped, because the curve only extends from {:.7g} to {:.7g}",
                      values, reach.min, reach.max);
 }
 

@@ -32,7 +32,7 @@ std::optional<std::string> describe_absent_keys(const Recipe& recipe, const Json
   std::vector<std::string> absent = list_input_keys(recipe);
   std::erase_if(absent, [&](const std::string& name) { return keys.has_column(name); });
   if (absent.empty()) return std::nullopt;
-  return "no row has these columns, so they count as missing: " + format_keys(absent);
+  return "these columns do not appear in any row, so they count as missing: " + format_keys(absent);
 }
 
 std::vector<std::string> list_late_keys(const Recipe& recipe, const JsonKeys& keys) {

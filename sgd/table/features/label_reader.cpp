@@ -140,9 +140,9 @@ LabelReader::KnownLabel LabelReader::look_up(std::string_view text, std::size_t 
   // A fitted recipe cannot gain a class, so the label is counted, and is an error in training.
   known.occurrences = &stats_.labels[std::string(text)];
   if (!is_training(options_.use)) return known;
-  input.fail(row, fmt::format("found the label {}; expected one of {}, the classes of the recipe, "
-                              "the --init model or the sample of --split; to allow more, list all "
-                              "in --labels when you first train or fit",
+  input.fail(row, fmt::format("found the label {}; expected one of {} (the classes from the "
+                              "recipe, the --init model or the --split sample); to allow more, "
+                              "list all classes in --labels when you first train or fit",
                               quote_value(text), format_name_list(names)));
   return known;
 }

@@ -129,7 +129,7 @@ class RowConverter::Conversion {
       // Only a whole table has columns without a name.
       const std::size_t field = names[i].empty() && !file_.is_json ? i : file_.find_field(names[i]);
       if (field == kNoField && kept_->is_selection() && !file_.is_json) {
-        return missing_column_error(names[i], "which --keep names; the columns are " +
+        return missing_column_error(names[i], "which is listed in --keep; the columns are " +
                                                   format_column_names(file_.names, names[i]));
       }
       fields_.push_back(field);
@@ -153,7 +153,7 @@ class RowConverter::Conversion {
   /// Returns why the column `name` is needed, and what the user can do about it.
   [[nodiscard]] std::string explain_missing_column(const std::string& name) const {
     const std::string names = format_column_names(file_.names, name);
-    if (is_fitting()) return "which the first file has; the header has " + names;
+    if (is_fitting()) return "which is present in the first file; the header has " + names;
 
     // A first line without any known name is probably a row of values.
     const auto is_present = [&](const std::string& each) {
@@ -162,14 +162,14 @@ class RowConverter::Conversion {
     const bool has_known_name = is_present(recipe_.label_column) ||
                                 std::ranges::any_of(recipe_.columns, is_present, &Column::name);
     if (!has_known_name) {
-      return "nor any other that the model was trained with; the first line must name the "
+      return "or any other column that the model was trained with; the first line must name the "
              "columns, but it has " +
              names;
     }
 
     return fmt::format(
-        "which the model was trained with; the header has {}; add it, even empty, or train a new "
-        "model with --columns '{}=ignored'",
+        "which the model was trained with; the header has {}; add the column (it may be empty), or "
+        "train a new model with --columns '{}=ignored'",
         names, name);
   }
 

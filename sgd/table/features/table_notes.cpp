@@ -33,8 +33,9 @@ void add_class_spelling_notes(const std::vector<std::string>& classes,
 
   for (const auto& [lower, names] : spellings) {
     if (names.size() < 2) continue;
-    notes.push_back(fmt::format("{} are {} classes; if they mean the same, use one spelling",
-                                format_name_list(names), names.size()));
+    notes.push_back(fmt::format(
+        "{} are treated as {} different classes; if they mean the same thing, use one spelling",
+        format_name_list(names), names.size()));
   }
 }
 
@@ -49,8 +50,8 @@ void add_missing_label_notes(const Recipe& recipe, const TableStats& stats,
                       quote_value(label)));
     } else if (is_missing(label)) {
       notes.push_back(
-          fmt::format("the label {} is a class of {} rows; if it means that the label is missing, "
-                      "leave the field empty",
+          fmt::format("the label {} is treated as a class, with {} rows; if it means that the "
+                      "label is missing, leave the field empty",
                       quote_value(label), occurrences.count));
     }
   }
@@ -77,7 +78,8 @@ void add_numeric_class_note(const Recipe& recipe, const TableStats& stats,
         recipe.label_column, recipe.classes.size()));
   } else if (stray != nullptr && 100 * numeric_rows >= 99 * stats.rows) {
     notes.push_back(fmt::format(
-        "the labels are numbers, but {}{} is a class too; delete that row if it is a mistake",
+        "the labels are numbers, but {}{} is also treated as a class; delete that row if it is a "
+        "mistake",
         quote_value(stray->value), stray->file.empty() ? "" : " in " + stray->format_place()));
   }
 }
@@ -154,10 +156,11 @@ std::vector<std::string> describe_invalid_values(const Recipe& recipe, const Tab
     }
   }
   if (!hashed.empty()) {
-    notes.push_back(fmt::format(
-        "some categories are hashed, and may share a weight: {}; a model lists up to {} per "
-        "column, from a sample of its first training data; a larger --hash makes sharing rarer",
-        format_name_list(hashed), kMaxCategories));
+    notes.push_back(
+        fmt::format("some categories are hashed, and may share a weight: {}; a model stores up to "
+                    "{} categories per column, sampled from its initial training data; increase "
+                    "--hash to reduce collisions",
+                    format_name_list(hashed), kMaxCategories));
   }
   return notes;
 }
@@ -171,7 +174,8 @@ std::vector<std::string> describe_novel_values(const Recipe& recipe, const Table
     }
     if (values.novel_missing.count > 0) {
       notes.push_back(fmt::format(
-          "{}; the model has learnt nothing about missing values there, so they count as {}",
+          "{}; the model has not learnt how to handle missing values in this column, so they count "
+          "as {}",
           describe_values(column.name, values.novel_missing, stats.rows, "are missing"),
           column.scale() ? column.format_number(column.scale()->mean) : "an average value"));
     }

@@ -420,10 +420,9 @@ class ColumnFitter {
     if (starts_like_row_numbers && counts_by_one) {
       return mark_repeats_as_relevant(ignore_as_ids("numeric"));
     }
-    return fit_numbers(
-        "has a larger number in each row; if it numbers the rows, leave it out with " +
-            format_option("ignored"),
-        NoteTopic::kAscending);
+    return fit_numbers("increases with every row; if it is a row number, leave it out with " +
+                           format_option("ignored"),
+                       NoteTopic::kAscending);
   }
 
   /// Returns true if the integers ascend in each part of the table, and their range is wide enough
@@ -587,14 +586,14 @@ std::expected<FittedColumn, std::string> fit_column(std::string name, const Colu
   const bool needs_lists = declared != nullptr && declared->kind == ColumnKind::kEmbedding;
   if ((declared == nullptr || needs_lists) && profile.nesting.has_shortened_arrays()) {
     return std::unexpected(fmt::format(
-        R"(column "{0}" has arrays in which "..." replaces most numbers, as NumPy prints long )"
-        "arrays; write them with tolist() or as Parquet, or use --columns '{0}=ignored'",
+        "column \"{0}\" has arrays that NumPy abbreviated with \"...\", so most numbers are "
+        "missing; write them with tolist() or as Parquet, or use --columns '{0}=ignored'",
         name));
   }
   if (needs_lists && !profile.nesting.find_usual_length()) {
     return std::unexpected(fmt::format(
-        R"(column "{}" is no embedding; expected lists of 1 to {} numbers, such as [0.5, 1])", name,
-        kMaxEmbeddingLength));
+        "column \"{}\" is not an embedding; expected lists of 1 to {} numbers, such as [0.5, 1]",
+        name, kMaxEmbeddingLength));
   }
 
   const ColumnFitter fitter(std::move(name), profile);
@@ -619,7 +618,7 @@ std::vector<std::string> list_column_notes(std::span<const FittedColumn> columns
     if (fitted.topic == NoteTopic::kOther || names.size() < kMinCombinedNotes) {
       notes.push_back(fitted.note);
     } else if (fitted.column.name == names.front()) {
-      notes.push_back(fmt::format("{}; likewise for {} more columns: {}", fitted.note,
+      notes.push_back(fmt::format("{}; the same applies to {} more columns: {}", fitted.note,
                                   names.size() - 1, format_name_list(names.subspan(1))));
     }
   }

@@ -152,10 +152,10 @@ Result<TableFile> drop_unnamed_fields(TableFile file, const RecipeOptions& optio
 
   for (const std::string& vector : vectors) notes.push_back(describe_sparse_vector(vector));
   if (!dropped.empty()) {
-    notes.push_back(fmt::format(
-        "nested fields are left out, because metadata often give the label away: {}; use --columns "
-        "'{}=KIND' to learn from one",
-        format_name_list(dropped), dropped.front()));
+    notes.push_back(
+        fmt::format("nested fields are left out, because metadata often leaks the label: {}; use "
+                    "--columns '{}=KIND' to include a field",
+                    format_name_list(dropped), dropped.front()));
   }
 
   file.names = file.header = std::move(kept);

@@ -207,7 +207,7 @@ Result<void> RecipeFitter::decide_columns() {
     return file_error(
         name_,
         "--auto-features needs a sample of all rows, which --shard keeps private; run hogwild "
-        "train --auto-features on one shard, and give all nodes the options that it prints");
+        "train --auto-features on one shard, and pass the options that it prints to all nodes");
   }
 
   recipe_.quoting = options_.csv.quoting;
@@ -294,8 +294,8 @@ Result<void> RecipeFitter::validate_crosses() const {
 
   const std::uint64_t cells = count_listed_cells(recipe_.crosses, recipe_.columns);
   if (cells <= kMaxRecipeCells) return {};
-  return file_error(
-      name_, fmt::format("--cross gives {} features; expected at most {}", cells, kMaxRecipeCells));
+  return file_error(name_, fmt::format("--cross produces {} features; expected at most {}", cells,
+                                       kMaxRecipeCells));
 }
 
 /// Returns true if the curves have more weights than there are rows, and more than the limit for a
@@ -478,10 +478,11 @@ std::vector<std::string> RecipeFitter::warnings() const {
   // if compressed files are too long to spread the sample over them. The search for crosses also
   // reads from the start if --test holds out a fraction of the rows, which it picks by row number.
   if (searched_prefix_rows_) {
-    notes.push_back(fmt::format(
-        "--auto-features has drawn only on the first {} rows; if the rows are sorted, {}",
-        *searched_prefix_rows_,
-        is_sample_spread_ ? "give --test a file instead of a share" : "decompress the files"));
+    notes.push_back(
+        fmt::format("--auto-features sampled only the first {} rows; if the rows are sorted, {}",
+                    *searched_prefix_rows_,
+                    is_sample_spread_ ? "pass a file to --test instead of a fraction"
+                                      : "decompress the files"));
   }
   if (!is_sample_spread_) {
     notes.emplace_back(
@@ -492,10 +493,10 @@ std::vector<std::string> RecipeFitter::warnings() const {
 
   if (may_memorize_neighbours_) {
     notes.emplace_back(
-        "neighbouring rows are alike, as in a time series, so --auto-features may memorize them, "
-        "and random test rows would not show it; add a column that numbers about 50 blocks of "
-        "consecutive rows, and declare it with --columns 'block=group' "
-        "(see docs/how-to/better-model.md#rows-in-time-order)");
+        "neighbouring rows are similar, as in a time series, so --auto-features may memorize them, "
+        "and a random test split would not reveal this; add a column that divides the rows into "
+        "about 50 consecutive blocks, and declare it with --columns 'block=group' (see "
+        "docs/how-to/better-model.md#rows-in-time-order)");
   }
 
   add_label_notes(recipe_, stats_, profile_.is_regression, notes);

@@ -199,8 +199,8 @@ Result<void> RecipeFitter::validate_class_count(std::span<const std::string> nam
   };
   std::string advice =
       std::ranges::all_of(names, is_amount)
-          ? "numbers; expected --loss squared to predict numbers"
-          : fmt::format("values in {} rows; expected --label with a column of a few classes",
+          ? "numbers; use --loss squared to predict numbers"
+          : fmt::format("values in {} rows; use --label to choose a column with only a few classes",
                         stats_.rows);
   if (const auto note = describe_tag_lists(names)) advice += "; " + *note;
   return error_at(

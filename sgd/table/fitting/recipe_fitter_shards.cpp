@@ -48,7 +48,7 @@ Result<RecipeFitter> RecipeFitter::adopt(const ShardStatistics& all) const {
 
   // The merged profile has no examples for messages, so take them from this shard.
   const auto mismatch_error = [this] {
-    return file_error(name_, "the shards' statistics do not fit it");
+    return file_error(name_, "the merged statistics of all shards do not match this shard");
   };
   const std::vector<std::string>& names = all.profile.names;
   if (names.size() != profile_.names.size() && !profile_.has_optional_columns) {

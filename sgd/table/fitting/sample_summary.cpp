@@ -200,7 +200,7 @@ std::expected<SampleSummary, std::string> merge_samples(
   const std::size_t width = parts.front()->columns.size();
   SampleSummary all{.is_complete = true};
   for (const SampleSummary* part : parts) {
-    if (part->columns.size() != width) return std::unexpected("the shards differ in their columns");
+    if (part->columns.size() != width) return std::unexpected("the shards have different columns");
     all.stats.merge(part->stats);
     all.documents += part->documents;
     all.frequencies = add_frequencies(all.frequencies, part->frequencies);

@@ -8,7 +8,7 @@ namespace hogwild::sgd {
 Result<SharedShardStatistics> ShardRounds::complete(ShardStatistics answer) const {
   answer.profile = fitter_->share_profile().profile;
   SharedShardStatistics shared = share_shard_statistics(std::move(answer));
-  if (!shared) return file_error(name_, "its statistics are too large to share");
+  if (!shared) return file_error(name_, "this shard's statistics are too large to send");
   return shared;
 }
 

@@ -44,8 +44,8 @@ SharedShardStatistics share_shard_statistics(ShardStatistics statistics) {
 std::expected<SharedShardStatistics, std::string> plan_next_round(
     const SharedShardStatistics& request, std::span<const SharedShardStatistics> answers) {
   constexpr const char* kDisagreement =
-      "the shards have derived different recipes from the same statistics; give all nodes the same "
-      "options, and the same version of tzdata";
+      "the shards derived different recipes from the same statistics; use the same options and the "
+      "same version of tzdata on all nodes";
 
   // After round 3, only check that all shards have derived the same recipe.
   if (request && request->sample) {

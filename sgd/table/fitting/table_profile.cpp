@@ -295,7 +295,7 @@ Result<std::string> find_label(const TableFile& file, const RecipeOptions& optio
   }
   if (!given.empty()) return unknown_column_error(file, given);
   return error_at(file.name, {},
-                  R"(no column is called "label"; expected --label with one of )" +
+                  R"(no column is called "label"; use --label to choose one of )" +
                       format_column_names(file.names));
 }
 
@@ -450,7 +450,8 @@ std::expected<TableProfile, std::string> merge_profiles(
         part->names.size() == all.names.size() && std::ranges::all_of(part->names, is_known);
     all.has_optional_columns &= part->has_optional_columns;
     if (!has_same_options || !(has_same_columns || all.has_optional_columns)) {
-      return std::unexpected("the shards differ in their columns, or in options such as --label");
+      return std::unexpected(
+          "the shards have different columns, or different options such as --label");
     }
 
     for (std::size_t i = 0; i < part->names.size(); ++i) {
@@ -478,7 +479,8 @@ std::expected<TableProfile, std::string> merge_profiles(
     return !part->label_unit.empty() && part->label_unit != all.label_unit;
   };
   if (std::ranges::any_of(parts, has_other_unit)) {
-    return std::unexpected("the shards differ in the unit of their labels; convert them to one");
+    return std::unexpected(
+        "the shards use different units for their labels; convert them to the same unit");
   }
   all.labels.clear();
   return all;

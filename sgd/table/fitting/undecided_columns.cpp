@@ -109,15 +109,17 @@ std::expected<bool, std::string> take_up_column(Column& column, const ColumnProf
   if (!is_usable) return false;
   // A usable kind was found. If the column has not received it above, this is a shard.
   if (column.is_undecided()) {
-    notes.push_back(fmt::format(
-        R"(column "{0}" is still ignored, because shards cannot agree on it in an update; use --columns '{0}={1}' to keep it)",
-        column.name, fitted->column.traits().name));
+    notes.push_back(
+        fmt::format("column \"{0}\" is still ignored, because shards cannot infer a column's kind "
+                    "during an update; use --columns '{0}={1}' to keep it",
+                    column.name, fitted->column.traits().name));
     return false;
   }
 
-  notes.push_back(fmt::format(
-      R"(column "{0}" was ignored so far, and is {1} from now on; use --columns '{0}=ignored' to leave it out)",
-      column.name, column.traits().name));
+  notes.push_back(
+      fmt::format("column \"{0}\" was previously ignored, but is now read as {1}; use --columns "
+                  "'{0}=ignored' to leave it out",
+                  column.name, column.traits().name));
   if (!fitted->note.empty()) notes.push_back(fitted->note);
   return true;
 }

@@ -175,10 +175,11 @@ std::unexpected<DataError> PythonProcess::ended_early_error() const {
   // If python3 is a shell script, it reports a signal as the exit code 128 + the signal's number.
   const bool was_killed = end.si_code != CLD_EXITED || end.si_status > 128;
   if (was_killed) {
-    return std::unexpected(
-        DataError{.file = input_,
-                  .reason = "the reader has ended early: it was killed, perhaps for lack of memory",
-                  .cause = DataError::Cause::kUnreadable});
+    return std::unexpected(DataError{
+        .file = input_,
+        .reason =
+            "the reader exited unexpectedly: it was killed, possibly because it ran out of memory",
+        .cause = DataError::Cause::kUnreadable});
   }
 
   // The last line of the child's standard error gives the reason. With the exit code
@@ -187,7 +188,7 @@ std::unexpected<DataError> PythonProcess::ended_early_error() const {
   const std::string reason = read_last_message_line(messages_.number)
                                  .value_or("exit code " + std::to_string(end.si_status));
   if (end.si_status == kExplainedExit) return file_error(input_, reason);
-  return file_error(input_, "the reader has ended early: " + reason);
+  return file_error(input_, "the reader exited unexpectedly: " + reason);
 }
 
 std::optional<TextBuffer> PythonProcess::Response::next() {

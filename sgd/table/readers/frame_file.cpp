@@ -79,7 +79,9 @@ class FrameFile final : public TableReader {
 
   /// Fills `batches_` by jumping from the size of one batch to the next. There must be a batch.
   Result<void> index_batches(const InputFile& input, std::uint64_t file_bytes) {
-    const auto cut_off = [this] { return file_error(path_, "the file ends within a batch"); };
+    const auto cut_off = [this] {
+      return file_error(path_, "the file ends in the middle of a batch");
+    };
     std::uint64_t next_row = 1;
     std::uint64_t offset = kFrameFileMagic.size();
     while (offset < file_bytes || batches_.empty()) {

@@ -102,8 +102,8 @@ Result<void> complete_json_sample(const TableInput& input, const TableHints& hin
 
   if (keys.is_full()) {
     return file_error(
-        input.name, fmt::format("the rows have {} or more different keys; put dense numbers into "
-                                "a list, words into a text, or sparse features into svmlight text",
+        input.name, fmt::format("the rows have {} or more different keys; store dense numbers as a "
+                                "list, words as a string, or sparse features in svmlight format",
                                 JsonKeys::kMaxKeys));
   }
 

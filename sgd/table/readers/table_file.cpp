@@ -377,7 +377,7 @@ void settle_quoting(std::string_view text, bool is_whole, TableFile& file) {
       fmt::format("{}; use --quoting standard to override this",
                   file.dialect.quoting == Quoting::kNone
                       ? "quotes are read as text, because they do not enclose fields"
-                      : "a backslash escapes quotes"));
+                      : "a backslash is read as an escape for quotes"));
 }
 
 Result<TableFile> inspect_table(std::string name, std::string_view head, bool is_whole,

@@ -15,7 +15,7 @@ std::string format_schema(const InputSchema& schema) {
 
 std::string contrast_schemas(const InputSchema& trained, const InputSchema& given,
                              std::string_view advice) {
-  return fmt::format("found {}, but the model is for {}; {}", format_schema(given),
+  return fmt::format("found {}, but the model expects {}; {}", format_schema(given),
                      format_schema(trained), advice);
 }
 
@@ -52,7 +52,8 @@ std::expected<void, std::string> validate_input(const InputSchema& trained,
       advice += "; for a file from hogwild data convert, add its --recipe";
     }
   } else if (given.format) {
-    advice = "use that format, or train with the --recipe that made the training data";
+    advice =
+        "use that format, or train with the --recipe that was used to convert the training data";
   }
   return std::unexpected(contrast_schemas(trained, given, advice));
 }
@@ -61,7 +62,7 @@ std::optional<std::string> describe_input_assumption(const InputSchema& trained,
                                                      const InputSchema& given) {
   if (trained.format) return std::nullopt;
   if (trained.array_columns == 0 && given.array_columns > trained.feature_count) {
-    return contrast_schemas(trained, given, "it has no weights for the further columns");
+    return contrast_schemas(trained, given, "the model has no weights for the extra columns");
   }
 
   const std::uint32_t width =

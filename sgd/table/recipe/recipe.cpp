@@ -308,7 +308,7 @@ Result<SharedRecipe> parse_recipe(std::string_view file, const std::string& name
   SharedRecipe recipe;
   archive_recipe(archive, recipe);
   if (archive.error()) return file_error(name, *archive.error());
-  if (!recipe) return file_error(name, "the model has no recipe; expected a model of CSV or text");
+  if (!recipe) return file_error(name, "the model has no recipe; expected a CSV or text model");
   return recipe;
 }
 

@@ -194,7 +194,7 @@ std::expected<ArrowBatch, std::string> ArrowBatch::parse(std::string_view bytes)
       return damaged(fmt::format("column {} has an unknown type", quote_value(column.name)));
     }
     if (column.offset > kMaxRows || !column.has_rows(batch.rows_)) {
-      return damaged(fmt::format("column {} lacks some rows", quote_value(column.name)));
+      return damaged(fmt::format("column {} has too few rows", quote_value(column.name)));
     }
 
     column.zone = format.substr(column.format->text.size());
@@ -202,7 +202,7 @@ std::expected<ArrowBatch, std::string> ArrowBatch::parse(std::string_view bytes)
     batch.columns_.push_back(column);
   }
 
-  if (!parts.is_valid() || !parts.is_at_end()) return damaged("its size does not fit its columns");
+  if (!parts.is_valid() || !parts.is_at_end()) return damaged("its size is inconsistent");
   return batch;
 }
 

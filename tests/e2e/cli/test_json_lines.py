@@ -133,7 +133,7 @@ def test_only_documentation_is_skipped_beside_the_shards(swarm, model):
 
 def test_a_nested_field_gives_features_only_if_it_is_named(corpus):
     plain = describe(corpus, "--label", "meta.topic")
-    assert "give the label away: meta.url; use --columns 'meta.url=KIND'" in plain
+    assert "leaks the label: meta.url; use --columns 'meta.url=KIND'" in plain
     assert "categorical columns" not in plain
     named = describe(corpus, "--label", "meta.topic", "--columns", "meta.url=categorical")
     assert "categorical columns: meta.url" in named
@@ -270,4 +270,4 @@ def test_keys_that_the_sample_misses_are_learned_and_kept(swarm):
     assert hogwild("predict", model, "-", input=probes).stdout.split() == ["0", "1", "0", "1"]
     assert hogwild("predict", model, path, "--keep", "colour").stdout.splitlines()[1561] == "red,0"
     warnings = hogwild("predict", model, path, "--output", swarm.directory / "all.csv").stderr
-    assert 'the output lacks these keys, because the first rows do not have them: "colour"' in warnings
+    assert 'these keys are omitted from the output, because the first rows do not have them: "colour"' in warnings

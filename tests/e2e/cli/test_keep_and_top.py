@@ -63,7 +63,7 @@ def test_ids_stay_with_their_rows_across_chunks_and_files(swarm, model):
 
     output.unlink()
     swarm.write("new-3.csv", "colour,ID\nblue,1\n")
-    assert 'no column "id", which --keep names; the columns are ID, colour' in hogwild(*command, code=3).stderr
+    assert 'no column "id", which is listed in --keep; the columns are ID, colour' in hogwild(*command, code=3).stderr
     assert not output.exists()
 
 

@@ -54,7 +54,7 @@ def use_in_every_command(trained, given, exit_code):
 )
 def test_a_mismatch_is_an_error_that_names_both_sides(trained, given):
     for output in use_in_every_command(trained, given, exit_code=3):
-        assert f"found {DESCRIPTIONS[given]}, but the model is for {DESCRIPTIONS[trained]}" in output
+        assert f"found {DESCRIPTIONS[given]}, but the model expects {DESCRIPTIONS[trained]}" in output
 
 
 @pytest.mark.parametrize(
@@ -70,7 +70,7 @@ def test_a_mismatch_is_an_error_that_names_both_sides(trained, given):
 )
 def test_input_that_fits_has_a_note_only_if_it_cannot_be_checked(trained, given, has_note):
     for output in use_in_every_command(trained, given, exit_code=0):
-        assert ("but the model is for" in output) == has_note
+        assert ("but the model expects" in output) == has_note
 
 
 def test_the_model_of_a_table_reads_sparse_rows_only_with_its_recipe():
@@ -98,5 +98,5 @@ def test_the_server_of_a_table_refuses_sparse_rows(swarm):
     hogwild("train", "3.csv", "--model", "model.bin")
     node = swarm.serve(swarm.directory / "model.bin")
     error = node.text("/v1/predict?from=svmlight", "POST", "1 1:1\n", status=400)
-    assert "found sparse rows, but the model is for a table" in error
+    assert "found sparse rows, but the model expects a table" in error
     assert "column" in node.text("/v1/predict", "POST", "1 1:1\n", status=400)

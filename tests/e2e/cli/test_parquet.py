@@ -297,7 +297,7 @@ def test_a_reader_that_is_killed_within_a_row_group_neither_loses_nor_repeats_a_
     start = process.stdout.read(1)  # the full pipe now holds the program in the first chunks
     os.kill(find_reader(process), SIGKILL)
     assert (start + process.stdout.read()).split() == ["yes" if value > 1 else "no" for value in values]
-    assert "has ended early" in process.stderr.read()
+    assert "exited unexpectedly" in process.stderr.read()
     assert process.wait() == 0
 
 

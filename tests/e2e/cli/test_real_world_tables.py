@@ -264,7 +264,7 @@ def test_conversion_keeps_all_digits_of_large_labels(swarm, tables):
 
 def test_a_class_that_looks_like_a_missing_value_gets_a_note(tables):
     output, _ = tables.train(write_pets(tables, "t.csv", ["no", "yes", "NA"]))
-    assert 'the label "NA" is a class of 20 rows' in output
+    assert 'the label "NA" is treated as a class, with 20 rows' in output
 
 
 def test_predict_reports_an_unknown_label_by_name(tables):

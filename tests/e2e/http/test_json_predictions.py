@@ -168,10 +168,10 @@ def test_an_svmlight_model_takes_feature_ids_or_arrays(swarm, model):
     assert_scores(answer, expected)
     assert (answer["predictions"][0]["label"], answer["predictions"][0]["probabilities"]) == (-1, None)
     assert server.predict([[0.1, 0, 1], [0, None, False]]) == answer
-    assert "no weights for the further columns" in server.predict([[1, 2, 3, 4]])["warnings"][0]
+    assert "no weights for the extra columns" in server.predict([[1, 2, 3, 4]])["warnings"][0]
     assert server.json("/v1/model")["positive_class"] == "1"
     for body, message in [
-        ([[1, 2]], "array of 2 columns, but the model is for sparse rows with ids up to 3"),
+        ([[1, 2]], "array of 2 columns, but the model expects sparse rows with ids up to 3"),
         ([{"1": 1}, {"0": 1}], "^row 2: "),
         ([{"1": "1 2:5"}], "feature 1: expected a number"),
         ([{"age": 1}], "feature ids as keys"),

@@ -307,7 +307,7 @@ def test_only_a_default_run_names_the_option(swarm):
 
 # ── Rows in time order ──
 
-NEIGHBOURS_WARNING = "neighbouring rows are alike"
+NEIGHBOURS_WARNING = "neighbouring rows are similar"
 
 
 def make_readings(years):

@@ -92,7 +92,7 @@ def test_bad_arrays_are_explained(swarm):
     content = Path(X_path).read_bytes()
     np.savez(swarm.directory / "both.npz", X=X, y=y)
     for data, message in [
-        (X_path, f"no labels; name their file after a comma: {X_path},y.npy"),
+        (X_path, f"no labels; add the label file after a comma: {X_path},y.npy"),
         (f"{y_path},{X_path}", "has the shape (3,); expected (rows, columns)"),
         (f"{X_path},missing.npy", "missing.npy: cannot be opened"),
         (f"missing.npy,{y_path}", "missing.npy: cannot be opened"),

@@ -189,7 +189,7 @@ def test_printed_arrays_in_csv_are_embeddings(tmp_path, to_text, unit):
     expected = (tmp_path / "model").read_bytes()
     train(map(to_text, vectors))
     assert (tmp_path / "model").read_bytes() == expected
-    assert '"..." replaces most numbers' in train(map(str, vectors.repeat(30, axis=1)), code=3).stderr
+    assert 'abbreviated with "..."' in train(map(str, vectors.repeat(30, axis=1)), code=3).stderr
 
 
 @pytest.mark.extended

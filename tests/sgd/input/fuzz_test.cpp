@@ -342,7 +342,7 @@ BOOST_FIXTURE_TEST_CASE(mutated_csv_gives_valid_rows_or_a_well_formed_error, Tab
     }
     const auto table = try_fit(options, text);
     if (!table) {
-      if (table.error().reason.starts_with("the rows differ")) return "fitting does not converge";
+      if (table.error().reason.starts_with("the rows changed")) return "fitting does not converge";
       return find_violation(table.error(), text);
     }
     const Recipe& recipe = table->recipe;

@@ -128,7 +128,7 @@ BOOST_AUTO_TEST_CASE(invalid_contents_are_rejected_even_without_checksums) {
   BOOST_TEST(with(kLengths, 3U).contains("inconsistent"));
   BOOST_TEST(with(kExtras, 2U).contains("inconsistent"));
   BOOST_TEST(with(kFeatures + 4, 0U) ==
-             "row 0, counted from 0: the features do not ascend strictly");
+             "row 0, counted from 0: the ids are not strictly ascending");
   BOOST_TEST(with(kFeatures + 12, 0x7fffffffU)
                  .ends_with("feature 2147483647; expected less than 2147483647"));
   BOOST_TEST(with(kValues + 8, NAN) == "row 1, counted from 0: a value is not finite");

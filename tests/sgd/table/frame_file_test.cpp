@@ -49,13 +49,13 @@ BOOST_AUTO_TEST_CASE(sizes_and_offsets_are_checked) {
     BOOST_TEST((!batch && batch.error().contains(reason)), column.format << ": " << reason);
   };
   const std::string eight(8, '\0');
-  reject(2, {"x", "g", {}, eight}, "lacks some rows");
-  reject(1, {"x", "g", {}, eight, "", "", 1}, "lacks some rows");
-  reject(1, {"x", "g", {}, eight, "", "", ~std::uint64_t{0}}, "lacks some rows");
-  reject(9, {"x", "b", {}, eight, "", "\xff"}, "lacks some rows");
-  reject(1, {"x", "u", {}, "ab", to_buffer<std::int32_t>({0, 3})}, "lacks some rows");
-  reject(2, {"x", "u", {}, "ab", to_buffer<std::int32_t>({0, 9, 1})}, "lacks some rows");
-  reject(2, {"x", "U", {}, "ab", to_buffer<std::int64_t>({0, 1})}, "lacks some rows");
+  reject(2, {"x", "g", {}, eight}, "has too few rows");
+  reject(1, {"x", "g", {}, eight, "", "", 1}, "has too few rows");
+  reject(1, {"x", "g", {}, eight, "", "", ~std::uint64_t{0}}, "has too few rows");
+  reject(9, {"x", "b", {}, eight, "", "\xff"}, "has too few rows");
+  reject(1, {"x", "u", {}, "ab", to_buffer<std::int32_t>({0, 3})}, "has too few rows");
+  reject(2, {"x", "u", {}, "ab", to_buffer<std::int32_t>({0, 9, 1})}, "has too few rows");
+  reject(2, {"x", "U", {}, "ab", to_buffer<std::int64_t>({0, 1})}, "has too few rows");
   reject(1, {"x", "+l"}, "unknown type");
   reject(1, {"x", "n", static_cast<WriterType>(kWriterTypes)}, "unknown type");
   reject(ArrowBatch::kMaxRows + 1, {"x", "n"}, "expected at most");
@@ -65,10 +65,10 @@ BOOST_AUTO_TEST_CASE(sizes_and_offsets_are_checked) {
   const std::string file = encode_frame_file({batch});
   BOOST_TEST(
       error_message(try_fit({.format = InputFormat::kTable}, file.substr(0, file.size() - 1))) ==
-      "f: the file ends within a batch");
+      "f: the file ends in the middle of a batch");
   const std::string other = encode_frame_file({batch, encode_arrow_batch(1, {{"x", "n"}})});
   BOOST_TEST(error_message(try_fit({.format = InputFormat::kTable}, other)) ==
-             "f: a batch has other columns than the first");
+             "f: a batch has different columns than the first batch");
 }
 
 BOOST_AUTO_TEST_SUITE_END()

@@ -273,7 +273,7 @@ BOOST_AUTO_TEST_CASE(cross_needs_two_existing_columns_that_are_not_text) {
                                  "a,t,label\n1,a text of many words,0\n"));
   };
   BOOST_TEST(cross_error("a:b") == "f: --cross a:b: expected A:B, where A and B are among a, t");
-  BOOST_TEST(cross_error("a:t").starts_with("f: --cross a:t: the kind of column \"t\" is text"));
+  BOOST_TEST(cross_error("a:t").starts_with("f: --cross a:t: column \"t\" is text"));
 }
 
 BOOST_AUTO_TEST_CASE(numbers_may_have_a_unit_if_it_is_always_the_same) {
@@ -325,9 +325,10 @@ BOOST_AUTO_TEST_CASE(unseen_missing_category_is_explained) {
   const std::vector<std::uint32_t> weighted{find_feature(recipe, "town", "Ulm")};
   const ConvertedChunk converted =
       valid(convert_text(recipe, "town,label\nUlm,0\n,1\n", {.model_features = weighted}));
-  BOOST_TEST(describe_novel_values(recipe, converted.stats).at(0) ==
-             R"(column "town": 1 of 2 values did not occur in training, such as "" in line 3; )"
-             R"(a missing value is a category of its own, and differs from one such as "NA")");
+  BOOST_TEST(
+      describe_novel_values(recipe, converted.stats).at(0) ==
+      R"(column "town": 1 of 2 values did not occur in training, such as "" in line 3; )"
+      R"(an empty value is treated as a separate category, distinct from values such as "NA")");
 }
 
 BOOST_AUTO_TEST_CASE(features_have_the_names_of_columns_values_and_words) {

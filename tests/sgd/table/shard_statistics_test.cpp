@@ -205,7 +205,7 @@ BOOST_AUTO_TEST_CASE(shards_send_the_values_of_categorical_columns_only) {
 BOOST_AUTO_TEST_CASE(shards_with_other_columns_are_refused) {
   const Strings paths{write_file("a", "x,label\n1,0\n"), write_file("b", "y,label\n1,1\n")};
   BOOST_TEST(
-      agree(paths, {.format = InputFormat::kTable}).error().contains("differ in their columns"));
+      agree(paths, {.format = InputFormat::kTable}).error().contains("have different columns"));
 }
 
 BOOST_AUTO_TEST_CASE(distinct_values_of_overlapping_parts_are_estimated) {
