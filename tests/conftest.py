@@ -18,7 +18,7 @@ TIERS = {"default", "engines", "long", *TIER_OF_FOLDER.values()}
 TIMEOUT_SECONDS_OF_TIER = {"kubernetes": 1800, "release": 3600, "long": 7200}
 # An unexpected warning fails a test of the default and the extended tier. Deprecations depend on the versions of
 # packages, and the progress of SGD on the timing of threads, so those warnings are only shown.
-WARNING_FILTERS = ["error::UserWarning", "error::RuntimeWarning", "default:the training loss still falls"]
+WARNING_FILTERS = ["error::UserWarning", "error::RuntimeWarning", "default:the training loss is still decreasing"]
 
 
 @pytest.fixture

@@ -37,9 +37,9 @@ inline constexpr int kTargetResolution = 16;
 
 /// The messages for rows from which nothing can be learned.
 inline constexpr const char* kNoFeaturesMessage =
-    "no row has a feature; expected some to learn from";
+    "no row has any features, so there is nothing to learn from";
 inline constexpr const char* kNoWeightMessage =
-    "all rows have the weight 0; expected at least one positive weight";
+    "all rows have weight 0; expected at least one positive weight";
 
 /// The rows that have one label.
 struct ClassCount {

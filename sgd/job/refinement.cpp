@@ -248,7 +248,8 @@ std::string describe_convergence(const RunSpec& spec, const Solution& solution) 
     const double bound = *solution.gap <= kGapTolerance ? kGapTolerance : 1.05 * *solution.gap;
     line += fmt::format("the objective is within {:.2g}% of its minimum", 100 * bound);
   } else {
-    line += solution.has_converged ? "the objective no longer falls" : "the objective still falls";
+    line += solution.has_converged ? "the objective has stopped decreasing"
+                                   : "the objective is still decreasing";
   }
   if (spec.settings.refinement != Refinement::kExactWithLambda || solution.is_cancelled) {
     return line;
@@ -262,8 +263,8 @@ std::string describe_convergence(const RunSpec& spec, const Solution& solution) 
   const bool was_chosen = solution.lambda_ratio != 1.0 || spec.initial;
   return fmt::format("{}; lambda {:.3g} {}", line, spec.final_lambda(&solution),
                      was_chosen ? "was chosen from the data"
-                                : "is a default, because the rows are too few or "
-                                  "too alike to choose it; use --lambda to set it");
+                                : "is a default, because the rows are too few or too similar to "
+                                  "choose it from the data; use --lambda to set it");
 }
 
 }  // namespace hogwild::sgd

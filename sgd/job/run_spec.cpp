@@ -179,7 +179,7 @@ std::expected<void, std::string> validate_settings(const RunSettings& settings,
                                                    const SharedRecipe& recipe) {
   const LossTraits& loss = traits(settings.loss);
   if (recipe && recipe->has_column(&ColumnTraits::needs_counts) && !loss.has_exposures) {
-    return std::unexpected("only counts have an exposure column; use " +
+    return std::unexpected("an exposure column requires a loss for counts; use " +
                            list_losses([](const LossTraits& each) { return each.has_exposures; }));
   }
 
@@ -222,8 +222,8 @@ std::expected<void, std::string> validate_run_spec(const RunSpec& spec) {
   if (spec.initial && (spec.initial->model.is_multilabel != labels.is_multilabel ||
                        spec.initial->model.ascending_labels() != labels.labels)) {
     return std::unexpected(
-        "--init: the model has other labels than the run, or only one per row; train a new model "
-        "on all files");
+        "--init: the model and the new rows have different labels, or only one of them is "
+        "multi-label; train a new model on all files");
   }
 
   // Some options need a certain loss or certain labels.

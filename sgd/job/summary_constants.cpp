@@ -224,7 +224,8 @@ std::expected<void, std::string> choose_positive(const RunSettings& settings,
 std::expected<void, std::string> validate_groups(const DataSummary& all, const SharedRecipe& recipe,
                                                  bool is_update) {
   if (all.groups.empty() && recipe && recipe->has_column(&ColumnTraits::is_group)) {
-    return std::unexpected("the rows lack the group column of the model or the recipe");
+    return std::unexpected(
+        "the rows are missing the group column that the model or the recipe requires");
   }
   // An update does not choose λ by its groups.
   if (is_update || all.groups.empty() || all.groups.size() == kMinGroups) return {};
@@ -260,9 +261,9 @@ std::expected<std::uint64_t, std::string> find_test_fingerprint(
   for (const DataSummary* part : parts) {
     if (part->test_fingerprint == 0) continue;
     if (found != 0 && found != part->test_fingerprint) {
-      return std::unexpected("members have different test data, with fingerprints " + hex(found) +
+      return std::unexpected("nodes have different test data, with fingerprints " + hex(found) +
                              " and " + hex(part->test_fingerprint) +
-                             "; give all members the same --test, or none");
+                             "; give all nodes the same --test, or none");
     }
     found = part->test_fingerprint;
   }
@@ -393,7 +394,7 @@ std::expected<RunConstants, std::string> merge_summaries(
     std::span<const DataSummary* const> summaries, const RunSettings& settings,
     const SharedRecipe& recipe, LabelKind kind, const InitialModel* initial) {
   const std::unexpected<std::string> impossible(
-      "the data summaries of the members have impossible row counts or values");
+      "the data summaries from the nodes have impossible row counts or values");
 
   const std::vector<const DataSummary*> parts = sort_nonempty_summaries(summaries);
   const auto test_fingerprint = find_test_fingerprint(parts);

@@ -51,7 +51,7 @@ std::string diagnose_length(const RunSpec& spec, const EvaluationReport& result,
   if (is_in_first_epoch) return {};
   const double min_fall = std::max(kLossTolerance * previous.train_loss, kMinTrainingLossFall);
   if (has_reached_limit && previous.train_loss - last.train_loss > min_fall) {
-    return "the training loss still falls: more --epochs may give a better model";
+    return "the training loss is still decreasing: more --epochs may give a better model";
   }
   return {};
 }
@@ -59,7 +59,7 @@ std::string diagnose_length(const RunSpec& spec, const EvaluationReport& result,
 /// Returns an option that makes a classifier predict its rare classes more often, or "".
 std::string suggest_for_rare_classes(const RunSpec& spec, const Metrics& metrics) {
   if (!metrics.is_binary() || !traits(spec.settings.loss).has_probabilities()) {
-    return "--class-weight balanced may find the rare classes";
+    return "--class-weight balanced may help to detect the rare classes";
   }
 
   const LabelCounts& rare =
@@ -76,10 +76,12 @@ std::string suggest_for_rare_classes(const RunSpec& spec, const Metrics& metrics
   // Unless the names of the classes tell which is positive, --threshold also needs --positive.
   // Advice may be uploaded, so it must not quote the name of that class.
   if (!find_positive_by_name(list_class_names(spec.recipe))) {
-    return fmt::format("--threshold {:.{}f} may find the rare class, if --positive names it",
-                       rare_share, decimals);
+    return fmt::format(
+        "--threshold {:.{}f} may help to detect the rare class, if you select that class with "
+        "--positive",
+        rare_share, decimals);
   }
-  return fmt::format("--threshold {:.{}f} may find the rare class",
+  return fmt::format("--threshold {:.{}f} may help to detect the rare class",
                      metrics.labels[metrics.positive].actual / metrics.weight, decimals);
 }
 
@@ -104,9 +106,9 @@ std::string describe_early_end(const RunSettings& settings, const Solution& solu
            "set --lambda";
   }
 
-  const std::string warning = "the exact passes ended before the optimum";
-  if (!settings.is_lambda_automatic) return warning + ": a larger --lambda needs fewer of them";
-  if (settings.l1 > 0) return warning + ": a larger --l1 needs fewer of them";
+  const std::string warning = "the exact passes stopped before reaching the optimum";
+  if (!settings.is_lambda_automatic) return warning + ": a larger --lambda needs fewer passes";
+  if (settings.l1 > 0) return warning + ": a larger --l1 needs fewer passes";
   return warning + ", so a better model may exist";
 }
 
@@ -114,7 +116,7 @@ std::string describe_early_end(const RunSettings& settings, const Solution& solu
 std::string suggest_more_time(const RunSpec& spec) {
   std::string remedy = "--max-time cut training short: more time may give a better model";
   if (spec.validation_share() > 0) {
-    remedy += fmt::format(", also because {:.0f}% of the rows were set aside for choosing lambda",
+    remedy += fmt::format(", partly because {:.0f}% of the rows were set aside for choosing lambda",
                           100 * spec.validation_share());
   }
   return remedy;
@@ -147,8 +149,8 @@ std::string suggest_smaller_model(const RunSpec& spec) {
 
 std::string describe_memory_shortage(const RunSpec& spec) {
   return fmt::format(
-      "the model is too large for the exact passes in the free memory, with {}: add memory, train "
-      "with --solver sgd, or {}",
+      "the model is too large for the exact passes: there is not enough free memory for {}; add "
+      "memory, train with --solver sgd, or {}",
       describe_model_size(spec), suggest_smaller_model(spec));
 }
 
@@ -159,17 +161,17 @@ bool is_far_from_optimum(const EvaluationReport& result) {
 std::optional<std::string> describe_poor_metrics(const Metrics& metrics) {
   if (!metrics.is_no_better_than_guessing()) {
     if (!has_poor_log_loss(metrics)) return std::nullopt;
-    return "the log loss is no better than that of the best constant";
+    return "the log loss is no better than the best constant prediction";
   }
 
   if (metrics.is_regression()) {
-    return fmt::format("the {} is no better than that of always predicting the mean",
+    return fmt::format("the {} is no better than always predicting the mean",
                        metrics.regression.deviance ? "deviance" : "RMSE");
   }
   if (has_poor_log_loss(metrics)) {
-    return "the accuracy and the log loss are no better than those of the best constant";
+    return "the accuracy and the log loss are no better than the best constant prediction";
   }
-  return "the accuracy is no better than that of always predicting the largest class";
+  return "the accuracy is no better than always predicting the largest class";
 }
 
 std::optional<std::string> advise(const RunSpec& spec, const EvaluationReport& result,
@@ -189,7 +191,7 @@ std::optional<std::string> advise(const RunSpec& spec, const EvaluationReport& r
 
   if (spec.has_test_rows() && metrics.rows == 0) {
     add("the test metrics are missing, because the test rows were not available at the end of the "
-        "run, or all have the weight 0: hogwild predict can measure the model");
+        "run, or all have weight 0: use hogwild predict to evaluate the model");
   } else if (spec.settings.min_loss > 0 && has_reached_limit && !history.empty() &&
              !meets_min_loss(spec.settings, history.back())) {
     add(fmt::format("--min-loss {} was not reached within the limit of {:.4g} epochs",
@@ -207,8 +209,8 @@ std::optional<std::string> advise(const RunSpec& spec, const EvaluationReport& r
                                     : diagnose_length(spec, result, history, has_reached_limit);
   if (reason == StopReason::kSumLimit && !result.solution) {
     remedy =
-        "SGD ended early, because its gradient sums were full: a smaller penalty allows more "
-        "updates, and --solver auto refines the model on all rows";
+        "SGD ended early, because its gradient sums reached their limit: a smaller penalty allows "
+        "more updates, and --solver auto refines the model on all rows";
   }
   if (const auto warning = describe_poor_metrics(metrics)) {
     add(*warning);

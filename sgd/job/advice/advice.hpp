@@ -19,8 +19,8 @@ namespace hogwild::sgd {
 
 /// The advice for a model that diverged.
 inline constexpr std::string_view kDivergedWarning =
-    "training diverged: the model fits the training rows far worse than no model, so do not use "
-    "it; try more --epochs, fewer nodes, or clipping extreme values in the data";
+    "training diverged: the model fits the training rows far worse than an untrained model, so do "
+    "not use it; try more --epochs, fewer nodes, or clipping extreme values in the data";
 
 /// Names the sizes from which the memory for the model of `spec` follows, such as "35505 features
 /// for each of 1311 classes".

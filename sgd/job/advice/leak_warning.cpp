@@ -84,7 +84,7 @@ std::string name_sources(std::span<const ColumnShare> columns,
   for (const std::uint32_t feature : features | std::views::take(kMaxNames)) {
     names.push_back(fmt::format("feature {}", feature + 1));
   }
-  return names.empty() ? "" : fmt::format(", above all by {}", fmt::join(names, " and "));
+  return names.empty() ? "" : fmt::format(", mainly by {}", fmt::join(names, " and "));
 }
 
 /// Returns Metrics::relative_error() on the test rows, or else on the training rows.
@@ -127,15 +127,17 @@ std::optional<std::string> describe_leak(const RunSpec& spec, const LinearModel&
 
   // Classes that are easy to separate also fit their training rows perfectly.
   const char* const first_step =
-      has_test_rows ? "" : "first try the model on unseen rows (--test); if it is as good there, ";
+      has_test_rows
+          ? ""
+          : "first try the model on unseen rows (--test); if it does equally well on them, ";
   return fmt::format(
       "the labels are predicted almost perfectly{}; {}check for a leak, and leave out any input "
       "that is unknown at prediction time{}{}",
       name_sources(model.column_shares, features), first_step,
       model.column_shares.empty() ? "" : " (--columns 'NAME=ignored')",
-      may_have_groups
-          ? "; if several rows are from one subject, name it with --columns 'NAME=group'"
-          : "");
+      may_have_groups ? "; if several rows describe the same subject, mark the column that "
+                        "identifies it with --columns 'NAME=group'"
+                      : "");
 }
 
 }  // namespace hogwild::sgd

@@ -124,7 +124,7 @@ std::vector<std::string> describe_held_out_outliers(const RowSelection& training
       if (unreported.erase(id) == 0) continue;
       const std::string reason = fmt::format(
           "the held-out value {} of column {} is far outside the range of the training rows; it "
-          "can spoil the test result, and it widens the range that the model accepts without a "
+          "can distort the test result, and it widens the range that the model accepts without a "
           "warning; if it is a mistake, leave the field empty",
           format_source_value(*columns[id], value), quote_value(columns[id]->name));
       warnings.push_back(batch->row_error(row, reason).error().message());
@@ -156,14 +156,15 @@ std::string describe_outliers(std::span<const OutlierFeature> outliers,
       blurred.push_back(name);
     } else if (outlier.ratio >= kMinReportedRatio) {
       findings.push_back(
-          fmt::format("a few values of feature {} dwarf all its others, such as {}", name, value));
+          fmt::format("a few values of feature {} dwarf the rest, such as {}", name, value));
       if (code_advice.empty() && may_be_integer_code(column, value)) {
         code_advice = fmt::format(
             "; if the numbers are ids or codes, use --columns '{}=categorical'", column.name);
       }
     } else if (may_be_placeholder(value, outlier.gap)) {
       findings.push_back(
-          fmt::format("the value {} of feature {} lies far from all its others", value, name));
+          fmt::format("the value {} of feature {} lies far from all other values of that feature",
+                      value, name));
     }
   }
 
@@ -172,14 +173,14 @@ std::string describe_outliers(std::span<const OutlierFeature> outliers,
   if (!findings.empty()) {
     warnings.push_back(
         format_name_list(findings) +
-        "; such values count as they are, which can distort the model; if they are mistakes or "
-        "stand for missing values, remove them (in a table, leave the fields empty)" +
+        "; such values are used unchanged, which can distort the model; if they are mistakes or "
+        "placeholders for missing values, remove them (in a table, leave the fields empty)" +
         code_advice);
   }
   if (!blurred.empty()) {
     warnings.push_back(
-        fmt::format("the values of feature {} differ only from about their seventh digit on, which "
-                    "single precision blurs; subtract a typical value from them",
+        fmt::format("the values of feature {} agree in about their first six digits, so single "
+                    "precision blurs their differences; subtract a typical value from them",
                     format_name_list(blurred)));
   }
   return fmt::format("{}", fmt::join(warnings, "; "));

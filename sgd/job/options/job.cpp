@@ -211,7 +211,7 @@ std::string JobConflict::describe(std::string_view source) const {
     case Subject::kOption:
       return option + " is " + values;
     case Subject::kTableOption:
-      return fmt::format("there is another {0} {1}; omit {0}", option, source);
+      return fmt::format("{0} has a different value {1}; omit {0}", option, source);
     case Subject::kFiles:
       if (!is_one_sided) return "the --train files here differ from those " + there + hint;
       return "the files are divided by --split " + sides +

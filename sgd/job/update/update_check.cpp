@@ -261,9 +261,9 @@ std::string describe_refused_update(const RunSpec& spec) {
            "or absent, which can make the model forget the other classes: train a new model on the "
            "earlier and the new rows together; use --force to update anyway";
   }
-  return "the update was refused, because the new rows contradict the model so far: check their "
-         "units and labels, and mix rows of a new class with rows of the others; use --force to "
-         "learn them as they are";
+  return "the update was refused, because the new rows contradict the existing model: check their "
+         "units and labels, and mix rows of a new class with rows of the other classes; use "
+         "--force to train on them anyway";
 }
 
 bool contradicts_model(const RunSpec& spec, const TrainingSums& sums) {

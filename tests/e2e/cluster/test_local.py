@@ -547,7 +547,7 @@ def test_an_idle_member_shows_the_speed_and_the_result(swarm):
 def test_every_view_of_the_result_warns_about_a_model_no_better_than_the_majority_class(swarm):
     # The only feature carries no information about the label.
     rows = swarm.write("rows.svm", [f"{min(i % 5, 3)} 1:{i % 7 + 1}\n" for i in range(700)])
-    warning = "the accuracy is no better than that of always predicting the largest class"
+    warning = "the accuracy is no better than always predicting the largest class"
     assert warning in run("train", rows, "--test", rows, "--epochs", 20).stdout
     node = swarm.start("node-1", "--train", rows, "--test", rows, "--epochs", 20, "--on-finish", "serve")
     assert warning in run("watch", node.http).stdout

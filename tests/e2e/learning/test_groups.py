@@ -69,7 +69,7 @@ def test_the_group_is_no_feature_and_only_training_needs_it(swarm):
     hogwild("train", rows, *GROUP, "--model", model)
     without = swarm.write("without.csv", [line.partition(",")[2] for line in rows.read_text().splitlines(True)])
     assert hogwild("predict", model, without, "--scores").stdout == hogwild("predict", model, rows, "--scores").stdout
-    assert "lack the group column" in hogwild("train", without, "--init", model, code=3).stderr
+    assert "are missing the group column" in hogwild("train", without, "--init", model, code=3).stderr
     assert "groups" in hogwild("data", "convert", rows, swarm.directory / "rows.svm", *GROUP, code=1).stderr
 
 

@@ -196,4 +196,4 @@ def test_a_node_logs_that_it_serves_shifted_probabilities(swarm):
 def test_held_out_rows_without_any_weight_are_refused(tmp_path):
     (tmp_path / "rows").write_text("0 1:1\n1 2:1\n" * 10)
     (tmp_path / "rows.weight").write_text("1\n" * 2 + "0\n" * 18)
-    assert "all rows have the weight 0" in hogwild("train", tmp_path / "rows", "--test", "10%", code=3).stderr
+    assert "all rows have weight 0" in hogwild("train", tmp_path / "rows", "--test", "10%", code=3).stderr

@@ -46,7 +46,7 @@ def test_the_model_is_that_of_sklearn_at_equal_lambda(rate, fit_intercept):
 
 @pytest.mark.parametrize("rate", [0.01, 3, 1e9])
 @pytest.mark.parametrize("solver", ["auto", "sgd"])
-@pytest.mark.filterwarnings("ignore:the training loss still falls")
+@pytest.mark.filterwarnings("ignore:the training loss is still decreasing")
 def test_many_threads_learn_counts_of_any_size(rate, solver):
     X, y, mean = make_policies(rate, rows=40_000)
     assert relative_error(mean, make_regressor(solver=solver, n_jobs=16, max_iter=10).fit(X, y).predict(X)) < 0.03

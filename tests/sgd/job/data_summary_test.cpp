@@ -146,9 +146,8 @@ BOOST_AUTO_TEST_CASE(training_rows_must_have_the_features_and_labels_of_the_run)
 BOOST_AUTO_TEST_CASE(shards_with_different_test_data_are_rejected) {
   DataSummary first = summarize_text(kFirst, 9);
   DataSummary second = summarize_text(kSecond, 8);
-  BOOST_TEST(merge_all(std::vector{first, second})
-                 .error()
-                 .starts_with("members have different test data"));
+  BOOST_TEST(
+      merge_all(std::vector{first, second}).error().starts_with("nodes have different test data"));
   second.test_fingerprint = 0;
   BOOST_TEST(merge_all(std::vector{first, second}).value().test_fingerprint == 9U);
 }

@@ -233,14 +233,15 @@ BOOST_AUTO_TEST_CASE(advice_reports_a_model_that_is_no_better_than_a_constant) {
                             .correct = first.true_positives + second.true_positives,
                             .labels = {first, second}});
   };
-  const std::string guesses = "the accuracy is no better than that of always predicting the ";
+  const std::string guesses = "the accuracy is no better than always predicting the ";
   BOOST_TEST(judge({60, 60, 50}, {40, 40, 30}).empty());
   BOOST_TEST(judge({60, 60, 36}, {40, 40, 16}) == guesses + "largest class");
   BOOST_TEST(judge({95, 100, 95}, {5, 0, 0}) ==
-             guesses + "largest class; --class-weight balanced may find the rare classes");
+             guesses +
+                 "largest class; --class-weight balanced may help to detect the rare classes");
   BOOST_TEST(judge({95, 81, 80}, {5, 19, 4}).empty());  // less accurate, but useful
   BOOST_TEST(find_advice({}, {.rows = 9, .regression = {.rmse = 2, .r2 = -0.1}}) ==
-             "the RMSE is no better than that of always predicting the mean");
+             "the RMSE is no better than always predicting the mean");
   BOOST_TEST(find_advice({}, {.rows = 9, .regression = {.rmse = 2, .r2 = 0.1}}).empty());
 }
 
