@@ -13,7 +13,7 @@ double average_class_weights(const RunSpec& spec, int power) {
   const std::vector<ClassWeight> class_weights = spec.class_weights();
   if (class_weights.empty()) return 1.0;
 
-  // In a multiclass problem, a row has only the weight of its own class. Otherwise each output
+  // In a multiclass problem, a row is weighted only by its class's weight. Otherwise each output
   // weights the row as a positive or as a negative example.
   const bool is_multiclass = class_weights.size() > 1 && !spec.constants.labels.is_multilabel;
   double sum = 0.0;

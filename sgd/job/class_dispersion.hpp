@@ -1,19 +1,20 @@
 #pragma once
 
-// Weights add no evidence: 100 rows of weight 25 remain 100 observations. All rules for λ therefore
-// take the log likelihood of n rows to be −n·loss/φ, where φ is the *dispersion*.
+// Weights add no evidence: 100 rows of weight 25 are still only 100 observations. All rules for λ
+// therefore assume that the log likelihood of n rows is −n·loss/φ, where φ is the *dispersion*.
 //
 // Let c be the weight of a row in a class: its class weight times the relative sample weight of the
-// class. Let q be the class's share of the total weight. Differences between the sample weights
+// class. Let q be the class's fraction of the total weight. Differences between the sample weights
 // within a class are ignored, because they may be precisions.
 //
 // * Usually φ = Σ q·c, derived from the effective number of rows (Kish 1965).
-// * That is far too large for *downsampled* rows, where the dominant class has the large weights.
-//   The precision of such a model depends on the rare class, whose rows have all been kept. Then φ
-//   is Σ(c·ℓ′)²/Σc·ℓ″ at the best constant, or c₊·q₋ + c₋·q₊ for two classes. It grows as the model
-//   improves on the constant, so it only starts a search on validation rows.
+// * This value is far too large for *downsampled* rows, where the dominant class has the large
+//   weights. The precision of such a model depends on the rare class, whose rows have all been
+//   kept. Then φ is Σ(c·ℓ′)²/Σc·ℓ″ at the best constant, or c₊·q₋ + c₋·q₊ for two classes. This
+//   ratio grows as the model improves on the constant, so it is only used as the starting point of
+//   a search on validation rows.
 //
-// A table of counted clicks has the same mean weights as downsampled rows, but there the sample
+// A table of click counts has the same mean weights as downsampled rows, but there the sample
 // weights are evidence. The census recognizes such a table; see MeanLoss::take_census().
 
 #include "sgd/job/run_spec.hpp"
@@ -30,7 +31,7 @@ namespace hogwild::sgd {
 /// Returns Σ q·c, even for downsampled rows.
 [[nodiscard]] double compute_kish_dispersion(const RunSpec& spec);
 
-/// Returns what the weights of `spec` reveal about the sampling of its classes.
+/// Infers from the weights of `spec` whether its classes were downsampled.
 [[nodiscard]] ClassSampling infer_class_sampling(const RunSpec& spec);
 
 }  // namespace hogwild::sgd

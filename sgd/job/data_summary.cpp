@@ -57,7 +57,7 @@ bool has_valid_features(const ColumnSummary& columns) {
 /// The form in which a list of features is sent. Most features of wide data are indicators that
 /// occur once, so a feature usually has the same statistics as its predecessor.
 struct FeatureRuns {
-  /// Marks the id of a feature whose statistics differ from those of its predecessor.
+  /// Marks the id of a feature whose statistics differ from the previous feature's.
   static constexpr std::uint32_t kStartsRun = kMaxFeatures + 1;
 
   /// The fields of a FeatureSize besides its id.

@@ -1,10 +1,11 @@
 #pragma once
 
-// However the rows are divided, the constants of a run follow from the same statistics and rules:
+// The constants of a run are derived from the same statistics by the same rules, regardless of how
+// the rows are divided:
 //
 //   summarize_rows()   returns the DataSummary of the rows that one process has read
-//   merge_summaries()  decides the RunConstants, from summaries that cover all rows
-//   make_encoding()    returns these decisions in the form that encode_rows() applies
+//   merge_summaries()  computes the RunConstants from summaries that cover all rows
+//   make_encoding()    converts these constants to the form that encode_rows() applies
 //
 // Counts, means and variances can be added up. Medians and outliers cannot, so the frequent columns
 // and the regression targets also have a ValueSketch.
@@ -27,26 +28,27 @@ namespace hogwild::sgd {
 
 struct ShardStatistics;
 
-/// The fewest groups that rows may have, if they have any.
+/// The minimum number of groups in grouped data.
 inline constexpr std::size_t kMinGroups = 5;
 inline constexpr const char* kMixedGroupsMessage =
     "only some of the rows have groups; expected the group column in all files";
 
-/// The resolution of the sketch of the targets, which need a precise median; see SketchBuilder.
+/// Resolution of the sketch of the regression targets, whose median must be precise; see
+/// SketchBuilder.
 inline constexpr int kTargetResolution = 16;
 
-/// The messages for rows from which nothing can be learned.
+/// Error messages for data from which nothing can be learned.
 inline constexpr const char* kNoFeaturesMessage =
     "no row has any features, so there is nothing to learn from";
 inline constexpr const char* kNoWeightMessage =
     "all rows have weight 0; expected at least one positive weight";
 
-/// The rows that have one label.
+/// Row count and weight statistics for one label.
 struct ClassCount {
   double label = 0.0;
   std::uint64_t rows = 0;
-  double weight = 0.0;              ///< Their total sample weight.
-  std::uint64_t weighted_rows = 0;  ///< The rows whose sample weight is positive.
+  double weight = 0.0;              ///< Total sample weight of the rows.
+  std::uint64_t weighted_rows = 0;  ///< Number of rows with a positive sample weight.
   double max_weight = 0.0;          ///< The largest sample weight.
 
   /// Adds `more` rows of the same label.
@@ -60,13 +62,14 @@ struct ClassCount {
   friend bool operator==(const ClassCount&, const ClassCount&) = default;
 };
 
-/// The labels of some rows. While the task is open, they count both as classes and as targets.
+/// Label statistics for a set of rows. Until the task is known, the labels are summarized both as
+/// classes and as regression targets.
 struct LabelSummary {
   bool may_be_classes = true;
   bool may_be_targets = true;
   bool is_multilabel = false;
   std::vector<ClassCount> classes{};  ///< By ascending label; valid if `may_be_classes`.
-  ValueSketch targets{};              ///< Its weights count rows; valid if `may_be_targets`.
+  ValueSketch targets{};              ///< Weighted by row count; valid if `may_be_targets`.
 
   friend bool operator==(const LabelSummary&, const LabelSummary&) = default;
 };
@@ -77,15 +80,18 @@ struct DataSummary {
   ColumnSummary columns{};
   LabelSummary labels{};
   std::uint32_t array_columns = 0;  ///< The width of the input if it is an array, or 0.
-  /// A hash of the rows, labels and weights. For segments, the index of the first.
+  /// A hash of the rows, labels and weights. For a summary of segments, this is the index of the
+  /// first segment instead.
   std::uint64_t fingerprint = 0;
   std::uint64_t test_fingerprint = 0;      ///< A hash of the shared test data, or 0 for none.
-  std::vector<SegmentSummary> segments{};  ///< The segments that the rows are from, if any.
-  std::vector<ColumnRange> ranges{};       ///< For a table; they widen those of the recipe.
-  /// The answer of a shard that fits its recipe with the others; see shard_statistics.hpp.
+  std::vector<SegmentSummary> segments{};  ///< The segments that contain the rows, if any.
+  /// Value ranges of a table's columns, used to widen the ranges in the recipe.
+  std::vector<ColumnRange> ranges{};
+  /// This shard's contribution to fitting a recipe jointly with the other shards; see
+  /// shard_statistics.hpp.
   std::shared_ptr<const ShardStatistics> shard_statistics{};
   /// The kMinGroups smallest values of RowBatch::group, or all if there are fewer. They include the
-  /// groups of held-out rows, and serve to check that there are enough groups.
+  /// groups of held-out rows, and are used to check that there are enough groups.
   std::vector<std::uint32_t> groups{};
 
   [[nodiscard]] std::uint64_t rows() const { return columns.rows; }
@@ -100,14 +106,15 @@ struct DataSummary {
 void code(Codec& codec, DataSummary& summary);
 
 /// Returns the statistics of `rows`, without fingerprints, segments and ranges; see
-/// summarize_columns() for `share` and `progress`. Classes that only the held-out rows of their
-/// batches have are listed too, because the model needs an output for each. Fails at the first
-/// label that does not suit `kind`, and at an invalid weight.
+/// summarize_columns() for `share` and `progress`. The result also lists classes that occur only in
+/// the held-out rows of the same batches, because the model needs an output for every class. Fails
+/// at the first label that is invalid for `kind`, or at an invalid weight.
 [[nodiscard]] Result<DataSummary> summarize_rows(const RowSelection& rows, LabelKind kind,
                                                  unsigned threads, double share = 1.0,
                                                  ProgressMeter* progress = nullptr);
 
-/// Checks that all classes in `labels` are among the ascending `declared` ones, if there are any.
+/// Checks that every class in `labels` is listed in `declared`, which is sorted in ascending order.
+/// An empty list allows all classes.
 [[nodiscard]] std::expected<void, std::string> validate_declared_labels(
     const LabelSummary& labels, const std::vector<float>& declared);
 
@@ -120,14 +127,15 @@ void code(Codec& codec, DataSummary& summary);
 [[nodiscard]] std::vector<std::uint64_t> find_segment_starts(
     std::span<const std::shared_ptr<const DataSummary>> summaries);
 
-/// Returns how labels are read for `loss`, or before it is known.
+/// Returns how labels are interpreted for `loss`, or LabelKind::kGuess if the loss is not known
+/// yet.
 [[nodiscard]] inline LabelKind to_label_kind(std::optional<Loss> loss) {
   return loss ? traits(*loss).targets : LabelKind::kGuess;
 }
 
-/// Returns the constants of a run on the rows of all `summaries`, which may have any order, and
-/// with the labels that the settings declare. `kind` says how to read the labels. The features,
-/// their scales and the statistics of the labels also cover the rows of `initial`, if any.
+/// Computes the constants of a run from the `summaries`, which may be in any order, and from the
+/// labels declared in `settings`. `kind` specifies how labels are interpreted. The features, their
+/// scales and the statistics of the labels also cover the rows of `initial`, if any.
 ///
 /// Returns an error if the summaries are incompatible, or have undeclared labels.
 /// REQUIRES: the summaries cover each partition exactly once.
@@ -136,11 +144,11 @@ void code(Codec& codec, DataSummary& summary);
     const SharedRecipe& recipe = {}, LabelKind kind = LabelKind::kGuess,
     const InitialModel* initial = nullptr);
 
-/// Returns the conversion of input rows to the rows of a run with these `constants`.
+/// Returns the encoding that converts input rows to training rows for a run with these `constants`.
 [[nodiscard]] Encoding make_encoding(const RunConstants& constants, unsigned threads = 1);
 
-/// Returns a nonzero hash of the training rows of a run and of their encoding. Rows that were
-/// encoded for one run serve any other with the same hash.
+/// Returns a nonzero hash of the training rows of a run and of their encoding. Rows encoded for one
+/// run can be reused by any run with the same hash.
 [[nodiscard]] std::uint64_t hash_encoding(const RunConstants& constants);
 
 }  // namespace hogwild::sgd

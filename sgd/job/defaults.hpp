@@ -4,17 +4,18 @@
 
 #include "sgd/job/run_spec.hpp"
 
-// What a run does where the user has not chosen: its loss, its λ, its length, and whether exact
-// passes refine it. See docs/reference/learning.md, "Defaults".
+// Default values for the settings that the user has not specified: the loss, λ, the length of the
+// run, and whether the model is refined. See docs/reference/learning.md, "Defaults".
 namespace hogwild::sgd {
 
-/// Returns the loss for labels that are numbers to predict if `is_regression`, or else classes.
+/// Returns the default loss for regression if `is_regression` is true, and for classification
+/// otherwise.
 [[nodiscard]] constexpr Loss default_loss(bool is_regression) {
   return is_regression ? Loss::kSquared : Loss::kLogistic;
 }
 
-/// Returns the λ of SGD, from which a refinement may start to search for a better λ. For n rows
-/// with the mean squared norm k, it is:
+/// Returns the λ used by SGD, which is also the starting point if the refinement searches for a
+/// better λ. For n rows with the mean squared norm k, it is:
 ///
 ///   k/(10·n)        for the logistic loss, and as the start of a search
 ///   min(1, 4·k)/n   otherwise, which is usually LIBLINEAR's C = 1
@@ -25,15 +26,16 @@ namespace hogwild::sgd {
 
 /// Returns the smallest λ to which an update may lower the λ of a classifier: k/(100·n), with k and
 /// n as for a search. Under that prior, scores have a standard deviation of 10. The loss is flat at
-/// such scores, so the quadratic that stands for the earlier rows would show the gain of a still
-/// weaker prior, but not its overfitting.
+/// such scores, so the quadratic approximation of the earlier rows would show the benefit of an
+/// even weaker prior, but not the overfitting that it causes.
 /// Test: test_updates_do_not_drive_the_lambda_of_a_classifier_towards_zero.
 [[nodiscard]] double min_revised_lambda(const RunSpec& spec);
 
-/// The default number of epochs for large data, and the most before refinement.
+/// The default number of epochs for large data, and the maximum default if a refinement follows.
 inline constexpr double kMinDefaultEpochs = 5;
-/// Returns the number of epochs for a run of SGD alone: as many as take about 0.1 s for this many
-/// nonzeros and model outputs, but between kMinDefaultEpochs and 1,000.
+/// Returns the default number of epochs for a run without refinement. This is the number that takes
+/// about 0.1 s for the given `nonzeros` and `outputs`, clamped to between kMinDefaultEpochs and
+/// 1,000.
 [[nodiscard]] double default_epochs(std::uint64_t nonzeros, std::uint32_t outputs);
 
 /// Decides whether refinement follows SGD, and whether that refinement also chooses λ.

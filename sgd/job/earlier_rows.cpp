@@ -11,8 +11,8 @@ namespace {
 float to_stored_share(double share) { return static_cast<float>(std::clamp(share, 0.0, 1.0)); }
 
 /// Rebuilds the column statistics of the rows that an --init model was trained on. Its `profile`
-/// has a sketch for each of the leading features among `ids`: a list of values, each with the share
-/// of the rows that it stands for.
+/// has a sketch for each of the leading features among `ids`: a list of values, each with the
+/// fraction of the rows that it represents.
 ColumnSummary restore_columns(const DataProfile& profile, std::span<const std::uint32_t> ids) {
   ColumnSummary columns{.max_norm = profile.max_norm};
   for (const std::uint32_t id : ids) columns.features.push_back({id});
@@ -39,8 +39,8 @@ ColumnSummary restore_columns(const DataProfile& profile, std::span<const std::u
   return columns;
 }
 
-/// Rebuilds the label statistics from the `profile` of `model`,
-/// for so many `rows` with this `total_weight`.
+/// Rebuilds the label statistics from the `profile` of `model`, for the given number of `rows` and
+/// their `total_weight`.
 LabelSummary restore_label_summary(const LinearModel& model, const DataProfile& profile,
                                    double rows, double total_weight) {
   LabelSummary labels{.is_multilabel = model.is_multilabel};

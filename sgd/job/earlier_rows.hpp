@@ -1,7 +1,8 @@
 #pragma once
 
-// Describes the rows on which an --init model was trained. The constants and the defaults of a run
-// allow for these rows, although they are gone. sgd/job/update/ then learns from them.
+// Describes the rows on which an --init model was trained. These rows are no longer available, but
+// the constants and defaults of a run still take them into account. sgd/job/update/ includes them
+// in training.
 
 #include <algorithm>
 #include <limits>
@@ -16,16 +17,17 @@ namespace hogwild::sgd {
   return static_cast<float>(std::clamp(value, -kMax, kMax));
 }
 
-/// Returns the part of `summary` that a model keeps, whose labels have this `encoding`.
+/// Returns the part of `summary` that is stored in a model with the given label `encoding`.
 [[nodiscard]] DataProfile make_profile(const DataSummary& summary, const LabelEncoding& encoding);
-/// Returns the summary of the rows of `initial`. If the model has no profile, they are taken to
-/// resemble the `new_rows`. The features are those of `recipe`, which may have taken up columns.
+/// Returns a summary of the rows that `initial` was trained on. If the model has no profile, these
+/// rows are assumed to resemble `new_rows`. Feature ids refer to `recipe`, which may use columns
+/// that the model ignored.
 [[nodiscard]] DataSummary summarize_earlier_rows(const InitialModel& initial,
                                                  const DataSummary& new_rows,
                                                  const SharedRecipe& recipe);
 
-/// Returns the ids that the `features` of `model` have under `recipe`. The ids shift if an update
-/// starts to use a column that the model's recipe has ignored.
+/// Converts the ids in `features` from the recipe of `model` to `recipe`. The ids shift if an
+/// update starts to use a column that the model's recipe has ignored.
 [[nodiscard]] std::vector<std::uint32_t> to_present_ids(std::vector<std::uint32_t> features,
                                                         const LinearModel& model,
                                                         const SharedRecipe& recipe);
@@ -37,10 +39,10 @@ namespace hogwild::sgd {
 
 /// Returns the expansion of the initial model, or null if it has none for the loss of the run.
 [[nodiscard]] const LossExpansion* find_expansion(const RunSpec& spec);
-/// Returns the share of the new rows in the total sample weight of the earlier and the new rows.
+/// Returns the new rows' fraction of the total sample weight of the earlier and the new rows.
 [[nodiscard]] double compute_new_share(const RunSpec& spec);
-/// Returns true if the refinement has the means to choose λ for the earlier and the new rows
-/// together.
+/// Returns true if the refinement has enough information to choose λ for the earlier and the new
+/// rows together.
 [[nodiscard]] bool can_revise_lambda(const RunSpec& spec);
 
 }  // namespace hogwild::sgd

@@ -32,8 +32,8 @@ std::shared_ptr<const ValidationRows> select_validation_rows(const RunSpec& spec
   const auto rows =
       std::make_shared<ValidationRows>(spec.validation_share(), constants.feature_ids.size());
 
-  // Undo both standardizations: that of the run, and before it that of a table's number columns,
-  // which have the lowest feature ids.
+  // Undo both standardization steps: the run's own, and the recipe's earlier standardization of a
+  // table's numeric columns, which have the lowest feature ids.
   const double common_scale = std::ldexp(1.0, constants.scale_exponent);
   const NumberScale unchanged{.deviation = 1.0};
   std::vector<bool> is_feature(columns.size());
@@ -94,7 +94,7 @@ double RunSpec::learned_weight() const {
 }
 
 double RunSpec::validation_share() const {
-  // These values are judgements: more validation rows compare the trials more precisely, but leave
+  // These values are heuristics: more validation rows compare the trials more precisely, but leave
   // fewer rows to fit them.
   constexpr double kEnoughRows = 5'000;
   constexpr double kMinShare = 0.05;
@@ -109,7 +109,7 @@ UpdateRule RunSpec::rule() const {
   const double scale = loss_scale();
   const TargetScale target = this->target();
 
-  // The trained weights are those of the standardized features divided by
+  // The trained weights equal the weights for the standardized features divided by
   // c = 2^scale_exponent·unit, and the loss is divided by `scale`. So λ becomes λ·c²/scale, and λ₁
   // becomes λ₁·c/scale.
   const double lambda =

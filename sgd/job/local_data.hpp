@@ -10,7 +10,7 @@
 
 namespace hogwild::sgd {
 
-/// A description of the rows that one process has read, from which it can plan a job.
+/// Describes the rows that one process has read. Used to plan a job.
 struct LocalData {
   bool has_train = false;
   bool has_test = false;
@@ -21,20 +21,22 @@ struct LocalData {
   std::optional<ShardKey> shard{};  ///< Set if the rows are a private shard (--shard).
   /// The size of each segment, if the members divide the reading (--split).
   std::vector<std::uint64_t> segment_bytes{};
-  std::uint64_t files_id = 0;               ///< Identifies the files of those segments; else 0.
-  std::uint64_t files_changed_unix_ms = 0;  ///< When those files last changed, or 0.
-  std::uint64_t encoding_key = 0;           ///< The rows' hash_encoding(), or 0.
+  std::uint64_t files_id = 0;                     ///< Identifies the --split files, or 0.
+  std::uint64_t files_changed_unix_ms = 0;        ///< When those files last changed, or 0.
+  std::uint64_t encoding_key = 0;                 ///< The rows' hash_encoding(), or 0.
   std::shared_ptr<const InitialModel> initial{};  ///< Null without --init.
   SharedRecipe recipe{};  ///< RunSpec::recipe for a run that this process creates.
   /// RunSpec::feature_names for a run that this process creates.
   SharedNames names = std::make_shared<const HashedNames>();
-  /// The given loss, or else the default for the training rows. Unset while `guesses_task`.
+  /// The loss set by the user, or else the default loss for the training rows. Unset while
+  /// `guesses_task` is true.
   std::optional<Loss> loss{};
-  /// True if the labels of all partitions together decide between classes and numbers.
+  /// True if the choice between classification and regression must wait for the labels of all
+  /// partitions.
   bool guesses_task = false;
-  /// The memory that was free when the rows had been loaded.
+  /// Free memory in bytes, measured after the rows were loaded.
   std::uint64_t memory_bytes = UINT64_MAX;
-  /// The number of segments that this process must read at once to keep its threads busy.
+  /// The number of segments that this process must read in parallel to keep its threads busy.
   std::size_t parallel_segments = 1;
   /// The ReduceRequest::segment_starts with which `summary` was computed.
   std::vector<std::uint64_t> segment_starts{};

@@ -1,8 +1,8 @@
 #pragma once
 
-// Estimates of the memory that a process needs for its model, from the time when it has loaded its
-// rows. A process that has less is refused before it trains. The one that leads the refinement
-// needs more; see estimate_refinement_bytes().
+// Estimates how much memory a process needs for its model once its rows are loaded. A process with
+// too little memory is rejected before it starts training. The process that leads the refinement
+// needs additional memory; see estimate_refinement_bytes().
 
 #include <cstdint>
 
@@ -11,7 +11,7 @@
 
 namespace hogwild::sgd {
 
-/// The properties of a model that determine its memory.
+/// The properties of a model that determine its memory usage.
 struct ModelShape {
   SumsLayout layout;
   bool has_recipe = false;  ///< True for tables and text, whose features get names in the reports.
@@ -19,18 +19,19 @@ struct ModelShape {
   NameSizes names{};
 };
 
-/// The optional files of a process that grow with the model. Each is built in memory.
+/// Selects the optional output files whose size grows with the model. Each is built in memory.
 struct OptionalFiles {
   bool has_checkpoints = false;
   bool has_weights_csv = false;
 };
 
-/// Returns the peak memory in bytes to train with `threads` threads, to answer the passes of the
-/// refinement, and to write the model.
+/// Returns the peak memory in bytes needed to train with `threads` threads, to answer the passes of
+/// the refinement, and to write the model.
 [[nodiscard]] std::uint64_t estimate_learner_bytes(const ModelShape& model, std::uint64_t threads);
-/// Returns the bytes that `files` add to that peak.
+/// Returns the memory that `files` need in addition to estimate_learner_bytes().
 [[nodiscard]] std::uint64_t estimate_file_bytes(const ModelShape& model, OptionalFiles files);
-/// Returns the bytes that a node adds to that peak if it has not entered its run yet.
+/// Returns the memory that a node needs in addition to estimate_learner_bytes() if it has not
+/// joined its run yet.
 [[nodiscard]] std::uint64_t estimate_joining_bytes(const ModelShape& model);
 
 }  // namespace hogwild::sgd

@@ -163,7 +163,7 @@ std::vector<std::uint32_t> list_penalty_groups(const RunSpec& spec) {
 
 // The exact evidence finds the scale of each group by itself. Validation rows can confirm only
 // large gains, so they need a good start. A scale s gives the penalty λ/s². The values are
-// judgements: smaller ones would also hold back a useful column.
+// heuristics: smaller scales would also suppress useful columns.
 std::vector<double> choose_first_scales(const RunSpec& spec) {
   const L2Selection selection = plan_selection(spec);
   const bool is_validated =

@@ -7,12 +7,12 @@
 namespace hogwild::sgd {
 namespace {
 
-/// Healthy members also repeat a few blocks when they join or fail. Repeats beyond this share of
+/// Healthy members also repeat a few blocks when they join or fail. Repeats beyond this fraction of
 /// the run show that states were merged.
 constexpr double kMaxHealthyShare = 0.03;
-/// The share of the run that is added after a merge, so that even a late one is followed by the
-/// whole final decay and as many updates at full weight. With little noise in the targets, a merged
-/// regression model needs both to return to within 1 % of the objective.
+/// The fraction of the run that is added after a merge, so that even a late merge is followed by
+/// the whole final decay and as many updates at full weight. With little noise in the targets, a
+/// merged regression model needs both to return to within 1 % of the objective.
 constexpr double kRecoveryShare = 0.2;
 
 }  // namespace

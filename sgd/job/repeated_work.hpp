@@ -14,9 +14,9 @@ namespace hogwild::sgd {
 /// end. The run's limits and its final decay therefore use `updates` minus this number.
 ///
 /// The result is the number of updates that trained a row again within the same epoch. If these
-/// exceed 3 % of the run, it includes another fifth of the run, which the merged sides then train
-/// together. It is at most `updates`.
-/// REQUIRES: `counts` stems from the same deltas as `updates`.
+/// updates exceed 3 % of the run, a fifth of the run's length is added to the result, so that the
+/// merged sides train that part together. The result never exceeds `updates`.
+/// REQUIRES: `counts` was computed from the same deltas as `updates`.
 [[nodiscard]] std::uint64_t estimate_repeated_updates(const RunSpec& spec,
                                                       const BlockCounts& counts,
                                                       std::uint64_t updates);

@@ -1,25 +1,25 @@
 #pragma once
 
-// sgd/job/ defines what a training run is. `hogwild train` and the nodes of a cluster share it, and
-// it knows nothing about the network.
+// sgd/job/ defines what a training run is. It is used by both `hogwild train` and the nodes of a
+// cluster, and contains no networking code.
 //
-//   JobOptions    what the user has asked for; with the identity of the rows, it is a Job
-//   RunSettings   the values that follow from it: loss, penalties, stopping limits, mode
+//   JobOptions    the options set by the user; together with the data's identity, they form a Job
+//   RunSettings   the values resolved from the options: loss, penalties, stopping limits, mode
 //   RunConstants  the values derived from the training data: row count, labels, feature order and
 //                 scaling, preconditioner
 //   RunSpec       all of these, plus the run's id and initial members; fixed at creation
-//   DataSummary   the statistics of the rows that one member has read
+//   DataSummary   statistics of the rows read by one member
 //
 // The creator of a run computes the constants with derive_spec() from the summaries of all
 // partitions. It then calls plan_job() (stages/plan.hpp), and sends the RunSpec to every member
 // that joins. Each member derives the same hyperparameters from it with RunSpec::rule(), so equal
-// gradient sums give equal weights everywhere. refinement.hpp poses the run's problem to
-// sgd/refinement/. At the end, to_linear_model() converts the weights back to the feature ids and
-// units of the input data.
+// gradient sums give equal weights everywhere. refinement.hpp builds the optimization problem that
+// sgd/refinement/ solves. At the end, to_linear_model() converts the weights back to the feature
+// ids and units of the input data.
 //
 //   options/      the options, the settings and the comparison of jobs
-//   stages/       the steps of a job, from its plan to its model and its outcome
-//   update/       the test and the continuation of an --init model
+//   stages/       the steps of a job, from planning to exporting the model and deriving the outcome
+//   update/       testing and updating an --init model
 //   explanation/  the mean score and the importance of each column
 //   advice/       warnings about the data and the result
 //
@@ -52,14 +52,13 @@
 
 namespace hogwild::sgd {
 
-/// The statistics of one segment of the input with --split.
-/// They are collected before the run starts.
+/// Statistics of one input segment in a --split run, collected before the run starts.
 struct SegmentSummary {
   std::uint64_t rows = 0;
   std::uint64_t fingerprint = 0;  ///< a hash of the rows, to detect a changed file
   std::uint32_t index = 0;        ///< the position among all segments
   std::uint64_t bytes = 0;        ///< see Partition::bytes; set only in RunConstants
-  std::uint64_t test_rows = 0;    ///< held out; in RunConstants, they are not among `rows`
+  std::uint64_t test_rows = 0;    ///< held-out rows; in RunConstants, `rows` excludes them
   std::uint64_t parsed_by = 0;    ///< see Partition::parsed_by; set only in RunConstants
 
   friend bool operator==(const SegmentSummary&, const SegmentSummary&) = default;
@@ -73,12 +72,13 @@ struct RunConstants {
   std::uint64_t train_fingerprint = 0;  ///< a hash of the training data
   std::uint64_t test_fingerprint = 0;   ///< a hash of the test data, or 0 if there are none
   LabelEncoding labels{};               ///< maps labels to the outputs of the model
-  /// The index of the class that the model, its metrics and its threshold treat as positive, if
-  /// there are two, and otherwise 1. Training itself always favours the larger label.
+  /// For binary classification, the index of the class that the model, its metrics and its
+  /// threshold treat as positive. Otherwise 1. Training itself always treats the larger label as
+  /// positive.
   std::uint32_t positive = 1;
   bool is_positive_guessed = false;  ///< see LinearModel::is_positive_guessed
   bool has_groups = false;           ///< true if the rows have groups; see RowBatch::group
-  /// For each output, the share of the total sample weight that its positive rows have.
+  /// For each output, the fraction of the total sample weight that belongs to positive rows.
   std::vector<double> positive_shares;
   TargetStats target_stats{};  ///< location and spread of regression targets
   double mean_weight = 1.0;    ///< the mean sample weight of the rows
@@ -86,7 +86,8 @@ struct RunConstants {
   /// The mean sample weight in each class, relative to the mean in all classes. Rows of weight 0
   /// do not count. Empty unless the means clearly differ, as they do after downsampling.
   std::vector<double> sample_weight_by_class{};
-  /// True if the sample weights vary even in the class with the smallest mean, as counts do.
+  /// True if the sample weights might be observation counts, because they vary even within the
+  /// class that has the smallest mean weight.
   bool may_have_counts = false;
   /// The root mean square of each feature's scaled values, by feature index. A feature's step size
   /// shrinks as this value grows. It is called sv in docs/internals/algorithm.md.
@@ -94,21 +95,22 @@ struct RunConstants {
   /// Maps each feature index (the run's order) to its 0-based feature id in the input data.
   std::vector<std::uint32_t> feature_ids;
   std::uint32_t array_columns = 0;  ///< the width of the input if it is an array, or 0
-  /// The factor by which standardization multiplies each feature, in addition to
-  /// 2^scale_exponent, by feature index. Empty if the data are not standardized.
+  /// The factor by which standardization multiplies each feature, in addition to 2^scale_exponent,
+  /// by feature index. Empty if the data are not standardized.
   std::vector<float> feature_scale{};
   /// The value subtracted from each feature before scaling, in the units of the input data, by
   /// feature index. Empty if the data are not standardized.
   std::vector<float> feature_mean{};
-  std::vector<OutlierFeature> outliers{};  ///< the features that need shorter steps
-  /// Identifies the files that --split divides, by a hash of their sizes and of samples. It is 0
-  /// for other data.
+  std::vector<OutlierFeature> outliers{};  ///< features whose outliers require smaller steps
+  /// Identifies the input files of a --split run, by a hash of their sizes and of samples of their
+  /// contents. 0 for other data.
   std::uint64_t files_id = 0;
   std::vector<SegmentSummary> segments{};  ///< one per segment; empty if files_id is 0
   std::vector<ShardKey> shards{};          ///< in ascending order; empty without --shard
   DataProfile profile{};                   ///< includes the rows of --init; empty with --solver sgd
-  RareFeatures dropped{};                  ///< the features that --min-count has removed
-  std::uint64_t single_row_features = 0;   ///< how many more --min-count 2 would remove
+  RareFeatures dropped{};                  ///< the features removed by --min-count
+  /// The number of additional features that --min-count 2 would remove.
+  std::uint64_t single_row_features = 0;
 
   [[nodiscard]] double total_weight() const { return mean_weight * static_cast<double>(rows); }
   /// Returns true if the run centres or scales individual features before training on them.
@@ -127,13 +129,14 @@ struct RunConstants {
   [[nodiscard]] double subtracted_mean(std::size_t index) const {
     return is_standardized() ? static_cast<double>(feature_mean[index]) : 0.0;
   }
-  /// Returns the first index from which all features have the same scale, as the rare ones do.
+  /// Returns the index of the first feature in the trailing sequence of features with equal scales.
+  /// These are typically the rare features.
   [[nodiscard]] std::size_t find_uniform_tail() const {
     std::size_t first = feature_scale.size();
     while (first > 0 && feature_scale[first - 1] == feature_scale.back()) --first;
     return first;
   }
-  /// Returns false if a scale or a mean is unusable, which takes forged or absurd data.
+  /// Returns false if a scale or a mean is invalid, which happens only with forged or extreme data.
   [[nodiscard]] bool has_valid_scales() const;
 
   friend bool operator==(const RunConstants&, const RunConstants&) = default;
@@ -178,27 +181,29 @@ struct RunSpec {
   /// The names of hashed features, if known. They are used in reports, and never stored in a model.
   SharedNames feature_names = std::make_shared<const HashedNames>();
   std::shared_ptr<const InitialModel> initial{};  ///< Null without --init.
-  /// When the node that created the run started, as Unix time in milliseconds. No older file can
-  /// hold a result of this run.
+  /// Start time of the node that created the run, as Unix time in milliseconds. A file that is
+  /// older than this cannot contain a result of this run.
   std::uint64_t creator_start_time = 0;
-  Job job{};  ///< The job as it was stated, against which later members are checked.
+  Job job{};  ///< The job as originally defined. Members that join later are checked against it.
   std::uint64_t nonzeros = 0;  ///< The number of values in all training rows.
-  /// The time that the members took to read the segments of --split, added up over the members.
+  /// Time spent reading the --split segments, summed over all members.
   std::uint64_t reading_time_ms = 0;
-  /// The test of `initial` by the creator, unless is_read_in_parts(). Members that download the
-  /// encoded rows could not repeat it.
+  /// The result of testing `initial` on the new rows, computed by the creator unless
+  /// is_read_in_parts(). It is stored here because members that download the encoded rows cannot
+  /// repeat the test.
   UpdateTest update_test{};
 
-  /// Returns the share of the training rows on which λ is chosen, or 0 if it needs none.
+  /// Returns the fraction of the training rows that are held out to choose λ, or 0 if no validation
+  /// rows are needed.
   [[nodiscard]] double validation_share() const;
-  /// Returns true if the job was stated with test rows.
+  /// Returns true if the job was defined with test rows.
   [[nodiscard]] bool has_test_rows() const {
     return constants.test_fingerprint != 0 || settings.holdout > 0;
   }
   /// Returns true if each partition has its own held-out rows. These are never sent or compared, so
   /// RunConstants::test_fingerprint is 0.
   [[nodiscard]] bool has_private_test() const { return settings.holdout > 0 && is_read_in_parts(); }
-  /// Returns the rule by which the model predicts a class.
+  /// Returns the rule used to turn the model's scores into a predicted class.
   [[nodiscard]] DecisionRule decision_rule() const {
     return DecisionRule(settings.threshold, constants.positive);
   }
@@ -210,17 +215,17 @@ struct RunSpec {
   [[nodiscard]] double to_epochs(std::uint64_t updates) const {
     return static_cast<double>(updates) / static_cast<double>(constants.rows);
   }
-  /// Returns true if no member reads all rows, so that each partition is shuffled by itself.
+  /// Returns true if no member reads all rows, in which case each partition is shuffled separately.
   [[nodiscard]] bool is_read_in_parts() const {
     return settings.is_sharded || constants.files_id != 0;
   }
   /// Returns the partitions of the run, which together hold each training row once.
   [[nodiscard]] std::vector<Partition> partitions() const;
-  /// Returns the number of blocks (the runs of consecutive rows
-  /// that members divide among them) per epoch.
+  /// Returns the number of blocks per epoch. A block is a range of consecutive rows, and is the
+  /// unit of work that is assigned to members.
   [[nodiscard]] std::uint64_t block_count() const;
-  /// Returns the update limit of the run, the lower of --epochs and --updates,
-  /// or 0 if neither is set.
+  /// Returns the update limit of the run, the lower of --epochs and --updates, or 0 if neither is
+  /// set.
   [[nodiscard]] double max_updates() const;
   /// Returns how many members may train at the same time, or 10⁹ if there is no limit. The other
   /// members stand by. Only short regression runs have a limit, because they would end before the
@@ -233,13 +238,13 @@ struct RunSpec {
     return {static_cast<std::uint32_t>(constants.preconditioner.size()),
             constants.labels.output_count()};
   }
-  /// Returns the sizes that determine the memory of the model. It reads all names and feature ids.
+  /// Returns the sizes that determine the model's memory usage. Scans all feature names and ids.
   [[nodiscard]] ModelShape model_shape() const;
   /// Returns the weights of the positive and negative rows of each output. An empty result means
   /// that all weights are 1.
   [[nodiscard]] std::vector<ClassWeight> class_weights() const;
   /// Returns the factor by which the objective is divided for training, so that objectives that
-  /// differ only by a factor train alike. See UpdateRule::loss_scale.
+  /// differ only by a factor are trained identically. See UpdateRule::loss_scale.
   [[nodiscard]] double loss_scale() const;
   /// Returns the centre and unit with which regression targets are normalized for training.
   [[nodiscard]] TargetScale target() const;
@@ -256,14 +261,15 @@ struct RunSpec {
 [[nodiscard]] std::expected<void, std::string> validate_run_spec(const RunSpec& spec);
 
 /// Checks that `settings` do not conflict with each other or with `recipe`, which may be null. This
-/// is the part of validate_run_spec() that needs no rows.
+/// is the part of validate_run_spec() that can run before any data is read.
 [[nodiscard]] std::expected<void, std::string> validate_settings(const RunSettings& settings,
                                                                  const SharedRecipe& recipe);
 
 /// Returns the total number of rows in `segments`.
 [[nodiscard]] std::uint64_t count_segment_rows(const std::vector<SegmentSummary>& segments);
 
-/// Returns true if one of `segments` has over 1.5 times the fair share of each of `members` nodes.
+/// Returns true if any segment is more than 1.5 times as large as one node's part would be if the
+/// data were divided evenly among `members` nodes.
 [[nodiscard]] bool has_too_few_segments(const std::vector<SegmentSummary>& segments,
                                         std::size_t members);
 

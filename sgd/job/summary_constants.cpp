@@ -178,8 +178,8 @@ std::expected<LabelEncoding, std::string> choose_encoding(const DataSummary& all
   return encoding;
 }
 
-/// Returns the index of the likely class of interest: the first if it is clearly rarer,
-/// else the second.
+/// Returns the index of the likely class of interest: the first if it is clearly rarer, else the
+/// second.
 std::uint32_t guess_positive(const RunConstants& constants) {
   // Without this margin, classes of about equal size would change places from sample to sample.
   constexpr double kMaxRareShare = 0.45;
@@ -301,7 +301,7 @@ std::expected<void, std::string> apply_min_count(std::uint32_t min_count, Column
   return {};
 }
 
-/// Completes `constants` with all that follows from the distributions in `all`.
+/// Sets the fields of `constants` that are derived from the distributions in `all`.
 void set_distributions(const DataSummary& all, const LabelEncoding& encoding,
                        const RunSettings& settings, const SharedRecipe& recipe,
                        RunConstants& constants) {
@@ -361,7 +361,8 @@ std::expected<void, std::string> validate_summary_parts(std::span<const DataSumm
   return validate_groups(all, recipe, is_update);
 }
 
-/// Adds the rows of the `initial` model to `all`. Fails if `all` has a class that the model lacks.
+/// Adds the rows of the `initial` model to `all`. Fails if `all` has a class that is not in the
+/// model.
 std::expected<void, std::string> add_earlier_summary(const InitialModel& initial,
                                                      const SharedRecipe& recipe, DataSummary& all) {
   const auto valid = validate_declared_labels(all.labels, initial.model.ascending_labels());
@@ -419,7 +420,7 @@ std::expected<RunConstants, std::string> merge_summaries(
   if (initial != nullptr) valid = add_earlier_summary(*initial, recipe, all);
   if (!valid) return std::unexpected(valid.error());
 
-  // Drop the rare features. The features of an --init model must stay, so a joining node that lacks
+  // Drop the rare features. The features of an --init model must stay, so a joining node without
   // this model skips the step. The constants of the run will replace its own anyway.
   const bool lacks_initial_model = !settings.init.empty() && initial == nullptr;
   if (!lacks_initial_model) valid = apply_min_count(settings.min_count, all.columns, constants);
@@ -466,7 +467,7 @@ std::vector<std::uint64_t> find_segment_starts(
 
 Encoding make_encoding(const RunConstants& constants, unsigned threads) {
   // List the scales only up to the last feature that has its own. One more entry, the common scale,
-  // then stands for all further features.
+  // then applies to all remaining features.
   const Encoding::Scale common{.factor = std::ldexp(1.0F, constants.scale_exponent)};
   std::vector<Encoding::Scale> scales;
   for (std::size_t j = 0; j < constants.feature_scale.size(); ++j) {

@@ -7,7 +7,7 @@
 
 namespace hogwild::sgd {
 
-/// The sums from which the objective and the training metrics of a model follow.
+/// Sums over the training rows, used to compute a model's objective and training metrics.
 struct TrainingSums {
   MetricSums metrics{};
   double zero_loss = 0;                  ///< The weighted loss of a model whose weights are all 0.

@@ -11,17 +11,18 @@
 namespace hogwild::sgd {
 namespace {
 
-// The thresholds in this file are judgements, which trade missed hints against advice that does not
+// The thresholds in this file are heuristics that trade missed hints against advice that does not
 // help. They do not affect the model.
 
 /// A loss that changes by less than this fraction counts as constant.
 constexpr double kLossTolerance = 0.02;
 
-/// Returns a warning if SGD ran for too long, or if it `has_reached_limit` too soon; otherwise "".
+/// Returns a warning if SGD ran for too long, or if it reached its limit (`has_reached_limit`)
+/// before converging. Otherwise returns "".
 std::string diagnose_length(const RunSpec& spec, const EvaluationReport& result,
                             std::span<const HistoryPoint> history, bool has_reached_limit) {
   constexpr double kMinTrainingLossFall = 5e-3;
-  if (result.solution) return {};  // The history describes SGD, whose model is gone.
+  if (result.solution) return {};  // The refinement has replaced the SGD model.
   if (history.size() < 2) return {};
   const HistoryPoint& last = history.back();
   const HistoryPoint& previous = history[history.size() - 2];
@@ -46,7 +47,7 @@ std::string diagnose_length(const RunSpec& spec, const EvaluationReport& result,
     if (has_levelled_off) return {};
   }
 
-  // Look for a training loss that still falls. Within the first epoch, it does so in every run.
+  // Check whether the training loss is still decreasing. It always does during the first epoch.
   const bool is_in_first_epoch = previous.updates < spec.constants.rows;
   if (is_in_first_epoch) return {};
   const double min_fall = std::max(kLossTolerance * previous.train_loss, kMinTrainingLossFall);
@@ -66,15 +67,15 @@ std::string suggest_for_rare_classes(const RunSpec& spec, const Metrics& metrics
       metrics.labels[metrics.labels[0].actual < metrics.labels[1].actual ? 0 : 1];
   if (rare.predicted >= rare.actual) return {};
 
-  // A threshold at the share of the positive class maximizes the balanced accuracy.
+  // A threshold at the frequency of the positive class maximizes the balanced accuracy.
   const double rare_share = rare.actual / metrics.weight;
   // Print enough decimals to reach the first significant digit.
   const int decimals = rare_share > 0.0 && rare_share < 0.01
                            ? static_cast<int>(std::ceil(-std::log10(rare_share)))
                            : 2;
 
-  // Unless the names of the classes tell which is positive, --threshold also needs --positive.
-  // Advice may be uploaded, so it must not quote the name of that class.
+  // Unless the positive class can be inferred from the class names, --threshold also needs
+  // --positive. Advice may be uploaded, so it must not quote the name of that class.
   if (!find_positive_by_name(list_class_names(spec.recipe))) {
     return fmt::format(
         "--threshold {:.{}f} may help to detect the rare class, if you select that class with "
@@ -85,14 +86,15 @@ std::string suggest_for_rare_classes(const RunSpec& spec, const Metrics& metrics
                      metrics.labels[metrics.positive].actual / metrics.weight, decimals);
 }
 
-/// Returns true if constant probabilities are as good as those of the model. Rows of a single class
-/// prove nothing, because their constant has no loss at all.
+/// Returns true if the model's log loss is no better than predicting constant probabilities.
+/// Returns false if all rows have the same class, because the constant prediction then has zero
+/// loss.
 bool has_poor_log_loss(const Metrics& metrics) {
   const double constant = metrics.constant_log_loss();
   return constant > 0 && metrics.log_loss >= constant;
 }
 
-/// Returns a hint on the setting that may have spoilt the probabilities, or "".
+/// Returns a hint about the setting that may have distorted the probabilities, or "".
 std::string suggest_for_log_loss(const RunSettings& settings) {
   if (!settings.class_weight.empty()) return "--class-weight distorts the probabilities";
   if (!settings.is_lambda_automatic) return "a larger --lambda may give better probabilities";
@@ -202,7 +204,8 @@ std::optional<std::string> advise(const RunSpec& spec, const EvaluationReport& r
     add(describe_early_end(spec.settings, *result.solution));
   }
 
-  // The advice ends with at most one remedy. One for the length of training takes precedence.
+  // The advice ends with at most one remedy. A remedy about the length of training takes
+  // precedence.
   const bool is_cut_short =
       spec.settings.solver == SolverKind::kAuto && reason == StopReason::kMaxTime;
   std::string remedy = is_cut_short ? suggest_more_time(spec)
@@ -248,8 +251,8 @@ std::optional<std::string> suggest_more_hash_bits(const RunSpec& spec) {
   const double used_share = static_cast<double>(count_used_buckets(spec)) / std::exp2(bits);
   if (used_share <= 0.5) return std::nullopt;
 
-  // With n values per bucket, the share 1 − e⁻ⁿ is in use. Aim at n ≤ 1/2. A table that is
-  // practically full does not tell n.
+  // With n values per bucket, the fraction 1 − e⁻ⁿ of the buckets is in use. Aim for n ≤ 1/2. If
+  // the table is almost full, n cannot be estimated.
   constexpr double kMaxMeasurableShare = 0.999;
   const double values_per_bucket = -std::log1p(-std::min(used_share, kMaxMeasurableShare));
   const auto more_bits = static_cast<unsigned>(std::ceil(std::log2(2 * values_per_bucket)));

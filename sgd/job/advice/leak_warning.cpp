@@ -22,11 +22,12 @@
 namespace hogwild::sgd {
 namespace {
 
-// The thresholds in this file are judgements, which trade missed leaks against warnings about
-// targets that are simply easy to predict.
+// The thresholds in this file are heuristics that trade missed leaks against warnings about targets
+// that are simply easy to predict.
 
 constexpr double kMaxRelativeError = 0.02;
-/// The leading columns or features are the fewest that have this share together.
+/// The leading columns or features are the smallest set that together accounts for this fraction of
+/// the total.
 constexpr double kLeadingShare = 0.9;
 
 /// Returns the ids of the fewest features whose effects have kLeadingShare of the total variance,
@@ -96,8 +97,8 @@ double find_relative_error(const RunSpec& spec, const EvaluationReport& result) 
     return std::pow(result.train_rmse / constants.target_stats.stddev, 2);
   }
 
-  // Compare the error rate with that of always predicting the largest class. Two classes have only
-  // one entry in `shares`.
+  // Compare the error rate with the baseline of always predicting the largest class. In binary
+  // classification, `shares` has only one entry.
   const std::vector<double>& shares = constants.positive_shares;
   double majority = shares.size() == 1 ? 1 - shares[0] : 0;
   for (const double share : shares) majority = std::max(majority, share);

@@ -10,7 +10,8 @@
 namespace hogwild::sgd {
 
 /// Returns a warning if `model` is nearly always right, which often means that some of its input is
-/// derived from the label. `result` is its final evaluation. The warning names the leading columns.
+/// derived from the label. `result` is its final evaluation. The warning names the most influential
+/// columns.
 [[nodiscard]] std::optional<std::string> describe_leak(const RunSpec& spec,
                                                        const LinearModel& model,
                                                        const EvaluationReport& result);

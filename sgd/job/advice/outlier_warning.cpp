@@ -14,18 +14,17 @@
 namespace hogwild::sgd {
 namespace {
 
-// The thresholds in this file are judgements,
-// which trade missed outliers against needless warnings.
+// The thresholds in this file are heuristics that trade missed outliers against needless warnings.
 
-/// Returns the number or the date from which `column` has made the feature `value`.
+/// Converts the feature `value` back to the original number or date in `column`, and formats it.
 std::string format_source_value(const Column& column, float value) {
   const NumberScale& scale = *column.scale();
   return column.format_number(scale.mean + scale.divisor() * static_cast<double>(value));
 }
 
-/// Returns true if `value`, which a `gap` separates from the rest of its column, may stand for a
-/// missing value; see ColumnScale::gap. Many good columns have a moderate gap, so such a gap counts
-/// only for a customary placeholder, such as -1, 999 or a date.
+/// Returns true if `value`, which a `gap` separates from the rest of its column, may be a
+/// placeholder for a missing value; see ColumnScale::gap. Many good columns have a moderate gap, so
+/// such a gap counts only for a customary placeholder, such as -1, 999 or a date.
 bool may_be_placeholder(std::string_view value, float gap) {
   constexpr float kWideGap = 0.9F;
   const bool is_customary = parse_date(value, DateOrder::kBySeparator) || value == "-1" ||
@@ -52,8 +51,9 @@ std::vector<NumberRange> measure_batch_ranges(const RowSelection& rows, std::siz
   return ranges;
 }
 
-/// Returns the plausible values of each of the `columns` whose range has others too, by feature id.
-/// They are those near the `training` rows, and are standardized like the features.
+/// Returns the range of plausible values, by feature id, for each of the `columns` that also
+/// contains implausible values. A value is plausible if it is near the range of the `training`
+/// rows. The ranges are standardized like the features.
 std::map<std::uint32_t, NumberRange> find_exceeded_ranges(const RowSelection& training,
                                                           std::span<const Column* const> columns,
                                                           unsigned threads) {

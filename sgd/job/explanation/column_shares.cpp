@@ -17,10 +17,11 @@
 namespace hogwild::sgd {
 namespace {
 
-// The thresholds in this file are judgements, which keep the report short and cheap to compute.
-// They do not affect predictions.
+// The thresholds in this file are heuristics that keep the report short and cheap to compute. They
+// do not affect predictions.
 
-/// The number of columns that are measured one by one. All further columns get one share together.
+/// The number of columns that are measured individually. The remaining columns are reported as one
+/// entry.
 constexpr std::size_t kMaxMeasuredColumns = kMaxColumnShares - 1;
 
 /// The column of a table from which each feature of a run comes.
@@ -189,7 +190,7 @@ class MeanCurvature {
   std::vector<ClassWeight> class_weights_;
 };
 
-/// A view of the weighted sums over the rows from which the covariances follow.
+/// A view of the weighted sums over the rows that are used to compute the covariances.
 template <typename Number>
 struct ContributionMoments {
   ContributionMoments(std::span<Number> all, std::size_t outputs, std::size_t columns)
@@ -205,7 +206,7 @@ struct ContributionMoments {
 /// The indices of one or more columns that get a share together.
 using ColumnGroup = std::vector<Eigen::Index>;
 
-/// Tells from the covariances of the contributions how well columns can replace each other.
+/// Uses the covariances of the contributions to determine how well columns can replace each other.
 class Redundancy {
  public:
   explicit Redundancy(const Eigen::MatrixXd& covariance)
@@ -225,9 +226,9 @@ class Redundancy {
     return std::max(0.0, spread.dot(block.ldlt().solve(spread)));
   }
 
-  /// Groups the columns that matter together but hardly alone, such as a height in cm and in
-  /// inches: the scores lose variance only if both are left out.
-  /// Each other column is its own group.
+  /// Groups the columns that matter jointly but barely individually, such as a height in cm and in
+  /// inches: the scores lose variance only if both are left out. Every other column forms a
+  /// separate group.
   [[nodiscard]] std::vector<ColumnGroup> group_columns() const {
     constexpr double kMaxRelativeLossAlone = 0.05;
     ColumnGroup alone(static_cast<std::size_t>(spread_.size()));
@@ -297,8 +298,8 @@ class Redundancy {
 };
 
 /// Returns the importance of the columns, as descending shares that add up to 1. `covariance` is
-/// that of the columns' contributions to the scores. `names` and `terms` (the number in the recipe,
-/// if any) have one entry per column.
+/// the covariance matrix of the columns' contributions to the scores. `names` and `terms` (the
+/// number in the recipe, if any) have one entry per column.
 std::vector<ColumnShare> rank_columns(std::span<const std::string> names,
                                       std::span<const std::optional<std::uint32_t>> terms,
                                       const Eigen::MatrixXd& covariance) {

@@ -127,8 +127,8 @@ class TermAverager {
       if (terms[j] == RunTerms::kUnknownTerm) {
         add_weights(j, mean, unassigned_mean.data());
       } else if (origin.kind != FeatureOrigin::Kind::kCell) {
-        // `lane` is 0 except in a date, which has a separate mean for each part,
-        // such as the weekday.
+        // `lane` is 0 except in a date, which has a separate mean for each part, such as the
+        // weekday.
         add_weights(j, mean, slot(layout_.first_slot(terms[j]) + origin.lane));
       }
     }
@@ -226,8 +226,8 @@ class TermAverager {
     const bool has_constant = !has_withheld_level(table);
 
     // Add the diagonal and the constant's column. Two levels of one side never occur together. A
-    // level without an effect gets a row of the identity matrix,
-    // which separates it from the others.
+    // level without an effect gets a row of the identity matrix, which separates it from the
+    // others.
     std::vector<Eigen::Triplet<double>> entries{{0, 0, 1.0}};
     for (std::size_t side = 0; side < 2; ++side) {
       for (std::size_t i = 0; i < table.sides[side].level_count; ++i) {
@@ -358,8 +358,8 @@ MomentAccumulator::MomentAccumulator(const RunSpec& spec)
 
 /// Prepares the fast path of add_pairs(), for crosses of two columns of categories or bins. Such a
 /// cross is a contingency table with one feature per cell (i, j). For each of these features, this
-/// stores the indices of the four sums that it counts for: the cell, its two margins,
-/// and the total.
+/// stores the indices of the four sums that it counts for: the cell, its two margins, and the
+/// total.
 void MomentAccumulator::index_cells(const RunConstants& constants) {
   const FeatureIndex order = FeatureIndex::make_compact(constants.feature_ids);
   is_cell_.resize(order.size());

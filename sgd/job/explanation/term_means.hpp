@@ -1,7 +1,8 @@
 #pragma once
 
-// sgd/job/explanation/ measures on the training rows what the explanations of a model need: the
-// mean score of each column and cross (this file), and their importance (column_shares.hpp).
+// sgd/job/explanation/ computes the statistics of the training rows that are needed to explain a
+// model: the mean score of each column and cross (this file), and their importance
+// (column_shares.hpp).
 //
 // The means are the amounts that the rule of sgd/model/decomposition.hpp moves between the terms:
 //
@@ -9,8 +10,8 @@
 //   measure_terms()  applies the final weights to the total, on one node
 //   RunTerms         applies the result to the rows of the run, for the shares and the test metrics
 //
-// The moments do not depend on the weights. So a model keeps them in its TrainingState, and an
-// update centres its new weights on the earlier rows too.
+// The moments do not depend on the weights. A model can therefore store them in its TrainingState,
+// which lets an update centre its new weights on the earlier rows as well as the new rows.
 
 #include <array>
 #include <cstdint>
@@ -35,7 +36,7 @@ class RunRowDecoder {
     std::vector<float> centred_values{};
   };
 
-  /// Ignores the features with the indices `unseen`. Takes O(features) time and memory.
+  /// Features whose indices are listed in `unseen` are ignored. Takes O(features) time and memory.
   RunRowDecoder(const RunConstants& constants, const TermLayout& layout,
                 std::span<const std::uint32_t> unseen = {});
 
@@ -51,8 +52,9 @@ class RunRowDecoder {
   std::vector<std::uint32_t> centred_;  ///< The ascending indices with Use::kCentred.
 };
 
-/// Adds up the weights of rows, their standardized features, and the moments of the pairs, in this
-/// order. Thread safety: not thread-safe.
+/// Accumulates the total sample weight, the sums of the standardized features, and the moments of
+/// the pairs, in this order.
+/// Thread safety: not thread-safe.
 class MomentAccumulator {
  public:
   /// `spec` must have a recipe, and must outlive this object.
@@ -72,17 +74,17 @@ class MomentAccumulator {
   void add_decoded_row(const DecodedRow& row, double sample_weight, std::span<double> sums) const;
 
   TermLayout layout_;
-  std::optional<RunRowDecoder> decoder_;  ///< Only pairs need it.
+  std::optional<RunRowDecoder> decoder_;  ///< Set only if there are pairs.
   std::size_t pair_count_ = 0;
   /// For each feature index, 1 if the feature is a cell in a pair of two indicators.
   std::vector<std::uint8_t> is_cell_;
-  /// For each such cell, the indices of the moments for which its rows count.
+  /// For each such cell, the indices of the moments to which its rows contribute.
   std::vector<std::array<std::uint32_t, 4>> cell_moments_;
   std::vector<double> sums_;
 };
 
-/// Returns the statistics of the model with these `weights`, apart from the shares. `sums` are the
-/// total of MomentAccumulator::sums() over all partitions of the run `spec`.
+/// Returns the term statistics for the model with these `weights`, except for the column shares.
+/// `sums` are the total of MomentAccumulator::sums() over all partitions of the run `spec`.
 [[nodiscard]] TermStatistics measure_terms(const RunSpec& spec, const Weights& weights,
                                            std::span<const float> sums);
 
@@ -90,7 +92,8 @@ class MomentAccumulator {
 /// Thread safety: all methods are const, and may be called concurrently.
 class RunTerms {
  public:
-  /// The term of a hashed feature that has no name, as with divided rows.
+  /// Term number for a hashed feature whose name is unknown, for example because the rows are
+  /// divided among nodes.
   static constexpr std::uint32_t kUnknownTerm = ~std::uint32_t{0};
 
   /// All arguments must outlive this object. REQUIRES: `spec` has a recipe.

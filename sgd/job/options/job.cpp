@@ -17,13 +17,14 @@ using Subject = JobConflict::Subject;
 constexpr std::size_t kMaxOmittedOptions = 16;
 constexpr std::size_t kMaxUnabridgedBytes = 100;
 
-/// What a job says about one option, in a form that does not depend on the option's type.
+/// The value of one option in a job, in a form that does not depend on the option's type.
 struct OptionValue {
   std::uint64_t hash = 0;
   std::string text{};  ///< For messages.
 };
 
-/// Returns the option `member` of `job`. The loss has an overload, as it may follow from the rows.
+/// Returns the option `member` of `job`. The loss has an overload, because it may be derived from
+/// the rows.
 template <typename Value>
 std::optional<Value> get_option(const Job& job, std::optional<Value> JobOptions::*member) {
   return job.options.*member;
@@ -51,7 +52,8 @@ std::optional<OptionValue> find_value(const Job& job, std::uint64_t position, au
   return OptionValue{hash, text.size() > kMaxUnabridgedBytes ? "another long value" : text};
 }
 
-/// Returns true if `job` asks for the absence of the option `member`, given that it is unset.
+/// Returns true if leaving the option `member` unset in `job` means that the other job must not set
+/// it either.
 bool excludes(const Job& job, auto /*member*/) { return job.is_defined; }
 bool excludes(const Job& job, std::optional<Loss> JobOptions::* /*member*/) {
   return job.is_defined && job.rows;
@@ -75,7 +77,8 @@ std::optional<JobConflict> find_option_conflict(const Job& job, const Job& other
     if (!own && !theirs) return;
     if (own && theirs && own->hash == theirs->hash) return;
 
-    // An option that only one job sets is no conflict, unless the other job asks for its absence.
+    // An option that only one job sets is not a conflict, unless the other job requires it to be
+    // unset.
     if (!own && !excludes(job, member)) return;
     if (!theirs && !excludes(other, member)) return;
 
@@ -161,7 +164,7 @@ Job require_job(const JobOptions& given, std::optional<RowIdentity> rows) {
 
   // Leaving out --shard is a statement about the rows, and not a request for a default.
   job.options.is_sharded = given.is_sharded.value_or(false);
-  // A joiner without test rows accepts those of the job.
+  // A joiner without test rows accepts the job's test rows.
   if (job.rows->test == 0U) job.rows->test.reset();
   // Rows that are not divided have a fingerprint that covers their recipe.
   if (job.rows->files_id == 0U && !given.table.recipe) job.rows->recipe.reset();

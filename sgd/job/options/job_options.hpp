@@ -1,12 +1,13 @@
 #pragma once
 
-// The one description of what a user asks for. The command line is parsed into it, the --init model
-// and the job of a cluster complete it, and all other settings are resolved from it:
+// JobOptions is the single representation of the user's request. It is parsed from the command
+// line, and completed from the --init model and from the cluster's job. All other settings are
+// derived from it:
 //
-//   JobOptions -> resolve_recipe_options() -> RecipeOptions, with which rows are read
+//   JobOptions -> resolve_recipe_options() -> RecipeOptions, used to read the rows
 //              -> resolve_settings()       -> RunSettings, which plan_job() completes from the data
 //
-// A new option needs a field, a line in for_each_option(), and a row in the table of the options.
+// To add an option, add a field, a line in for_each_option(), and a row in the option table.
 
 #include <cstdint>
 #include <optional>
@@ -25,10 +26,10 @@ struct LambdaOption {
   friend bool operator==(const LambdaOption&, const LambdaOption&) = default;
 };
 
-/// The options that say how tables and text become rows. Each is unset or empty unless it is given.
-/// RecipeOptions and CsvOptions describe the fields.
+/// Options that control how tables and text are converted to rows. Each field is unset or empty
+/// unless the user specified it. RecipeOptions and CsvOptions describe the fields.
 struct TableOptions {
-  std::optional<InputFormat> format{};  ///< Overrides the ending of a file's name.
+  std::optional<InputFormat> format{};  ///< Overrides the file name extension.
   std::optional<std::string> label{};
   std::vector<std::string> classes{};
   std::vector<DeclaredColumn> columns{};
@@ -47,7 +48,8 @@ struct TableOptions {
   friend bool operator==(const TableOptions&, const TableOptions&) = default;
 };
 
-/// The options of a job. Each is unset unless it is given. RunSettings describes the fields.
+/// The options of a job. Each field is unset unless the user specified it. RunSettings describes
+/// the fields.
 struct JobOptions {
   std::optional<Mode> mode{};
   std::optional<SolverKind> solver{};
@@ -76,23 +78,26 @@ struct JobOptions {
   std::optional<std::uint32_t> min_count{};
   TableOptions table{};
 
-  /// Returns these options, with each unset one taken from `fallback`.
+  /// Returns a copy in which unset options are taken from `fallback`.
   [[nodiscard]] JobOptions or_else(const JobOptions& fallback) const;
-  /// Returns these options, with the default for each unset one that has a fixed default.
+  /// Returns a copy in which each unset option has its default value, if that default is a
+  /// constant.
   [[nodiscard]] JobOptions with_defaults() const;
-  /// Returns only the options that say how rows are read. A joiner takes them from its job.
+  /// Returns only the options that control how rows are read. A joiner takes these options from the
+  /// job that it joins.
   [[nodiscard]] JobOptions reading_options() const;
-  /// Returns how labels are interpreted. Without a loss or an option for classes, that is guessed.
+  /// Returns how labels are interpreted. The kind is guessed from the data unless a loss or a
+  /// class-related option is set.
   [[nodiscard]] LabelKind label_kind() const;
 
   friend bool operator==(const JobOptions&, const JobOptions&) = default;
 };
 
-/// The unit in which a message shows the value of an option.
+/// The unit used to display an option's value in messages.
 enum class OptionUnit : std::uint8_t { kNone, kSeconds, kPercent };
 
-/// Calls `visit(name, member, unit)` with a pointer to each member of JobOptions but `table`. The
-/// mode comes first, because it changes the defaults of others.
+/// Calls `visit(name, member, unit)` with a pointer to each member of JobOptions except `table`.
+/// The mode comes first, because it changes the defaults of other options.
 void for_each_option(const auto& visit) {
   const auto plain = [&](const char* name, auto member) { visit(name, member, OptionUnit::kNone); };
   plain("mode", &JobOptions::mode);
@@ -119,11 +124,11 @@ void for_each_option(const auto& visit) {
   plain("split", &JobOptions::is_split);
   plain("threshold", &JobOptions::threshold);
   plain("updates", &JobOptions::updates);
-  plain("loss", &JobOptions::loss);  // It may follow from any of the others.
+  plain("loss", &JobOptions::loss);  // Other options may imply the loss.
 }
 
-/// The seed of a run for which no node has --seed. JobOptions::with_defaults() does not set it,
-/// because a node without --seed may join a run with any seed.
+/// The seed that is used if no node was started with --seed. JobOptions::with_defaults() does not
+/// set it, because a node without --seed may join a run with any seed.
 inline constexpr std::uint64_t kDefaultSeed = 1;
 
 /// Returns the settings for `options`, with the default of each option that is not set.

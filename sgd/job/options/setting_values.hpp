@@ -1,7 +1,7 @@
 #pragma once
 
-// The text and the encoding of each type that an option or a setting has. The type selects the
-// overload, so JobOptions and RunSettings need only list their fields.
+// Formatting and encoding functions for each type of option or setting. They are overloaded by
+// type, so JobOptions and RunSettings only need to list their fields.
 
 #include <charconv>
 #include <concepts>
@@ -13,7 +13,7 @@
 
 namespace hogwild::sgd {
 
-/// Formats a value as on the command line. A number reads back exactly.
+/// Formats a value as on the command line. Numbers round-trip without loss of precision.
 template <typename Number>
 requires std::is_arithmetic_v<Number>
 [[nodiscard]] std::string format_setting(Number value) {

@@ -31,7 +31,7 @@ inline constexpr std::array<std::string_view, 2> kModeNames{"async", "sync"};
 
 /// Selects the learner (--solver).
 enum class SolverKind : std::uint8_t {
-  kAuto,  ///< Hogwild!, and then refinement where one is possible.
+  kAuto,  ///< Hogwild!, followed by refinement if possible.
   kSgd,   ///< Hogwild! alone.
 };
 /// The names of the SolverKind values in options, settings and reports.
@@ -40,30 +40,30 @@ inline constexpr std::array<std::string_view, 2> kSolverNames{"auto", "sgd"};
 /// Selects what follows the epochs of SGD. It is not an option: apply_defaults() chooses it.
 enum class Refinement : std::uint8_t {
   kNone,
-  kExact,            ///< Passes of a second-order method take the model to the minimum.
-  kExactWithLambda,  ///< These passes also choose λ from the data.
+  kExact,            ///< A second-order method minimizes the objective.
+  kExactWithLambda,  ///< Like kExact, but also chooses λ from the data.
 };
 /// The names of the Refinement values in settings and reports.
 inline constexpr std::array<std::string_view, 3> kRefinementNames{"none", "exact",
                                                                   "exact-with-lambda"};
 
-/// The limit of --lambda and --l1.
+/// The maximum value of --lambda and --l1.
 inline constexpr double kMaxPenalty = 1e6;
 
 /// The settings of a training run. resolve_settings() derives them from the JobOptions,
 /// apply_defaults() completes them, and every member that joins receives them. A stopping limit of
-/// 0 is disabled. A new setting needs a field, and a line in for_each_setting().
+/// 0 is disabled. To add a setting, add a field and a line in for_each_setting().
 struct RunSettings {
   Mode mode = Mode::kAsync;
   SolverKind solver = SolverKind::kAuto;
   Loss loss = Loss::kHinge;
-  bool is_loss_automatic = false;     ///< true if the labels choose `loss`
+  bool is_loss_automatic = false;     ///< true if `loss` is inferred from the labels
   double lambda = 1e-4;               ///< the L2 strength, for the standardized features
   double l1 = 0;                      ///< the L1 strength, for the standardized features
   bool bias = false;                  ///< true to fit an intercept
   std::optional<double> threshold{};  ///< see LinearModel::threshold
-  /// The positive one of two classes, or empty if the labels decide. In a planned run, it is a
-  /// number, because reports must not quote names.
+  /// The positive class in binary classification, or empty to infer it from the labels. Once the
+  /// run is planned, this is a number, because reports must not contain class names.
   std::string positive{};
   ClassWeightSetting class_weight{};
   std::vector<float> labels{};  ///< the labels that the user declared, ascending; may be empty
@@ -85,20 +85,21 @@ struct RunSettings {
   bool is_sharded = false;      ///< true if each member trains on its own private shard
   bool is_split = false;        ///< true if each member reads only its segments of the data
   double holdout = 0;           ///< the fraction of the rows that become test rows (--test N%)
-  std::uint32_t min_count = 1;  ///< features that fewer training rows have are dropped
+  std::uint32_t min_count = 1;  ///< features that occur in fewer training rows are dropped
   std::string recipe{};         ///< a hash of the recipe that turns CSV or text into features
 
   /// Returns true if the run trains in synchronous rounds.
   [[nodiscard]] bool is_sync() const { return mode == Mode::kSync; }
   /// Returns true if each member trains only on the partitions that it owns.
   [[nodiscard]] bool divides_rows() const { return is_sharded || is_split; }
-  /// Returns true if the statistics of a segment depend on the number of its first row. That number
-  /// decides which rows are held out, and these must not count for --min-count.
+  /// Returns true if the statistics of a segment depend on the number of its first row. The row
+  /// number determines which rows are held out, and held-out rows must not count towards
+  /// --min-count.
   [[nodiscard]] bool needs_segment_starts() const {
     return is_split && holdout > 0 && min_count > 1;
   }
-  /// Returns true if a limit sets the length of SGD. With --solver auto, --max-time does not: it is
-  /// only an upper bound.
+  /// Returns true if a limit sets the length of SGD. With --solver auto, --max-time is only an
+  /// upper bound, and does not set the length.
   [[nodiscard]] bool has_length() const {
     return epochs > 0 || updates > 0 || (solver == SolverKind::kSgd && max_time_s > 0);
   }

@@ -6,7 +6,7 @@
 namespace hogwild::sgd {
 namespace {
 
-// The limits in this file are judgements: tighter ones catch more bad models, but also fail runs
+// The limits in this file are heuristics: tighter limits catch more bad models, but also fail runs
 // that are merely short or noisy.
 
 /// A model has diverged if its objective exceeds the baseline by more than these factors. If the

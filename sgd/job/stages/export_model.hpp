@@ -14,32 +14,32 @@ namespace hogwild::sgd {
 /// Converts the trained `weights` of a run to a model that can be saved, and omits features whose
 /// weights are all zero. `spec` describes the run, and supplies the scaling and feature numbering
 /// that are undone to restore the ids and units of the input data. `order` is optional; passing the
-/// run's feature order avoids rebuilding it. The weights of a model that is not small are rounded
-/// to floats.
+/// run's feature order avoids rebuilding it. Unless the model is small, its weights are rounded to
+/// floats.
 [[nodiscard]] LinearModel to_linear_model(const Weights& weights, const RunSpec& spec,
                                           const FeatureIndex* order = nullptr, unsigned threads = 1,
                                           const TermStatistics& terms = {});
 
 /// A copy of a node's model, which is cheap to take on the network thread and can be exported on
-/// another one.
+/// another thread.
 struct ModelState {
   std::shared_ptr<const SumsSnapshot> sums{};     ///< Unused if there is a solution.
   std::shared_ptr<const Solution> solution{};     ///< The result of the refinement, or null.
-  std::shared_ptr<const TermStatistics> terms{};  ///< Those of the final evaluation, or null.
+  std::shared_ptr<const TermStatistics> terms{};  ///< From the final evaluation, or null.
 
   /// Returns the weights of the model in the run `spec`, whose update rule is `rule`.
   [[nodiscard]] Weights weights(const RunSpec& spec, const UpdateRule& rule) const;
 };
 
-/// Converts the model `state` of the run `spec`, whose update rule is `rule`, like the above.
-/// With --init, it returns the initial model until there is a solution.
+/// Converts the model `state` of the run `spec`, whose update rule is `rule`, like the overload
+/// above. With --init, it returns the initial model until there is a solution.
 [[nodiscard]] LinearModel to_linear_model(ModelState state, const RunSpec& spec,
                                           const UpdateRule& rule,
                                           const FeatureIndex* order = nullptr,
                                           unsigned threads = 1);
 
-/// Returns make_feature_info(model), completed by `spec`, the run that trained it: with the spreads
-/// and the frequencies, and with the names of hashed features if the run has them.
+/// Returns make_feature_info(model), extended with information from the run `spec` that trained the
+/// model: the spread and frequency of each feature, and the names of hashed features if available.
 [[nodiscard]] FeatureInfo make_feature_info(const LinearModel& model, const RunSpec& spec);
 
 }  // namespace hogwild::sgd

@@ -74,8 +74,8 @@ class Finalizer {
   }
 
   /// Minimizes the objective, starting from the model of SGD, or from the pass that an earlier
-  /// coordinator has `saved`. Returns null if neither
-  /// that coordinator nor this one has made a pass.
+  /// coordinator has `saved`. Returns null if neither that coordinator nor this one has made a
+  /// pass.
   [[nodiscard]] std::shared_ptr<const Solution> fit(const ReduceRequest& saved) {
     if (!may_make_passes() && !saved.pass) return nullptr;
 
@@ -218,7 +218,7 @@ class Finalizer {
   const UpdateRule& rule_;
   const JobRows& rows_;
   const EvaluationOptions& options_;
-  std::shared_ptr<const Solution> model_;  ///< The model of the refinement, or else that of SGD.
+  std::shared_ptr<const Solution> model_;  ///< The refined model, or else the SGD model.
   EvaluationReport report_;
 };
 

@@ -12,23 +12,25 @@ struct EvaluationOptions {
   /// Returns true once --max-time is reached, which ends the refinement. May be empty.
   CancelCheck is_out_of_time{};
   Reducer sum{};  ///< Empty if this process sums all partitions itself.
-  /// A pass or the refined model of an earlier coordinator.
+  /// The last pass or the refined model saved by a previous coordinator, used to resume. May be
+  /// null.
   const ReduceRequest* resume = nullptr;
 };
 
-/// Measures the model of SGD in `request` on the test rows, for a point of the learning curve.
-/// `rule` is the update rule of the job `spec`. Without test rows, all metrics are unknown.
+/// Evaluates the SGD model in `request` on the test rows, to produce one point on the learning
+/// curve. `rule` is the update rule of the job `spec`. Without test rows, all metrics are unknown.
 ///
 /// Makes a pass over the test rows, so do not call it on the network thread.
 [[nodiscard]] EvaluationReport evaluate_state(const EvaluationRequest& request, const RunSpec& spec,
                                               const UpdateRule& rule, const JobRows& rows,
                                               unsigned threads);
 
-/// Does all that follows SGD: runs the refinement from the state in `request`, measures the final
-/// model, and checks it for divergence. `rule` is the update rule of the job `spec`.
+/// Performs the steps after SGD: runs the refinement from the state in `request`, evaluates the
+/// final model, and checks it for divergence. `rule` is the update rule of the job `spec`.
 ///
 /// These steps need sums over all partitions. If a sum fails, its step is missing from the report,
-/// and the outcome of the job is incomplete. Missing test rows only leave the test metrics unknown.
+/// and the outcome of the job is incomplete. If only the test rows are missing, the test metrics
+/// are unknown but the other steps still run.
 ///
 /// Makes passes over all rows, so do not call it on the network thread.
 [[nodiscard]] EvaluationReport finish_training(const EvaluationRequest& request,
@@ -36,14 +38,14 @@ struct EvaluationOptions {
                                                const JobRows& rows,
                                                const EvaluationOptions& options = {});
 
-/// Returns the point of the history for `report`,
-/// whose model was reached after `t_seconds` and `updates`.
+/// Creates a HistoryPoint from `report`, for a model that has trained for `t_seconds` and the given
+/// number of `updates`.
 [[nodiscard]] HistoryPoint make_history_point(const EvaluationReport& report, double t_seconds,
                                               std::uint64_t updates);
 
 /// Sets the training loss and accuracy of `point` to the means over the rows that SGD has trained
 /// on between two values of SumsSnapshot::scalars. Does nothing if there were no such rows, or with
-/// --init, where the model of SGD is not used.
+/// --init, where the SGD model is not used.
 void set_progressive_metrics(const RunSpec& spec, std::span<const std::int64_t> before,
                              std::span<const std::int64_t> after, HistoryPoint& point);
 

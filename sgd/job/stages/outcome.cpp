@@ -24,7 +24,7 @@ bool has_lost_stop_rule(const RunSettings& settings, const EvaluationReport& res
          reason != StopReason::kMinLoss;
 }
 
-/// Returns the first reason, in order of precedence, why the job was not done as stated.
+/// Returns the first reason, in order of precedence, why the job was not completed as specified.
 std::optional<Shortfall> find_shortfall(const RunSpec& spec, const EvaluationReport& result,
                                         const RunEnd& end) {
   if (end.stop_reason == StopReason::kInterrupted) return Shortfall::kInterrupted;

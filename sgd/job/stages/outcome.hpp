@@ -8,22 +8,23 @@
 #include "sgd/job/stages/stop_rule.hpp"
 #include "sgd/learn/metrics/evaluation_report.hpp"
 
-// Compares the end of a run with its job. The exit code, --model, the checkpoint and every report
-// follow from this one comparison. See docs/reference/results.md, "The outcome".
+// Determines whether a run completed its job. The exit code, the handling of --model and the
+// checkpoint, and all reports are based on this one result. See docs/reference/results.md,
+// "The outcome".
 
 namespace hogwild::sgd {
 
-/// The reason why a job was not done as stated.
+/// The reason why a job was not completed as specified.
 enum class Shortfall : std::uint8_t {
   kInterrupted,    ///< A signal or a failure ended the run before its limit.
-  kDiverged,       ///< The model fits the training rows far worse than no model.
+  kDiverged,       ///< The model fits the training rows far worse than an untrained model.
   kOverflowed,     ///< A gradient sum grew too large, so the run stopped before its limit.
-  kRowsMissing,    ///< The model lacks some of the job's training rows.
+  kRowsMissing,    ///< Some of the job's rows were not used in training.
   kStepSkipped,    ///< A planned step after SGD, such as the refinement, was not done.
   kUpdateRefused,  ///< The new rows would damage the --init model; see update_check.hpp.
 };
 
-/// Says whether a job was done as stated: complete or incomplete.
+/// Whether a job was completed as specified, and if not, why.
 struct Outcome {
   std::optional<Shortfall> shortfall{};
 
@@ -34,7 +35,7 @@ struct Outcome {
   [[nodiscard]] std::optional<std::string_view> reason() const;
 };
 
-/// The facts about the end of a run that its final evaluation does not show.
+/// Information about how a run ended that is not part of its final evaluation.
 struct RunEnd {
   StopReason stop_reason = StopReason::kEpochs;
   std::uint64_t rows_missing = 0;

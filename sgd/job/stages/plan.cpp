@@ -29,8 +29,8 @@ void note_dropped_categories(std::span<const std::uint32_t> kept, Recipe& recipe
 std::expected<RunSpec, std::string> derive_spec(
     const RunSettings& settings, const LocalData& data,
     std::span<const std::shared_ptr<const DataSummary>> summaries) {
-  // Add up the summaries. A copy of the recipe takes the ranges of values that any
-  // of them has seen.
+  // Add up the summaries. A copy of the recipe takes the ranges of values that any of them has
+  // seen.
   const auto recipe = data.recipe ? std::make_shared<Recipe>(*data.recipe) : nullptr;
   std::vector<const DataSummary*> parts;
   std::uint64_t rows = 0;

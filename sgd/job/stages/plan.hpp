@@ -1,7 +1,7 @@
 #pragma once
 
-// sgd/job/stages/ has the decisions that a job makes before, during and after its epochs. `train`,
-// `local`, `node` and the simulator all call them, and differ only in who runs the epochs.
+// sgd/job/stages/ implements the steps of a job before, during and after SGD. `train`, `local`,
+// `node` and the simulator all call them, and differ only in who runs the epochs.
 //
 //   derive_spec()       derives the constants of a RunSpec from the data summaries (this file)
 //   plan_job()          completes that spec with the defaults (this file)
@@ -22,9 +22,10 @@
 
 namespace hogwild::sgd {
 
-/// Returns a spec with `settings` and all that follows from the rows: the constants, the nonzeros,
-/// the recipe and the loss. `summaries` cover each partition once, and `data` describes the rows of
-/// this process. Fails like merge_summaries().
+/// Returns a spec with the given `settings` and everything that is derived from the data: the
+/// constants, the number of nonzeros, the recipe and the loss. `summaries` cover each partition
+/// once, and `data` describes the rows of this process. Returns the same errors as
+/// merge_summaries().
 [[nodiscard]] std::expected<RunSpec, std::string> derive_spec(
     const RunSettings& settings, const LocalData& data,
     std::span<const std::shared_ptr<const DataSummary>> summaries);

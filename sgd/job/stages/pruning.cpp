@@ -9,7 +9,7 @@
 namespace hogwild::sgd {
 namespace {
 
-// The limits in this file are judgements, which trade the size of the file against the log loss.
+// The limits in this file are heuristics that trade the size of the file against the log loss.
 
 /// Describes the negligible weights of one feature.
 struct NegligibleWeights {

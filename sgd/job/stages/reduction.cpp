@@ -196,7 +196,7 @@ std::optional<ReduceAnswer> answer_reduction(const ReduceRequest& request, const
       break;
   }
 
-  if (is_set(must_end)) return std::nullopt;  // The answer may lack rows.
+  if (is_set(must_end)) return std::nullopt;  // The answer may be incomplete.
   return answer;
 } catch (const UnreadableRows&) {
   return std::nullopt;  // The reader has reported the error.

@@ -1,6 +1,6 @@
 #pragma once
 
-// After SGD, a job reaches its training rows in one way only: it asks for a *reduction*, a sum over
+// After SGD, a job accesses its training rows only by requesting a *reduction*, which is a sum over
 // all partitions. An answer depends only on the request and the rows, so any reader may compute it,
 // at any time and more than once, and the answers of disjoint partitions add up to the total.
 
@@ -22,27 +22,29 @@ namespace hogwild::sgd {
 
 /// Selects what a ReduceRequest asks for.
 enum class ReduceKind : std::uint8_t {
-  kReading,     ///< Nothing: the members only parse segments, and keep their rows.
-  kStatistics,  ///< The DataSummary, from which the job is planned. The loader computes it.
+  kReading,     ///< No result: members only parse their segments and keep the rows.
+  kStatistics,  ///< The DataSummary used to plan the job. Computed by the loader.
   kUpdateTest,  ///< The TrainingSums of the --init model, if the rows are read in parts.
   kPass,        ///< One pass of the refinement.
   kMoments,     ///< The sums of a MomentAccumulator, if the job has a recipe.
   kMetrics,     ///< The TrainingSums, and the results on private test rows.
 };
 
-/// A request for one sum. It also holds all that another coordinator needs to resume from it.
+/// A request for one sum. It also contains everything that another coordinator needs to resume from
+/// this point.
 struct ReduceRequest {
   ReduceKind kind = ReduceKind::kPass;
   std::shared_ptr<const SolverPass> pass{};  ///< Only for kPass.
-  /// The model that kMetrics measures. It has no passes unless it comes from the refinement.
+  /// The model to evaluate for kMetrics. Its pass count is 0 unless it was refined.
   std::shared_ptr<const Solution> model{};
   /// For kMetrics, the means and the unseen features of a final model with a recipe.
   /// Otherwise null.
   std::shared_ptr<const TermStatistics> terms{};
-  /// For kStatistics, the statistics so far of the shards that fit a recipe together.
+  /// For kStatistics, the statistics collected so far from shards that are jointly fitting a
+  /// recipe.
   std::shared_ptr<const ShardStatistics> shard_statistics{};
-  /// For kStatistics, the number of the first row of each segment. It is empty unless
-  /// RunSettings::needs_segment_starts(), and an earlier reduction has counted the rows.
+  /// For kStatistics, the number of the first row of each segment. It is filled in only if
+  /// RunSettings::needs_segment_starts() is true and an earlier reduction has counted the rows.
   std::vector<std::uint64_t> segment_starts{};
 
   /// Returns true if the request has weights, from which a refinement could resume.
@@ -60,29 +62,29 @@ struct ReduceAnswer {
   std::vector<float> moments{};
   TrainingSums training{};
   MetricSums private_test{};
-  std::vector<std::shared_ptr<const DataSummary>> summaries{};  ///< They cover disjoint partitions.
+  std::vector<std::shared_ptr<const DataSummary>> summaries{};  ///< For disjoint partitions.
 
   /// Adds `other`, which answers the same request for other partitions.
   void add(ReduceAnswer other);
 };
 
-/// A function that returns the total over all partitions of a job,
-/// or nullopt if the sum has failed.
+/// A function that returns the total over all partitions of a job, or nullopt if the sum has
+/// failed.
 using Reducer = std::function<std::optional<ReduceAnswer>(ReduceRequest)>;
 
 /// Answers `request` for `partitions` of the job `spec`, whose update rule is `rule`. Returns
-/// nullopt if the rows are missing or unreadable. Once `resources` cancel, it makes no pass of the
-/// refinement and loads no more rows. Once `is_abandoned` returns true, it ends any kind of sum. In
-/// a reproducible run, the result does not depend on the threads. REQUIRES: `partitions` are in
-/// ascending order, and this process is one of their readers.
+/// nullopt if the rows are missing or unreadable. Cancelling `resources` stops refinement passes
+/// and the loading of rows. If `is_abandoned` returns true, every kind of sum is stopped. In a
+/// reproducible run, the result does not depend on the number of threads.
+/// REQUIRES: `partitions` are in ascending order, and this process is one of their readers.
 [[nodiscard]] std::optional<ReduceAnswer> answer_reduction(
     const ReduceRequest& request, const RunSpec& spec, const UpdateRule& rule, const JobRows& rows,
     std::span<const Partition> partitions, const PassResources& resources,
     const CancelCheck& is_abandoned = {});
 
-/// Returns the sums of `weights` on the `test` rows. May throw UnreadableRows.
-/// With --split, only the held-out rows of `partitions` count. If `is_final`, the sums
-/// include the details. With `terms`, new values are imputed as in prediction.
+/// Returns the metric sums for the model `weights` on the `test` rows. May throw UnreadableRows.
+/// With --split, only the held-out rows of `partitions` count. If `is_final`, the result includes
+/// the detailed metrics. With `terms`, new values are imputed as in prediction.
 [[nodiscard]] MetricSums sum_test_metrics(const Weights& weights, const RunSpec& spec,
                                           const UpdateRule& rule, const TrainingRows& test,
                                           std::span<const Partition> partitions, bool is_final,

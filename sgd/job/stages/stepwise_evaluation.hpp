@@ -14,8 +14,9 @@ namespace hogwild::sgd {
 
 /// Turns an evaluation that blocks for each sum into steps that an event loop can drive.
 ///
-/// It is a coroutine: the evaluation has a thread for its stack, but runs only during advance(). So
-/// it is deterministic, and the solver stays straight-line code.
+/// It works like a coroutine: the evaluation runs on its own thread, but only while advance() is
+/// being called. This keeps execution deterministic, and lets the solver be written as
+/// straight-line code.
 ///
 /// Thread safety: one thread at a time.
 class StepwiseEvaluation {
@@ -25,11 +26,12 @@ class StepwiseEvaluation {
   using Step = std::variant<ReduceRequest, EvaluationReport>;
 
   explicit StepwiseEvaluation(Body body) : body_(std::move(body)) {}
-  /// Abandons an evaluation that waits for a sum.
+  /// Abandons an evaluation that is waiting for a sum.
   ~StepwiseEvaluation();
 
-  /// Runs the evaluation up to its next step, and passes on its exceptions. `total` answers the
-  /// previous step; the first call ignores it. REQUIRES: the evaluation has not ended.
+  /// Runs the evaluation up to its next step, and rethrows its exceptions. `total` answers the
+  /// previous step; the first call ignores it.
+  /// REQUIRES: the evaluation has not ended.
   [[nodiscard]] Step advance(std::optional<ReduceAnswer> total);
 
  private:

@@ -16,7 +16,7 @@ namespace hogwild::sgd {
 namespace {
 
 /// Returns the index in the run `spec` of each of the `features` of its initial model, or
-/// FeatureIndex::kNoIndex for a feature that the run lacks.
+/// FeatureIndex::kNoIndex for a feature that is not in the run.
 Array<std::uint32_t> find_indices_in_run(const std::vector<std::uint32_t>& features,
                                          const RunSpec& spec) {
   return FeatureIndex::make_compact(spec.constants.feature_ids)
@@ -25,7 +25,8 @@ Array<std::uint32_t> find_indices_in_run(const std::vector<std::uint32_t>& featu
 
 /// Returns true if the residuals of the new rows alone may set the width of a robust loss.
 bool can_revise_width(const RunSpec& spec) {
-  // The share is a judgement: a lower one adapts sooner, but lets a few rows decide for all.
+  // The threshold is a heuristic: a lower value adapts sooner, but lets a few rows determine the
+  // width for all rows.
   constexpr double kMinShare = 0.25;
   return compute_new_share(spec) >= kMinShare;
 }
@@ -43,7 +44,7 @@ LossExpansion scale_loss(LossExpansion expansion, double factor) {
 /// Returns the quadratic expansion of the loss that `model` has saved, including its slopes.
 ///
 /// A large model omits the slopes, because they follow from its weights: at the minimum, the slope
-/// of the loss cancels that of the L2 penalty, so slope = −λ·w/(scale²·unit·score factor).
+/// of the loss cancels the slope of the L2 penalty, so slope = −λ·w/(scale²·unit·score factor).
 /// REQUIRES: `model` has a state.
 LossExpansion restore_expansion(const LinearModel& model) {
   const TrainingState& state = *model.state;
@@ -60,7 +61,7 @@ LossExpansion restore_expansion(const LinearModel& model) {
   for (std::size_t j = 0; j < weight_rows.size(); ++j) {
     if (weight_rows[j] == FeatureIndex::kNoIndex) continue;  // Its weights and slopes are 0.
 
-    // The last stored scale also holds for all further features. A group without a scale has 1.
+    // The last stored scale also applies to all remaining features. A group without a scale has 1.
     const double feature_scale = state.scales[std::min(j, state.scales.size() - 1)];
     const double group_scale = groups[j] < penalty_scales.size() ? penalty_scales[groups[j]] : 1.0;
     const double scale = feature_scale * group_scale;
@@ -131,10 +132,11 @@ void guess_expansion(const RunSpec& spec, const Problem& problem, LaplacePrior& 
       ObjectiveSettings{spec.settings.lambda, spec.settings.l1});
   const double scale = std::ldexp(1.0, spec.constants.scale_exponent);
 
-  // The solver will assume that the earlier rows have the curvature of the new ones. A few new rows
-  // have none in most directions, so add that of some imagined rows with independent columns. The
-  // second derivative is 1 for the squared loss, and at most 1/4 for the logistic loss. The number
-  // of rows is a judgement: more of them would hide the curvature of the real rows.
+  // The solver will assume that the earlier rows have the same curvature as the new rows. A small
+  // number of new rows has no curvature in most directions, so add the curvature of some imaginary
+  // rows with independent columns. The second derivative is 1 for the squared loss, and at most 1/4
+  // for the logistic loss. The number of rows is a heuristic: a larger number would hide the
+  // curvature of the real rows.
   constexpr double kAssumedRows = 100;
   const std::size_t outputs = problem.size.outputs;
   const double row_curvature =
@@ -147,7 +149,7 @@ void guess_expansion(const RunSpec& spec, const Problem& problem, LaplacePrior& 
     const double w = prior.origin.data()[i];
     if (w == 0.0) continue;
 
-    // The weight was at a minimum, so the slope of the loss cancelled that of the penalties:
+    // The weight was at a minimum, so the slope of the loss cancelled the slope of the penalties:
     // slope = −(λ + λ₁/|w|)·w, here in the solver's units. That slope keeps the weight in place
     // even if no new row has its feature.
     const double penalty = scale *
@@ -194,7 +196,7 @@ void separate_score_factor(const RunSpec& spec, Weights& weights, Problem& probl
 }
 
 /// Returns TrainingState::is_few_shot. It also covers downsampled rows, because the weights of a
-/// later file do not reveal the downsampling if that file lacks the rare class.
+/// later file do not reveal the downsampling if that file has no rows of the rare class.
 bool must_updates_avoid_evidence(const RunSpec& spec) {
   const ClassSampling sampling = infer_class_sampling(spec);
   return is_few_shot(spec) || (sampling.is_downsampled && !sampling.may_have_counts);
@@ -259,8 +261,8 @@ Weights import_weights(const RunSpec& spec) {
   Weights weights{std::vector<double>(spec.layout().sum_count()), model.intercept,
                   spec.target().unit};
   weights.bias.resize(outputs);
-  // orientation() is −1 if a binary model's scores have the opposite sign to those of training.
-  // `offset` is subtracted from a regression's targets. Both cases have only one output.
+  // orientation() is −1 if a binary model's scores have the opposite sign to the scores in
+  // training. `offset` is subtracted from a regression's targets. Both cases have only one output.
   weights.bias[0] = model.orientation() * weights.bias[0] - constants.labels.offset;
 
   // The run trains on z = (x − mean)·scale, and w·x = (w/scale)·z + w·mean.

@@ -17,7 +17,7 @@ namespace {
 /// Adds up the losses of consecutive rows, which it evaluates in blocks.
 class LossAccumulator {
  public:
-  /// Calls `visit`, unless it is empty, with each weighted loss. `labels` must outlive the summer.
+  /// Calls `visit`, unless it is empty, with each weighted loss. `labels` must outlive this object.
   LossAccumulator(const RowLossOptions& options, const RowLabels& labels,
                   std::function<void(std::size_t row, double loss)> visit = {})
       : losses_(options), labels_(labels), visit_(std::move(visit)) {}

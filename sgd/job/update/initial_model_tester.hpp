@@ -14,7 +14,7 @@ namespace hogwild::sgd {
 
 /// Applies the --init model to the new rows of an update, with the Predictor of `hogwild predict`.
 ///
-/// The encoded training rows cannot serve for this test: prediction clamps dates and curves at or
+/// The encoded training rows cannot be used for this test: prediction clamps dates and curves at or
 /// near the old range and imputes unknown categories, whereas training must see these values as
 /// they are. The loader therefore tests its batches before it encodes them, including any held-out
 /// rows.
@@ -25,13 +25,14 @@ class InitialModelTester {
   /// Prepares the test for the update `spec`. REQUIRES: spec.initial is set.
   explicit InitialModelTester(const RunSpec& spec);
 
-  /// Returns the sums that judge_update() needs. Leaves the `batches` as they were, and fails like
-  /// Predictor::predict(). The result does not depend on the number of `threads`.
+  /// Returns the sums that judge_update() needs. Leaves `batches` unchanged, and returns the same
+  /// errors as Predictor::predict(). The result does not depend on the number of `threads`.
   [[nodiscard]] Result<TrainingSums> measure(Batches& batches, unsigned threads,
                                              ProgressMeter* progress = nullptr) const;
 
-  /// Returns a sentence about the row that causes most of `total_loss`, if one row does. It quotes
-  /// the data. REQUIRES: measure() has returned `total_loss` for these `batches`.
+  /// If a single row causes most of `total_loss`, returns a message that describes this row. The
+  /// message contains values from the data.
+  /// REQUIRES: measure() has returned `total_loss` for these `batches`.
   [[nodiscard]] std::optional<std::string> describe_worst_row(Batches& batches,
                                                               double total_loss) const;
 
@@ -42,7 +43,8 @@ class InitialModelTester {
   [[nodiscard]] Result<TrainingSums> measure_batch(RowBatch& batch, const LossVisitor& visit) const;
   /// Converts one of RowPrediction::scores to the score that the loss of the run expects.
   [[nodiscard]] double to_training_score(double prediction) const;
-  /// Names the number in `row` that moves its scores most, or returns "" if there is none.
+  /// Describes the numeric value in `row` that has the largest effect on the scores, or returns ""
+  /// if there is none.
   [[nodiscard]] std::string describe_strongest_value(const RowMatrix& rows, std::size_t row) const;
 
   const std::shared_ptr<const InitialModel> initial_;
@@ -51,7 +53,7 @@ class InitialModelTester {
   const LabelEncoding labels_;
   const std::vector<ClassWeight> class_weights_;
   const RowLossOptions loss_;
-  const std::vector<double> zero_scores_;  ///< The scores of a model without weights.
+  const std::vector<double> zero_scores_;  ///< The scores of the all-zero model.
 };
 
 }  // namespace hogwild::sgd

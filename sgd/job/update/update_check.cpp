@@ -9,13 +9,15 @@
 namespace hogwild::sgd {
 namespace {
 
-// The thresholds in this file are judgements: tighter ones catch more faulty files, but also refuse
-// ordinary drift. The tests that are named below hold cases that they must decide correctly.
+// The thresholds in this file are heuristics: tighter thresholds catch more faulty files, but also
+// refuse ordinary drift. The tests named below contain cases that must be decided correctly.
 
-/// No rows can contradict a model of fewer rows: it may well be wrong, and is cheap to lose.
+/// Updates of a model with fewer rows are never refused as contradictory, because such a model may
+/// well be wrong and is cheap to lose.
 constexpr double kMinEarlierRows = 50;
 
-/// Returns the share of the new rows whose class no earlier row has, or 0 if that is unknown.
+/// Returns the fraction of new rows whose class does not occur in the earlier rows, or 0 if that is
+/// unknown.
 double measure_new_classes(const RunSpec& spec, const Metrics& metrics) {
   const std::optional<TrainingState>& state = spec.initial->model.state;
   if (!state || metrics.is_regression() || metrics.is_multilabel) return 0.0;
@@ -58,7 +60,7 @@ bool is_worse_than_chance(const Metrics& metrics, double zero_loss) {
 
   // A model of rows without a signal has tiny random weights, which may oppose a real signal, but
   // which claim nothing. The weakest model that this rule is for claims 60 % and gets 40 %, so its
-  // loss is −(0.4·ln 0.6 + 0.6·ln 0.4)/ln 2 times that of no model.
+  // loss is −(0.4·ln 0.6 + 0.6·ln 0.4)/ln 2 times the loss of the all-zero model.
   constexpr double kMinLossRatio = 1.088;
   if (metrics.mean_loss < kMinLossRatio * zero_loss) return false;
 
@@ -85,8 +87,9 @@ double estimate_usual_baseline(const RunSpec& spec) {
 
 /// Returns true if the targets of a regression seem to have another unit than before. The zero
 /// model is then as far off as the initial model, so the ratio of their losses shows nothing.
-/// Instead, this compares the mean absolute error, which a few extreme targets hardly affect, with
-/// the standard deviation of the earlier targets. Test: test_a_day_in_another_unit_is_refused.
+/// Instead, this compares the mean absolute error, which a few extreme targets barely affect, with
+/// the standard deviation of the earlier targets.
+/// Test: test_a_day_in_another_unit_is_refused.
 bool are_targets_absurd(const RunSpec& spec, const Metrics& metrics) {
   constexpr double kMaxDeviations = 5;
   constexpr double kSpareDeviations = 100;
@@ -104,7 +107,7 @@ bool are_targets_absurd(const RunSpec& spec, const Metrics& metrics) {
   return earlier.deviation() > 0 && metrics.regression.mae > limit * earlier.deviation();
 }
 
-/// Returns the figures in the `metrics` of a classifier, beside those of the best constant.
+/// Returns a classifier's `metrics`, together with the metrics of the best constant prediction.
 UpdateTest compare_classifier(const Metrics& metrics) {
   UpdateTest test{.model = {.loss = metrics.mean_loss, .accuracy = metrics.accuracy()}};
   if (!metrics.is_multilabel) test.best_constant.accuracy = metrics.majority_accuracy();
@@ -115,7 +118,7 @@ UpdateTest compare_classifier(const Metrics& metrics) {
   return test;
 }
 
-/// Returns the figures in the `metrics` of a regression, beside those of the mean target.
+/// Returns a regression's `metrics`, together with the metrics of always predicting the mean.
 UpdateTest compare_regression(const Metrics& metrics, Loss loss) {
   const RegressionScores& errors = metrics.regression;
   UpdateTest test{.model = {.loss = metrics.mean_loss, .rmse = errors.rmse},
@@ -201,7 +204,8 @@ class ClassGrowth {
     const double min_safe_growth = before_.label_shares[k] >= 0.5 ? 2 : 3;
     if (size_before(other) == 0 || growth(other) >= min_safe_growth) return false;
 
-    // The earlier rows have no curvature for a class that they lack, so only new rows restrain it.
+    // The earlier rows have no curvature for a class that they do not contain, so only new rows
+    // restrain it.
     const bool is_large = 2 * size_after(k) > size_after(other);
     if (size_before(k) == 0) {
       const bool dominates_new_rows = 2 * size_added(k) > after_.weight - before_.weight;

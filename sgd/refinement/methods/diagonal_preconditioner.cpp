@@ -91,8 +91,8 @@ void DiagonalPreconditioner::restrict_to(const float* is_free, double damping) {
   head_.emplace(std::move(restricted), static_cast<Eigen::Index>(problem_.size.outputs), l2_);
 }
 
-// Returns M⁻¹·vector for the parameters before the tail,
-// as if the columns of the tail were centred.
+// Returns M⁻¹·vector for the parameters before the tail, as if the columns of the tail were
+// centred.
 Eigen::VectorXd DiagonalPreconditioner::solve_head(std::span<const float> vector) const {
   const auto size = static_cast<Eigen::Index>(hessian_->tail);
   const Eigen::VectorXd head = Eigen::VectorXf::Map(vector.data(), size).cast<double>();
@@ -144,8 +144,8 @@ std::span<const double> DiagonalPreconditioner::sweep_tail(std::span<const float
   });
 }
 
-// Replaces `vector` by M⁻¹·vector, where M is a dense block for the head and a diagonal
-// for the tail.
+// Replaces `vector` by M⁻¹·vector, where M is a dense block for the head and a diagonal for the
+// tail.
 void DiagonalPreconditioner::solve(std::span<float> vector) {
   Eigen::VectorXd head = solve_head(vector);
 

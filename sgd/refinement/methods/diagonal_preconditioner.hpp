@@ -10,8 +10,8 @@ namespace hogwild::sgd {
 
 /// A preconditioner for sparse rows, made from a LossHessian. It has the full Hessian for the
 /// *head* (the intercepts and the most frequent features), and only the diagonal for the *tail*
-/// (all other features), because rare features seldom occur together. The columns of the tail are
-/// centred, which decouples them from the intercepts.
+/// (all other features), because rare features are unlikely to occur together. The columns of the
+/// tail are centred, which decouples them from the intercepts.
 class DiagonalPreconditioner final : public Preconditioner {
  public:
   /// Both arguments must outlive this object.
@@ -29,8 +29,8 @@ class DiagonalPreconditioner final : public Preconditioner {
   /// Returns the curvature of the loss along each parameter. REQUIRES: prepare() has been called.
   [[nodiscard]] const float* diagonal() const { return hessian_->diagonal.data(); }
   /// Restricts the matrix to the free parameters, and adds `damping` to its diagonal, until the
-  /// next prepare(). `is_free` has a 1 for each free parameter, and a 0 for each fixed one, where
-  /// the vectors to solve must be 0 too.
+  /// next prepare(). `is_free` is 1 for each free parameter and 0 for each fixed parameter. Vectors
+  /// passed to solve() must be 0 at the fixed parameters.
   void restrict_to(const float* is_free, double damping);
 
  private:

@@ -14,8 +14,8 @@
 namespace hogwild::sgd {
 namespace {
 
-// The floors and tolerances in this file are judgements. Lower ones follow the estimated curvature
-// more closely, but magnify its errors. They change the steps, and not the minimum.
+// The floors and tolerances in this file are heuristics. Lower values follow the estimated
+// curvature more closely, but magnify its errors. They change the steps, and not the minimum.
 
 /// Keeps divisions finite for constant columns, without curvature and without regularization.
 constexpr double kMinCurvature = 1e-12;
@@ -165,7 +165,7 @@ void fit_remainder(const Eigen::ArrayXd& column_variances, ColumnCovariance& cov
   covariance.remaining_variances =
       (column_variances - explained).max(1e-6 * column_variances) / shares.max(kMinShare);
 
-  // The Nyström method underestimates eigenvalues that hardly stand out from the rest, so each
+  // The Nyström method underestimates eigenvalues that barely stand out from the rest, so each
   // direction gets at least the variance that the diagonal has along it.
   covariance.variances =
       covariance.variances.cwiseMax(product(squares, covariance.remaining_variances));

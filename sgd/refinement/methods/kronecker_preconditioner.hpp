@@ -1,10 +1,10 @@
 #pragma once
 
-// A dense model with many weights has a Hessian that is far too large to measure, and a diagonal
-// that says little, because its columns are correlated. But the Hessian is close to a Kronecker
-// product: the covariance of the columns, times the mean curvature of each output (Martens and
-// Grosse 2015). The covariance does not change during the search, and a few dozen of its
-// eigenvectors hold the correlations that slow L-BFGS down.
+// For a dense model with many weights, the full Hessian is far too large to compute, and its
+// diagonal is a poor approximation because the columns are correlated. But the Hessian is close to
+// a Kronecker product: the covariance of the columns, times the mean curvature of each output
+// (Martens and Grosse 2015). The covariance does not change during the search, and a few dozen of
+// its eigenvectors capture the correlations that slow L-BFGS down.
 //
 // Test: correlated_columns_are_close_to_the_minimum_after_few_passes.
 
@@ -20,8 +20,8 @@ struct ColumnCovariance {
   Eigen::MatrixXd mean{};        ///< (features, 1); 0 if the covariance is not centred
   Eigen::MatrixXd directions{};  ///< (rank, features): the orthonormal eigenvectors
   Eigen::VectorXd variances{};   ///< (rank): their eigenvalues
-  /// (features): the variance along the part of each column's axis that is orthogonal
-  /// to all `directions`.
+  /// (features): the variance along the part of each column's axis that is orthogonal to all
+  /// `directions`.
   Eigen::VectorXd remaining_variances{};
 };
 
@@ -29,8 +29,8 @@ struct ColumnCovariance {
 /// Source: the randomized Nyström approximation (Frangella, Tropp and Udell 2023).
 [[nodiscard]] ColumnCovariance estimate_covariance(MeanLoss& loss, const Problem& problem);
 
-/// Approximates the Hessian of the mean loss by the ColumnCovariance times one curvature
-/// for each output.
+/// Approximates the Hessian of the mean loss by the ColumnCovariance times one curvature for each
+/// output.
 class KroneckerPreconditioner final : public Preconditioner {
  public:
   /// Both arguments must outlive this object.

@@ -96,7 +96,7 @@ Eigen::VectorXd LaplacePrior::find_minimum(double l2, const Eigen::VectorXd& sca
   };
 
   // The head may be singular: it may have unused rows, and a softmax ignores a common intercept.
-  // The damping is a judgement: just above the rounding error of a float.
+  // The damping was chosen by hand to be just above the rounding error of a float.
   constexpr double kRelativeDamping = 1e-6;
   Eigen::MatrixXd system = head;
   if (head.size() > 0) system.diagonal().array() += kRelativeDamping * head.diagonal().maxCoeff();
@@ -134,9 +134,10 @@ Eigen::VectorXd LaplacePrior::find_minimum(double l2, const Eigen::VectorXd& sca
   return origin + z;
 }
 
-// In a run with --init, turns the `hessian` of the new rows into that of all rows, including those
-// that the initial model was trained on: entry = (1 − new_share)·earlier entry + new_share·entry.
-// Both Hessians have a dense matrix, the head, for only some of the parameters.
+// In a run with --init, turns the `hessian` of the new rows into the Hessian of all rows, including
+// the rows that the initial model was trained on:
+// entry = (1 − new_share)·earlier entry + new_share·entry. Both Hessians have a dense matrix, the
+// head, for only some of the parameters.
 void LaplacePrior::mix_into(LossHessian& hessian, std::span<float> intercept_entries,
                             const Problem& problem) const {
   const auto outputs = static_cast<Eigen::Index>(problem.size.outputs);

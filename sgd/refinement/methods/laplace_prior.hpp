@@ -7,14 +7,15 @@
 
 namespace hogwild::sgd {
 
-/// Stands in for the rows that a model was trained on before: its LossExpansion, in the order and
-/// the units of the present Problem. That is exact for the squared loss of a small model.
+/// Approximates the loss on the rows that a model was previously trained on. This is the model's
+/// LossExpansion, converted to the feature order and units of the current Problem. The
+/// approximation is exact for a small model with the squared loss.
 ///
-/// For the change d = parameters − origin, the mean loss of the earlier rows is taken to be
+/// For the change d = parameters − origin, the mean loss of the earlier rows is approximated by
 ///
 ///     loss + slopes·z + ½·zᵀ·C·z,   C = diag(diagonal) + head
 ///
-/// z is that change for centred columns: z equals d, except that each intercept also has
+/// z is that change for centred columns: z equals d, except that each intercept also includes
 /// Σ centres_j·d_j over the weights of its output. All vectors have one element per parameter.
 /// Source: the online Laplace approximation (Spiegelhalter and Lauritzen 1990).
 struct LaplacePrior {
@@ -39,13 +40,14 @@ struct LaplacePrior {
   template <class T>
   void compute_gradient(std::span<const T> parameters, std::span<T> gradient, double new_share,
                         LossPoint& point) const;
-  /// Returns the parameters that these rows alone would give with the penalty `l2`. `scales` are
-  /// those of a MeanLoss. REQUIRES: is_measured.
+  /// Returns the parameters that are optimal for the earlier rows alone, with the penalty `l2`.
+  /// `scales` are the values of MeanLoss::scales().
+  /// REQUIRES: is_measured.
   [[nodiscard]] Eigen::VectorXd find_minimum(double l2, const Eigen::VectorXd& scales,
                                              const Problem& problem) const;
   /// Turns `hessian`, a mean over the new rows of `problem`, into the mean over all rows.
-  /// REQUIRES: `hessian` is not centred yet.
-  /// `intercept_entries` has the entry (i, intercept of i) for each element i of its diagonal.
+  /// REQUIRES: `hessian` is not centred yet. `intercept_entries` contains the entry (i, intercept
+  /// of i) for each element i of its diagonal.
   void mix_into(LossHessian& hessian, std::span<float> intercept_entries,
                 const Problem& problem) const;
 };

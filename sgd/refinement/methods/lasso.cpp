@@ -23,7 +23,7 @@ class LassoProblem {
         l1_(std::move(l1)) {}
 
   Eigen::VectorXd solve() && {
-    // Both counts are judgements. Sweeps are cheap and find the nonzeros, whereas the exact
+    // Both counts are heuristics. Sweeps are cheap and find the nonzeros, whereas the exact
     // solution that ends a round is costly.
     constexpr int kMaxRounds = 30;
     constexpr int kSweepsPerRound = 10;

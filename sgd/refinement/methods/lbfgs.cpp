@@ -9,8 +9,8 @@
 namespace hogwild::sgd {
 namespace {
 
-// Memory delivers several vectors at once much faster than one after the other, so the loops below
-// read the vectors of four pairs together. Missing pairs repeat the last one.
+// Reading several vectors from memory in parallel is much faster than reading them one after the
+// other, so the loops below process four pairs together. Missing pairs repeat the last one.
 constexpr std::size_t kGroupSize = 4;
 
 /// Returns pointers to `tile` in the vector `member` (s or y) of the four pairs from `first` on.
@@ -33,7 +33,7 @@ void add_dots(std::span<const CorrectionPair> pairs, PassVector CorrectionPair::
   for (std::size_t first = 0; first < pairs.size(); first += kGroupSize) {
     const auto group = view_group(pairs, member, first, tile);
 
-    // Multiply eight elements at a time, for a group of four pairs at once.
+    // Multiply eight elements at a time, for a group of four pairs.
     Lanes sums[kGroupSize] = {Lanes::Zero(), Lanes::Zero(), Lanes::Zero(), Lanes::Zero()};
     std::size_t i = 0;
     for (; i + Lanes::SizeAtCompileTime <= tile.size; i += Lanes::SizeAtCompileTime) {
@@ -58,7 +58,7 @@ void subtract_multiples(std::span<const CorrectionPair> pairs, PassVector Correc
 
   float* const __restrict out = vector + tile.first;
   for (std::size_t first = 0; first < pairs.size(); first += kGroupSize) {
-    // Subtract four vectors at once. If fewer pairs are left, the other factors stay 0.
+    // Subtract four vectors at a time. If fewer pairs are left, the other factors stay 0.
     const auto [a, b, c, d] = view_group(pairs, member, first, tile);
     float factors[kGroupSize] = {};
     for (std::size_t k = 0; k < std::min(kGroupSize, pairs.size() - first); ++k) {
@@ -246,7 +246,7 @@ ProposedStep Lbfgs::compute_step(const LoadGradient& load, const FinishStep& fin
 // Discards the preconditioner every few steps, unless the Hessian is constant. This is not part of
 // propose(), because a stale preconditioner suffices to tell that no further step is needed.
 bool Lbfgs::discard_stale_curvature() {
-  // The interval is a judgement: a fresh preconditioner gives better steps, but costs a pass.
+  // The interval is a heuristic: a fresh preconditioner gives better steps, but costs a pass.
   constexpr std::size_t kStepsPerPreconditioner = 8;
   if (preconditioner_age_ < kStepsPerPreconditioner || traits(loss_.function().loss).is_quadratic) {
     return false;
@@ -263,8 +263,8 @@ void Lbfgs::drop_oldest_pair() {
 }
 
 Array<float> Lbfgs::take_step(const LossPoint& point, double length) {
-  // Make room for the next pair now, so that the pass
-  // that evaluates this step can reuse the memory.
+  // Make room for the next pair now, so that the pass that evaluates this step can reuse the
+  // memory.
   while (pairs_.size() >= max_pairs_) drop_oldest_pair();
 
   Array<float> moved = tiles().take_vector<float>();

@@ -8,13 +8,13 @@
 
 namespace hogwild::sgd {
 
-/// L-BFGS (Nocedal 1980): corrects a Preconditioner by the last few steps.
-/// The parameters are floats.
+/// L-BFGS (Nocedal 1980): improves on a Preconditioner by using the last few steps. The parameters
+/// are floats.
 ///
 /// The usual two-loop recursion sweeps over the weights four times for each pair. Here it runs on
 /// the small matrix of the pairs' dot products (Chen, Wang and Zhou 2014), so a step takes the same
-/// few sweeps for any number of pairs, though with L1 they compute all dot products anew. All
-/// vectors come from the pool of ParameterTiles.
+/// few sweeps for any number of pairs, although with L1 all dot products are recomputed in each
+/// step. All vectors come from the pool of ParameterTiles.
 class Lbfgs : public SearchDirection {
  public:
   /// Keeps up to `max_pairs` pairs, and begins with `pairs`. `loss` must outlive this object.
@@ -38,7 +38,7 @@ class Lbfgs : public SearchDirection {
     preconditioner_age_ = 0;
     return preconditioner_->discard();
   }
-  /// Returns Preconditioner::estimate_effective_shares() for the present L2 strength.
+  /// Returns Preconditioner::estimate_effective_shares() for the current L2 strength.
   [[nodiscard]] Eigen::VectorXd estimate_effective_shares(const LossPoint& point) override {
     return preconditioner_->estimate_effective_shares(point, l2_);
   }
@@ -46,12 +46,13 @@ class Lbfgs : public SearchDirection {
  protected:
   /// Writes a tile of the gradient to `gradient`, which has an element for each parameter.
   using LoadGradient = std::function<void(ParameterTile tile, float* gradient)>;
-  /// May change a tile of `step`, and returns the slope of the objective along that tile.
+  /// A callback that may modify a tile of `step`, and returns the slope of the objective along that
+  /// tile.
   using FinishStep = std::function<double(ParameterTile tile, float* step)>;
 
   /// Computes the step −H⁻¹·gradient, where H is the prepared preconditioner, corrected by the
-  /// pairs. `is_free` is null, or a mask with 1 for each parameter that may move,
-  /// and 0 for the others.
+  /// pairs. `is_free` is null, or a mask with 1 for each parameter that may move, and 0 for the
+  /// others.
   [[nodiscard]] ProposedStep compute_step(const LoadGradient& load, const FinishStep& finish,
                                           const float* is_free = nullptr);
 
@@ -97,8 +98,8 @@ class Lbfgs : public SearchDirection {
   /// s_i·y_j for i ≤ j < cached_pair_count_.
   Eigen::Matrix<double, kMaxCorrectionPairs, kMaxCorrectionPairs> products_;
   std::size_t cached_pair_count_ = 0;
-  std::size_t preconditioner_age_ = 0;  ///< The steps since it was measured.
-  Array<float> step_;                   ///< The last proposal.
+  std::size_t preconditioner_age_ = 0;  ///< Steps since the preconditioner was computed.
+  Array<float> step_;                   ///< The most recently proposed step.
 };
 
 }  // namespace hogwild::sgd

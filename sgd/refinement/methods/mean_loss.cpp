@@ -234,9 +234,9 @@ LossPoint MeanLoss::evaluate(PassVector parameters) {
   using At = GradientLayout;
   const PassSums totals = run_pass(PassKind::kGradient, parameters);
 
-  // Turn the sums into means; `mean_factor` is 0 if there are no training rows. The
-  // solver's `parameters` are weight/scale, but the pass works on the model's weights, which
-  // run_pass() has stored in request_.parameters.
+  // Turn the sums into means; `mean_factor` is 0 if there are no training rows. The solver's
+  // `parameters` are weight/scale, but the pass works on the model's weights, which run_pass() has
+  // stored in request_.parameters.
   const std::vector<double>& sums = totals.scalars;
   const double mean_factor = row_factor_ * to_mean_factor(sums[At::kWeight]);
   LossPoint point{
@@ -317,7 +317,7 @@ std::optional<double> MeanLoss::find_median_residual(const PassVector& parameter
   const double total = std::accumulate(bins.begin(), bins.end(), 0.0);
   if (!(total > 0.0)) return std::nullopt;
 
-  // The band around the median is a judgement: a wider band is steadier, but more biased.
+  // The band around the median is a heuristic: a wider band is steadier, but more biased.
   const double low = 0.45 * total;
   const double high = 0.55 * total;
   double below = 0.0;
@@ -377,7 +377,7 @@ Census MeanLoss::take_census() {
   }
 
   // The dispersion assumes that sample weights which depend on the class add no evidence. True
-  // counts do, so their factor is cancelled. Otherwise the weights are no frequencies after all.
+  // counts do, so their factor is cancelled. Otherwise the weights are not frequencies after all.
   const ClassSampling& sampling = problem_.sampling;
   if (census.has_frequencies && sampling.dispersion_factor != 1.0) {
     census.effective_sample_size =

@@ -11,7 +11,7 @@
 
 namespace hogwild::sgd {
 
-/// The sums over the weights w and their gradient g that the objective and its lower bound need.
+/// Sums over the weights w and their gradient g, used to compute the objective and its lower bound.
 /// None of them depends on the L2 strength.
 struct WeightSums {
   double squared_norm = 0.0;  ///< ‖w‖²
@@ -29,20 +29,21 @@ struct LossPoint {
   double loss = 0.0;
   double mean_squared_gradient = 0.0;  ///< The mean of ℓ′² of the first output.
   Eigen::VectorXd mean_curvatures{};   ///< The mean of ℓ″ of each output.
-  double validation_loss = 0.0;        ///< At `score_factor`.
+  double validation_loss = 0.0;        ///< Measured at `score_factor`.
   double score_factor = 1.0;           ///< 1 without LossFunction::tries_score_factors.
   bool is_overconfident = false;       ///< True if smaller scores would lower the validation loss.
-  double validation_rows = 0.0;        ///< Their number, or 0 if no training row is left.
+  double validation_rows = 0.0;  ///< Number of validation rows, or 0 if no training rows remain.
 };
 
 /// The Hessian of the mean loss. It is a dense matrix for the *head*, which is the intercepts and
-/// the weights of the most frequent features, and a diagonal for the *tail*,
-/// which is all other weights.
+/// the weights of the most frequent features, and a diagonal for the *tail*, which is all other
+/// weights.
 struct LossHessian {
   Eigen::MatrixXd head{};
   /// The number of leading parameters that are not in the tail: the head, or else the intercepts.
   std::size_t tail = 0;
-  /// (parameters), or empty if there is no tail. In the tail, it is that of the centred columns.
+  /// (parameters), or empty if there is no tail. The tail's entries are computed for centred
+  /// columns.
   Array<float> diagonal{};
   /// (parameters), or empty if there is no tail. For a weight in the tail, it is the mean of its
   /// column, with the curvatures of its output as row weights. It is 0 for other parameters.
@@ -66,22 +67,22 @@ struct ColumnMoments {
   return PassVector(std::move(vector));
 }
 
-/// The weighted mean loss of all rows. Each function that measures something makes one pass.
+/// The weighted mean loss of all rows. Each evaluation makes one pass over the data.
 ///
 /// If there are scales, the parameters of this function are the model's weights divided by their
 /// scales. A single L2 strength on these parameters then gives each weight the strength l2/scale²,
-/// so the methods need not know about groups of penalties. The L1 strength is the same for all
-/// weights of the model, so a parameter has the L1 strength l1·scale.
+/// so the optimization methods do not have to handle penalty groups. The L1 strength is the same
+/// for all weights of the model, so a parameter has the L1 strength l1·scale.
 ///
 /// Thread safety: not thread-safe.
 class MeanLoss {
  public:
-  /// Returns the total of a request over all rows. May throw, which ends the calling function.
+  /// Returns the total of a request over all rows. May throw, which aborts the calling function.
   using Summation = std::function<PassSums(const PassRequest&)>;
 
-  /// `first` has the settings of all passes, and the parameters that requests carry until the first
-  /// evaluation. `passes` is the number of passes before a resume.
-  /// `problem` must outlive this object.
+  /// `first` provides the settings for all passes, and the parameters that are sent with requests
+  /// until the first evaluation. `passes` is the number of passes before a resume. `problem` must
+  /// outlive this object.
   MeanLoss(const Problem& problem, Summation sum, PassRequest first, ParameterTiles tiles,
            std::uint64_t passes = 0)
       : problem_(problem),
@@ -92,7 +93,8 @@ class MeanLoss {
 
   [[nodiscard]] const LossFunction& function() const { return request_.function; }
   void set_function(const LossFunction& function) { request_.function = function; }
-  /// Returns the factor on the loss of the rows and on its derivatives. The prior has none.
+  /// Returns the factor that multiplies the loss of the rows and its derivatives. It does not apply
+  /// to the prior.
   [[nodiscard]] double row_factor() const { return row_factor_; }
   void set_row_factor(double factor) { row_factor_ = factor; }
   /// Adds Problem::prior to all later results. Makes two passes if its curvature is unknown.
@@ -100,29 +102,30 @@ class MeanLoss {
 
   /// Returns the loss and its gradient at `parameters`.
   [[nodiscard]] LossPoint evaluate(PassVector parameters);
-  /// Returns the Hessian at `parameters`, as far as PassRequest::hessian says.
+  /// Returns the Hessian at `parameters`, limited to the parts selected by PassRequest::hessian.
   [[nodiscard]] LossHessian compute_hessian(const PassVector& parameters);
   /// Returns the median absolute residual of a regression, or nullopt if no row was measured.
   [[nodiscard]] std::optional<double> find_median_residual(const PassVector& parameters);
-  /// Returns the moments of one of two samples, for `directions` (directions, features).
+  /// Returns the column moments of the first or second sample of rows. `directions` has the shape
+  /// (directions, features).
   [[nodiscard]] ColumnMoments measure_columns(const Eigen::MatrixXd& directions,
                                               bool is_second_sample);
-  /// Counts the independent observations, including those of the prior.
+  /// Counts the independent observations, including the rows represented by the prior.
   [[nodiscard]] Census take_census();
 
-  /// Returns the scale of each parameter, or none if all are 1.
+  /// Returns the scale of each parameter, or an empty vector if all are 1.
   [[nodiscard]] const Eigen::VectorXd& scales() const { return scales_; }
   /// Returns the scale of the parameter `index`.
   [[nodiscard]] double scale(std::size_t index) const {
     return scales_.size() == 0 ? 1.0 : scales_.data()[index];
   }
-  /// Replaces the scales. REQUIRES: all weights of a feature have the same one.
+  /// Replaces the scales. REQUIRES: all weights of a feature have the same scale.
   void set_scales(Eigen::VectorXd scales) { scales_ = std::move(scales); }
-  /// Returns `point` for scales that are `factors` times as large as those it was evaluated with.
+  /// Converts `point` to new scales, which are `factors` times the scales used to evaluate it.
   [[nodiscard]] LossPoint rescale(LossPoint point, const Eigen::VectorXd& factors) const;
-  /// Converts the `parameters` of the model to those of this function.
+  /// Converts `parameters` from model weights to this function's scaled parameters.
   [[nodiscard]] PassVector from_model(PassVector parameters) const;
-  /// Converts the `parameters` of this function to those of the model.
+  /// Converts `parameters` from this function's scaled parameters to model weights.
   [[nodiscard]] PassVector to_model(PassVector parameters) const;
 
   /// Returns the number of passes so far.
@@ -140,7 +143,7 @@ class MeanLoss {
   const ProblemSize& size_ = problem_.size;
   Summation sum_;
   ParameterTiles tiles_;
-  // The present function.
+  // The current function.
   PassRequest request_;
   double row_factor_ = 1.0;
   Eigen::VectorXd scales_;

@@ -40,7 +40,7 @@ bool Newton::is_hessian_due() const {
   if (!is_exact_ && was_predicted_) return false;
 
   // Otherwise, spend at most four times as much on Hessians as on the gradients between them. Both
-  // limits are judgements, which trade the cost of a step against the number of steps.
+  // limits are heuristics that trade the cost of a step against the number of steps.
   constexpr double kMaxCostRatio = 4.0;
   constexpr double kNegligibleCost = 3e6;  // multiplications
   const double budget_per_step =

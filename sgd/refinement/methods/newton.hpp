@@ -12,8 +12,8 @@ namespace hogwild::sgd {
 /// Newton's method: the step is −H⁻¹·g, for the full Hessian H. With an L1 term, it is the step to
 /// the minimum of the quadratic approximation plus that term (Lee, Sun and Saunders 2014).
 ///
-/// An H that costs several passes, or that comes from a sample of the rows, is reused for several
-/// steps and corrected by the BFGS formula. The parameters are doubles.
+/// If H is as expensive as several passes, or is estimated from a sample of the rows, it is reused
+/// for several steps with BFGS corrections. The parameters are doubles.
 class Newton final : public SearchDirection {
  public:
   /// `sample` is the PassRequest::hessian of `loss`, and its head must cover all parameters. Both
@@ -35,9 +35,9 @@ class Newton final : public SearchDirection {
   }
   [[nodiscard]] bool predicts_minimum() const override { return true; }
 
-  /// Returns the Hessian near `point`. Makes a pass if a new one is due.
+  /// Returns the Hessian near `point`. Makes a pass if the Hessian needs to be recomputed.
   [[nodiscard]] const RegularizedHessian& hessian(const LossPoint& point);
-  /// Forgets the steps so far, but not the Hessian.
+  /// Clears the step history, but keeps the Hessian.
   void forget_steps() { steps_.clear(); }
 
  private:
@@ -57,13 +57,13 @@ class Newton final : public SearchDirection {
   MeanLoss& loss_;
   Eigen::Index weight_count_;  ///< The number of parameters after the intercepts.
   bool is_exact_;              ///< True if the Hessian comes from all rows.
-  double hessian_cost_;        ///< The multiplications for computing and factorizing it.
+  double hessian_cost_;        ///< Multiplications needed to compute and factorize the Hessian.
   // The curvature.
   double l2_;
   std::optional<RegularizedHessian> hessian_;
-  std::size_t hessian_age_ = 0;  ///< The steps since it was measured.
+  std::size_t hessian_age_ = 0;  ///< Steps since the Hessian was computed.
   bool was_predicted_ = false;   ///< The argument of the last update().
-  std::vector<Step> steps_;      ///< The newest one is last.
+  std::vector<Step> steps_;      ///< Ordered from oldest to newest.
   Eigen::VectorXd proposal_;
 };
 

@@ -5,9 +5,9 @@
 
 namespace hogwild::sgd {
 
-/// L-BFGS for an objective with an L1 term. Each step sends the weights that seem to belong at 0
-/// straight to 0. The other, *free* weights keep their signs, so that their L1 term is linear. They
-/// take the step of L-BFGS, but stop at 0 instead of crossing it.
+/// L-BFGS for an objective with an L1 term. Each step moves the weights whose optimum appears to be
+/// 0 directly to 0. The other, *free* weights keep their signs, so that their L1 term is linear.
+/// They take the L-BFGS step, but stop at 0 instead of crossing it.
 /// Source: two-metric projection (Schmidt 2010).
 class OrthantLbfgs final : public Lbfgs {
  public:
@@ -20,10 +20,11 @@ class OrthantLbfgs final : public Lbfgs {
   [[nodiscard]] PassVector advance(const LossPoint& point, double length) override;
 
  private:
-  /// The parameters that take the step of L-BFGS. Both vectors have an element for each parameter.
+  /// The set of parameters that take the L-BFGS step. Both vectors have an element for each
+  /// parameter.
   struct FreeSet {
     Array<float> is_free;   ///< 1 or 0.
-    Array<float> gradient;  ///< The gradient of the whole objective if free, and else 0.
+    Array<float> gradient;  ///< Gradient of the full objective, or 0 for fixed parameters.
   };
 
   [[nodiscard]] FreeSet find_free_set(const LossPoint& point, double damping) const;

@@ -38,7 +38,7 @@ std::span<const double> ParameterTiles::sum(
   const std::size_t stride = count + kPadding;
   sums_.assign((1 + tasks) * stride, 0.0);
 
-  // The intercepts are a tile of their own. The tasks divide the weights among them.
+  // The intercepts form a separate tile. The tasks divide the weights among them.
   work({.first = 0, .size = outputs_}, sums_.data());
   parallel_for(tasks, threads_, [&](std::size_t task) {
     const std::size_t begin = outputs_ + task * task_size;

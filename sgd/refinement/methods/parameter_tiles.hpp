@@ -11,12 +11,12 @@
 
 namespace hogwild::sgd {
 
-/// Consecutive parameters: either all intercepts, or all weights of some features.
+/// A range of consecutive parameters: either all intercepts, or all weights of some features.
 struct ParameterTile {
   std::size_t first;
   std::size_t size;
 
-  /// Returns this part of a `vector` that has the order of the parameters, as an Eigen array.
+  /// Returns this tile's part of `vector`, which has one element per parameter, as an Eigen array.
   template <class T>
   [[nodiscard]] auto of(T* vector) const {
     return Eigen::ArrayX<std::remove_const_t<T>>::Map(vector + first,
@@ -25,11 +25,11 @@ struct ParameterTile {
   [[nodiscard]] bool has_weights() const { return first > 0; }
 };
 
-/// Sweeps over vectors that have the order of the parameters, and provides their memory.
+/// Iterates over parameter-sized vectors tile by tile, and allocates such vectors.
 ///
-/// A wide model's vectors do not fit into the cache, but a tile of each does. So a sweep that does
-/// several things with each tile reads each vector from memory only once. The tiles depend only on
-/// the size of the problem, so a sum has the same bits for any number of threads.
+/// A wide model's vectors do not fit into the cache, but a tile of each does. A sweep that performs
+/// several operations per tile therefore reads each vector from memory only once. The tiles depend
+/// only on the size of the problem, so sums are bit-identical for any number of threads.
 ///
 /// Thread safety: not thread-safe.
 class ParameterTiles {
@@ -43,7 +43,7 @@ class ParameterTiles {
   [[nodiscard]] std::span<const double> sum(
       std::size_t count, const std::function<void(ParameterTile, double* sums)>& work) const;
 
-  /// Returns the largest size of a tile, which is a multiple of the number of outputs.
+  /// Returns the maximum tile size, which is a multiple of the number of outputs.
   [[nodiscard]] std::size_t max_size() const { return tile_size_; }
   /// Returns an uninitialized vector with an element for each parameter.
   template <class T>

@@ -7,15 +7,16 @@
 namespace hogwild::sgd {
 
 /// A matrix M that approximates the Hessian of a MeanLoss plus l2/2·‖w‖², and is cheap to invert.
-/// Vectors have the order of LossPoint::parameters. Thread safety: not thread-safe.
+/// Vectors are ordered like LossPoint::parameters.
+/// Thread safety: not thread-safe.
 class Preconditioner {
  public:
   virtual ~Preconditioner() = default;
 
   /// Makes M ready for a step from `point`. Makes passes only if nothing has been measured yet.
   virtual void prepare(const LossPoint& point, double l2) = 0;
-  /// Drops the measurements, so that prepare() repeats them, if they depend on the point.
-  /// Returns true if it did.
+  /// If the measurements depend on the point, discards them so that prepare() repeats them. Returns
+  /// true if they were discarded.
   virtual bool discard() { return false; }
   /// Converts to parameters that are divided by `factors`.
   virtual void rescale(const Eigen::VectorXd& factors) = 0;

@@ -39,7 +39,7 @@ Eigen::VectorXd RegularizedHessian::solve(const Eigen::VectorXd& vector) const {
 // Returns 1 − l2·(H⁻¹)_jj for each weight j. H = L·Lᵀ, so (H⁻¹)_jj is the squared norm of column j
 // of L⁻¹.
 Eigen::VectorXd RegularizedHessian::measure_effective_shares() const {
-  // The width is a judgement: wider blocks multiply faster, but skip fewer zeros.
+  // The width is a heuristic: wider blocks multiply faster, but skip fewer zeros.
   constexpr Eigen::Index kBlockColumns = 48;
   Eigen::VectorXd shares(factors_.rows() - intercepts_);
   for (Eigen::Index first = 0; first < shares.size(); first += kBlockColumns) {

@@ -17,7 +17,8 @@ class RegularizedHessian {
   RegularizedHessian(Eigen::MatrixXd loss_hessian, Eigen::Index intercepts, double l2);
 
   void set_l2(double l2);
-  /// Converts to parameters that are divided by `scales`, and applies the L2 term to these.
+  /// Converts to parameters that are divided by `scales`, and applies the L2 term to the new
+  /// parameters.
   void rescale(const Eigen::VectorXd& scales);
 
   /// Returns the Hessian of the loss alone.
@@ -26,13 +27,14 @@ class RegularizedHessian {
   [[nodiscard]] Eigen::MatrixXd matrix() const;
   /// Returns H⁻¹·vector.
   [[nodiscard]] Eigen::VectorXd solve(const Eigen::VectorXd& vector) const;
-  /// Returns for each weight how far the rows, and not the regularization, determine it:
-  /// 1 − l2·(H⁻¹)_jj (MacKay 1992). Their sum is the effective number of weights.
+  /// Returns the effective share 1 − l2·(H⁻¹)_jj of each weight, which measures how much the weight
+  /// is determined by the data rather than by the penalty (MacKay 1992). The sum of the shares is
+  /// the effective number of weights.
   [[nodiscard]] Eigen::VectorXd measure_effective_shares() const;
   /// Returns ln det(H/l2) for the weights, up to a constant. The log evidence subtracts half of
   /// this value for the complexity of the model (the Occam factor; MacKay 1992).
   [[nodiscard]] double measure_complexity() const;
-  /// Returns the summed curvature of the loss by the weights, as if their columns were centred.
+  /// Returns the trace of the loss's Hessian over the weights, as if the columns were centred.
   [[nodiscard]] double trace() const;
 
  private:

@@ -1,16 +1,16 @@
 #pragma once
 
-// sgd/refinement/methods/ has the methods that turn a gradient into a step. Each is a
+// sgd/refinement/methods/ contains the methods that turn a gradient into a step. Each is a
 // SearchDirection:
 //
 //   Newton         for small models, in double precision; solve_lasso() handles an L1 term
-//   Lbfgs          for the others, in single precision, with one of two Preconditioners:
+//   Lbfgs          for wide models, in single precision, with one of two Preconditioners:
 //                  DiagonalPreconditioner for sparse rows, KroneckerPreconditioner for dense ones
 //   OrthantLbfgs   L-BFGS for an objective with an L1 term
 //
-// The methods never see a row. MeanLoss gives them gradients and Hessians: it makes a PassRequest,
-// divides the sums by the total sample weight, and adds the LaplacePrior of an --init model.
-// The division into a direction and a line search (sgd/refinement/solver/) follows Ceres.
+// The methods never access rows directly. MeanLoss supplies the gradients and Hessians: it makes a
+// PassRequest, divides the sums by the total sample weight, and adds the LaplacePrior of an --init
+// model. The division into a direction and a line search (sgd/refinement/solver/) follows Ceres.
 
 #include "sgd/refinement/methods/correction_pair.hpp"
 #include "sgd/refinement/methods/mean_loss.hpp"
@@ -35,22 +35,22 @@ class SearchDirection {
 
   /// Computes the step from `point` to the minimum of a quadratic approximation.
   [[nodiscard]] virtual ProposedStep propose(const LossPoint& point) = 0;
-  /// Discards the measured curvature if it is stale. Returns true if it was, and the caller must
-  /// then call propose() again. Call it only when a step is needed, because a new measurement takes
-  /// a pass.
+  /// Discards the measured curvature if it is stale. Returns true if the curvature was discarded,
+  /// in which case the caller must call propose() again. Call this only when a step is needed,
+  /// because a new measurement takes a pass.
   [[nodiscard]] virtual bool discard_stale_curvature() { return false; }
   /// Makes the next step measure the preconditioner again. Returns false if there is none to
   /// discard.
   virtual bool discard_preconditioner() { return false; }
   /// Returns the parameters of `point` plus `length` times the step that was last proposed for it.
   [[nodiscard]] virtual PassVector advance(const LossPoint& point, double length) = 0;
-  /// Records the step of the last advance(). `was_predicted` is true if it gained what the
-  /// approximation predicted.
+  /// Records the step of the last advance(). `was_predicted` is true if the step decreased the
+  /// objective by the predicted amount.
   virtual void update(const LossPoint& before, const LossPoint& after, bool was_predicted) = 0;
 
-  /// Changes the L2 strength. What is known about the curvature of the loss stays valid.
+  /// Changes the L2 strength. The curvature estimate for the loss remains valid.
   virtual void set_l2(double l2) = 0;
-  /// Forgets the curvature, because the loss function has changed.
+  /// Discards the curvature estimate. Call this after the loss function has changed.
   virtual void reset() = 0;
   /// Converts to parameters that are divided by `factors`.
   virtual void rescale(const Eigen::VectorXd& factors) = 0;
@@ -62,7 +62,7 @@ class SearchDirection {
   /// Returns true if −ProposedStep::slope/2 estimates how far the objective is above its minimum,
   /// as with a full Hessian. Otherwise that value predicts only the gain of the next step.
   [[nodiscard]] virtual bool predicts_minimum() const = 0;
-  /// Returns what a resumed method needs in order to continue as this one would.
+  /// Returns the history that a resumed solver needs in order to take the same steps as this one.
   [[nodiscard]] virtual CorrectionPairs pairs() const { return {}; }
 };
 

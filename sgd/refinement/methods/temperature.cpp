@@ -24,7 +24,7 @@ double interpolate_validation_loss(std::span<const double> sums, double position
 }
 
 /// Returns the precision of the Gaussian prior of ln(score factor). In an update, the earlier rows
-/// add to it, so that a few unusual rows cannot overturn their factor. The values are judgements:
+/// add to it, so that a few unusual rows cannot overturn their factor. The values are heuristics:
 /// far smaller values changed the log loss of real texts by less than 2 %.
 double compute_factor_precision(const Problem& problem) {
   constexpr double kBasePrecision = 16;  // A standard deviation of 0.25.

@@ -3,9 +3,10 @@
 // Temperature scaling (Guo et al. 2017) makes a classifier more confident by multiplying its scores
 // by a *score factor* f, the inverse of the temperature.
 //
-// λ both shapes a model and sets its confidence. On texts with many classes, the model with the
-// best shape is underconfident. A plain search would keep lowering λ just to enlarge the scores,
-// and L-BFGS converges slowly there. So each candidate is judged at its best score factor instead.
+// λ affects both the relative sizes of a model's weights and its confidence. On text with many
+// classes, the λ that gives the best relative weights makes the model underconfident. A plain
+// search would keep lowering λ just to make the scores larger, and L-BFGS converges slowly for such
+// a small λ. Each candidate is therefore evaluated at its best score factor.
 //
 // By Bayes' rule, the score of a class is its log prior plus the evidence from the row's features.
 // The penalty shrinks only the evidence, so only the evidence is scaled:
@@ -37,8 +38,8 @@ struct ScaledLoss {
 /// REQUIRES: the pass had LossFunction::tries_score_factors, and at least one validation row.
 [[nodiscard]] ScaledLoss choose_score_factor(std::span<const double> sums, const Problem& problem);
 
-/// Returns the score factor for a model of all rows, given the best `factor` for a model that was
-/// fitted without the share `unseen_share` of them.
+/// Returns the score factor for a model trained on all rows, given the best `factor` for a model
+/// that was trained with the fraction `unseen_share` of the rows held out.
 [[nodiscard]] double extrapolate_score_factor(double factor, double unseen_share);
 
 /// Returns the logarithms of the positive `class_priors`, shifted to a mean of 0.

@@ -63,7 +63,7 @@ T weigh(T sample_weight, T value) {
 template <class T>
 void scale_rows(const std::vector<T>& sample_weights, std::size_t columns, T* __restrict matrix) {
   const T* const __restrict by_row = sample_weights.data();
-  if (columns == 1) {  // A loop of its own, so that it is vectorized across the rows.
+  if (columns == 1) {  // A separate loop, so that it is vectorized across the rows.
     for (std::size_t i = 0; i < sample_weights.size(); ++i) matrix[i] = weigh(by_row[i], matrix[i]);
     return;
   }
@@ -90,9 +90,9 @@ class ScoredBlock {
         parameters_(context.request.parameters.view<T>()),
         rows_(context.resources.instruction_set) {}
 
-  /// Scores the rows of `block`, loads their sample weights, and sets the validation rows
-  /// aside. These are chosen by a hash of either their content, which keeps copies together,
-  /// or their position.
+  /// Scores the rows of `block`, loads their sample weights, and sets the validation rows aside.
+  /// These are chosen by a hash of either their content, which keeps copies together, or their
+  /// position.
   void assign(const LoadedBlock& block) {
     const std::size_t outputs = problem_.size.outputs;
     scores_.resize(block.count * outputs);
@@ -132,8 +132,8 @@ class ScoredBlock {
   }
 
  private:
-  /// Lists the rows i for which is_validation_row(i) holds,
-  /// and gives them the sample weight 0 in training.
+  /// Lists the rows i for which is_validation_row(i) holds, and gives them the sample weight 0 in
+  /// training.
   void set_aside(const auto& is_validation_row) {
     // A branch would be unpredictable. So every row is written, and the next row overwrites it
     // unless it is a validation row.
@@ -397,7 +397,7 @@ class HeadAccumulator final : public BlockAccumulator {
   }
 
   /// Buffers a `row` x of dense data, so that one matrix product can add (S_k·x)·xᵀ to the Hessian
-  /// for many rows at once. The S_k in score_hessian_ are the second derivatives of the row's
+  /// for many rows at a time. The S_k in score_hessian_ are the second derivatives of the row's
   /// weighted loss by its scores.
   void buffer_dense_row(const RowMatrix& rows, std::size_t row) {
     // Copy the leading columns, which alone get a dense Hessian. Column 0 is the intercept.
@@ -479,8 +479,8 @@ class CovarianceAccumulator final : public BlockAccumulator {
     load_block_sample_weights(block, context_.problem, sample_weights_);
     total_sample_weight_ += add_elements(sample_weights_);
 
-    // The projections xᵀ·directions are the scores of a model that has the directions
-    // as its weights.
+    // The projections xᵀ·directions are the scores of a model that has the directions as its
+    // weights.
     projections_.resize(block.count * rank_);
     rows_.assign(block.rows.matrix(), block.first, block.count);
     rows_.score(context_.request.directions.view<T>().data(), no_offsets_, projections_.data());
@@ -565,7 +565,7 @@ class CensusAccumulator final : public BlockAccumulator {
   std::vector<double> sums_ = std::vector<double>(count_census_sums(size_));
 };
 
-/// Returns the summer for `sweep` that computes in the precision T.
+/// Returns the accumulator for `sweep` that computes in the precision T.
 template <class T>
 std::unique_ptr<BlockAccumulator> make_block_accumulator_in(Sweep sweep,
                                                             const PassContext& context) {

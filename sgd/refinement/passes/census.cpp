@@ -9,14 +9,14 @@
 namespace hogwild::sgd {
 namespace {
 
-// The thresholds in this file are judgements. Copies that count as independent rows make λ too
+// The thresholds in this file are heuristics. Copies that count as independent rows make λ too
 // small, and independent rows that count as copies make it too large.
 
 /// The sums of one bucket. Each tag is followed by its square.
 enum BucketSum : std::uint8_t {
   kBucketRows,
   kBucketWeight,
-  kBucketFractionalWeights,  ///< The rows whose weight is no whole number.
+  kBucketFractionalWeights,  ///< The rows whose weight is not an integer.
   kFeatureTags,
   kLabelTags = kFeatureTags + 2,
   kSumsPerBucket = kLabelTags + 2,
@@ -38,8 +38,8 @@ void add_tag(std::uint64_t hash, double* sums) {
   sums[1] += tag * tag;
 }
 
-/// Returns true if add_tag() has added the same tag for all `rows`,
-/// so that the tags have no variance.
+/// Returns true if add_tag() has added the same tag for all `rows`, so that the tags have no
+/// variance.
 bool are_tags_equal(const double* sums, double rows) {
   const double tag = std::round(sums[0] / rows);
   return sums[0] == rows * tag && sums[1] == rows * tag * tag;
@@ -91,7 +91,8 @@ struct GroupSample {
   }
 };
 
-/// Returns the census of so many `rows`, if rows with equal features also have equal labels.
+/// Returns the census for the given number of `rows`, if rows with equal features also have equal
+/// labels.
 ///
 /// Such rows need not be copies, because the features may determine the label. Features are often
 /// equal by chance if the rows are short, or if only a few distinct rows exist. So a heuristic
@@ -157,7 +158,7 @@ Census read_census(std::span<const double> totals, const ProblemSize& size) {
 
   if (sample.are_copies()) return discount_copied_rows(rows, sample, size);
 
-  // Equal rows differ in their labels, so each row is an observation of its own.
+  // Equal rows differ in their labels, so each row is a separate observation.
   constexpr double kMinMixedShare = 0.05;
   const bool are_repeats_rare = sample.mixed_groups < kMinMixedShare * sample.groups;
   if (are_repeats_rare) return {.effective_sample_size = rows, .has_repeats = false};

@@ -1,6 +1,6 @@
 #pragma once
 
-// The positions of the sums that answer each kind of PassRequest. sum_rows() writes them, and
+// Defines the layout of the sums for each kind of PassRequest. sum_rows() writes the sums, and
 // MeanLoss reads their totals. In PassSums::vectors, a row x begins with a 1 for the intercept, or
 // with a 0 if the model has none.
 
@@ -32,7 +32,8 @@ struct GradientLayout {
     kValidationWeight,
     kValidationRows,  ///< The number of validation rows with a positive sample weight.
     kValidationLoss,  ///< One sum for each score factor, beginning with the factor 1.
-    /// The slope of the validation loss by ln(score factor), also for each score factor.
+    /// The derivative of the validation loss with respect to ln(score factor), at each score
+    /// factor.
     kOverconfidence = kValidationLoss + kScoreFactorCount,
     /// The first of the sums of ℓ″, one for each output.
     kCurvatures = kOverconfidence + kScoreFactorCount,
@@ -42,23 +43,24 @@ struct GradientLayout {
 /// The scalars of PassKind::kCurvature. Its vectors are the sums of ℓ″·x and of ℓ″·x².
 ///
 /// The head has a block for each pair of leading columns: the sum of x_a·x_b times the row's
-/// Hessian by its scores. Pairs and blocks are packed triangles.
+/// Hessian with respect to its scores. Pairs and blocks are packed triangles.
 struct CurvatureLayout {
   enum : std::uint8_t { kDiagonalWeight, kHeadWeight, kHead };
 };
 
-/// Returns the number of sums in a head of so many `columns`.
+/// Returns the number of sums in a head with the given number of `columns`.
 constexpr std::size_t count_head_sums(std::size_t columns, std::size_t outputs) {
   return triangle_size(columns) * triangle_size(outputs);
 }
 
-/// PassKind::kCovariance has the sums of x·xᵀ·directions, of x and of x² as its vectors, and the
-/// weight as its one scalar. It samples this many rows. The number is a judgement, which trades the
-/// time of that pass against the quality of the preconditioner.
+/// The number of rows sampled by PassKind::kCovariance. This heuristic value trades the cost of the
+/// pass against the quality of the preconditioner. The pass returns the sums of x·xᵀ·directions, x
+/// and x² as vectors, and the total weight as its only scalar.
 inline constexpr std::uint64_t kCovarianceRows = 4096;
 
 /// The scalars of PassKind::kResiduals: the weight in each logarithmic bin of absolute residuals.
-/// A row divides its weight between the two nearest bins, so the sums are continuous in the model.
+/// Each row's weight is split between the two nearest bins, so the sums are continuous functions of
+/// the model's parameters.
 struct ResidualLayout {
   static constexpr double kBinsPerOctave = 32;
   static constexpr double kMinExponent = -20;

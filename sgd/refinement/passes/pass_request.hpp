@@ -1,12 +1,12 @@
 #pragma once
 
-// sgd/refinement/passes/ is the one way in which the solver reaches rows:
-// it asks for a sum over all of them.
+// sgd/refinement/passes/ is the solver's only interface to the data. The solver never reads rows
+// itself, but requests sums over all rows.
 //
-// A PassRequest says what to sum for a Problem. Whoever holds some of the rows calls sum_rows() on
-// them, and the PassSums of disjoint rows are added element by element. Apart from rounding, a
-// result depends only on the request and the rows, so any thread or node may compute it, at any
-// time and more than once. pass_layout.hpp says what each sum means.
+// A PassRequest specifies what to sum for a Problem. Each process calls sum_rows() on the rows that
+// it holds, and the resulting PassSums are added element by element. Apart from rounding, a result
+// depends only on the request and the rows, so any thread or node may compute it, at any time and
+// more than once. pass_layout.hpp documents the meaning of each sum.
 
 #include <cstddef>
 #include <cstdint>
@@ -26,17 +26,17 @@ enum class PassKind : std::uint8_t {
   kCensus,      ///< The weights of the rows, and a sample of the groups of equal rows.
 };
 
-/// Selects the validation rows, which only measure the model.
+/// Selects the validation rows, which are used to evaluate the model but not to train it.
 enum class Validation : std::uint8_t {
   kNone,
   kByContent,   ///< The rows of Problem::validation, which SGD has skipped.
-  kByPosition,  ///< The same share of the rows, by a hash of their numbers.
+  kByPosition,  ///< The same fraction of the rows, selected by a hash of the row number.
 };
 
 /// The maximum number of disjoint sets of validation rows.
 inline constexpr std::size_t kMaxFolds = 5;
 
-/// Selects the function of the parameters that a pass measures.
+/// Selects the loss function that a pass evaluates.
 struct LossFunction {
   Loss loss = Loss::kLogistic;  ///< Problem::loss, or the logistic loss in place of a hinge.
   double width = 1.0;           ///< See LossTraits::width.
@@ -65,7 +65,7 @@ struct PassRequest {
   PassKind kind = PassKind::kGradient;
   LossFunction function{};
   /// The intercepts, followed by the weights in the order of Weights::w, for normalized targets.
-  /// PassSums::vectors gets the same precision.
+  /// PassSums::vectors uses the same precision.
   PassVector parameters{};
   /// True to compute products and losses in single precision, which is up to twice as fast.
   bool computes_in_floats = false;
@@ -74,10 +74,10 @@ struct PassRequest {
   bool is_second_sample = false;  ///< True to sample the last rows in place of the first ones.
 };
 
-/// The answer to a PassRequest for some rows. Each row counts by its sample weight,
-/// divided by Problem::mean_weight.
+/// The answer to a PassRequest for some rows. Each row is weighted by its sample weight divided by
+/// Problem::mean_weight.
 struct PassSums {
-  std::vector<PassVector> vectors{};  ///< The sums whose number grows with that of the features.
+  std::vector<PassVector> vectors{};  ///< Sums whose size grows with the number of features.
   std::vector<double> scalars{};      ///< All other sums.
 
   /// Adds `other`, which answers the same request for other rows. Either side may be empty.
@@ -86,12 +86,13 @@ struct PassSums {
   [[nodiscard]] bool is_finite() const;
 };
 
-/// Encodes or decodes `function`. A decoded one must also pass is_valid().
+/// Encodes or decodes `function`. A decoded function must also pass is_valid().
 void code(Codec& codec, LossFunction& function);
-/// Encodes or decodes `request`, with vectors from `pool`. A decoded one must also pass is_valid().
+/// Encodes or decodes `request`, with vectors from `pool`. A decoded request must also pass
+/// is_valid().
 void code(Codec& codec, PassRequest& request, const ProblemSize& size, const ArrayPool& pool);
-/// Encodes or decodes the `sums` that answer `request`, with vectors from `pool`,
-/// and checks their sizes.
+/// Encodes or decodes the `sums` that answer `request`, with vectors from `pool`, and checks their
+/// sizes.
 void code(Codec& codec, PassSums& sums, const PassRequest& request, const ProblemSize& size,
           const ArrayPool& pool);
 

@@ -44,7 +44,7 @@ PassVector add_vectors_as(std::span<const PassVector> terms, const ArrayPool& po
     }
   };
 
-  // The size is a judgement: a task must outweigh the cost of handing it to a thread.
+  // The size is a heuristic: a task must outweigh the cost of handing it to a thread.
   constexpr std::size_t kAdditionsPerTask = 1U << 17U;
   const std::size_t range_size = std::max(kVectorSumTileSize, kAdditionsPerTask / terms.size());
   parallel_for_ranges(total.size(), range_size, threads, add_range);

@@ -13,9 +13,10 @@
 
 namespace hogwild::sgd {
 
-/// A vector of floats or doubles, whose size grows with the model: its parameters, a gradient, and
-/// the like. Copies share the elements, so the solver, a request on the network and a checkpoint
-/// can all hold one vector. Shared elements never change. Thread safety: any thread may read it.
+/// A model-sized vector of floats or doubles, such as the parameters or a gradient. Copies share
+/// the elements, so the solver, a request on the network and a checkpoint can all hold one vector.
+/// Shared elements never change.
+/// Thread safety: any thread may read it.
 class PassVector {
  public:
   /// Creates an empty vector of doubles.
@@ -45,14 +46,15 @@ class PassVector {
   [[nodiscard]] std::span<const T> view() const {
     return std::get<std::span<T>>(values_);
   }
-  /// Returns the same numbers as floats or as doubles. Shares the elements if they are already.
+  /// Returns the vector converted to floats or doubles. If it already has that precision, the
+  /// result shares its elements.
   [[nodiscard]] PassVector convert(bool to_floats, const ArrayPool& pool = {}) const;
   /// Returns true if no element is infinite or NaN.
   [[nodiscard]] bool is_finite() const;
 
   /// Adds `term`, in place unless a copy shares the elements.
-  /// REQUIRES: `term` has the same size and precision,
-  /// and no other thread has a copy of this vector.
+  /// REQUIRES: `term` has the same size and precision, and no other thread has a copy of this
+  /// vector.
   void add(const PassVector& term);
 
  private:
@@ -63,13 +65,14 @@ class PassVector {
 };
 
 /// Encodes or decodes `vector`, with its precision. `max_size` must come from the run, because a
-/// short message can describe a long vector. Floats, which only large models use, travel without
-/// their zeros (sgd/refinement/passes/sparse_floats.hpp).
-/// A decoded vector takes its memory from `pool`.
+/// short message can describe a long vector. Floats, which only large models use, are encoded
+/// sparsely (sgd/refinement/passes/sparse_floats.hpp). A decoded vector takes its memory from
+/// `pool`.
 void code(Codec& codec, PassVector& vector, std::size_t max_size, const ArrayPool& pool);
 
 /// Returns the element-wise sum of `terms`, as floats or as doubles. Adds doubles in the order of
-/// `terms`, on up to `threads` threads. REQUIRES: there is a term, and all have the same size.
+/// `terms`, on up to `threads` threads.
+/// REQUIRES: `terms` is not empty, and all terms have the same size.
 [[nodiscard]] PassVector add_vectors(std::span<const PassVector> terms, bool to_floats,
                                      const ArrayPool& pool = {}, unsigned threads = 1);
 

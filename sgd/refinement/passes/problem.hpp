@@ -13,7 +13,7 @@ namespace hogwild::sgd {
 
 struct LaplacePrior;
 
-/// The size of a training problem, from which the cost of solving it is estimated.
+/// The size of a training problem, used to estimate the cost of solving it.
 struct ProblemSize {
   std::uint64_t rows = 0;
   std::uint64_t nonzeros = 0;
@@ -28,12 +28,13 @@ struct ProblemSize {
   }
   /// Returns true if the rows are dense enough for the dense layout.
   [[nodiscard]] bool is_dense() const { return is_dense_enough(nonzeros, rows, features); }
-  /// Returns the multiplications that an average row adds to a gradient.
+  /// Returns the average number of multiplications per row needed to compute a gradient.
   [[nodiscard]] double cost_per_row() const;
-  /// Returns the cost of one pass over the rows and of the step that follows it,
-  /// in multiplications.
+  /// Returns the cost of one pass over the rows and of the step that follows it, in
+  /// multiplications.
   [[nodiscard]] double pass_cost() const;
-  /// Returns the multiplications that an average row adds to a full Hessian of so many `columns`.
+  /// Returns the average number of multiplications per row needed to compute a full Hessian with
+  /// the given number of `columns`.
   [[nodiscard]] double hessian_cost_per_row(std::uint64_t columns) const;
 };
 
@@ -41,7 +42,8 @@ struct ProblemSize {
 struct ClassSampling {
   /// True if the weights suggest that only a sample of the dominant class was kept.
   bool is_downsampled = false;
-  /// True if the sample weights may count observations instead, which the census then decides.
+  /// True if the sample weights might be observation counts instead. The census decides whether
+  /// they are.
   bool may_have_counts = false;
   /// The factor that the sample weights contribute to Problem::class_dispersion.
   double dispersion_factor = 1.0;
@@ -56,7 +58,8 @@ struct Problem {
   bool has_bias = true;
   std::vector<ClassWeight> class_weight{};  ///< One per output, or empty if all are 1.
   double mean_class_weight = 1.0;           ///< The mean class weight of the rows.
-  /// The weighted loss of a classifier that stands for one nat; see compute_class_dispersion().
+  /// The amount of weighted classification loss that corresponds to one nat; see
+  /// compute_class_dispersion().
   double class_dispersion = 1.0;
   /// The part of each class's score that a score factor does not scale; see temperature.hpp. Empty
   /// unless the model is multiclass and has intercepts.
@@ -68,23 +71,23 @@ struct Problem {
   /// If true, `l2` is only the start of a search, which ignores `l1`. REQUIRES: a positive `l2`.
   bool chooses_l2 = false;
   double min_revised_l2 = 0.0;  ///< revise_l2() does not lower `l2` below this.
-  bool is_update = false;       ///< True if solve() gets a LaplacePrior.
+  bool is_update = false;       ///< True if solve() is given a LaplacePrior.
   bool has_groups = false;      ///< True if the rows have groups, and so are not independent.
-  /// True for a small classifier with so few rows that its weights can separate them, whatever the
-  /// labels are. See separation.hpp.
+  /// True for a small classifier with so few rows that it could separate them for any labelling.
+  /// See separation.hpp.
   bool is_few_shot = false;
   ClassSampling sampling{};
   /// The rows on which L2Selection::kValidation chooses `l2`, or null.
   std::shared_ptr<const ValidationRows> validation{};
-  /// The summary of the --init model's rows, or null. These rows count in the mean loss,
-  /// although no pass reaches them. Only solve() reads this and the remaining fields.
+  /// The summary of the --init model's rows, or null. These rows are included in the mean loss,
+  /// although no pass reads them. Only solve() reads this and the remaining fields.
   std::shared_ptr<const LaplacePrior> prior{};
-  double new_share = 1.0;               ///< The new rows' share of the total sample weight.
+  double new_share = 1.0;               ///< The new rows' fraction of the total sample weight.
   std::optional<double> fixed_width{};  ///< The width of the loss, unless the solver chooses it.
-  /// For each feature, the number of the group with which it shares a penalty. Group 0 has the
-  /// linear terms. Empty if one penalty serves all features.
+  /// The penalty group of each feature. Group 0 contains the linear terms. Empty if all features
+  /// share one penalty.
   std::vector<std::uint32_t> penalty_groups{};
-  std::vector<double> scales{};  ///< The first SolverState::scales.
+  std::vector<double> scales{};  ///< The initial SolverState::scales.
   double score_factor = 1.0;     ///< The score factor that an update inherits; see temperature.hpp.
 };
 

@@ -1,7 +1,8 @@
 #pragma once
 
-// The encoding of a vector of floats of which many are 0, such as the gradient of some rows of a
-// wide model. Both ends know its size. It is cut into blocks of 4,096 elements, and each block is
+// Encodes a float vector that contains many zeros, such as a wide model's gradient over a subset of
+// the rows. The sender and the receiver both know the vector's size. The vector is split into
+// blocks of 4,096 elements, and each block consists of:
 //
 //     a bitmap    one bit per element, in 64-bit words, which is set unless the element is +0
 //     the values  of the elements whose bit is set
@@ -17,7 +18,7 @@
 
 namespace hogwild::sgd {
 
-/// Writes `values`, or reads as many into them. Every float arrives with the same bits.
+/// Encodes `values`, or decodes values.size() floats into it. The encoding is lossless.
 void code_sparse(Codec& codec, std::span<float> values);
 /// Writes or reads a vector of exactly `count` floats. REQUIRES: `count` is a trusted number.
 void code_sparse(Codec& codec, std::vector<float>& values, std::size_t count);

@@ -22,7 +22,7 @@ struct SweepSize {
   std::size_t outputs;  ///< The number of scores of each row.
 };
 
-/// One call of sum_rows(). Divides the rows into ranges, each of which has sums of its own.
+/// One call of sum_rows(). Divides the rows into ranges, each of which has its own sums.
 class ParallelPass {
  public:
   ParallelPass(const PassRequest& request, const Problem& problem, const TrainingRows& rows,
@@ -69,7 +69,7 @@ class ParallelPass {
 
   /// Returns into how many ranges to divide `rows` rows, for threads to sum in parallel. Each range
   /// has an overhead: its own copy of the sums must be cleared, and later added to the total. Work
-  /// is estimated roughly, in multiplications, and the constants are judgements.
+  /// is estimated roughly, in multiplications, and the constants are heuristics.
   [[nodiscard]] std::size_t count_ranges(const SweepSize& size, std::uint64_t rows) const {
     constexpr double kMinThreadWork = 3e5;  // Less is not worth starting a thread.
     constexpr double kDenseSpeedup = 16;    // Dense rows use vector instructions.
@@ -166,7 +166,7 @@ class ParallelPass {
 };
 
 /// Answers a PassKind::kCurvature. The diagonal and the dense head of the Hessian have different
-/// samples, so each takes a sweep of its own.
+/// samples, so each needs its own sweep.
 PassSums sum_hessian_parts(const ParallelPass& pass, const HessianSample& sample,
                            const ProblemSize& size) {
   // The diagonal takes three products with each row, whereas a gradient takes two.

@@ -8,22 +8,23 @@
 
 namespace hogwild::sgd {
 
-/// The resources of a sum over rows.
+/// Threads, memory and callbacks used to compute a sum over rows.
 struct PassResources {
   unsigned threads = 1;
   InstructionSet instruction_set = best_instruction_set();
   /// Ends the sum early, with incomplete results, if it returns true. It must then keep returning
   /// true. May be empty. Any thread may call it.
   CancelCheck is_cancelled{};
-  ArrayPool pool{};  ///< Provides the vectors.
-  /// If true, the number of threads does not change the bits of a sum. Otherwise it may, if the
-  /// parameters are floats, because the rows are then divided into one range for each thread.
+  ArrayPool pool{};  ///< Allocates the vectors.
+  /// If true, sums are bit-identical for any number of threads. If false, float sums may vary with
+  /// the number of threads, because the rows are then divided into one range per thread.
   bool is_reproducible = false;
-  ProgressMeter* progress = nullptr;  ///< If set, counts the rows.
+  ProgressMeter* progress = nullptr;  ///< If not null, reports the rows processed.
 };
 
 /// Returns the sums of `request` over the `spans` of `rows`. Throws UnreadableRows.
-/// REQUIRES: the rows of each span are in random order, so that its first ones are a sample.
+/// REQUIRES: the rows of each span are in random order, so that any prefix of a span is a random
+/// sample.
 [[nodiscard]] PassSums sum_rows(const PassRequest& request, const Problem& problem,
                                 const TrainingRows& rows, std::span<const RowSpan> spans,
                                 const PassResources& resources = {});

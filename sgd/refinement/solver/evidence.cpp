@@ -12,7 +12,7 @@
 namespace hogwild::sgd {
 namespace {
 
-// The limits and thresholds in this file are judgements. Wider limits reach the best penalties in
+// The limits and thresholds in this file are heuristics. Wider limits reach the best penalties in
 // fewer fits, but rely on the quadratic approximation farther from where it was measured.
 // `bench combinations` compares the resulting λ with a grid of given values.
 
@@ -53,8 +53,9 @@ double compute_negative_log_evidence(const LossPoint& point, RegularizedHessian&
   const double minimum =
       std::max(loss + penalty(start) + gradient.dot(step) / 2.0, penalty(start + step));
 
-  // With more columns than rows, a tiny l2 fits the noise, and the first two terms hardly object.
-  // So the prior of ln(l2) is √(noise/(noise + signal)), where signal/noise = trace(H)/(n·l2).
+  // With more columns than rows, a tiny l2 fits the noise, and the first two terms barely penalize
+  // that. So the prior of ln(l2) is √(noise/(noise + signal)), where
+  // signal/noise = trace(H)/(n·l2).
   // Test: test_more_columns_than_rows_do_not_make_the_model_fit_the_noise.
   const double log_prior = -std::log1p(hessian.trace() / (sample_size * l2)) / 2.0;
 
@@ -177,7 +178,7 @@ void limit_wide_scales(std::vector<PenaltyGroup>& groups) {
   // The weights are not really independent, so the model must be refitted before a larger change.
   constexpr double kMaxChange = 4;
   // One outlier at the end of a curve or in a rare category looks like strong evidence for a weak
-  // penalty, and the validation rows seldom have a similar row to refute it. Group 0 is exempt,
+  // penalty, and the validation rows rarely have a similar row to refute it. Group 0 is exempt,
   // because its linear terms rest on all rows.
   constexpr double kMaxLocalScale = 2;
 
@@ -285,7 +286,7 @@ class LinearTerms {
   const LossPoint& point_;
   Eigen::Index intercepts_;
   Eigen::Index head_size_;
-  std::vector<std::size_t> indices_;  ///< Those of the free parameters among all parameters.
+  std::vector<std::size_t> indices_;  ///< Indices of the free parameters among all parameters.
   RegularizedHessian hessian_;
 };
 
@@ -361,9 +362,9 @@ EvidenceEstimate maximize_evidence(const Problem& problem, const LossPoint& poin
 
   double best_l2 = 0.0;
   if (is_regression(problem.loss)) {
-    // A run with --init knows the gradient of its earlier rows (problem.prior) only
-    // roughly. In a direction without curvature, a far smaller λ would turn that error into
-    // a large apparent gain.
+    // A run with --init knows the gradient of its earlier rows (problem.prior) only roughly. In a
+    // direction without curvature, a far smaller λ would turn that error into a large apparent
+    // gain.
     constexpr double kMaxFall = 64;
     const double min_relative_l2 = problem.prior ? l2 / kMaxFall / hessian.trace() : 0.0;
     best_l2 = scan_evidence(point, hessian, sample_size,
@@ -430,8 +431,8 @@ ScaleEstimate revise_scales(const Problem& problem, const LossPoint& point,
 }
 
 // Returns better `scales`, which give each group of features the L2 strength λ = l2/scale², for a
-// model that is too large for a full Hessian. Runs MacKay's iteration towards
-// Σ γ_j = precision·Σ w_j² in each group, as if the Hessian were diagonal.
+// model that is too large for a full Hessian. Runs MacKay's iteration
+// towards Σ γ_j = precision·Σ w_j² in each group, as if the Hessian were diagonal.
 //
 // A weight with the curvature h then has the effective share γ = h/(h + λ). If λ grows by the
 // factor r, both the weight and γ are divided by (h + r·λ)/(h + λ) = γ + r·(1 − γ). That shrinkage

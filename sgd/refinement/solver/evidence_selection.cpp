@@ -31,10 +31,10 @@ void settle_common_penalty(Fit& fit) {
 
 /// Takes one Newton step after the penalties have changed.
 ///
-/// If columns are linearly dependent, only the penalties decide how their weights share an
-/// effect. Correcting these weights may gain too little for minimize() to take a step, but
-/// to_expansion() assumes ∇loss + λ·w = 0. The loss is flat along such a step, so the step is
-/// kept out of the BFGS corrections of later steps.
+/// If columns are linearly dependent, only the penalties decide how their weights share an effect.
+/// Correcting these weights may gain too little for minimize() to take a step, but to_expansion()
+/// assumes ∇loss + λ·w = 0. The loss is flat along such a step, so the step is kept out of the BFGS
+/// corrections of later steps.
 void rebalance_dependent_columns(Fit& fit) {
   fit.minimizer().take_step();
   fit.newton().forget_steps();
@@ -50,8 +50,8 @@ void select_common_penalty(Fit& fit) {
   if (is_revealed && fit.problem().penalty_groups.empty()) settle_common_penalty(fit);
 }
 
-// revise_scales() relies on a quadratic approximation of the loss, which holds only near
-// point(). So after a large gain in evidence, this refits the weights and revises again.
+// revise_scales() relies on a quadratic approximation of the loss, which holds only near point().
+// So after a large gain in evidence, this refits the weights and revises again.
 // Test: the_penalties_of_groups_survive_a_resume_from_any_request.
 void select_group_penalties(Fit& fit) {
   if (fit.problem().penalty_groups.empty()) return;

@@ -12,8 +12,9 @@ void select_common_penalty(Fit& fit);
 /// Runs SolverStage::kGroupPenalties, which chooses a penalty for each group of features.
 void select_group_penalties(Fit& fit);
 
-/// Switches to the evidence if rows that looked downsampled turn out to be a table of counts, for
-/// which validation would hold out all observations of a cell together. Call it before any stage.
+/// Switches from validation to the evidence if the rows looked downsampled but turn out to be a
+/// table of counts. Validation works badly on such a table, because it holds out all observations
+/// of a cell together. Call this before running any stage.
 /// Test: test_counted_rows_get_the_model_of_single_rows.
 void use_evidence_for_aggregated_rows(Fit& fit);
 

@@ -10,7 +10,7 @@
 
 namespace hogwild::sgd {
 
-/// Thrown by any pass that the PassFunction cancels. solve() catches it.
+/// Thrown when the PassFunction cancels a pass. solve() catches it.
 struct PassCancelled {};
 
 /// Maximum number of iterations in a search for a fixed point of λ or of the Huber width.
@@ -27,8 +27,8 @@ inline constexpr int kMaxRevisions = 30;
 [[nodiscard]] double estimate_nat(const Problem& problem, double validation_loss);
 [[nodiscard]] PassVector make_zero_parameters(const Problem& problem, const SolverPlan& plan);
 
-/// A model that is being fitted. It owns the objective, the search direction and the minimizer.
-/// It does not choose any hyperparameter: the stages of solve() do that, through the setters.
+/// A model that is being fitted. It owns the objective, the search direction and the minimizer. It
+/// does not choose any hyperparameter: the stages of solve() choose them and call the setters.
 ///
 /// Invariant: all three parts use the objective that state() describes. Each pass carries state(),
 /// so another node can construct an equivalent Fit from any pass.
@@ -48,7 +48,7 @@ class Fit {
   /// Changes the scales of the penalty groups, without changing the model. The solver's parameters
   /// are weight/scale, so point() and the learned curvature are converted too.
   void set_scales(std::vector<double> scales);
-  /// Gives all groups the same penalty. REQUIRES: no point has been evaluated yet.
+  /// Resets all groups to the same penalty. REQUIRES: no point has been evaluated yet.
   void clear_scales();
   /// Changes the width of the loss, and evaluates point() again.
   void set_width(double width);

@@ -29,7 +29,7 @@ double estimate_standard_error(const Problem& problem, const LossPoint& a, const
                    static_cast<double>(problem.size.rows));
 }
 
-/// The limit of the halvings of λ in one update, beside count_idle_halvings().
+/// The maximum number of halvings of λ in one update, in addition to count_idle_halvings().
 constexpr double kMaxL2Octaves = 30;
 
 /// Returns the model that the earlier rows alone would give, if all rows had the strength `l2`.

@@ -15,7 +15,7 @@ bool are_underconfident(const LambdaTrial& a, const LambdaTrial& b) {
 
 }  // namespace
 
-// The thresholds and strides of the search are judgements: a finer search ends closer to the best
+// The thresholds and strides of the search are heuristics: a finer search ends closer to the best
 // λ, but each trial costs a fit. `bench combinations` compares the result with a grid.
 
 LambdaSearch::LambdaSearch(std::vector<LambdaTrial> trials, double noise)
@@ -62,8 +62,9 @@ std::optional<std::int32_t> LambdaSearch::bisect_beside_best() const {
 }
 
 // Returns the step to try beyond the largest λ so far (`direction` = 1) or the smallest (−1), or
-// nullopt if the search ends in that direction. A step k stands for λ = initial λ·kFactor^k, and a
-// trial's `loss` is that of the validation rows. REQUIRES: there are at least two trials.
+// nullopt if the search ends in that direction. Step k corresponds to λ = initial λ·kFactor^k, and
+// a trial's `loss` is its validation loss.
+// REQUIRES: there are at least two trials.
 std::optional<std::int32_t> LambdaSearch::extend(std::int32_t direction) const {
   const LambdaTrial& outer = direction > 0 ? trials_.back() : trials_.front();
   const LambdaTrial& inner = direction > 0 ? trials_[trials_.size() - 2] : trials_[1];

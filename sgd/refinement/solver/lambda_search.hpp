@@ -8,29 +8,29 @@
 
 namespace hogwild::sgd {
 
-/// The result of training with one λ, which is the initial one times LambdaSearch::kFactor^step.
+/// The result of training with one λ, which equals the initial λ times LambdaSearch::kFactor^step.
 struct LambdaTrial {
   std::int32_t step = 0;
   double loss = 0.0;              ///< The mean loss of the validation rows.
-  double training_loss = 0.0;     ///< The mean loss of the other rows.
+  double training_loss = 0.0;     ///< The mean loss of the training rows.
   bool is_overconfident = false;  ///< True if smaller scores would lower `loss`.
-  /// True if a far smaller λ may reveal a signal in small differences of dense columns.
+  /// True if a far smaller λ may reveal a signal in small differences between dense columns.
   bool may_hide_signal = false;
   double score_factor = 1.0;  ///< The factor at which `loss` was measured.
 };
 
-/// Decides from the trials so far which λ to try next, and which to choose in the end.
+/// Uses the trials so far to decide which λ to try next, and to select the final λ.
 ///
-/// The search walks outwards for as long as the validation loss falls. It also looks beyond a flat
-/// stretch, with longer strides: a signal in small differences of columns appears only at a far
-/// smaller λ, and a model that interpolates changes only at a far larger one.
+/// The search moves outwards as long as the validation loss decreases. It also takes longer strides
+/// to cross flat regions, because a signal in small differences between columns appears only at a
+/// much smaller λ, and a model that interpolates its training rows changes only at a much larger λ.
 /// Test: the_search_finds_a_minimum_on_either_side_and_beyond_a_flat_stretch.
 class LambdaSearch {
  public:
   static constexpr double kFactor = 4.0;
   static constexpr std::int32_t kMaxStep = 15;
-  /// The step of the first trial. Stopping SGD after a few epochs regularizes too, so the model of
-  /// SGD is closest to the minimum for a larger λ than the initial λ.
+  /// The step of the first trial. Stopping SGD after a few epochs regularizes too, so the SGD model
+  /// is closest to the minimum for a larger λ than the initial λ.
   static constexpr std::int32_t kFirstStep = 1;
   static constexpr std::size_t kMaxTrials = 2 * kMaxStep + 1;
 
@@ -40,7 +40,8 @@ class LambdaSearch {
 
   /// Returns the step to try next, or nullopt if the search is over.
   [[nodiscard]] std::optional<std::int32_t> find_next_step() const;
-  /// Returns the step of the best trial. Of equally good ones, it is the nearest to the start.
+  /// Returns the step of the best trial. Ties are broken in favour of the trial nearest to the
+  /// start.
   [[nodiscard]] std::int32_t best_step() const { return trials_[best_].step; }
   /// Returns the estimated position of the minimum, within half a step of best_step().
   [[nodiscard]] double interpolate_best_step() const;
@@ -57,16 +58,18 @@ class LambdaSearch {
   std::size_t best_ = 0;             ///< An index into `trials_`.
 };
 
-/// Returns true if more steps will hardly make a trial the best one. `losses` has its validation
-/// loss at the start and after each step, and `best_loss` is the lowest one of the earlier trials.
+/// Returns true if a trial is unlikely to become the best trial even with more steps. `losses`
+/// contains its validation loss at the start and after each step. `best_loss` is the lowest
+/// validation loss of the earlier trials.
 ///
-/// A trial has lost once two steps in a row have ended above `best_loss`, and the second has gained
-/// less than it still lacks, because gains shrink from step to step.
+/// A trial has lost if two consecutive steps ended above `best_loss`, and the second step improved
+/// the loss by less than the remaining distance to `best_loss`. This assumes that the improvements
+/// shrink from step to step.
 /// Test: a_trial_that_has_lost_ends_after_two_steps.
 [[nodiscard]] bool has_trial_lost(std::span<const double> losses, double best_loss);
 
 /// Returns the position of the minimum of the parabola through three values at −1, 0 and 1, limited
-/// to ±0.5. Returns 0 if it has no minimum.
+/// to ±0.5. Returns 0 if the parabola has no minimum.
 [[nodiscard]] double interpolate_minimum(double before, double middle, double after);
 
 }  // namespace hogwild::sgd

@@ -89,9 +89,9 @@ void Minimizer::record_point(Descent& descent) const {
 }
 
 // Notes if the predicted gain has jumped far above an earlier prediction, which must then have
-// understated the distance to the minimum. choose_min_gain() draws the consequence.
+// understated the distance to the minimum. choose_min_gain() then tightens the tolerance.
 void Minimizer::record_prediction(double predicted_gain, Descent& descent) {
-  // The ratio is a judgement: with a lower one, ordinary fluctuations would cost extra passes.
+  // The ratio is a heuristic: with a lower ratio, ordinary fluctuations would cost extra passes.
   constexpr double kMisleadingRatio = 50;
   descent.least_gain = std::min(descent.least_gain, predicted_gain);
   const bool has_jumped =
@@ -138,7 +138,7 @@ double Minimizer::choose_min_gain(double min_gain, double relative_gap) const {
 // Each length takes a pass. Returns false if no length helps, which means that the remaining
 // decrease is lost in rounding. Source: Nocedal and Wright (2006), sections 3.1 and 3.5.
 bool Minimizer::search_line(ProposedStep step) {
-  // Except for c₁, the limits are judgements. Each trial at least halves the step.
+  // Except for c₁, the limits are heuristics. Each trial at least halves the step.
   constexpr int kMaxTrials = 12;
   constexpr double kSufficientDecrease = 1e-4;  // c₁, with the textbook's value.
   constexpr double kMinContraction = 0.1;

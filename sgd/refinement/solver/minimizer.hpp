@@ -12,27 +12,29 @@ namespace hogwild::sgd {
 ///     d = −H⁻¹·∇F(x)    a SearchDirection proposes a step, for its approximate Hessian H
 ///     x ← x + α·d       a backtracking line search chooses the length α
 ///
-/// The caller may change F between calls of minimize(), which then continues from the present x.
+/// The caller may change F between calls of minimize(), which then continues from the current x.
 ///
 /// Functions that make passes may throw whatever MeanLoss does. Thread safety: not thread-safe.
 class Minimizer {
  public:
-  /// All references must outlive this object, and `direction` must have this `l2`. If `state` has
-  /// a descent, the first call of minimize() continues it. Call move_to() first.
+  /// All references must outlive this object, and `direction` must use the same `l2`. If `state`
+  /// contains an unfinished descent, the first call of minimize() continues it. Call move_to()
+  /// first.
   Minimizer(const Problem& problem, const SolverPlan& plan, MeanLoss& loss,
             SearchDirection& direction, double l2, MinimizerState state = {});
 
-  /// Continues from `point`, which was evaluated with the present function.
+  /// Continues from `point`, which was evaluated with the current loss function.
   void move_to(LossPoint point) { point_ = std::move(point); }
   void set_l2(double l2) {
     l2_ = l2;
     direction_.set_l2(l2);
   }
-  /// Evaluates point() again and forgets the curvature, because the loss function has changed.
+  /// Evaluates point() again and discards the curvature estimate. Call this after the loss function
+  /// has changed.
   void restart();
 
-  /// Takes steps until a rule of `tolerance` applies. Returns true if point() has converged, and
-  /// false if further steps would still improve the model noticeably.
+  /// Takes steps until one of the stopping criteria in `tolerance` is met. Returns true if point()
+  /// has converged, and false if further steps would still improve the model noticeably.
   bool minimize(const Tolerance& tolerance);
   /// Takes one step, however little it gains.
   void take_step() { search_line(direction_.propose(point_)); }
@@ -41,10 +43,11 @@ class Minimizer {
   [[nodiscard]] const MinimizerState& state() const { return state_; }
   /// Returns F at `point`.
   [[nodiscard]] double objective(const LossPoint& point) const;
-  /// Returns the size to which tolerances are relative. It is the new rows' share of the objective,
-  /// without the part of a robust loss that only says how far away the outliers are.
+  /// Returns the reference value for relative tolerances. This is the new rows' part of the
+  /// objective, excluding the linear part of a robust loss, which reflects only how extreme the
+  /// outliers are.
   [[nodiscard]] double scale() const;
-  /// Returns the share of scale() that is regularization.
+  /// Returns the penalty as a fraction of scale().
   [[nodiscard]] double penalty_share() const { return (objective(point_) - point_.loss) / scale(); }
   /// Returns a bound on how far the objective is above its minimum, or NaN if there is none.
   [[nodiscard]] double gap() const;
@@ -69,7 +72,7 @@ class Minimizer {
   LossPoint point_;
   MinimizerState state_;
   /// The number of steps that a resumed L-BFGS must still take to rebuild its lost history. Until
-  /// then, its small predicted gains are no sign of convergence.
+  /// then, its small predicted gains do not indicate convergence.
   std::size_t missing_steps_ = 0;
 };
 

@@ -21,9 +21,9 @@ double compute_mean(std::span<const double> values) {
   return std::reduce(values.begin(), values.end()) / static_cast<double>(values.size());
 }
 
-/// Returns the intercepts and then the weights of `model` as the solver's
-/// parameters. The solver fits the targets (y − target.centre)/target.unit, so each
-/// parameter is (value − shift)/target.unit.
+/// Returns the intercepts and then the weights of `model` as the solver's parameters. The solver
+/// fits the targets (y − target.centre)/target.unit, so each parameter is
+/// (value − shift)/target.unit.
 template <class T>
 PassVector normalize(const Weights& model, const Problem& problem, const ArrayPool& pool) {
   const std::size_t outputs = model.bias.size();

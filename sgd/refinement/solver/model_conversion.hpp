@@ -1,6 +1,6 @@
 #pragma once
 
-// Converts between a model and the parameters of the solver, which belong to normalized targets.
+// Converts between a model and the solver's parameters, which are defined for normalized targets.
 
 #include "sgd/refinement/methods/mean_loss.hpp"
 #include "sgd/refinement/solver/fit.hpp"
@@ -8,8 +8,8 @@
 
 namespace hogwild::sgd {
 
-/// Returns the intercepts and weights of `model` as floats or doubles,
-/// or zeros if any is not finite.
+/// Returns the intercepts and weights of `model` as floats or doubles, or zeros if any value is not
+/// finite.
 [[nodiscard]] PassVector to_parameters(const Weights& model, const Problem& problem, bool to_floats,
                                        const ArrayPool& pool = {});
 

@@ -37,9 +37,9 @@ std::optional<ScaleProposal> propose_scales(Fit& fit) {
   return ScaleProposal{std::move(scales), sample_size};
 }
 
-/// Compares the validation loss of the scales on trial with that of the `previous` scales, and
-/// restores the previous scales unless the trial has gained a nat on all validation rows
-/// together. Returns true if another trial should follow.
+/// Compares the validation losses of the proposed scales and the `previous` scales, and restores
+/// the previous scales unless the trial has gained a nat on all validation rows together. Returns
+/// true if another trial should follow.
 bool keep_or_revert_scales(Fit& fit, const AcceptedScales& previous) {
   constexpr std::uint64_t kMaxTrials = 6;
   const double loss = fit.point().validation_loss;

@@ -5,9 +5,10 @@
 namespace hogwild::sgd {
 
 /// Runs SolverStage::kPenaltyRatios, which gives each group of a wide model's features its own L2
-/// strength, l2/scale². The evidence of such a model is only approximate, so it merely proposes
-/// scales. The model is refitted for each proposal, which is kept only if the validation loss
-/// falls. Test: test_useless_ids_do_not_harm_a_wide_table.
+/// strength, l2/scale². For such a model the evidence is only approximate, so it is used only to
+/// propose scales. The model is refitted for each proposal, which is kept only if the validation
+/// loss falls.
+/// Test: test_useless_ids_do_not_harm_a_wide_table.
 void search_penalty_ratios(Fit& fit);
 
 }  // namespace hogwild::sgd

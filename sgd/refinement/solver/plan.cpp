@@ -32,8 +32,9 @@ double scale_gain_by_cost(const ProblemSize& size) {
   return kInvisibleGain * std::pow(measure_relative_cost(size), 3);
 }
 
-/// Returns the tolerance for a given L2 strength. Users compare such a model with that of other
-/// programs, so cheap passes go far beyond what predictions show.
+/// Returns the tolerance for a given L2 strength. Users compare such a model with the results of
+/// other programs, so if passes are cheap, the solver converges much further than predictions
+/// require.
 /// Test: a_model_too_wide_for_a_full_hessian_reaches_the_minimum.
 double choose_min_gain(const Problem& problem) {
   const double gain = scale_gain_by_cost(problem.size);
@@ -41,8 +42,8 @@ double choose_min_gain(const Problem& problem) {
 }
 
 /// Returns the number of rows on which to measure the dense head of the Hessian, which has
-/// `columns` columns. That is as many as `budget` multiplications pay for,
-/// but at least 8 per parameter.
+/// `columns` columns. That is as many as `budget` multiplications pay for, but at least 8 per
+/// parameter.
 std::uint64_t count_head_rows(const ProblemSize& size, std::uint64_t columns, double budget) {
   constexpr std::uint64_t kMinRowsPerParameter = 8;
   if (columns == 0) return 0;
@@ -117,7 +118,7 @@ HessianSample sample_wide_hessian(const ProblemSize& size) {
           .diagonal_rows = std::max(kFewRows, size.rows / 4)};
 }
 
-/// Returns the variant of L-BFGS that suits `problem`.
+/// Returns the variant of L-BFGS to use for `problem`.
 Method choose_lbfgs_method(const Problem& problem) {
   if (problem.l1 > 0.0) return Method::kOrthantLbfgs;
 

@@ -6,7 +6,7 @@ namespace hogwild::sgd {
 namespace {
 
 /// Returns true if a classifier has separated the rows that it was fitted to, on which it has the
-/// `fitted_loss`. Other rows have the `unseen_loss`. The limit is a judgement.
+/// `fitted_loss`. Other rows have the `unseen_loss`. The limit is a heuristic.
 bool has_separated_rows(double fitted_loss, double unseen_loss) {
   constexpr double kMaxLossRatio = 0.05;
   return fitted_loss < kMaxLossRatio * unseen_loss;
@@ -18,8 +18,8 @@ bool has_hard_margin(Loss loss, const LambdaTrial& trial) {
   if (is_regression(loss)) return false;
   if (!traits(loss).has_probabilities()) return has_separated_rows(trial.training_loss, trial.loss);
 
-  // Logistic scores grow like ln(1/λ), so a smaller λ keeps sharpening the probabilities. That
-  // ends only where floats can hardly tell the probabilities of the training rows from 1.
+  // Logistic scores grow like ln(1/λ), so a smaller λ keeps sharpening the probabilities. That ends
+  // only where floats can barely distinguish the probabilities of the training rows from 1.
   constexpr double kMinLossRatio = 1e-6;
   return trial.training_loss < kMinLossRatio * trial.loss;
 }

@@ -136,8 +136,8 @@ void run_until(Fit& fit, SolverStage end) {
   while (fit.state().stage < end) run_stage(fit);
 }
 
-/// Returns the bound on (F − min F)/F, or nullopt unless it is small. A large bound would
-/// mislead, because it can be a hundred times the true distance.
+/// Returns the bound on (F − min F)/F, or nullopt unless it is small. A large bound would mislead,
+/// because it can be a hundred times the true distance.
 std::optional<double> find_reportable_gap(const Fit& fit) {
   const double objective = std::max(fit.minimizer().objective(fit.point()), kNegligibleLoss);
   const double relative_gap = fit.minimizer().gap() / objective;

@@ -1,15 +1,15 @@
 #pragma once
 
-// sgd/refinement/ refines the model of SGD with a full-batch solver. It finds the minimum of
+// sgd/refinement/ refines the SGD model with a full-batch solver. It finds the minimum of
 //
 //     F(w, b) = mean loss(w, b) + λ/2·‖w‖² + λ₁·‖w‖₁
 //
 // and chooses λ on the way. The code calls λ `l2`, and λ₁ `l1`.
 //
-// SGD gets close to the minimum in a few epochs, but then slows down, most of all on correlated
-// columns. A second-order method does not, and the exact gradient proves how close the minimum is.
-// The method needs only sums over all rows, called passes, so one machine and a cluster run the
-// same code (Agarwal et al. 2014).
+// SGD gets close to the minimum in a few epochs, but then slows down, especially on correlated
+// columns. A second-order method converges much faster, and the exact gradient gives a bound on the
+// distance to the minimum. The method needs only sums over all rows, called passes, so one machine
+// and a cluster run the same code (Agarwal et al. 2014).
 //
 // In this folder, solve() runs the SolverStages on a Fit. Optimization and model selection are
 // separate:
@@ -49,12 +49,14 @@ struct SolveOptions {
   /// If not null, the solver continues from this pass of an earlier call, which may have run on
   /// another node. REQUIRES: it passes is_valid().
   const SolverPass* resume = nullptr;
-  unsigned threads = 1;  ///< For the work between passes. They do not affect the result.
-  ArrayPool pool{};      ///< Provides the vectors. It saves memory if local passes use it too.
+  /// Threads for the work between passes. The number does not affect the result.
+  unsigned threads = 1;
+  /// Allocates the vectors. Sharing this pool with the local passes saves memory.
+  ArrayPool pool{};
 };
 
 /// Minimizes the objective of `problem` on the rows that `sum` covers, starting from `start`, or
-/// from zero weights if these are better. If `sum` cancels, returns the model so far.
+/// from zero weights if these are better. If `sum` cancels, returns the current model.
 ///
 /// The width of a Huber loss is set to 1.345 standard deviations of the residuals (Huber 1964), and
 /// returned in Weights::unit. Memory: see estimate_solver_bytes().

@@ -23,7 +23,7 @@ void validate_repeated_rows_by_position(Fit& fit) {
     return;
   }
 
-  // Long rows are seldom equal, so they are not worth the pass for a census.
+  // Long rows are rarely equal, so they are not worth the pass for a census.
   constexpr double kMaxRowLength = 16;
   if (fit.problem().size.row_length() > kMaxRowLength) return;
   const Census census = fit.loss().take_census();
@@ -36,7 +36,7 @@ void validate_repeated_rows_by_position(Fit& fit) {
   fit.minimizer().move_to(fit.evaluate_zero_model());
 }
 
-/// Returns the λ at the position 0 of the search's grid. The models that get a score factor seldom
+/// Returns the λ at the position 0 of the search's grid. The models that get a score factor rarely
 /// need as large a λ as other models, so their grid lies one step lower, which saves a trial.
 double find_grid_origin(const Fit& fit) {
   return fit.problem().l2 / (fit.plan().scales_scores ? LambdaSearch::kFactor : 1.0);
@@ -55,9 +55,8 @@ std::int32_t to_inner_step(const Fit& fit, double l2) {
 }
 
 /// Returns true if a trial with a far smaller λ is worth its thirty or so passes. A wide model of
-/// dense rows has more linear terms than reveal_hidden_signal() can see, so it also tries
-/// blindly. The thresholds are heuristic. Test:
-/// test_a_signal_in_the_differences_of_many_columns_is_found.
+/// dense rows has more linear terms than reveal_hidden_signal() can see, so it also tries blindly.
+/// The thresholds are heuristic. Test: test_a_signal_in_the_differences_of_many_columns_is_found.
 bool should_probe_smaller_l2(const Fit& fit) {
   constexpr double kMaxCheapPass = 1e8;  // multiplications
   constexpr double kNegligiblePenaltyShare = 0.002;
@@ -230,10 +229,10 @@ double average_steps(const Fit& fit, std::vector<double> steps) {
     return std::reduce(steps.begin(), steps.end()) / count;
   }
 
-  // Too small a λ shows only in rare mistakes on heavy rows, which most folds lack. So average √λ
-  // instead of ln λ, which gives more say to the folds that have such a row. But a fold with an
-  // extreme row asks for a constant model, and must not decide alone. The exponent and the limit
-  // were found by trial; `bench combinations` draws such jobs.
+  // Too small a λ shows only in rare mistakes on heavy rows, which occur in only a few folds. So
+  // average √λ instead of ln λ, which gives more say to the folds that have such a row. But a fold
+  // with an extreme row asks for a constant model, and must not decide alone. The exponent and the
+  // limit were found by trial; `bench combinations` draws such jobs.
   constexpr double kMaxStepsAboveMedian = 2;
   std::ranges::sort(steps);
   const double max_step = steps[steps.size() / 2] + kMaxStepsAboveMedian;
@@ -296,9 +295,9 @@ void train_on_validation_rows(Fit& fit) {
     return;
   }
 
-  // Validation groups bring features of their own, for which the preconditioner has measured no
+  // The validation groups bring new features, for which the preconditioner has measured no
   // curvature, so their steps would be far too long. Single validation rows resemble the other
-  // rows, and do not repay the pass.
+  // rows, so the extra pass is not worthwhile for them.
   if (fit.problem().has_groups) fit.direction().discard_preconditioner();
   fit.minimizer().move_to(fit.loss().evaluate(fit.point().parameters));
 }

@@ -12,12 +12,12 @@ void prepare_validation(Fit& fit);
 /// Runs SolverStage::kSearch, which sets λ to an average of the best λ of each fold. If a pass is
 /// cancelled, `fit` is left at the best trial so far.
 ///
-/// Small data sets need several folds. Only misclassified rows are evidence against a smaller λ,
-/// and one small fold often has no such row.
+/// Small data sets need several folds. Only misclassified rows show that λ is too small, and a
+/// single small fold often contains none.
 /// Test: test_few_validation_rows_without_errors_do_not_make_the_model_overconfident.
 void search_on_validation_rows(Fit& fit);
 
-/// Adds the validation rows to the training rows, and adjusts λ to their number.
+/// Adds the validation rows to the training rows, and adjusts λ for the larger number of rows.
 void train_on_validation_rows(Fit& fit);
 
 }  // namespace hogwild::sgd

@@ -5,9 +5,9 @@
 namespace hogwild::sgd {
 namespace {
 
-/// Returns n/(n − p − 1), for n rows and p effective weights. The residuals of new rows are about
-/// so many times as large as those of the rows that the model was fitted to. Only Newton's method
-/// knows p; the other methods assume 0.
+/// Returns n/(n − p − 1), for n rows and p effective weights. Residuals on new rows are larger than
+/// the training residuals by about this factor. Only Newton's method computes p; the other methods
+/// assume 0.
 double estimate_residual_optimism(Fit& fit) {
   const double effective_weights =
       fit.plan().method == Method::kNewton

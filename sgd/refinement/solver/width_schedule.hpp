@@ -14,9 +14,10 @@ bool revise_robust_width(Fit& fit);
 /// Alternates between fitting the model and revise_robust_width() until the width is stable.
 void settle_robust_width(Fit& fit);
 
-/// Chooses the final width, once λ is known. A width that was used during validation is kept,
-/// because a sharper hinge costs a wide model many passes and predicts worse. A small model always
-/// sharpens its hinge. Test: test_a_small_model_with_groups_minimizes_the_sharp_hinge.
+/// Chooses the final width, once λ is known. A wide model keeps the width that was used during
+/// validation, because a sharper hinge would take many passes and predict worse. A small model
+/// always sharpens its hinge.
+/// Test: test_a_small_model_with_groups_minimizes_the_sharp_hinge.
 void settle_width(Fit& fit);
 
 }  // namespace hogwild::sgd
