@@ -13,7 +13,7 @@
 //
 // SGD would see only the new rows, so its result is not used. The run's model remains the initial
 // model until the refinement is complete.
-// See docs/internals/algorithm.md, "Training that continues".
+// See docs/internals/algorithm.md, "Incremental training".
 
 #include "sgd/job/data_summary.hpp"
 #include "sgd/refinement/passes/problem.hpp"
