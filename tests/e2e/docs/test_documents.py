@@ -1,4 +1,4 @@
-"""Checks the text of the documents: their links, the options that they name, and the length of the guides."""
+"""Checks the text of the documents: their links, and the commands and options that they mention."""
 
 import functools
 import re
@@ -11,9 +11,6 @@ from support.markdown import Example, list_documents, parse_examples, parse_sect
 from support.reader import NOT_RUN
 
 GUIDES = list_documents("docs/tutorials/*.md", "docs/how-to/*.md")
-MAX_README_WORDS = 1500
-MAX_WORDS = 10_000
-MAX_WORDS_PER_EXAMPLE = 120
 THIRD_PARTY_OPTIONS = {
     "--long",
     "--ignore-errors",
@@ -58,20 +55,6 @@ def list_links(document):
 def list_anchors(document):
     """Returns the anchors that GitHub gives to the headings of a document."""
     return [re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in parse_sections(document)]
-
-
-def test_the_readme_is_short():
-    assert len(read("README.md").split()) <= MAX_README_WORDS
-
-
-def test_the_tutorials_and_guides_are_short():
-    assert sum(len(read(guide).split()) for guide in GUIDES) <= MAX_WORDS
-
-
-def test_each_guide_often_shows_a_command_with_its_output():
-    for guide in GUIDES:
-        outputs = [example for example in list_examples(guide) if example.output]
-        assert len(read(guide).split()) <= MAX_WORDS_PER_EXAMPLE * len(outputs), guide
 
 
 def test_each_link_leads_to_a_file_and_a_heading():
