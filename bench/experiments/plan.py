@@ -79,7 +79,7 @@ class Run(NamedTuple):
 FAULT_RUNS = {
     "one is killed halfway": Run("paths", killed="member"),
     "the coordinator is killed halfway": Run("paths", killed="coordinator"),
-    "one has a quarter of the speed": Run("paths", slowed="member"),
+    "one runs at a quarter of the speed": Run("paths", slowed="member"),
 }
 # The exact passes are the same in both modes, and their varying number would hide the difference.
 MODE_BASELINE = Run(MODE_DATA, "whole", solver="sgd")

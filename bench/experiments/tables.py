@@ -56,15 +56,11 @@ def format_conditions(store: Store) -> str:
 
 def format_summary(store: Store) -> str:
     runs = {
-        "hogwild on one machine": Run("paths", "train"),
-        f"hogwild on {MACHINES}, with `--split`": PATHS,
-        **{f"… {fault}": run for fault, run in FAULT_RUNS.items()},
-        "… Hogwild! without exact passes": SGD,
-        f"Vowpal Wabbit on {MACHINES}, untuned, {store.median(VW, 'passes'):.0f} passes": VW,
+        "1 machine": Run("paths", "train"),
+        f"{MACHINES} machines": PATHS,
+        **{f"{MACHINES} machines; {fault}": run for fault, run in FAULT_RUNS.items()},
     }
-    rows = [[name, store.median(run), store.median(run, "test_loss")] for name, run in runs.items()]
-    rows.append(["… one pass", *measure_online_pass(store)])
-    cells = [[name, f"{seconds:.0f}", f"{loss:.3f}"] for name, seconds, loss in rows]
+    cells = [[name, f"{store.median(run):.0f}", f"{store.median(run, 'test_loss'):.3f}"] for name, run in runs.items()]
     return format_table(["", "seconds", "test log loss"], cells)
 
 
