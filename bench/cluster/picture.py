@@ -1,4 +1,4 @@
-"""The README's pictures: a run with one death and one join, or the first charts of the tutorial's model.
+"""Takes the screenshot for the README (a run in which one node dies and one joins) or for the first tutorial.
 
 The nodes are slowed down with --rate, so that they share a small machine evenly. Takes about
 40 seconds. Needs Chromium, and `pip install playwright`.
