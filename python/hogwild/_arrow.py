@@ -2,9 +2,9 @@
 
 The buffers of numbers, times and strings are passed as they are. Other types are first converted to one of these. Each
 column also states what its type says about its meaning, and the program alone decides its kind from that.
-Each field of a struct is a column of its own. Lists of numbers stay binary, and other lists and maps become JSON.
+Each field of a struct becomes a separate column. Lists of numbers stay binary, and other lists and maps become JSON.
 
-The program contains this module, to read Parquet. So it may import only pyarrow, and not the rest of the package.
+This module is embedded in the program to read Parquet, so it may import only pyarrow, and not the rest of the package.
 """
 
 import json

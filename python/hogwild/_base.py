@@ -34,7 +34,7 @@ from ._validation import Features
 if TYPE_CHECKING:
     from dataclasses import dataclass as generate_init
 else:
-    # Generates __init__ from the annotated attributes. repr() and comparison remain those of BaseEstimator.
+    # Generates __init__ from the annotated attributes. repr() and comparison are still inherited from BaseEstimator.
     generate_init = dataclass(repr=False, eq=False)
 
 _HAS_PYARROW = find_spec("pyarrow") is not None
@@ -189,7 +189,7 @@ class LinearModel(BaseEstimator):
 
     @property
     def categories_(self) -> dict[str, list[str]]:
-        """The values of each categorical column that have weights of their own."""
+        """For each categorical column, the categories that have their own weights."""
         check_is_fitted(self)
         return self._model.recipe.categories if self._model.recipe else {}
 
@@ -356,8 +356,8 @@ class LinearModel(BaseEstimator):
         path : str or path-like
             File written by `save` or by the program.
         weights_csv : str or path-like, default=None
-            The ``--weights-csv`` file of the same run. It names hashed features, such as words, which a model
-            file lacks. Without it, `coef_names_` shows these features by number, as ``#123``.
+            The ``--weights-csv`` file from the same run. It provides the names of hashed features, such as words, which
+            are not stored in the model file. Without it, `coef_names_` shows these features by number, as in ``#123``.
 
         Returns
         -------

@@ -59,7 +59,7 @@ class ProgramInput(NamedTuple):
     """Rows that the program can read."""
 
     path: str  # the value of --train or --data
-    options: list[str]  # further flags that describe the file
+    options: list[str]  # additional flags that describe the file
     fds: list[int]  # the descriptors that the program must inherit
     is_table: bool
 
@@ -81,7 +81,7 @@ def open_rows(
         Recipe that the program will read tables with; the caller passes it in ``--recipe``, ``--init`` or ``--model``.
         None lets the program fit a recipe.
     column_kinds : dict, default=None
-        Kinds that override those of the types, by column name. Used only without a recipe.
+        Overrides the inferred column kinds, by column name. Used only if there is no recipe.
     create_file : callable, default=None
         Creates a temporary file for the rows, which can then be read any number of times. With None, they can be read
         only once: a dense array goes through a pipe, and other rows into a file from create_input_file().
@@ -192,7 +192,7 @@ def write_row_file(file: BinaryIO, rows: Rows) -> None:
     if X.nnz == 0 and X.shape[0] > 0:  # the program needs at least one entry, even to fit only the intercept
         X = sparse.csr_matrix(([0.0], ([0], [0])), shape=X.shape)
 
-    # A block consists of whole rows. The file lists the rows, the entries and the further labels (none) of each block.
+    # A block consists of whole rows. The file lists the rows, the entries and the extra labels (none) of each block.
     first_rows = np.searchsorted(X.indptr, np.arange(0, X.nnz, _ENTRIES_PER_BLOCK))
     bounds = np.union1d(first_rows, [0, X.shape[0]]).tolist()
     block_sizes = [(end - first, X.indptr[end] - X.indptr[first], 0) for first, end in pairwise(bounds)]
@@ -241,7 +241,7 @@ _MIN_BATCH_ROWS, _MAX_BATCH_ROWS = 256, 1 << 17
 
 
 class _Layout(NamedTuple):
-    """The columns of a frame file: those of X with their kinds if known, any sample weights, and the label."""
+    """The columns of a frame file: the columns of X with their kinds if known, any sample weights, and the label."""
 
     label: str
     kinds: dict[str, str | None]

@@ -1,4 +1,4 @@
-"""Keeps the names of features. A model file lacks those of hashed features, such as words."""
+"""Stores feature names. A model file does not contain the names of hashed features, such as words."""
 
 import csv
 import io

@@ -44,7 +44,7 @@ def as_frame(table: Any) -> Frame:
 
 
 def get_labels(frame: Frame) -> list:
-    """Return the column labels of `frame`. Those of pandas may have any type."""
+    """Return the column labels of `frame`. In pandas, labels may have any type."""
     return list(frame.columns if _is_pandas(frame) else frame.column_names)
 
 
@@ -98,9 +98,10 @@ def find_sources(names: Iterable[str], present: Iterable[str]) -> list[str]:
 
 
 def extract_columns(frame: Frame, names: Sequence[str], optional: Sequence[str] = ()) -> Any:
-    """Return a ``pyarrow.Table`` with the columns or nested fields `names`, and with those of `optional` that exist.
+    """Return a ``pyarrow.Table`` with the columns or nested fields `names`, plus any in `optional` that exist.
 
-    A field that its struct lacks has missing values, like an absent key in JSON. Any other absence is a ValueError.
+    A field that is absent from its struct is filled with missing values, like an absent key in JSON. Any other absent
+    column raises a ValueError.
     """
     present = get_names(frame)
     optional_sources = [source for source in find_sources(optional, present) if source in present]
@@ -268,8 +269,8 @@ def _convert_objects(values: list) -> Any:
     if all(map(_is_list, present)):
         return _convert_lists(values)
 
-    # As strings, these objects would be misread. An error must wait, because the column may be ignored. So it gets a
-    # type that the program cannot read, which names the classes of the objects.
+    # These objects would be misread as strings, but it is too early to raise an error, because the column may be
+    # ignored. Instead, give the column a type that the program cannot read and that names the objects' classes.
     classes = ", ".join(sorted({type(value).__name__ for value in present}))
     placeholders = pyarrow.array(np.zeros(len(values), bool))
     return pyarrow.opaque(placeholders.type, classes, "Python").wrap_array(placeholders)
@@ -301,7 +302,7 @@ def _convert_lists(values: list) -> Any:
 
 
 def _format_object(value: object) -> str | None:
-    """Format one object of a mixed column as it would be in a column of its own type."""
+    """Format one object from a mixed column in the same way as in a column that contains only its type."""
     if _is_missing(value):
         return None
     if isinstance(value, float | np.floating):

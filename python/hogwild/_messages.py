@@ -65,7 +65,7 @@ def describe_event(event: dict, columns: Sequence[str]) -> str:
 def _join_parts(parts: list[dict], columns: Sequence[str]) -> str:
     """Join the parts of a message of the program, and translate the parts that are specific to its command line.
 
-    Each part has its original `text`. Further keys mark a part as an option, a feature, a file or a line.
+    Each part has its original `text`. Additional keys mark a part as an option, a feature, a file or a line.
     """
     message = ""
     for part, following in zip(parts, [*parts[1:], {"text": ""}]):

@@ -55,7 +55,7 @@ def _list_choices(choices: Any) -> str:
     return "one of " + ", ".join(map(repr, choices))
 
 
-# The test of each parameter, and a description of its valid values. The limits are those of the program.
+# A validator for each parameter, and a description of its valid values. The limits are the same as in the program.
 _CONSTRAINTS = {
     "alpha": (lambda value: _is_number(value, 0, 1e6) or _is_word(value, "auto"), "'auto' or a number from 0 to 1e6"),
     "auto_features": (lambda value: isinstance(value, bool | np.bool_), "True or False"),
@@ -232,7 +232,7 @@ def make_class_options(
 
 
 def make_labels_option(encoding: ClassEncoding) -> str:
-    """Return the flag that declares all classes, for rows that lack some of them."""
+    """Return the flag that declares all classes, for training rows in which some classes do not occur."""
     return f"--labels={','.join(map(str, encoding.labels))}"
 
 
@@ -242,7 +242,8 @@ def _compute_class_weights(class_weight: Mapping | str | None, classes: list, to
         # As in scikit-learn: the total of all classes / (the number of classes with rows × the total of this class).
         return [float(totals.sum() / (np.count_nonzero(totals) * total)) if total else 1.0 for total in totals]
 
-    # An unknown key is a mistake, unless all classes have a key too: a fold of a cross-validation may lack a class.
+    # An unknown key is an error unless every class also has a key, since a cross-validation fold may be missing a
+    # class.
     given = class_weight if isinstance(class_weight, Mapping) else {}
     unknown = [key for key in given if key not in classes]
     if unknown and not all(value in given for value in classes):

@@ -43,7 +43,7 @@ _HASHED_BYTES = 16_384
 _INT96_UNIT = "us"  # nanoseconds overflow after the year 2262
 _MAX_SEGMENTS = 16_384
 _CHUNK_BYTES = 2 * _MIB
-# The sample is like that of CSV files; see sample_table().
+# Parquet files are sampled in the same way as CSV files; see sample_table().
 _MAX_COMPLETE_BYTES = 16 * _MIB
 _SAMPLE_BYTES = 8 * _MIB
 _SAMPLE_PLACES = 64
@@ -153,7 +153,7 @@ def _describe_period_column(field: pa.Field) -> Column:
 
 
 def _describe_columns(parquet: pq.ParquetFile, schema: pa.Schema) -> dict[str, Column]:
-    """Return the columns of a file's flat `schema` by name. The metadata supply the meaning that the types lack."""
+    """Return the columns of a file's flat `schema` by name, using the metadata where the types are ambiguous."""
     stored = {column.path: column for column in parquet.schema}
     metadata = parquet.metadata.metadata or {}
     categories = _find_pandas_categories(metadata)
@@ -236,7 +236,7 @@ class File:
         return self if is_same else File(self._filesystem, self.name)
 
     def read(self, group: int, needed: set[str], batch_rows: int, is_whole: bool) -> Iterator[pa.RecordBatch]:
-        """Yield the needed columns of a row group. If `is_whole`, fetch them at once, which takes fewer requests."""
+        """Yield the needed columns of a row group. If `is_whole`, fetch them all together, using fewer requests."""
         # pyarrow takes "a.b" for a path, and returns the struct `a` with only the requested fields.
         columns = [name for name, column in self.columns.items() if name in needed and column.field]
         has_structs = any(is_nested(field) for field in self.schema if field.name in needed)
@@ -348,7 +348,7 @@ def _list_bucket(url: str) -> tuple[fs.FileSystem, list[str]]:
 def _reject_versioned_table(filesystem: fs.FileSystem, file: str) -> None:
     """Raise ValueError if the file is in a table that also keeps the files of its earlier versions."""
     path = PurePosixPath(file.split("://", 1)[1] if "://" in file else os.path.abspath(file))
-    # The table's directory is above those of its partitions, which have names such as year=2024.
+    # The table's directory is above its partition directories, which have names such as year=2024.
     root = next(parent for parent in path.parents if "=" not in parent.name)
 
     def list_names(directory: PurePosixPath) -> list[str]:
@@ -385,7 +385,7 @@ def _take_ends(chunk: Chunk, share: float) -> list[Chunk]:
 def _choose_sampled_groups(groups: list[RowGroup]) -> list[RowGroup]:
     """Return the row groups to sample: evenly spaced ones, including the first and the last.
 
-    If a file has a column or a type of a column that these groups lack, its first group is added.
+    If a file has a column or a column type that does not occur in these groups, its first group is added.
     Small files are followed by their neighbours, so that the sample has its full size.
     """
     if len(groups) <= _SAMPLE_PLACES:
@@ -466,8 +466,8 @@ class Table:
         """Read the footers, and yield the columns, the files, the version with the segments, and any warnings."""
         self._files = _open_files(paths)
 
-        # The table has the columns of all files, except the unnamed index that pandas stores. A column's null field
-        # stands in for it in a batch that lacks its values.
+        # The table has the columns of all files, except the unnamed index that pandas stores. If a column is absent
+        # from a batch, its null field is used instead.
         by_name = {field.name: field for file in self._files for field in file.schema}
         fields = [field for name, field in by_name.items() if not name.startswith("__index_level_")]
         self._null_fields = {

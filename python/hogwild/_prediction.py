@@ -62,7 +62,7 @@ def split_table_scores(model: Model, table: Any, threads: int = 1) -> dict[str, 
 def _run_predict(
     model: Model, table: Any, threads: int, options: Sequence[str] = (), fds: Sequence[int] = ()
 ) -> np.ndarray:
-    """Return the numbers that ``hogwild predict --binary-scores`` writes. Further `options` may refer to `fds`."""
+    """Return the numbers written by ``hogwild predict --binary-scores``. The extra `options` may refer to `fds`."""
     with (
         create_memory_file(model.content) as model_file,
         create_memory_file() as output,

@@ -48,7 +48,7 @@ def create_input_file(expected_bytes: int) -> BinaryIO:
     """Create a file like create_memory_file(), but put a large one into the program's temporary directory.
 
     The kernel caches such a file while there is memory, and can evict it otherwise. If the directory is unusable or
-    lacks the space, the file stays in memory.
+    has too little space, the file stays in memory.
     """
     directory = os.environ.get("TMPDIR") or "/var/tmp"
     with suppress(OSError):

@@ -133,7 +133,7 @@ class Recipe:
             if column.kind in _FEATURE_KINDS
         }
 
-        # A cross within one column, such as its bins, is not a term of its own.
+        # A cross within one column, such as its bins, is not a separate term.
         for index, (cross, factors) in enumerate(zip(self.fields["crosses"], self.crosses), len(self.columns)):
             columns = tuple(self.columns[factor["column"]].name for factor in cross["factors"])
             if columns[0] != columns[-1]:
@@ -178,5 +178,5 @@ class Recipe:
         return Recipe(self.fields | {"classes": [escape(name) for name in names]})
 
     def with_weight_column(self, name: str) -> "Recipe":
-        """Return a copy that reads the sample weights from a further column."""
+        """Return a copy that reads the sample weights from an additional column."""
         return Recipe(self.fields | {"columns": [*self.fields["columns"], {"name": escape(name), "kind": "weight"}]})

@@ -56,8 +56,8 @@ class HogwildRegressor(RegressorMixin, LinearModel):
     timeout : float, default=120
         Seconds for which a fit on Dask waits for the task of a lost worker, before it raises a TimeoutError.
     column_kinds : dict, default=None
-        Kinds of columns of a table that override those of their types, as ``{column: kind}``. A kind is "numeric",
-        "date", "categorical", "text", "embedding", "ignored" or "group", which works like the argument `groups` of
+        Overrides the column kinds that are inferred from a table's types, as ``{column: kind}``. A kind is "numeric",
+        "date", "categorical", "text", "embedding", "ignored" or "group", which works like the `groups` argument of
         `fit`. A field of a struct or dict, such as "meta.lang", is used only if it is named here or in `crosses`.
         "date:dmy:1930" also sets the order and the earliest two-digit year.
         "date@Europe/Rome" sets the time zone. With ``loss="poisson"``, "exposure" is the time or size that a count
@@ -75,7 +75,7 @@ class HogwildRegressor(RegressorMixin, LinearModel):
         Maximum number of consecutive words in a feature of a text column, from 1 to 5.
         None means 1, or 2 with `auto_features`.
     char_ngrams : bool, default=False
-        Whether pieces of 3 and 4 characters are features of a text column too.
+        Whether to also use character n-grams of length 3 and 4 as features of text columns.
     hash_bits : int, default=18
         Words are hashed into ``2**hash_bits`` features, from 1 to 24. More bits give fewer collisions.
     min_count : int, default=1
@@ -92,9 +92,9 @@ class HogwildRegressor(RegressorMixin, LinearModel):
     coef_names_ : ndarray of shape (n_coefs,)
         Name of each weight, such as ``age``, ``city=Paris`` or ``review:good``. See `get_weights`.
     categories_ : dict of lists
-        Values of each categorical column that have weights of their own.
+        For each categorical column, the categories that have their own weights.
     crosses_ : list of tuples of str
-        Crosses of the model, including those that `auto_features` chose, as `crosses` takes them for a table.
+        The model's crosses, including any chosen by `auto_features`, in the format that `crosses` accepts for a table.
     term_importances_ : dict of str to float
         Share of each column and each pair in what the model explains, the largest first. Only for a table.
     feature_importances_ : ndarray of shape (n_features_in_,)

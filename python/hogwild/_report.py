@@ -44,6 +44,6 @@ class Report:
         return "<hogwild report: display it in a notebook, or call save('report.html')>"
 
     def _repr_html_(self) -> str:
-        # The frame keeps the styles and the scripts of the page apart from those of the notebook.
+        # The iframe isolates the page's styles and scripts from the notebook.
         attributes = 'title="hogwild report" sandbox="allow-scripts" style="width: 100%; height: 720px; border: 0"'
         return f'<iframe {attributes} srcdoc="{html.escape(self.to_html())}"></iframe>'

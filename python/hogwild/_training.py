@@ -56,7 +56,7 @@ def train(
     data : ProgramInput
         Training rows, from `open_rows`.
     options : sequence of str
-        Further flags.
+        Additional flags.
     initial_model : Model, default=None
         Model to continue from.
     join : str, default=None

@@ -86,14 +86,14 @@ def _is_missing(value: Any) -> bool:
 
 
 def _add_groups(rows: Rows, groups: np.ndarray, recipe: Recipe | None) -> Rows:
-    """Return `rows` with a group for each. `recipe` is that of the model so far, if any."""
+    """Return `rows` with a group for each row. `recipe` is the current model's recipe, if there is one."""
     if any(map(_is_missing, set(groups.tolist()))):
         raise ValueError("groups has missing values")
     numbers = np.unique(groups, return_inverse=True)[1]
     if not rows.is_table:
         return replace(rows, groups=numbers)
 
-    # A table carries the groups in a further column, which an update must name as the first fit did.
+    # A table stores the groups in an extra column. An update must use the same column name as the first fit.
     if recipe is None:
         name = _frames.make_unique_name("group", rows.X.column_names)
     else:

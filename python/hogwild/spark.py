@@ -80,7 +80,7 @@ def _declare(name: str, description: str, converter: Any = _to_plain) -> Param:
 
 
 class _HogwildParams(HasFeaturesCol, HasLabelCol, HasPredictionCol, HasWeightCol):
-    """The parameters of both estimators. Those of learning have the names and defaults of the scikit-learn class."""
+    """Parameters shared by both estimators. Training parameters have the scikit-learn class's names and defaults."""
 
     featuresCols = _declare("featuresCols", "columns of numbers, strings and dates", TypeConverters.toListString)
     num_workers = _declare("num_workers", "maximum number of tasks that train together")
@@ -200,7 +200,7 @@ class _HogwildModel(Model, _HogwildParams, MLReadable, MLWritable):
         return FeatureColumns(tuple(name for name in self._features.names if to_name(name) in used), is_table=True)
 
     def _transform(self, dataset: DataFrame) -> DataFrame:
-        """Return `dataset` with a further column for each output whose name is not empty."""
+        """Return `dataset` with an additional column for each output whose name is not empty."""
         outputs = {method: field for method, field in self._list_outputs().items() if field.name}
         for field in outputs.values():
             if field.name in dataset.columns:
@@ -394,7 +394,7 @@ class SparkHogwildClassifier(_HogwildEstimator, _ClassifierParams):
     weightCol : str, optional
         Column of the sample weights.
     predictionCol, probabilityCol, rawPredictionCol : str
-        Names of the columns that the model adds. The defaults are those of MLlib.
+        Names of the columns that the model adds. The defaults are the same as in MLlib.
     num_workers : int, default=None
         Maximum number of training tasks, which must all run at the same time. None uses the slots that the cluster
         has, up to 16. There are never more tasks than partitions.

@@ -17,11 +17,12 @@ namespace {
 constexpr std::size_t kHugePage = std::size_t{1} << 21U;
 constexpr std::size_t kCacheLine = 64;
 
-/// Returns `bytes` bytes that start at a cache line.
+/// Allocates `bytes` bytes, aligned to a cache line.
 ///
-/// posix_memalign() looks for a gap of the size plus the alignment, but keeps only the size, and
-/// glibc does not merge so small a remainder with its neighbours. So a freed array is too small for
-/// the next one of its size, and the heap can grow with each batch.
+/// posix_memalign() is avoided here. It searches for a free block of the size plus the alignment,
+/// but keeps only the size, and glibc does not merge such a small remainder with its neighbours. As
+/// a result, a freed array is too small for the next array of the same size, and the heap can grow
+/// with each batch.
 std::shared_ptr<void> allocate_at_cache_line(std::size_t bytes) {
   std::size_t space = bytes + kCacheLine;
   void* memory = std::malloc(space);

@@ -21,8 +21,8 @@ inline constexpr std::size_t kArrayPadding = 64;
 /// Calls madvise() with `advice` on the pages that contain `bytes`. Errors are ignored.
 void advise_pages(std::span<const std::byte> bytes, int advice);
 
-/// Requests huge pages for the allocation `bytes`, if it has at least 4 MiB. The kernel maps and
-/// frees memory in huge pages several times as fast as in small pages.
+/// Requests huge pages for the allocation `bytes` if it is 4 MiB or larger. The kernel maps and
+/// frees huge pages several times faster than the same amount of memory in small pages.
 void request_huge_pages(std::span<const std::byte> bytes);
 
 /// Calls reserve() on the vector or string `values`, and requests huge pages if it is large.

@@ -8,18 +8,19 @@
 
 namespace hogwild::sgd {
 
-/// Reuses the memory of large Arrays. A loop that takes and drops arrays of the same sizes
-/// allocates them only in its first rounds, and so does not wait for the kernel
-/// to clear fresh pages.
+/// A pool that recycles the memory of large Arrays. A loop that repeatedly creates and destroys
+/// arrays of the same sizes allocates memory only in its first iterations, and afterwards avoids
+/// waiting for the kernel to zero new pages.
 ///
-/// Copies refer to the same pool, and the last copy frees the spare memory. An Array may outlive
-/// the pool. Thread safety: any thread may take and drop arrays.
+/// Copies refer to the same pool, and the unused memory is freed when the last copy is destroyed.
+/// An Array may outlive the pool.
+/// Thread safety: any thread may take arrays from the pool and destroy them.
 class ArrayPool {
  public:
   ArrayPool();
 
-  /// Returns `size` uninitialized elements, whose memory returns to the pool with the Array.
-  /// Throws std::bad_alloc.
+  /// Returns an Array of `size` uninitialized elements. Its memory is returned to the pool when the
+  /// Array is destroyed. Throws std::bad_alloc.
   template <class T>
   [[nodiscard]] Array<T> take(std::size_t size) const {
     const std::shared_ptr<void> memory = take_bytes(size * sizeof(T));
@@ -27,7 +28,7 @@ class ArrayPool {
   }
   /// Frees the memory that is not in use.
   void release() const;
-  /// Returns how many arrays have needed new memory so far.
+  /// Returns the number of arrays so far that required a new allocation.
   [[nodiscard]] std::size_t allocation_count() const;
 
  private:

@@ -45,8 +45,8 @@ class ByteWriter {
     reserve(bytes.size());
     out_.insert(out_.end(), bytes.begin(), bytes.end());
   }
-  /// Makes room for `bytes` more bytes. Call it before several large arrays, so that the buffer is
-  /// not copied between them.
+  /// Reserves space for `bytes` additional bytes. Call it before writing several large arrays, so
+  /// that the buffer is reallocated only once.
   void reserve(std::size_t bytes) {
     if (bytes > out_.capacity() - out_.size()) grow(bytes);
   }
@@ -60,7 +60,7 @@ class ByteWriter {
   Bytes& out_;
 };
 
-/// Decodes the format of ByteWriter from untrusted bytes, which must outlive the reader.
+/// Decodes data written by a ByteWriter. The input is untrusted, and must outlive the reader.
 ///
 /// Reading past the end or reading an overlong varint puts the reader in a failed state. All later
 /// reads return zero and ok() stays false, so a decoder can read every field and check once.
@@ -68,7 +68,7 @@ class ByteReader {
  public:
   /// Creates a reader at the start of `in`, which must outlive it.
   explicit ByteReader(std::span<const std::byte> in) : in_(in) {}
-  /// Creates a reader of the concatenation of `chunks`, which must outlive it.
+  /// Creates a reader over the concatenation of `chunks`, which must outlive the reader.
   explicit ByteReader(std::span<const Bytes> chunks);
 
   /// Reads one byte. At the end of the input, returns 0 and makes ok() false.
@@ -82,18 +82,18 @@ class ByteReader {
     in_ = in_.subspan(1);
     return value;
   }
-  /// The largest counter that is accepted. It is small enough that sums of counters cannot wrap.
+  /// The largest accepted counter value. It is small enough that sums of counters cannot overflow.
   static constexpr std::uint64_t kMaxCounter = std::uint64_t{1} << 48U;
-  /// Reads a signed zigzag varint (0, 1, 2, 3 … stand for 0, −1, 1, −2 …). If it is malformed,
+  /// Reads a signed zigzag varint (0, 1, 2, 3 … decode to 0, −1, 1, −2 …). If it is malformed,
   /// returns 0 and makes ok() false.
   [[nodiscard]] std::int64_t zigzag() {
     const std::uint64_t value = varint();
     const std::uint64_t sign_mask = ~(value & 1U) + 1U;  // all ones if the number is negative
     return static_cast<std::int64_t>((value >> 1U) ^ sign_mask);
   }
-  /// Reads `count` nonzero one-byte varints at once into the front of `out` (a fast path for
-  /// deltas). Returns false and consumes nothing if any of them is zero or longer, or if fewer than
-  /// 16 bytes remain in the current chunk. REQUIRES: 1 <= count <= 16.
+  /// Reads `count` nonzero one-byte varints into the front of `out` in a single step (a fast path
+  /// for deltas). Returns false and consumes nothing if any varint is zero or longer than one byte,
+  /// or if fewer than 16 bytes remain in the current chunk. REQUIRES: 1 <= count <= 16.
   [[nodiscard]] bool try_small_varints(unsigned count, std::array<std::uint8_t, 16>& out);
   /// Returns true if all unread bytes are zero.
   [[nodiscard]] bool has_only_zeros_left() const;

@@ -15,12 +15,13 @@ namespace hogwild::sgd {
 ///
 /// A record type provides `code(Codec&, Record&, context...)`, which lists its fields in order with
 /// their limits and checks. encode() runs that function to write, and decode() runs it to read.
-/// Both directions apply the same limits and checks, so whatever encodes also decodes. After the
-/// first failure, all fields read as zero and no further check runs.
+/// Both directions apply the same limits and checks, so any record that can be encoded can also be
+/// decoded. After the first failure, all fields read as zero and the remaining checks are skipped.
 class Codec {
  public:
-  /// The limit for a field whose size the user or the data determine. No tighter limit is needed
-  /// for safety, because a reader allocates memory only for elements that the input contains.
+  /// The size limit for fields whose size depends on user input or on the data. It is safe despite
+  /// being large, because a reader allocates memory only for elements that are present in the
+  /// input.
   static constexpr std::uint64_t kAnySize = ByteReader::kMaxCounter;
 
   /// Creates a Codec that writes records without modifying them. `writer` must outlive it.
@@ -115,15 +116,15 @@ class Codec {
       writer_->raw(std::span<const T>(values));
     }
   }
-  /// Rejects an input that has fewer than `bytes` bytes left. A reader calls this before it
-  /// allocates memory for elements(), so that a forged size cannot exhaust the memory.
+  /// Rejects the input if fewer than `bytes` bytes remain. Call this before allocating memory for
+  /// elements(), so that a forged size cannot exhaust memory.
   void expect(std::uint64_t bytes) { require(!is_reading() || bytes <= reader_->remaining()); }
-  /// Tells a writer that about `bytes` bytes follow; see ByteWriter::reserve().
+  /// Reserves about `bytes` bytes of output space when writing; see ByteWriter::reserve().
   void reserve(std::size_t bytes) {
     if (!is_reading()) writer_->reserve(bytes);
   }
-  /// Writes or reads a length-prefixed vector of at most `max` records, each through
-  /// `code(*this, element, context...)`.
+  /// Writes or reads a length-prefixed vector of at most `max` records, calling `code(*this,
+  /// element, context...)` for each record.
   void list(auto& values, std::uint64_t max, auto&&... context) {
     const std::uint64_t count = code_size(values, max);
     for (std::uint64_t i = 0; i < count && ok(); ++i) {
@@ -142,7 +143,7 @@ class Codec {
   }
   friend void code(Codec& codec, std::uint64_t& count) { codec.counter(count); }
 
-  /// Rejects the record unless `is_valid`.
+  /// Rejects the record if `is_valid` is false.
   void require(bool is_valid) {
     if (is_valid) return;
     is_writable_ = false;
@@ -170,13 +171,13 @@ template <typename Record>
 bool encode_into(Bytes& out, const Record& record, const auto&... context) {
   ByteWriter writer(out);
   Codec codec(writer);
-  code(codec, const_cast<Record&>(record), context...);  // a writing Codec only reads it
+  code(codec, const_cast<Record&>(record), context...);  // a writing Codec never modifies it
   return codec.ok();
 }
 
 /// Serializes `record` with its `code()` function and returns the bytes. `context` is passed on to
-/// that function. Returns no bytes if decode() would reject the record. An invalid record does not
-/// fail an assertion, because its values may have come from another node.
+/// that function. Returns an empty buffer if decode() would reject the record. An invalid record
+/// does not trigger an assertion, because its values may have come from another node.
 template <typename Record>
 [[nodiscard]] Bytes encode(const Record& record, const auto&... context) {
   Bytes bytes;

@@ -16,7 +16,7 @@ static_assert(std::endian::native == std::endian::little, "digits are read as li
 
 [[nodiscard]] constexpr bool is_digit(char c) { return c >= '0' && c <= '9'; }
 
-/// For each byte, true if it ends a token of svmlight text: whitespace, '#' or a zero byte.
+/// Lookup table of the bytes that end an svmlight token: whitespace, '#' and the zero byte.
 inline constexpr std::array<bool, 256> kEndsToken = [] {
   std::array<bool, 256> ends{};
   for (const char c : std::string_view(" \t\r\n#\0", 6)) ends[static_cast<unsigned char>(c)] = true;
@@ -45,7 +45,7 @@ inline constexpr std::array<bool, 256> kEndsToken = [] {
 
 /// Returns the value of the eight-digit decimal number in a load_digits() word.
 [[nodiscard]] constexpr std::uint32_t combine_digits(std::uint64_t digits) {
-  // Combine neighbours, so that the bytes 0, 2, 4 and 6 hold the two-digit numbers a, b, c and d.
+  // Combine adjacent digits, so that bytes 0, 2, 4 and 6 hold the two-digit numbers a, b, c and d.
   digits = digits * 10U + (digits >> 8U);
 
   // The result is 10⁶·a + 10⁴·b + 10²·c + d. The factors are 10⁶·2³² + 10² and 10⁴·2³² + 1, so the
@@ -109,8 +109,8 @@ inline constexpr float kPowerOfTen[] = {1e0F, 1e1F, 1e2F, 1e3F, 1e4F, 1e5F,
 ///
 /// Accepts [+|-] digits [. digits] [e[+|-]digits], and also ".5" and "1.". The result's state
 /// reports an overflow or a missing number. The common forms "7" and "0.123456" take 1 to 4 ns.
-/// They are exact because their digits (below 2²⁴) and the power of ten are both floats, so the
-/// quotient is rounded only once.
+/// These fast paths are exact, because both the digits (an integer below 2²⁴) and the power of ten
+/// are exactly representable as floats, so the quotient is rounded only once.
 /// REQUIRES: text <= end; 24 readable non-digit bytes follow `end`, as in a TextBuffer.
 [[nodiscard, gnu::always_inline]] inline Decimal read_decimal(const char* text, const char* end) {
   if (text[1] == '.' && is_digit(text[0])) {
@@ -133,9 +133,9 @@ inline constexpr float kPowerOfTen[] = {1e0F, 1e1F, 1e2F, 1e3F, 1e4F, 1e5F,
 
 /// Rounds `value` to six significant digits, exactly as printing it with %g and parsing it would.
 ///
-/// Values in [1.1e-5, 1] skip the text: value·10^k with six integer digits is exact in a double
-/// (24 + 24 bits). It is rounded to an integer, ties to even, and divided by 10^k in float, which
-/// rounds only once.
+/// Values in [1.1e-5, 1] take a fast path that avoids the conversion to text. The product
+/// value·10^k with six integer digits is exact in a double (24 + 24 bits). It is rounded to an
+/// integer, ties to even, and then divided by 10^k in float, which rounds only once.
 [[nodiscard]] float round_to_six_digits(float value);
 
 /// Appends the shortest text that parses back to `number`. `format` is passed to std::to_chars.
@@ -153,7 +153,8 @@ template <class Number, class... Format>
   return text;
 }
 
-/// Parses `text` with std::from_chars. Returns nullopt unless all of it is one number in range.
+/// Parses `text` with std::from_chars. Returns nullopt unless the entire text is a single number
+/// that fits in the type.
 template <class Number>
 [[nodiscard]] std::optional<Number> parse_number(std::string_view text) {
   Number number{};

@@ -1,7 +1,7 @@
 #pragma once
 
-// sgd/base/ holds the low-level utilities that the rest of sgd/ builds on. Nothing in it knows
-// about features or models, and it includes no other folder.
+// sgd/base/ holds the low-level utilities that the rest of sgd/ builds on. It is independent of
+// features and models, and includes no headers from other folders.
 //
 //   Errors         Operations on files return Result<T>, which holds a value or a DataError with
 //                  the file, line and column. Output goes to a ByteSink and returns WriteResult.
@@ -18,7 +18,7 @@
 //                  shortest text that round-trips.
 //   Curves         spline.hpp evaluates the basis functions of piecewise-linear curves.
 //   Strings        strings.hpp trims text, and suggests similar names for error messages.
-//   Small types    ids.hpp has Instant and the typed ids. RowRange names consecutive training rows.
+//   Small types    ids.hpp defines Instant and the typed ids. RowRange is a range of training rows.
 //   Rates          TokenBucket limits a rate, and RateMeter measures a rate.
 
 #include <atomic>
@@ -35,8 +35,9 @@ namespace hogwild::sgd {
 /// Describes why a data or model file could not be loaded, and where in the file the problem is.
 struct DataError {
   /// Identifies the errors that callers treat specially, so that they need not inspect `reason`.
-  /// kUnreadable is a fault of the system and not of the content, so a later attempt may succeed.
-  /// kInaccessible is a file that is missing or forbidden, as after a mistake in its name.
+  /// kUnreadable is a system failure rather than a problem with the contents, so a retry may
+  /// succeed. kInaccessible means that the file is missing or access is denied, for example because
+  /// of a typo in its name.
   enum class Cause { kOther, kMissingLabel, kSvmlightSyntax, kNoRows, kUnreadable, kInaccessible };
 
   std::string file{};
@@ -96,13 +97,13 @@ using ByteSink = std::function<WriteResult(std::string_view)>;
   };
 }
 
-/// A callback for lazily loaded rows that turn out to be corrupt or unreadable during training.
-/// It may be called from any thread and must not return: it ends the process, or throws
+/// A callback invoked when lazily loaded rows turn out to be corrupt or unreadable during training.
+/// It may be called from any thread and must not return: it either exits the process or throws
 /// UnreadableRows. If it does return, the process aborts.
 using CorruptionHandler = std::function<void(const DataError&)>;
 
-/// The exception by which a CorruptionHandler abandons the computation that needed the rows. The
-/// handler has already reported the error.
+/// Thrown by a CorruptionHandler to abandon the computation that needed the rows. The handler has
+/// already reported the error.
 class UnreadableRows : public std::runtime_error {
  public:
   UnreadableRows() : std::runtime_error("the training rows cannot be read") {}

@@ -31,10 +31,10 @@ struct Id {
   std::uint64_t bits = 0;
 };
 
-/// Identifies a member of the cluster in packets. It is 64 bits of the membership id.
+/// Identifies a cluster member in packets. It consists of 64 bits of the membership id.
 using PeerId = Id<struct PeerKind>;
-/// Identifies a source of deltas (datagrams of model changes): one process in one run. It is random
-/// and never reused.
+/// Identifies the sender of deltas (datagrams of model changes), which is one process in one run.
+/// The id is random and never reused.
 using OriginId = Id<struct OriginKind>;
 /// Identifies one training run. It is drawn at random when the run is created.
 using RunId = Id<struct RunKind>;

@@ -1,6 +1,6 @@
 #pragma once
 
-// Loops that run on several threads. Here and in all callers, a number of `threads` is at least 1.
+// Parallel loops. The `threads` argument is always at least 1, both here and in all callers.
 
 #include <algorithm>
 #include <atomic>
@@ -17,7 +17,7 @@ namespace hogwild::sgd {
 /// Calls `work(task)` for each task in [0, task_count) on up to `threads` threads, including the
 /// calling thread, and returns when all have finished.
 ///
-/// Tasks start in ascending order. If a task throws, no further task starts, and the first
+/// Tasks start in ascending order. If a task throws, no more tasks are started, and the first
 /// exception is rethrown after the running tasks have finished.
 /// Cost: each call starts its own threads, at about 20 µs each.
 void parallel_for(std::size_t task_count, unsigned threads,
@@ -28,11 +28,12 @@ void parallel_for(std::size_t task_count, unsigned threads,
 void parallel_for_ranges(std::size_t size, std::size_t step, unsigned threads,
                          const std::function<void(std::size_t, std::size_t)>& work);
 
-/// The `step` for items that take a few nanoseconds each. Such a task is well worth a thread.
+/// The `step` to use for items that take a few nanoseconds each. It makes each task long enough to
+/// justify starting a thread.
 inline constexpr std::size_t kCheapItemsPerTask = std::size_t{1} << 16U;
 
-/// Works like parallel_for_ranges(), and returns the results of `work` in the order of the ranges.
-/// A sum of them thus does not depend on the number of threads.
+/// Like parallel_for_ranges(), but returns the results of `work` in range order. Summing the
+/// results therefore gives the same value for any number of threads.
 template <class Work>
 [[nodiscard]] auto parallel_map_ranges(std::size_t size, std::size_t step, unsigned threads,
                                        const Work& work) {
@@ -43,8 +44,8 @@ template <class Work>
   return results;
 }
 
-/// Calls `work(i)`, which takes a few nanoseconds, for each i in [0, size) on up to `threads`
-/// threads.
+/// Calls `work(i)` for each i in [0, size) on up to `threads` threads. Intended for calls that take
+/// a few nanoseconds each.
 template <class Work>
 void parallel_for_items(std::size_t size, unsigned threads, const Work& work) {
   parallel_for_ranges(size, kCheapItemsPerTask, threads, [&](std::size_t first, std::size_t last) {
@@ -54,7 +55,7 @@ void parallel_for_items(std::size_t size, unsigned threads, const Work& work) {
 
 /// A work item's ticket for the ordered critical section of parallel_for_ordered().
 ///
-/// From wait() until its work ends, the holder has exclusive access to state that all items share.
+/// From wait() until the item is finished, the ticket holder has exclusive access to shared state.
 /// Items enter this section in sequence order, as with a ticket lock.
 /// Thread safety: const members may be called from any thread.
 class OrderedTicket {
@@ -64,8 +65,8 @@ class OrderedTicket {
   /// The value of the shared position after an item has failed.
   static constexpr std::uint32_t kFailed = 0xffffffffU;
 
-  /// Creates the ticket of item number `position`, which thread number `thread` processes.
-  /// `current` is shared by all items, and holds the position whose turn it is.
+  /// Creates the ticket for item number `position`, which is processed by thread number `thread`.
+  /// `current` is shared by all items, and holds the position of the item whose turn it is.
   OrderedTicket(Current& current, std::uint32_t position, std::size_t thread)
       : current_(current), position_(position), thread_(thread) {}
 
@@ -82,11 +83,11 @@ class OrderedTicket {
   std::size_t thread_;
 };
 
-/// Runs the loop of parallel_for_ordered(), without knowing the types of its items and errors.
+/// The type-erased implementation of parallel_for_ordered().
 ///
 /// Each idle thread calls `fetch(thread)` under a lock, and then `work(ticket)`. `fetch` returns
-/// false at the end of the stream, and `work` if its item has failed. Returns the thread whose
-/// item was the earliest to fail, or std::nullopt if no item has failed.
+/// false at the end of the stream, and `work` returns false if its item failed. Returns the index
+/// of the thread that processed the earliest failed item, or std::nullopt if no item failed.
 [[nodiscard]] std::optional<std::size_t> run_ordered_loop(
     unsigned threads, const std::function<bool(std::size_t)>& fetch,
     const std::function<bool(OrderedTicket&)>& work);

@@ -43,8 +43,8 @@ class TokenBucket {
 /// Measures how fast a counter grows, over a sliding window of about one second.
 class RateMeter {
  public:
-  /// Records that the counter has the value `total` at `now`. Ignores a sample that comes within 50
-  /// ms of the previous one.
+  /// Records the counter's value `total` at time `now`. A sample taken within 50 ms of the previous
+  /// sample is ignored.
   void add(Instant now, std::uint64_t total) {
     if (!samples_.empty() && now - samples_.back().first < kSampleInterval) return;
     samples_.emplace_back(now, total);
@@ -66,8 +66,8 @@ class RateMeter {
     return static_cast<double>(last_total - first_total) / seconds;
   }
 
-  /// Returns true if per_second() is outdated, because no sample has come for twice the time that
-  /// it covers, and for at least two seconds.
+  /// Returns true if per_second() is stale: the last sample is more than two seconds old, and also
+  /// older than twice the time span covered by the samples.
   [[nodiscard]] bool is_outdated(Instant now) const {
     if (samples_.empty()) return false;
     const auto covered = samples_.back().first - samples_.front().first;

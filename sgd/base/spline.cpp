@@ -27,9 +27,10 @@ std::array<SplineTerm, kSplineLevels + 1> evaluate_spline_basis(std::span<const 
   std::uint32_t low = 0;
   std::uint32_t high = segments;
   while (high - low > 1) {
-    // The triangle is 0 at `low` and `high`. Its height makes the sum of its squared steps from
-    // knot to knot, height²·(1/left_width + 1/right_width), equal to that of the line, 1/segments.
-    // An L2 penalty on the weights then penalizes the curve's steps, which keeps it smooth.
+    // The triangle is 0 at `low` and `high`. Its height is chosen so that the sum of its squared
+    // steps from knot to knot, height²·(1/left_width + 1/right_width), equals the same sum for the
+    // line, 1/segments. An L2 penalty on the weights then penalizes the curve's steps, which keeps
+    // it smooth.
     const std::uint32_t peak = (low + high) / 2;
     const double left_width = peak - low;
     const double right_width = high - peak;

@@ -2,9 +2,10 @@
 
 // A basis for piecewise-linear curves.
 //
-// A curve with m segments has m basis functions. Function 0 rises evenly from knot to knot. The
-// others are nested triangles (the Faber-Schauder basis): the first spans all knots and peaks at
-// the middle one, the next two span its halves, and so on. Function i peaks at knot i.
+// A curve with m segments has m basis functions. Function 0 rises by the same amount in each
+// segment. The others are nested triangles (the Faber-Schauder basis): the first spans all knots
+// and peaks at the middle knot, the next two each span one half, and so on. Function i peaks at
+// knot i.
 //
 // The heights of the triangles are chosen so that an L2 penalty on the weights penalizes the
 // differences between neighbouring knots, which keeps the curve smooth. One ramp per segment would
@@ -21,12 +22,12 @@ namespace hogwild::sgd {
 inline constexpr std::size_t kSplineLevels = 4;
 inline constexpr std::size_t kMinKnots = 3;
 inline constexpr std::size_t kMaxKnots = (1U << kSplineLevels) + 1;
-/// Basis function 0 rises by this much from the first knot to the last, where all other functions
-/// are 0. It is about the range of a standardized column.
+/// The total rise of basis function 0 from the first knot to the last. (All other basis functions
+/// are 0 at these two knots.) It roughly equals the range of a standardized column.
 inline constexpr float kSplineRise = 4.0F;
 
-/// Returns how many of the ascending `points` are at most `number`. Unlike std::upper_bound(), it
-/// has no branch that depends on the number.
+/// Returns the number of elements in the sorted `points` that are less than or equal to `number`.
+/// Unlike std::upper_bound(), the search does not branch on `number`.
 [[nodiscard]] inline std::uint32_t count_points_up_to(std::span<const double> points,
                                                       double number) {
   if (points.empty()) return 0;
@@ -45,8 +46,9 @@ struct SplineTerm {
   float value = 0.0F;
 };
 
-/// Evaluates the basis at `x`, or at the nearest knot if `x` lies outside of them. The terms that
-/// are not 0 have ascending indices. REQUIRES: kMinKnots to kMaxKnots strictly ascending `knots`.
+/// Evaluates the basis functions at `x`, which is clamped to the range of the knots. The nonzero
+/// terms are ordered by index.
+/// REQUIRES: `knots` is strictly ascending and has between kMinKnots and kMaxKnots elements.
 [[nodiscard]] std::array<SplineTerm, kSplineLevels + 1> evaluate_spline_basis(
     std::span<const double> knots, double x);
 

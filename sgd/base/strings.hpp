@@ -11,7 +11,7 @@ namespace hogwild::sgd {
 /// Returns a copy of `text` with the ASCII letters A to Z in lower case.
 [[nodiscard]] std::string to_lower(std::string_view text);
 
-/// Trims any `text`. This is the slow path of trim(), for a text that may have a space at an end.
+/// The slow path of trim(), used when `text` may start or end with a space. Accepts any text.
 [[nodiscard]] std::string_view trim_any(std::string_view text);
 /// Returns `text` without leading and trailing spaces, tabs and no-break spaces.
 [[nodiscard]] inline std::string_view trim(std::string_view text) {
@@ -21,7 +21,7 @@ namespace hogwild::sgd {
   return trim_any(text);
 }
 
-/// Replaces each %NN by its byte. A '%' without two hexadecimal digits stays as it is.
+/// Decodes %NN escapes. A '%' that is not followed by two hexadecimal digits is left unchanged.
 [[nodiscard]] std::string decode_percent_escapes(std::string_view text);
 
 /// Returns up to `max_count` of `names` that are closest to `wanted` by case-insensitive edit
@@ -30,7 +30,8 @@ namespace hogwild::sgd {
                                                           std::span<const std::string> names,
                                                           std::size_t max_count);
 
-/// Returns the Levenshtein distance: the fewest byte insertions, deletions and substitutions.
+/// Returns the Levenshtein distance: the minimum number of byte insertions, deletions and
+/// substitutions needed to turn `a` into `b`.
 [[nodiscard]] std::size_t edit_distance(std::string_view a, std::string_view b);
 
 }  // namespace hogwild::sgd

@@ -62,13 +62,14 @@ class TextBuffer {
 /// Returns the number of LF characters in `text`.
 [[nodiscard]] std::uint64_t count_newlines(std::string_view text);
 
-/// Returns `text` in double quotes for an error message, truncated between characters to at most
-/// `max_length` bytes. Control characters and invalid UTF-8 are escaped as \xNN, and so are all
-/// bytes above 127 if `escape_non_ascii` is set.
+/// Returns `text` in double quotes for an error message, truncated at a character boundary to at
+/// most `max_length` bytes. Control characters and invalid UTF-8 are escaped as \xNN, and so are
+/// all bytes above 127 if `escape_non_ascii` is set.
 [[nodiscard]] std::string quote_value(std::string_view text, bool escape_non_ascii = false,
                                       std::size_t max_length = 32);
 
-/// Returns the position that follows the text `before`, which starts the line `first_line`.
+/// Returns the line and column just past the end of `before`, assuming that `before` starts at the
+/// beginning of line `first_line`.
 [[nodiscard]] TextPosition find_position(std::string_view before, std::uint64_t first_line = 1);
 
 }  // namespace hogwild::sgd

@@ -13,24 +13,26 @@
 
 namespace hogwild::sgd {
 
-/// Checks that `model` has terms, which needs a recipe. Returns an error message if it has none.
+/// Checks that `model` supports contributions, which requires a recipe. Returns an error message if
+/// it does not.
 [[nodiscard]] std::expected<void, std::string> validate_contribution_support(
     const LinearModel& model);
 
-/// Presents a model with a recipe as the sum of its terms, by the rule of decomposition.hpp.
+/// Splits the scores of a model with a recipe into per-term contributions; see decomposition.hpp.
 ///
-/// The score of a row has one *contribution* for each column with features and for each pair, then
-/// the logarithm of the exposure if the recipe has one, and last the intercept.
+/// A row's score is the sum of its *contributions*, in this order: one for each column that has
+/// features, one for each pair, the logarithm of the exposure (if the recipe has an exposure), and
+/// the intercept.
 /// Thread safety: all methods are const, and may be called concurrently with separate `scratch`.
 class ModelTerms {
  public:
-  /// `index` has the features of `model`. Both must outlive this object.
+  /// `index` must be built from the features of `model`. Both must outlive this object.
   ModelTerms(const LinearModel& model, const FeatureIndex& index);
   ModelTerms(const ModelTerms&) = delete;  // The decomposition refers to this object.
 
   [[nodiscard]] const TermLayout& layout() const { return layout_; }
   [[nodiscard]] const Decomposition& decomposition() const { return decomposition_; }
-  /// Returns the distinct names of the contributions.
+  /// Returns the names of the contributions, which are unique.
   [[nodiscard]] const std::vector<std::string>& names() const { return names_; }
   /// Returns the weight of `feature` for `output`, or 0 if it has none.
   [[nodiscard]] double find_weight(std::uint32_t feature, std::size_t output) const;
@@ -40,8 +42,9 @@ class ModelTerms {
   /// Adds the result of Decomposition::impute() for `row` to its `scores`, one per output.
   void impute(const RowMatrix& rows, std::size_t row, DecodedRow& scratch,
               std::span<double> scores) const;
-  /// Sets `contributions` to those of `row`, row-major with the shape [outputs, names].
-  /// REQUIRES: `rows` have RowBatch::term_entries, because a hash bucket does not tell its term.
+  /// Computes the `contributions` of `row`, in row-major order with shape [outputs, names].
+  /// REQUIRES: `rows` has RowBatch::term_entries, because a hashed feature does not identify its
+  /// term.
   void split(const RowBatch& rows, std::size_t row, DecodedRow& scratch,
              std::vector<double>& contributions) const;
 
@@ -58,11 +61,11 @@ class ModelTerms {
   const Decomposition decomposition_;
 
   std::vector<std::string> names_;
-  std::vector<std::size_t> positions_;  ///< For each term with features, an index of `names_`.
+  std::vector<std::size_t> positions_;  ///< For each term with features, its index in `names_`.
   std::vector<double> constants_;       ///< The contributions of a row without features.
 
-  /// The mark of each feature of a column, and a last 0 for all other features; see assign_marks().
-  /// Empty if the model imputes nothing.
+  /// The mark of each feature that belongs to a column, followed by a single 0 that applies to all
+  /// other features; see assign_marks(). Empty if the model does not impute any values.
   std::vector<std::uint32_t> marks_;
   std::uint32_t usual_marks_ = 0;
 };

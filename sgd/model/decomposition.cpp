@@ -8,10 +8,10 @@
 //   blue       5     11       +3
 //   effect    −2     +2     mean 5
 //
-// A large blue row scores 11 = 5 + 3 + 2 + 1. The mean 5 goes to the intercept, the effect 3 to the
-// colour, and the effect 2 to the size. The pair keeps only the rest, 1. So this table adds 3 to
-// sum_cross_effects() for "blue". A large row with a new colour has no cell, and impute() gives it
-// the score of the average colour, 5 + 2 = 7.
+// A large blue row scores 11 = 5 + 3 + 2 + 1. The mean 5 is assigned to the intercept, the effect 3
+// to the colour, and the effect 2 to the size. The pair keeps only the remainder, 1. This table
+// therefore adds 3 to sum_cross_effects() for "blue". A large row with an unseen colour has no
+// cell, and impute() assigns it the score of the average colour, 5 + 2 = 7.
 //
 // A lane selects a part of a date, such as its weekday. Other columns have only the lane 0.
 
@@ -75,8 +75,8 @@ void Decomposition::impute(const DecodedRow& row, const Sink& add) const {
     for (std::size_t lane = 0; lane < layout_.count_lanes(column); ++lane) {
       if (row.has_indicator(column, lane)) continue;
 
-      // Lane 0 is the column's own value. Further lanes are the calendar of a date, such as its
-      // weekday, which a missing date lacks.
+      // Lane 0 is the column's own value. The other lanes are the calendar parts of a date, such as
+      // its weekday, and are absent if the date is missing.
       const bool is_average =
           lane == 0 ? row.has_unseen_category(column) : row.has_substitute(column);
       if (!is_average) continue;

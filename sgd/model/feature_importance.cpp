@@ -91,8 +91,8 @@ class EffectMatrix {
  private:
   /// Credits each number and category with its average effect in the crosses of two columns
   /// (pairs). For example, if all features of city × plan with city=Rome raise the score, that
-  /// common part is added to the effect of city=Rome,
-  /// whose weight alone may even have the wrong sign.
+  /// common part is added to the effect of city=Rome, whose weight alone may even have the wrong
+  /// sign.
   void add_effects_of_pairs(const LinearModel& model) {
     const TermLayout layout(*recipe_);
     for (std::size_t i = 0; i < info_.features.size(); ++i) {
@@ -124,8 +124,7 @@ class EffectMatrix {
     }
   }
 
-  /// Subtracts from each category's effect the mean over the rows of its column, which is
-  /// Σ frequency·effect.
+  /// Centres each column's category effects by subtracting their mean, Σ frequency·effect.
   void centre_categories() {
     std::map<std::optional<std::uint32_t>, std::vector<std::size_t>> categories;
     for (std::size_t i = 0; i < info_.features.size(); ++i) {
@@ -150,8 +149,9 @@ class EffectMatrix {
     }
   }
 
-  /// Returns the spread of each feature, but for words at most that of the 200th most frequent word
-  /// of their text. "the" moves many scores a little, but a reader wants the words that say most.
+  /// Returns the spread of each feature. A word's spread is capped at the spread of the 200th most
+  /// frequent word in its column. A word such as "the" changes many scores slightly, but readers
+  /// want to see the most informative words.
   [[nodiscard]] std::vector<double> cap_word_spreads() const {
     constexpr std::size_t kCappedWords = 200;
     std::vector<double> spreads = info_.spread;
@@ -201,8 +201,8 @@ std::vector<FeatureImportance> list_largest_effects(const LinearModel& model,
                                                     const FeatureInfo& info,
                                                     std::optional<FeatureRole> role) {
   const std::size_t outputs = model.output_count();
-  // A regression gets two lists too: the features that raise the prediction,
-  // and those that lower it.
+  // A regression also has two lists: features that raise the prediction, and features that lower
+  // it.
   const std::size_t labels = model.is_regression() ? 2 : model.labels.size();
   const std::size_t per_label =
       std::clamp(kMaxListedFeatures / labels, kMinFeaturesPerLabel, kMaxFeaturesPerLabel);
@@ -256,7 +256,7 @@ class WeightsCsvFormatter {
   }
 
   std::string run() && {
-    // Reserve the text at once, because growing it would double the memory.
+    // Reserve the whole buffer up front, because growing it would double the memory use.
     out_.reserve(estimate_bytes());
 
     out_ += header();
@@ -408,7 +408,7 @@ class WeightsCsvFormatter {
     }
   }
 
-  /// Appends the scores that belong to no single feature, such as that of an unseen category.
+  /// Appends the scores that belong to no single feature, such as the score of an unseen category.
   void append_derived_scores() {
     const TermLayout layout(*model_.recipe);
     for (std::size_t i = 0; i < model_.recipe->columns.size(); ++i) {

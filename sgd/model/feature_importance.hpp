@@ -20,54 +20,52 @@ struct FeatureInfo {
   /// The root mean square of each feature's values, taken about the mean if training centred them.
   std::vector<double> spread{};
   std::vector<double> frequency{};     ///< For a category, the fraction of rows that have it.
-  std::vector<std::string> classes{};  ///< The class names of the labels 1, 2, …
+  std::vector<std::string> classes{};  ///< The class names for labels 1, 2, …
 };
 
-/// Returns all that `model` and the `names` of its hashed features tell about its features. That
-/// excludes the spreads and the frequencies.
+/// Builds a FeatureInfo from `model` and the `names` of its hashed features. The spreads and
+/// frequencies are not filled in.
 [[nodiscard]] FeatureInfo make_feature_info(const LinearModel& model,
                                             const HashedNames& names = {});
 
 /// Formats the nonzero weights of `model` as CSV, one per line. Intercepts have the id 0.
 ///
 /// The columns are `id,weight`, or `id,weight,label` if the model has several outputs. If `info`
-/// has feature names, they are `id,weight,name,label,effect,mean,deviation`, with the largest
-/// effects first. A positive weight favours the label; see FeatureImportance::effect. For a numeric
-/// or date column, the weight applies to (value − mean)/deviation, and is listed even if it is 0.
-/// Without spreads, the effects are empty. Curves come last, with a line `COLUMN@KNOT` per knot in
-/// place of their basis. docs/reference/formats.md, "Weight tables", also describes the lines of
-/// dates and crosses.
+/// has feature names, the columns are `id,weight,name,label,effect,mean,deviation`, with the
+/// largest effects first. A positive weight favours the label; see FeatureImportance::effect. For a
+/// numeric or date column, the weight applies to (value − mean)/deviation, and is listed even if it
+/// is 0. If `info` has no spreads, the effect column is empty. Curves come last, with one
+/// `COLUMN@KNOT` line per knot instead of the weights of their basis functions.
+/// docs/reference/formats.md, "Weight tables", also describes the lines for dates and crosses.
 [[nodiscard]] std::string to_weights_csv(const LinearModel& model, const FeatureInfo& info = {},
                                          unsigned threads = 1);
-/// Returns the number of hashed features of `model` that to_weights_csv() cannot name
-/// from it alone.
+/// Returns the number of hashed features that to_weights_csv() cannot name using only `model`.
 [[nodiscard]] std::size_t count_unnamed_features(const LinearModel& model);
 
 /// The influence of one feature on one class, or of one whole CSV column on the predictions.
 struct FeatureImportance {
-  /// A column name, `higher COLUMN` (or lower, later, earlier), `COLUMN=VALUE`,
-  /// `COLUMN:word` or a word.
+  /// A column name, `higher COLUMN` (or lower, later, earlier), `COLUMN=VALUE`, `COLUMN:word` or a
+  /// word.
   std::string name{};
   /// The favoured class, or "more" or "less" for regression. It is empty for a whole column.
   std::string label{};
-  /// For a feature, the magnitude of its weight times its spread. The spread of a very frequent
-  /// word is capped, so that it does not outrank the informative ones.
-  /// For a whole column, its ColumnShare.
+  /// For a feature, the magnitude of its weight times its spread. The spread of very frequent words
+  /// is capped, so that they do not outrank informative words. For a whole column, its ColumnShare.
   double effect = 0.0;
 
   friend bool operator==(const FeatureImportance&, const FeatureImportance&) = default;
 };
 
-/// Returns the largest shares of the columns, followed by the features with the largest effects on
-/// each label: up to 10 per label, and fewer if there are more than two labels. `model` supplies
-/// the weights, and `info` the features' names and spreads. Lists no features if `info` has
-/// no names.
+/// Returns the columns with the largest shares, followed by the features with the largest effects
+/// on each label (up to 10 per label, or fewer if there are more than two labels). The weights come
+/// from `model`, and the feature names and spreads from `info`. If `info` has no names, only
+/// columns are listed.
 [[nodiscard]] std::vector<FeatureImportance> rank_features(const LinearModel& model,
                                                            const FeatureInfo& info);
-/// Returns the words of texts with the largest effects on each label, as rank_features() does.
+/// Like rank_features(), but returns only the words with the largest effects on each label.
 [[nodiscard]] std::vector<FeatureImportance> rank_words(const LinearModel& model,
                                                         const FeatureInfo& info);
-/// Returns `name`, cut off with an ellipsis if it would not fit on a line of a terminal.
+/// Returns `name`, truncated with an ellipsis if it is too long for a terminal line.
 [[nodiscard]] std::string shorten_name(std::string_view name);
 /// Formats the result of rank_features() as a human-readable table, or returns "" if it is empty.
 [[nodiscard]] std::string format_feature_importance(std::span<const FeatureImportance> effects,

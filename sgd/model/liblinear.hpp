@@ -9,8 +9,8 @@ namespace hogwild::sgd {
 /// numbers are exact. liblinear-predict can use the result if the labels are integers; for a
 /// multilabel model, it prints only one label.
 ///
-/// Returns the first error of `write`. The format also stores zeros, so a model that would need
-/// more than 2²⁸ numbers is an error too, and nothing is written.
+/// Returns the first error from `write`. The format also stores zeros, so the function fails
+/// without writing anything if the model would need more than 2²⁸ numbers.
 [[nodiscard]] WriteResult write_liblinear(const LinearModel& model, const ByteSink& write);
 
 }  // namespace hogwild::sgd

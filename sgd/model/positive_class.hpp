@@ -1,7 +1,8 @@
 #pragma once
 
-// Applies --positive and --threshold. Training and the commands that read a model share one rule:
-// a threshold never applies to a guessed class, because the guess may flip with other rows.
+// Applies --positive and --threshold. Both training and the commands that read a model enforce the
+// same rule: a threshold is never applied to a guessed positive class, because the guess could
+// change with different training data.
 
 #include <cstdint>
 #include <expected>
@@ -14,27 +15,28 @@
 
 namespace hogwild::sgd {
 
-/// The error message for a task that cannot have a positive class.
+/// The error message for using --positive on a problem that is not binary classification.
 inline constexpr std::string_view kPositiveRequirement =
     "--positive: expected two classes, and one label in each row";
 
-/// Returns the index of the class `given` among the two `labels`, or a message that lists both.
-/// `names` are the names of the labels 1, 2, …, if they have any.
+/// Returns the index of the class `given` in the two `labels`, or an error message that lists both
+/// classes. `names` holds the class names for labels 1, 2, …, if there are any.
 [[nodiscard]] std::expected<std::uint32_t, std::string> find_given_positive(
     std::string_view given, std::span<const float> labels, std::span<const std::string> names);
 
-/// Returns the error message for a threshold that could be meant for either of the two `labels`.
+/// Returns the error message for a threshold that could refer to either of the two `labels`.
 [[nodiscard]] std::string describe_ambiguous_threshold(std::span<const float> labels,
                                                        std::span<const std::string> names);
 
-/// Sets the `positive` class and the `threshold` of a trained `model`, as far as they are given.
-/// Naming the other class negates the scores, and turns a stored threshold P into 1 − P.
-/// Returns a message, and leaves the model unchanged, if the values do not suit the model.
+/// Sets the `positive` class and the `threshold` of a trained `model`. Both are optional. Changing
+/// the positive class negates the scores and turns a stored threshold P into 1 − P. If the values
+/// are not valid for the model, returns an error message and leaves the model unchanged.
 [[nodiscard]] std::expected<void, std::string> set_decision(
     const std::optional<std::string>& positive, std::optional<double> threshold,
     LinearModel& model);
 
-/// Returns the threshold of the other class, 1 − `threshold`, but never the invalid value 0.
+/// Returns the equivalent threshold for the other class, 1 − `threshold`. Never returns 0, which is
+/// not a valid threshold.
 [[nodiscard]] double complement_threshold(double threshold);
 
 }  // namespace hogwild::sgd

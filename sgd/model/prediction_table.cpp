@@ -173,7 +173,7 @@ Result<PredictionStats> predict_source(Source& source, const std::string& name,
   PredictionStats sum;
   InputSchema given;
 
-  // Several threads call this at once, each with its own batch.
+  // Several threads call this concurrently, each with its own batch.
   const auto predict = [&](RowBatch batch, const OrderedTicket& turn) -> Result<void> {
     const auto valid = validate_input(trained, InputSchema::from_rows({&batch, 1}),
                                       recipe || options.is_converted);

@@ -11,7 +11,7 @@
 
 namespace hogwild::sgd {
 
-/// The format of a table of predictions. CSV keeps the input's delimiter, unless that is a tab.
+/// The format of a prediction table. CSV output uses the input's delimiter, unless that is a tab.
 enum class TableFormat : std::uint8_t { kCsv, kTsv };
 
 /// Returns true if the predictions of `model` can be appended to its input as columns.
@@ -21,9 +21,9 @@ enum class TableFormat : std::uint8_t { kCsv, kTsv };
 
 /// The settings of predict_source().
 struct PredictionOptions {
-  /// If set, the output has the kept columns of the input, `predicted_` plus the name of the
-  /// label column, and then any scores, probabilities and contributions. It has the decimal
-  /// separator of the first input file.
+  /// If set, the output is a table. It contains the kept input columns, a column named `predicted_`
+  /// plus the name of the label column, and then any scores, probabilities and contributions. It
+  /// uses the decimal separator of the first input file.
   /// REQUIRES: can_predict_table(); the source is a table that keeps its records.
   std::optional<TableFormat> table{};
   bool is_converted = false;  ///< True if numeric rows are known to come from the model's recipe.
@@ -32,20 +32,21 @@ struct PredictionOptions {
   TopCount top{};  ///< REQUIRES: `format` is kProbabilities if this is set.
 };
 
-/// Predicts every row of `source`, which is called `name`, and passes exactly one result per row to
-/// `write`, in input order. Each thread holds only one batch in memory. Warnings go to the findings
-/// of the source.
+/// Predicts every row of `source` and passes exactly one result per row to `write`, in input order.
+/// `name` identifies the input in error messages. Each thread holds only one batch in memory.
+/// Warnings are added to Source::findings().
 ///
-/// Returns an error if the input is invalid or does not fit the model, if it has neither rows nor
-/// columns, or if `write` fails. REQUIRES:
-/// a table was opened with the model's recipe, for TableUse::kPredict.
+/// Returns an error if the input is invalid or incompatible with the model, if it has neither rows
+/// nor columns, or if `write` fails.
+/// REQUIRES: if the source is a table, it was opened with the model's recipe and
+/// TableUse::kPredict.
 [[nodiscard]] Result<PredictionStats> predict_source(Source& source, const std::string& name,
                                                      const Predictor& predictor,
                                                      const PredictionOptions& options,
                                                      const ByteSink& write);
 
-/// Returns the output of predict_source() for an input of one `batch`, as CSV if
-/// can_predict_table(). REQUIRES: the batch then has its RowBatch::kept.
+/// Like predict_source(), but predicts a single `batch` and returns the output. The output is CSV
+/// if can_predict_table() is true. REQUIRES: in that case, RowBatch::kept is set.
 [[nodiscard]] Result<std::string> predict_batch(const RowBatch& batch, const Predictor& predictor,
                                                 PredictionFormat format, TopCount top);
 

@@ -1,20 +1,21 @@
 #pragma once
 
 // sgd/model/ holds the trained model as users see it: its files, its predictions and its
-// explanation. Feature ids and units are those of the user's data, and not those of training.
+// explanation. It uses the feature ids and units of the user's data, not the internal indices and
+// scales used in training.
 //
 //   LinearModel         is a sparse model with its labels and feature recipe.
 //                       model_file.hpp reads and writes it, and liblinear.hpp exports it.
-//   Predictor           scores a batch of rows, and writes one line per row. If the
-//                       rows have labels, it also returns PredictionStats.
+//   Predictor           scores a batch of rows, and writes one line per row. If the rows have
+//                       labels, it also returns PredictionStats.
 //   predict_source()    streams the rows of any Source through a Predictor.
 //   ModelTerms          splits the score of a row into the contributions of the terms.
-//   Decomposition       is the rule by which it does so, on the parts of a TermLayout.
+//   Decomposition       defines how the score is split, using the parts listed in a TermLayout.
 //   TermChart           shows the contribution of a term for all of its values.
 //   FeatureImportance   describes the features and columns that affect predictions most.
 //
 // sgd/job/stages/export_model.hpp converts the Weights of a run to a LinearModel. `hogwild predict`
-// gets the model from load_model(), and a node's HTTP API from its current weights.
+// loads the model with load_model(), and a node's HTTP API builds it from the current weights.
 
 #include <cstddef>
 #include <cstdint>
@@ -35,48 +36,50 @@ namespace hogwild::sgd {
 
 /// The statistics of a prediction pass, which compare the predictions with the rows' true labels.
 struct PredictionStats {
-  std::uint64_t rows = 0;            ///< All rows that were predicted.
-  std::uint64_t labelled = 0;        ///< Rows that have a true label.
-  std::uint64_t unknown_labels = 0;  ///< Occurrences of labels that the model does not know.
+  std::uint64_t rows = 0;            ///< Number of rows predicted.
+  std::uint64_t labelled = 0;        ///< Number of rows that have a true label.
+  std::uint64_t unknown_labels = 0;  ///< Occurrences of labels that were not seen in training.
   MetricSums metrics{};              ///< Covers the labelled rows, or all rows if multilabel.
 
-  /// Adds the statistics of further rows that were predicted with the same model.
+  /// Adds the statistics of additional rows that were predicted with the same model.
   void add(const PredictionStats& other, unsigned threads);
 };
 
 /// Selects what a Predictor writes for each row: the label alone, or also scores or probabilities.
-/// kBinaryScores has only RowPrediction::scores and any contributions, as little-endian doubles.
+/// kBinaryScores writes only RowPrediction::scores and any contributions, as little-endian doubles.
 enum class PredictionFormat : std::uint8_t { kLabels, kScores, kProbabilities, kBinaryScores };
 
-/// The number of likeliest labels to report per row, at least 1. Unset to report all, unranked.
+/// How many of the most likely labels to report per row (at least 1). If unset, all labels are
+/// reported without ranking.
 using TopCount = std::optional<std::size_t>;
 
-/// Checks that `model` can predict probabilities, which needs the logistic loss.
-/// Returns an error message if it cannot.
+/// Checks that `model` can predict probabilities, which requires the logistic loss. Returns an
+/// error message if it cannot.
 [[nodiscard]] std::expected<void, std::string> validate_probability_support(
     const LinearModel& model);
 
-/// Returns true if `model` has probabilities that need kShiftedProbabilitiesWarning.
+/// Returns true if kShiftedProbabilitiesWarning applies to the probabilities of `model`.
 [[nodiscard]] bool has_shifted_probabilities(const LinearModel& model);
 
-/// The prediction for one row. The views are valid only during the call that receives them.
+/// The prediction for one row. The spans are valid only during the callback that receives them.
 struct RowPrediction {
   /// The predicted labels, as indices of LinearModel::labels: exactly one for classes, any number
   /// for a multilabel model, and none for regression.
   std::span<const std::uint32_t> labels;
   std::span<const double> scores;         ///< One per output; for regression, the prediction.
-  std::span<const double> probabilities;  ///< One per label; empty unless requested and known.
+  std::span<const double> probabilities;  ///< One per label; empty unless requested and available.
   /// The result of ModelTerms::split(); empty unless the rows have RowBatch::term_entries.
   std::span<const double> contributions;
-  /// With a TopCount, the likeliest labels, best first. Ties keep the model's order. The predicted
-  /// class always leads, even if a threshold has chosen the less likely of two.
+  /// If a TopCount was given, the most likely labels, best first. Ties keep the model's order. The
+  /// predicted class always comes first, even if a threshold selected the less likely of two
+  /// classes.
   std::span<const std::uint32_t> top;
 
-  /// Returns how many of `values`, the scores or the probabilities, are to be reported.
+  /// Returns how many elements of `values` (the scores or the probabilities) should be reported.
   [[nodiscard]] std::size_t count_reported(std::span<const double> values) const {
     return top.empty() ? values.size() : top.size();
   }
-  /// Returns the label that is reported in the place `rank`.
+  /// Returns the index of the label reported at position `rank`.
   [[nodiscard]] std::size_t find_reported(std::size_t rank) const {
     return top.empty() ? rank : top[rank];
   }
@@ -90,10 +93,10 @@ struct RowPrediction {
 ///   multilabel    LABEL,LABEL… or ""    LABEL,LABEL… LABEL:SCORE …
 ///   regression    PREDICTION            PREDICTION
 ///
-/// kProbabilities appends LABEL:PROBABILITY for every label, also with two classes. The pairs are
-/// in the model's label order, in which the lines of a multilabel model are valid svmlight text.
-/// With a TopCount, there are pairs only for RowPrediction::top.
-/// Any contributions follow as TERM:NUMBER, or with several outputs as LABEL:TERM:NUMBER.
+/// kProbabilities appends LABEL:PROBABILITY for every label, even for a binary model. The pairs are
+/// in the model's label order, which makes the output of a multilabel model valid svmlight text. If
+/// a TopCount is given, only the labels in RowPrediction::top are listed. Any contributions follow
+/// as TERM:NUMBER, or as LABEL:TERM:NUMBER if the model has several outputs.
 ///
 /// Unknown features are ignored, apart from Decomposition::impute(). A row counts as correct if its
 /// set of labels equals the predicted set, so a row with an unknown label is always wrong.
@@ -101,18 +104,19 @@ struct RowPrediction {
 /// Thread safety: all methods are const, and may be called concurrently.
 class Predictor {
  public:
-  /// A callback for the prediction of each row, in row order.
+  /// A callback that receives the prediction for each row, in row order.
   using Visitor = std::function<void(const RowPrediction&)>;
 
-  /// Creates a predictor for `model`, which must outlive it. The labels 1, 2, … are written as
-  /// `names`, if these are given.
+  /// Creates a predictor for `model`, which must outlive it. If `names` is not empty, these class
+  /// names are written instead of the labels 1, 2, ….
   explicit Predictor(const LinearModel& model, std::span<const std::string> names = {});
   Predictor(const Predictor&) = delete;  // `terms_` refers to a member.
 
   /// Predicts `rows` on the calling thread, and compares the results with their labels. Fails if
-  /// the rows do not fit the model, or if a weight or a count is invalid. Takes O(nonzeros·outputs)
-  /// time. REQUIRES: validate_probability_support() succeeds if `format` is kProbabilities, and
-  /// no other format has a `top`.
+  /// the rows are incompatible with the model, or if a weight or a count is invalid. Takes
+  /// O(nonzeros·outputs) time.
+  /// REQUIRES: if `format` is kProbabilities, validate_probability_support() succeeds; otherwise,
+  /// `top` is unset.
   [[nodiscard]] Result<PredictionStats> predict(const RowBatch& rows, PredictionFormat format,
                                                 const Visitor& visit, TopCount top = {}) const;
   /// Appends a line for each result of predict() to `lines`.
@@ -130,8 +134,8 @@ class Predictor {
   [[nodiscard]] const std::vector<std::string>& contribution_names() const {
     return contribution_names_;
   }
-  /// Returns a name for each of RowPrediction::contributions. If there are several outputs, it
-  /// starts with the label and `separator`.
+  /// Returns a name for each element of RowPrediction::contributions. If there are several outputs,
+  /// each name is prefixed with the label and `separator`.
   [[nodiscard]] std::vector<std::string> list_contribution_keys(char separator) const;
 
  private:

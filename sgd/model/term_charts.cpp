@@ -14,9 +14,9 @@
 namespace hogwild::sgd {
 namespace {
 
-/// No further term is added once there are this many charts.
+/// No more terms are added once there are this many charts.
 constexpr std::size_t kMaxCharts = 40;
-/// No further output is added beyond this many scores, which take about a megabyte of JSON.
+/// No more outputs are added beyond this many scores, which take about a megabyte of JSON.
 constexpr std::size_t kMaxChartScores = 50'000;
 constexpr std::size_t kMaxChartOutputs = 100;
 
@@ -28,7 +28,7 @@ struct FullChart {
   std::size_t term = 0;
   std::vector<ChartAxis> axes{};
   std::function<double(std::size_t i, std::size_t j, std::size_t output)> score{};
-  /// Returns how common a cell is beside the others, or 0 if no training row had it.
+  /// Returns the relative frequency of a cell, or 0 if it did not occur in training.
   std::function<double(std::size_t i, std::size_t j)> frequency{};
 };
 
@@ -87,7 +87,7 @@ class ChartPlanner {
   ChartPlanner(const LinearModel& model, const FeatureInfo& info)
       : info_(info), index_(FeatureIndex::make_compact(model.feature)), terms_(model, index_) {}
 
-  /// Calls `visit` with the chart of each lane of each column, and then with that of each pair.
+  /// Calls `visit` with the chart for each lane of each column, and then with each pair's chart.
   void for_each_chart(const std::function<void(FullChart)>& visit) const {
     for (std::size_t column = 0; column < columns_.size(); ++column) {
       std::vector<ChartPlan> plans = plan_column(column, list_chart_numbers(column));
@@ -106,9 +106,9 @@ class ChartPlanner {
     return columns_[column].plan_charts(layout_.features().columns[column], numbers);
   }
 
-  /// Returns the values of a number `column` at which its chart needs a point, because the line has
-  /// a corner or a step there. If each distinct value has its own weight,
-  /// returns only these values.
+  /// Returns the values of a numeric `column` at which its chart needs a point, because the line
+  /// has a corner or a step there. If each distinct value has its own weight, returns only these
+  /// values.
   [[nodiscard]] std::vector<double> list_chart_numbers(std::size_t column) const {
     constexpr int kParabolaSegments = 32;
     const NumberScale* const scale = columns_[column].scale();
@@ -163,8 +163,8 @@ class ChartPlanner {
       score += value * terms_.find_weight(feature, output);
     }
 
-    // The calendar's charts have no level for a missing date,
-    // so the trend's chart shows their part too.
+    // The calendar charts have no level for a missing date, so include their part in the trend
+    // chart.
     if (lane == 0 && std::isnan(point.value.position)) {
       for (std::size_t other = 1; other < layout_.count_lanes(column); ++other) {
         score += score_point(column, other, {}, output);
@@ -195,8 +195,8 @@ class ChartPlanner {
   }
 
   /// Returns one axis of the chart of a two-column cross, for the column `side`. For each tick in
-  /// `axis.levels`, the result's `levels` say which category,
-  /// bin or number of the cross to look up.
+  /// `axis.levels`, the result's `levels` specify which category, bin or number of the cross to
+  /// look up.
   [[nodiscard]] SideAxis make_side_axis(const TableSide& side) const {
     const Column& source = columns_[side.column()];
     const double missing_frequency =
@@ -219,8 +219,8 @@ class ChartPlanner {
     }
 
     // Add a tick for a missing number. Such rows have no feature in the cross, but their score in
-    // the chart is not 0, because the chart subtracts the cross's mean
-    // and each column's own effect.
+    // the chart is not 0, because the chart subtracts the cross's mean and each column's own
+    // effect.
     if (missing_frequency > 0.0) {
       result.missing_frequency = missing_frequency;
       result.axis.levels.emplace_back();

@@ -9,27 +9,30 @@
 
 namespace hogwild::sgd {
 
-/// The contributions that one chart shows for one output of a model.
+/// One data series of a chart: the contributions to one model output.
 struct ChartSeries {
   std::string label{};           ///< The class that the output favours. Empty for a regression.
   std::vector<double> scores{};  ///< One per cell, in row-major order.
 };
 
-/// The contribution of a column or a pair to the scores, by the values of its columns. A term with
-/// a date has several charts, such as its trend and its weekdays, and contributes their sum.
+/// A chart of the contribution of a column or a pair, as a function of the column values. A term
+/// that involves a date has several charts, such as a trend and a weekday chart, and its
+/// contribution is their sum.
 struct TermChart {
   std::string term{};
   std::vector<ChartAxis> axes{};  ///< One or two.
   std::vector<ChartSeries> series{};
-  /// The ascending cells of a pair that no training row had. Their scores rest on no evidence.
+  /// Sorted indices of the cells of a pair that did not occur in training. Their scores are not
+  /// supported by any data.
   std::vector<std::uint64_t> unseen_cells{};
 };
 
-/// Returns the charts of the terms of `model`, in the order of their shares, and then of their
-/// heights. Texts and terms without weights have none.
+/// Computes the charts for the terms of `model`, ordered by column share and then by chart height.
+/// Text columns and terms without weights are not charted.
 ///
-/// The size is bounded: there are about 40 charts at most, with the levels that matter most by the
-/// frequencies in `info`, if it has any, and with the leading outputs.
+/// The size of the result is bounded. There are at most about 40 charts, and each includes only the
+/// first outputs and the most important levels. Levels are ranked using the frequencies in `info`,
+/// if available.
 /// Takes O(unhashed features · outputs) time. REQUIRES: the model has a recipe.
 [[nodiscard]] std::vector<TermChart> compute_term_charts(const LinearModel& model,
                                                          const FeatureInfo& info);

@@ -9,80 +9,85 @@
 
 #include "sgd/table/recipe/recipe.hpp"
 
-// The parts into which the explanation of a model divides its terms, the columns and the crosses:
+// To explain a model, its terms (columns and crosses) are divided into the following parts:
 //
-//   lane        one value that a column gives to a row; only a date has several lanes
+//   lane        one value that a column provides for a row; only dates have several lanes
 //   table       the cells of a cross, for one lane of each of its factors
-//   side        one dimension of a table. Its levels are categories or bins, or it is a slope,
-//               whose only level is multiplied by a number
+//   side        one dimension of a table. Its levels are categories or bins, unless the side is a
+//               slope, which has a single level that is multiplied by a number
 //   pair        an unhashed table whose two sides come from different columns or lanes
 //   slot        a row of LinearModel::term_means, with one mean or effect for each output
-//   substitute  the number that stands in for a missing one: the mean of its column
+//   substitute  the value used in place of a missing number: the mean of its column
 
 namespace hogwild::sgd {
 
-/// A date has a lane of CrossValue for its trend, and one for each part of the calendar.
+/// The number of CrossValue lanes for a date: one for the trend, and one per calendar part.
 inline constexpr std::size_t kDateLanes = 1 + kCalendarParts.size();
 
-/// A column with more categories has mostly rare ones. A new value resembles these more than the
-/// average row, so it keeps the weight 0, towards which the penalty draws them.
+/// The maximum number of categories for which an unseen value is treated as the average category.
+/// In a column with more categories, most are rare. An unseen value resembles the rare categories
+/// more than the average row, so it keeps a weight of 0, towards which the penalty shrinks them.
 /// Test: test_a_new_value_among_many_rare_ones_counts_like_them.
 inline constexpr std::size_t kMaxAveragedCategories = 300;
 
-/// Returns true if a category of `column` that training has not seen counts as the average one.
+/// Returns true if an unseen category of `column` is treated as the average category.
 [[nodiscard]] bool averages_unseen_categories(const Column& column);
 /// Returns true if Decomposition::impute() can change the scores of a model with this `recipe`.
 [[nodiscard]] bool can_impute(const Recipe& recipe);
 
-/// The level that a row has on one side of a CrossTable.
+/// A row's level on one side of a CrossTable.
 struct SideLevel {
   std::uint32_t index = 0;
-  double multiplier = 0.0;  ///< The standardized number of a slope; otherwise 1, or 0 for no level.
+  /// The standardized value for a slope. Otherwise 1, or 0 if the row has no level.
+  double multiplier = 0.0;
 };
-/// The levels on both sides.
+/// A row's levels on both sides of a CrossTable.
 using CellLevels = std::array<SideLevel, 2>;
-/// Stands for the second side of a table that has only one.
+/// A placeholder for the second side of a one-sided table.
 inline constexpr SideLevel kUnitLevel{0, 1.0};
 
-/// The levels of a factor that come from one lane of its column. A row has at most one of them.
+/// One dimension of a CrossTable: the levels of a factor that come from one lane of its column.
+/// Each row has at most one of these levels.
 struct TableSide {
   const Factor* factor = nullptr;
   std::size_t lane = 0;
-  std::uint32_t first_level = 0;  ///< The level of the factor that has the index 0 here.
+  std::uint32_t first_level = 0;  ///< The factor's level that corresponds to index 0 on this side.
   std::uint32_t level_count = 1;
-  bool is_slope = false;  ///< True if the only level stands for the standardized number.
-  /// In a pair, the slot of the mean of the side's effect. A slot for each level follows it.
+  /// True if the side has a single level, which represents the standardized value.
+  bool is_slope = false;
+  /// For a pair, the slot that holds the side's mean effect. It is followed by one slot per level.
   std::size_t slot = 0;
 
   [[nodiscard]] std::size_t column() const { return factor->column; }
   [[nodiscard]] std::size_t level_slot(std::size_t level) const { return slot + 1 + level; }
   [[nodiscard]] SideLevel find_level(const CrossValue& value) const;
 
-  /// The moments of a side belong to each level, to the constant 1, and to the square of a slope.
+  /// Returns the number of moments: one per level, one for the constant 1, and for a slope, one for
+  /// its square.
   [[nodiscard]] std::size_t moment_count() const { return level_count + (is_slope ? 2U : 1U); }
   [[nodiscard]] std::size_t constant_moment() const { return level_count; }
-  /// Returns the moment of the square of `level`. An indicator is its own square.
+  /// Returns the index of the moment for the square of `level`. An indicator is its own square.
   [[nodiscard]] std::size_t squared_moment(std::size_t level) const {
     return is_slope ? level_count + 1 : level;
   }
 };
 
-/// The cells of a cross among which a row has at most one. Only a whole date gives a cross several
-/// tables, because it has several lanes.
+/// A group of mutually exclusive cells of a cross: each row falls in at most one cell. A cross has
+/// several tables only if it involves a whole date, because a date has several lanes.
 struct CrossTable {
   CrossFeatures features{};        ///< The features of the whole cross.
   std::uint32_t width = 1;         ///< The number of levels of the whole second factor.
   std::vector<TableSide> sides{};  ///< One or two.
   std::size_t slot = 0;            ///< The slot of the table's mean.
-  std::size_t first_moment = 0;    ///< For a pair, its start in RowMoments::pairs.
+  std::size_t first_moment = 0;    ///< For a pair, its start offset in RowMoments::pairs.
 
   [[nodiscard]] bool is_hashed() const { return features.count == 0; }
-  /// Returns true if the cells are listed, and combine two columns, or two lanes of one date.
+  /// Returns true if the table is not hashed and combines two columns, or two lanes of one date.
   [[nodiscard]] bool is_pair() const {
     return !is_hashed() && (sides.front().column() != sides.back().column() ||
                             sides.front().lane != sides.back().lane);
   }
-  /// Returns the feature of the cell with the levels `i` and `j`. REQUIRES: it is not hashed.
+  /// Returns the feature for the cell at levels `i` and `j`. REQUIRES: the table is not hashed.
   [[nodiscard]] std::uint32_t find_feature(std::uint32_t i, std::uint32_t j) const {
     return features.first + (sides[0].first_level + i) * width +
            (sides.size() == 2 ? sides[1].first_level + j : 0);
@@ -93,9 +98,9 @@ struct CrossTable {
   }
 };
 
-/// Says what a feature tells about a row.
+/// Describes which term a feature comes from, and what the feature represents.
 struct FeatureOrigin {
-  /// kPart is a feature of a curve or of an embedding, which no cross reads.
+  /// kPart is a feature of a curve or an embedding. Crosses never use such features.
   enum class Kind : std::uint8_t { kNumber, kMissing, kIndicator, kPart, kCell, kHashed };
 
   Kind kind = Kind::kHashed;
@@ -119,13 +124,14 @@ class TermLayout {
   /// Returns the size of RowMoments::pairs.
   [[nodiscard]] std::size_t pair_moment_count() const { return pair_moments_; }
 
-  /// Returns the slot of the first lane of a column, or of the first table of a cross.
+  /// Returns the first slot of `term`: the slot of a column's first lane, or of a cross's first
+  /// table.
   [[nodiscard]] std::size_t first_slot(std::size_t term) const { return first_slots_[term]; }
-  /// Returns the number of lanes of `column`, each of which has a slot. It is 0 without features.
+  /// Returns the number of lanes of `column`, or 0 if it has no features. Each lane has one slot.
   [[nodiscard]] std::size_t count_lanes(std::size_t column) const {
     return first_slots_[column + 1] - first_slots_[column];
   }
-  /// Returns the column to which `term` belongs if it is a cross within one, and otherwise `term`.
+  /// If `term` is a cross within a single column, returns that column. Otherwise returns `term`.
   [[nodiscard]] std::size_t find_owner(std::size_t term) const;
   /// Returns the term and the meaning of the feature with this id. Takes O(log terms) time.
   [[nodiscard]] FeatureOrigin locate(std::uint32_t feature) const;
@@ -134,12 +140,13 @@ class TermLayout {
   const Recipe& recipe_;
   FeatureLayout features_;
   std::vector<CrossTable> tables_;
-  std::vector<std::size_t> first_slots_;  ///< For each term, and then the end.
+  std::vector<std::size_t> first_slots_;  ///< The first slot of each term, then the slot count.
   std::size_t pair_moments_ = 0;
 };
 
-/// Recovers the values of the columns in one row from its features, which are all that remains of
-/// training rows, test rows and row files. Thread safety: not thread-safe.
+/// Reconstructs a row's column values from its features. This is needed because training rows, test
+/// rows and row files store only the features.
+/// Thread safety: not thread-safe.
 class DecodedRow {
  public:
   /// `layout` must outlive this object.
@@ -147,8 +154,9 @@ class DecodedRow {
 
   /// Starts the next row.
   void clear();
-  /// Adds a nonzero feature. Callers leave out the features that training has not seen, so a
-  /// missing number that is new looks like the substitute of its column.
+  /// Adds a nonzero feature. Callers omit features that were not seen in training, so if a column
+  /// had no missing values in training, a missing number is indistinguishable from the column's
+  /// substitute.
   void add(const FeatureOrigin& origin, double value) {
     TermValue& term = terms_[origin.term];
     switch (origin.kind) {
@@ -170,24 +178,26 @@ class DecodedRow {
     }
   }
 
-  /// Returns the levels that the row has on the sides of `table`.
+  /// Returns the row's level on each side of `table`.
   [[nodiscard]] CellLevels find_levels(const CrossTable& table) const;
-  /// Returns true if the row has the feature of a listed cell of the cross of `table`.
+  /// Returns true if the row has a feature for an unhashed cell of the cross that `table` belongs
+  /// to.
   [[nodiscard]] bool has_cell(const CrossTable& table) const {
     return terms_[table.features.term].indices[0].has_value();
   }
-  /// Returns true if the row has a category or a part of the calendar in a `lane` of `column`.
+  /// Returns true if the row has a category or a calendar part in the given `lane` of `column`.
   [[nodiscard]] bool has_indicator(std::size_t column, std::size_t lane) const {
     return terms_[column].indices[lane].has_value();
   }
-  /// Returns true if `column` has the number that stands in for a missing one.
+  /// Returns true if the value of `column` is the substitute for a missing number.
   [[nodiscard]] bool has_substitute(std::size_t column) const;
-  /// Returns true if `column` has a new category, which counts as the average one.
+  /// Returns true if `column` has an unseen category that is treated as the average category.
   [[nodiscard]] bool has_unseen_category(std::size_t column) const;
 
  private:
-  /// Tells hashed categories from words. A category has the value 1, up to rounding. A text is
-  /// scaled to the length 1, so each of several words has a smaller value.
+  /// The threshold used to distinguish hashed categories from words. A category has the value 1, up
+  /// to rounding. A text is normalized to unit length, so if it has several words, each has a
+  /// smaller value.
   static constexpr double kMinHashedCategoryValue = 0.999;
 
   struct TermValue {

@@ -107,7 +107,7 @@ class Coordinator:
         self._has_run_lost_task = False
 
     def handle(self, report: Report, now: float) -> None:
-        """Process a task's report, and send the commands that follow from it.
+        """Process a task's report, and send the resulting commands.
 
         Raises
         ------
@@ -139,7 +139,7 @@ class Coordinator:
             self._check_unstarted_tasks(waited_s=now - self._first_report_at)
 
     def _check_silent_tasks(self, now: float) -> None:
-        """Warn once of each task that has fallen silent, and raise a TimeoutError if it stays silent."""
+        """Warn once about each unresponsive task, and raise a TimeoutError if it does not recover in time."""
         for shard, task in self._tasks.items():
             if now - task.last_seen > self._timeout:
                 raise TimeoutError(
@@ -166,7 +166,7 @@ class Coordinator:
         return len(self._tasks) + len(self._empty_shards) == self._shard_count
 
     def _dismiss(self, task_id: str, is_replaced: bool = False) -> None:
-        """Tell a task to end, and ignore its further reports."""
+        """Ask a task to exit, and ignore any later reports from it."""
         self._dismissed_ids.add(task_id)
         self._send(task_id, messages.Close(is_replaced))
 
@@ -269,7 +269,7 @@ class Coordinator:
             self._request_model(finished)
             return
 
-        # The other nodes, including those of repeated tasks, start as soon as there is an address to join.
+        # The other nodes, including the nodes of retried tasks, start as soon as there is an address to join.
         seeds = tuple(node.address for node in self._list_nodes() if node.address is not None)
         if seeds:
             for task in tasks:

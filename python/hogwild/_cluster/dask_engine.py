@@ -112,7 +112,7 @@ def _make_partition(X: Any, y: Any, sample_weights: Any = None, *, labels: pd.In
 def _list_partitions(X: Any, y: Any, sample_weight: Any, labels: pd.Index | None = None) -> list:
     """Return a delayed `Partition` for each partition of X.
 
-    If column `labels` are given, each partition has these columns, and those that X lacks have no values.
+    If column `labels` are given, each partition has these columns. Any that are not in X contain only missing values.
     """
     if y is None or isinstance(y, str):
         raise ValueError(f"y={y!r}; expected the values of the target, such as a column of the DataFrame")

@@ -118,7 +118,7 @@ def set_fitted_state(
 
 
 def _relay_to_user(report: messages.Report, workers_by_warning: dict[str, set[str]]) -> None:
-    """Show progress and problems of the cluster at once. Collect warnings about the data, which many workers repeat."""
+    """Show progress and cluster problems immediately. Collect data warnings, since many workers report the same."""
     match report.event:
         case messages.Progress(line):
             print(line, flush=True)

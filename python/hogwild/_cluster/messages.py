@@ -140,7 +140,7 @@ Command: TypeAlias = Prepare | Start | Abort | SendModel | Close
 
 
 class TaskLink(Protocol):
-    """A task's connection to the driver. It delivers messages in order. Two threads may use it at once."""
+    """A task's connection to the driver. It delivers messages in order. Two threads may use it concurrently."""
 
     def send(self, report: Report) -> None:
         """Send a report. It is dropped if the driver is gone."""

@@ -1,4 +1,4 @@
-"""Links between the driver and its tasks over TCP, for engines that have no channel of their own.
+"""TCP links between the driver and its tasks, for engines that have no built-in communication channel.
 
 A frame is a length of 4 bytes, a random nonce, and a pickle that is encrypted with AES-GCM. The key is made for one
 fit, and reaches the tasks together with their code. Nothing is unpickled before it has been authenticated.

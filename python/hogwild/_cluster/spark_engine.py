@@ -56,7 +56,7 @@ def get_type(frame: DataFrame, name: str) -> types.DataType:
 
 @dataclass(frozen=True)
 class FeatureColumns:
-    """The columns that make up X: those of a table, or one column of vectors or of arrays of numbers."""
+    """The columns that make up X: either table columns, or a single column of vectors or numeric arrays."""
 
     names: tuple[str, ...]
     is_table: bool
@@ -99,7 +99,7 @@ def _set_zone(column: pa.ChunkedArray, zone: str | None) -> pa.ChunkedArray:
 def _to_matrix(column: pa.ChunkedArray, name: str) -> np.ndarray | sparse.csr_matrix:
     """Convert a column of arrays or of Spark's vectors to a matrix, which is sparse if any row is sparse.
 
-    A vector is a struct. Its `type` is 0 if it is sparse, and it then has a `size` and `indices` beside its `values`.
+    A vector is a struct. A sparse vector has `type` 0, and has a `size` and `indices` in addition to its `values`.
     """
     if column.null_count:
         raise ValueError(f"column {name!r} has rows that are null")
@@ -233,7 +233,7 @@ def _get_context(frame: DataFrame) -> SparkContext:
 
 
 def _count_slots(context: SparkContext) -> int:
-    """Return the number of tasks that can run at once. PySpark has no public way to ask."""
+    """Return the number of tasks that can run concurrently. PySpark has no public API for this."""
     scala_context = context._jsc.sc()
     return scala_context.maxNumConcurrentTasks(scala_context.resourceProfileManager().defaultResourceProfile())
 
@@ -258,7 +258,7 @@ def _check_local_slots(context: SparkContext, shard_count: int) -> None:
 class _Slots:
     """Lets a fit wait until the other fits of this process leave it enough slots.
 
-    Otherwise each of two fits could hold some slots, and wait for those of the other.
+    Otherwise, two fits could deadlock, each holding some slots while waiting for the other's slots.
     """
 
     def __init__(self) -> None:
@@ -369,7 +369,7 @@ def _call_through_pandas(
     return functions.pandas_udf(predict, output_type)(functions.struct(inputs))
 
 
-# pandas would round long integers beside a null, drop time zones, and refuse years after 2262.
+# pandas would round long integers in a column with nulls, drop time zones, and reject years after 2262.
 _SENT_AS_TEXT = types.LongType | types.TimestampType | types.TimestampNTZType
 
 

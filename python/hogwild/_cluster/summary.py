@@ -177,7 +177,7 @@ def pool_fields(summaries: list[ShardSummary]) -> list[Any]:
 
 
 def align_table(table: Any, fields: list[Any]) -> Any:
-    """Return `table` with the columns that pool_fields() has listed. A column that it lacks has missing values."""
+    """Return `table` with the columns listed by pool_fields(). Absent columns are filled with missing values."""
     columns, absent = dict(zip(table.column_names, table.columns)), _frames.import_pyarrow().nulls(len(table))
     return _frames.build_table(fields, [columns.get(column.name, absent) for column in fields])
 

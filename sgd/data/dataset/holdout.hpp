@@ -11,7 +11,7 @@
 
 namespace hogwild::sgd {
 
-/// One of the `count` parts into which a cross-validation divides the rows.
+/// One of the `count` folds of a cross-validation.
 struct Fold {
   unsigned index = 0;
   unsigned count = 1;
@@ -19,8 +19,8 @@ struct Fold {
   std::uint32_t first_group = 0;
   std::uint32_t last_group = 0;
 
-  /// Returns the fold `index` of `count`, with an equal share of the ascending `groups`. These
-  /// may be a sample, because the folds also cover all groups between and beyond them.
+  /// Returns fold number `index` out of `count`, which covers an equal part of the sorted `groups`.
+  /// `groups` may be just a sample, because the folds are ranges that together cover all group ids.
   /// REQUIRES: `groups` is empty, or has at least `count` elements.
   [[nodiscard]] static Fold create(unsigned index, unsigned count,
                                    std::span<const std::uint32_t> groups) {
@@ -32,9 +32,9 @@ struct Fold {
             .last_group = index + 1 == count ? UINT32_MAX : find_start(index + 1) - 1};
   }
 
-  /// Returns true if the row with the number `row` is in this fold. Each run of `count` rows
-  /// gives one row to each fold, in a varying order,
-  /// so that sorted and periodic rows are divided fairly.
+  /// Returns true if row number `row` belongs to this fold. Each block of `count` consecutive rows
+  /// contributes one row to each fold, in a varying order, so that sorted or periodic data is
+  /// divided fairly.
   [[nodiscard]] bool contains(std::uint64_t row) const {
     const std::uint64_t rotation = mix64(row / count) % count;
     return (row + rotation) % count == index;
@@ -44,17 +44,19 @@ struct Fold {
 /// Selects the training rows that become test rows: a fraction between 0 and 1, or a fold.
 using Holdout = std::variant<double, Fold>;
 
-/// Decides for one row after the other whether it is held out.
+/// Decides, row by row, which rows are held out as test rows.
 ///
-/// Only a row's index decides, so all formats and nodes split alike. Each row has the same chance
-/// to be held out, and every prefix of the rows has its share of test rows, rounded up or down.
-/// Sorted and periodic rows therefore give a fair sample too.
+/// The decision depends only on the row's index, so the split is the same for all formats and on
+/// all nodes. Every row is equally likely to be held out, and every prefix of the data contains the
+/// requested fraction of test rows, rounded up or down. The sample is therefore fair even if the
+/// data is sorted or periodic.
 /// Source: sequential sample selection (Chromy, 1979).
 ///
-/// For a row with a group, only the group decides. Each group has the same chance.
+/// If rows have groups, the decision depends only on the group, and every group is equally likely
+/// to be held out.
 class HoldoutSelector {
  public:
-  /// Starts at the row with the number `first_row`.
+  /// Creates a selector that starts at row number `first_row`.
   explicit HoldoutSelector(Holdout holdout, std::uint64_t first_row = 0)
       : holdout_(holdout), next_row_(first_row - first_row % kRestartRows) {
     count_next(first_row % kRestartRows);  // Replay the decisions since the last restart.
@@ -67,7 +69,7 @@ class HoldoutSelector {
     return count;
   }
 
-  /// Returns true if the next row, which may have a `group`, is a test row.
+  /// Advances by one row, and returns true if it is a test row. `group` is the row's group, if any.
   [[nodiscard]] bool select_next(std::optional<std::uint32_t> group = std::nullopt) {
     const std::uint64_t row = next_row_++;
     if (group) return select_group(*group);
@@ -102,15 +104,16 @@ class HoldoutSelector {
     return static_cast<double>(random_53_bits) < std::get<double>(holdout_) * 0x1p53;
   }
 
-  /// One row in the fixed-point unit of deficit_, in which percentages are exact.
+  /// The fixed-point scale of deficit_: the value of one row. Percentages are exact at this scale.
   static constexpr std::int64_t kWholeRow = 1'000'000'000;
-  /// The selection starts afresh at multiples of this number, so a segment need not replay all
-  /// earlier rows. A percentage with two decimals has no deficit there anyway.
+  /// The selection restarts at multiples of this row count, so that reading a segment does not
+  /// require replaying all earlier rows. For percentages with up to two decimals, the deficit is
+  /// zero at these points anyway.
   static constexpr std::uint64_t kRestartRows = 10'000;
 
   Holdout holdout_;
   std::uint64_t next_row_;
-  std::int64_t deficit_ = 0;  ///< the test rows that are due but not chosen; within ±1 row
+  std::int64_t deficit_ = 0;  ///< expected minus chosen test rows so far; within ±1 row
 };
 
 }  // namespace hogwild::sgd

@@ -52,8 +52,8 @@ Result<RowLabels> encode_targets(const RowBatch& batch, const LabelEncoding& enc
                        format_label(positive)));
 }
 
-/// Encodes the labels for a model with several outputs: each row gets the sorted list of the
-/// outputs for which it is positive. Labels that `encoding` lacks are numbered after its outputs.
+/// Encodes the labels for a model with several outputs, as a sorted list of each row's positive
+/// outputs. Labels that are missing from `encoding` are numbered after its outputs.
 Result<RowLabels> encode_outputs(const RowBatch& batch, const LabelEncoding& encoding,
                                  const LabelEncoding& unseen) {
   // The outputs of row i are the elements [start[i], start[i + 1]) of `positive`.
@@ -144,9 +144,9 @@ bool have_one_peak_and_thin_tail(const std::map<double, std::uint64_t>& counts) 
   return static_cast<double>(peak_rows) > kMinPeakToTail * tail_rows;
 }
 
-/// Returns true if up to kManyClasses integer labels are clearly counts, or scores such as 0, 2,
-/// …, 10. Treating classes as numbers does more harm than the reverse,
-/// so doubtful labels are classes.
+/// Returns true if a set of at most kManyClasses integer labels clearly represents counts, or
+/// scores such as 0, 2, …, 10. Treating classes as numbers does more harm than the reverse, so
+/// ambiguous labels are treated as classes.
 bool look_like_few_counts(const std::map<double, std::uint64_t>& counts) {
   constexpr std::size_t kMinLabels = 6;
   constexpr double kMinCodeStep = 10;  // The codes of classes often go up by tens or hundreds.

@@ -21,7 +21,7 @@ namespace hogwild::sgd {
 inline constexpr std::uint32_t kMaxFeatures = 0x7fffffffU;
 /// The maximum number of outputs of a model, and thus of distinct classes or labels.
 inline constexpr std::uint32_t kMaxOutputs = 65'536;
-/// The largest magnitude of a class label. Beyond it, distinct integers may be equal floats.
+/// The largest allowed magnitude of a class label. Larger integers may round to the same float.
 inline constexpr float kMaxClassLabel = 16'777'215;
 /// The maximum number of weights (features × outputs) in a model.
 inline constexpr std::uint64_t kMaxCells = std::uint64_t{1} << 31U;
@@ -31,7 +31,7 @@ enum class LabelKind : std::uint8_t {
   kClasses,
   kRegression,
   kCounts,  ///< Regression targets that must not be negative.
-  kGuess,   ///< Regression if look_like_targets() says so, and otherwise classes.
+  kGuess,   ///< Regression if look_like_targets() returns true, and otherwise classes.
 };
 
 /// Returns true if labels of this `kind` are known to be regression targets.
@@ -39,7 +39,7 @@ enum class LabelKind : std::uint8_t {
   return kind != LabelKind::kClasses && kind != LabelKind::kGuess;
 }
 
-/// Describes the learning problem that a data set's labels define, and the outputs of its model.
+/// Describes the type of learning problem implied by a data set's labels, and the model's outputs.
 ///
 ///   binary      one output; a positive score predicts the larger label
 ///   multiclass  one output per class (one-vs-rest); the largest score wins
@@ -51,8 +51,8 @@ enum class LabelKind : std::uint8_t {
 struct LabelEncoding {
   std::vector<float> labels{-1.0F, 1.0F};  ///< the distinct label values of the source
   bool is_multilabel = false;
-  /// Subtracted from regression targets before they are rounded to floats; see
-  /// choose_label_offset(). The intercept of an exported model includes it again.
+  /// Offset subtracted from regression targets before they are rounded to floats; see
+  /// choose_label_offset(). It is added back to the intercept when the model is exported.
   double offset = 0.0;
 
   /// Returns the encoding of a regression problem.
@@ -81,10 +81,10 @@ struct LabelEncoding {
   friend bool operator==(const LabelEncoding&, const LabelEncoding&) = default;
 };
 
-/// The arrays of a RowLabels. Those that its rows do not need are empty.
+/// The arrays that back a RowLabels object. Unused arrays are empty.
 struct LabelArrays {
   Array<float> targets{};
-  Array<std::uint64_t> starts{};  ///< The offset of each row in `positives`, and of the end.
+  Array<std::uint64_t> starts{};  ///< Each row's offset in `positives`, then the end offset.
   Array<std::uint32_t> positives{};
   Array<float> sample_weights{};
   Array<std::uint32_t> groups{};
@@ -108,7 +108,9 @@ class RowLabels {
   /// ascend and are below output_count + unseen.size().
   RowLabels(std::uint32_t output_count, bool is_multilabel, std::vector<std::uint64_t> start,
             std::vector<std::uint32_t> positive, std::vector<float> unseen = {});
-  /// Adopts `arrays`, which must meet the requirements of the other members for `encoding`.
+  /// Takes ownership of `arrays`.
+  /// REQUIRES: the arrays match `encoding` and satisfy the preconditions of the other constructors
+  /// and the setters.
   RowLabels(LabelArrays arrays, const LabelEncoding& encoding, std::vector<float> unseen,
             unsigned threads);
 
@@ -131,7 +133,7 @@ class RowLabels {
   /// order. The model has no output for them; positives() reports the i-th as output_count() + i.
   /// Empty for training rows.
   [[nodiscard]] std::span<const float> unseen() const { return unseen_; }
-  /// Returns how often the rows have a label that the training data lacks. Scans all labels.
+  /// Counts the occurrences of labels that were not seen in training. Scans all labels.
   [[nodiscard]] std::uint64_t unseen_count() const;
 
   /// Sets the sample weight of each row. An empty vector gives all rows equal weight.
@@ -139,12 +141,13 @@ class RowLabels {
   void set_weights(std::vector<float> sample_weights);
   /// Returns the sample weight of each row, or an empty span if all rows have equal weight.
   [[nodiscard]] std::span<const float> weights() const { return sample_weight_; }
-  /// Sets RowBatch::group for each row.
+  /// Sets the group id of each row; see RowBatch::group.
   void set_groups(std::vector<std::uint32_t> groups);
   /// Returns the group of each row, or an empty span if the rows have none.
   [[nodiscard]] std::span<const std::uint32_t> groups() const { return group_; }
-  /// Declares these rows to be part of a larger set, whose sample weights have the given `mean` and
-  /// `mean_square`. REQUIRES: mean > 0, and the rows have weights unless `mean` is 1.
+  /// Sets the `mean` and `mean_square` of the sample weights, for rows that are part of a larger
+  /// data set. The values describe the whole data set.
+  /// REQUIRES: mean > 0, and the rows have weights unless `mean` is 1.
   void set_mean_weight(double mean, double mean_square);
   [[nodiscard]] double mean_squared_weight() const { return mean_squared_weight_; }
   /// Returns the mean sample weight, or 1 if the rows are unweighted. Training divides by it.
@@ -153,7 +156,8 @@ class RowLabels {
   /// Returns the target of each row, or an empty span if there are several outputs.
   [[nodiscard]] std::span<const float> targets() const { return target_; }
 
-  /// Returns the number of positive rows for each output, followed by those for each unseen label.
+  /// Returns the number of positive rows for each output, followed by the count for each unseen
+  /// label.
   /// With one output, returns {rows with target <= 0, rows with target > 0}. Scans all labels.
   [[nodiscard]] std::vector<std::uint64_t> counts() const;
   /// Returns the fraction of rows that have the most frequent label, or 0 if there are no rows.
@@ -164,7 +168,7 @@ class RowLabels {
   static constexpr std::size_t kMaxListedGroups = 1U << 18U;
 
  private:
-  /// Keeps the vector or the Array `values` alive, and returns its elements.
+  /// Takes ownership of `values` (a vector or an Array), and returns a span of its elements.
   template <class Values>
   auto adopt(Values values) {
     const auto owner = std::make_shared<const Values>(std::move(values));
@@ -173,11 +177,12 @@ class RowLabels {
   }
   void measure_weights(unsigned threads);
 
-  std::vector<std::shared_ptr<const void>> owners_;  ///< Comes first, as the spans refer to it.
+  /// Declared first, since the spans point into it.
+  std::vector<std::shared_ptr<const void>> owners_;
   std::uint32_t output_count_ = 1;
   bool is_multilabel_ = false;
   std::span<const float> target_;         ///< used with one output
-  std::span<const std::uint64_t> start_;  ///< used with several outputs, as is positive_
+  std::span<const std::uint64_t> start_;  ///< used with several outputs, like positive_
   std::span<const std::uint32_t> positive_;
   std::vector<float> unseen_;
   std::span<const float> sample_weight_;
@@ -193,26 +198,27 @@ class RowLabels {
 [[nodiscard]] Result<void> validate_targets(const RowBatch& batch, LabelKind kind);
 
 /// Returns an error for the first row of `batch` that does not have exactly one label. `expected`
-/// describes that label.
+/// describes the required label in the error message.
 [[nodiscard]] Result<void> validate_single_labels(const RowBatch& batch,
                                                   const std::string& expected);
 
-/// Returns the labels of multiclass or multilabel `rows` that `encoding` lacks, in ascending order;
-/// see RowLabels::unseen(). No model can predict those labels, so such rows always count as
-/// misclassified. Fails if the known and the unknown labels together exceed kMaxOutputs.
+/// Returns the labels in multiclass or multilabel `rows` that are missing from `encoding`, in
+/// ascending order; see RowLabels::unseen(). The model cannot predict these labels, so their rows
+/// always count as misclassified. Fails if the total number of known and unknown labels exceeds
+/// kMaxOutputs.
 [[nodiscard]] Result<std::vector<float>> list_unseen_labels(const RowSelection& rows,
                                                             const LabelEncoding& encoding,
                                                             unsigned threads = 1);
 
-/// Converts the labels, sample weights and groups of `batch` to the form that the learner reads, in
-/// the same order. `unseen` comes from list_unseen_labels().
+/// Encodes the labels, sample weights and groups of `batch` for the learner, preserving the row
+/// order. `unseen` is the result of list_unseen_labels().
 ///
-/// Errors: a row with no label or several, unless multilabel; a label that is neither in `encoding`
-/// nor in `unseen`; a negative or non-finite weight.
+/// Fails if a row does not have exactly one label (unless the problem is multilabel), if a label is
+/// in neither `encoding` nor `unseen`, or if a weight is negative or not finite.
 [[nodiscard]] Result<RowLabels> encode_labels(const RowBatch& batch, const LabelEncoding& encoding,
                                               const std::vector<float>& unseen = {});
 
-/// The reason for refusing training rows that the encoding of their run does not cover.
+/// The error message for training rows whose features or labels are not in the run's encoding.
 inline constexpr const char* kUncoveredRowsMessage =
     "has features or labels that no training row had when the run began";
 
@@ -220,18 +226,19 @@ inline constexpr const char* kUncoveredRowsMessage =
 /// kMaxClassLabel, or there are already kMaxOutputs other classes.
 [[nodiscard]] std::string describe_unfit_class(float label);
 
-/// The end of a message about labels that are unfit as classes.
+/// The hint appended to error messages about labels that cannot be used as classes.
 inline constexpr std::string_view kRegressionHint = ", or --loss squared to predict numbers";
 
 /// The number of classes above which numeric labels may really be regression targets.
 inline constexpr std::uint64_t kManyClasses = 20;
 
-/// Returns true if `labels` distinct labels in `rows` rows are implausible as classes: more than
-/// kManyClasses, and more than half of the rows. They are probably regression targets or ids.
+/// Returns true if `labels` distinct labels in `rows` rows are too many to be plausible classes:
+/// more than kManyClasses, and more than half the row count. Such labels are probably regression
+/// targets or ids.
 [[nodiscard]] constexpr bool has_too_many_classes(std::uint64_t labels, std::uint64_t rows) {
   return labels > kManyClasses && labels > rows / 2;
 }
-/// Returns a message that suggests a regression if has_too_many_classes().
+/// Returns an error message suggesting regression if has_too_many_classes() is true.
 [[nodiscard]] std::expected<void, std::string> validate_class_count(std::uint64_t labels,
                                                                     std::uint64_t rows);
 
@@ -239,18 +246,19 @@ inline constexpr std::uint64_t kManyClasses = 20;
 /// labels are rates or probabilities, and the message explains how to learn them with weights.
 [[nodiscard]] std::expected<void, std::string> reject_rates(std::span<const float> classes);
 
-/// Returns true if numeric labels are more likely numbers to predict than classes. `counts` has the
-/// number of rows with each label. See docs/reference/learning.md, "Defaults".
+/// Returns true if numeric labels look more like regression targets than like classes. `counts`
+/// maps each label to its number of rows. See docs/reference/learning.md, "Defaults".
 [[nodiscard]] bool look_like_targets(const std::map<double, std::uint64_t>& counts);
 
-/// Returns the LabelEncoding::offset for regression targets from `min` to `max`: their middle if a
-/// float would blur their differences, as with Unix times, and otherwise 0.
+/// Chooses LabelEncoding::offset for regression targets in the range [min, max]. Returns the
+/// midpoint if floats are too imprecise to distinguish the targets, as with Unix timestamps, and
+/// otherwise 0.
 [[nodiscard]] double choose_label_offset(double min, double max);
 
-/// Returns the key by which a category or a class is compared, whichever program has written it:
-/// "true" for "True" or "TRUE", likewise "false", and "17" for "17.0" or "17.00". Any other value
-/// is its own key, since "017", "1.10" and "12e3" may be codes.
-/// The result lives as long as `value`.
+/// Returns the canonical key used to compare categories and classes, so that spellings from
+/// different programs match: "True" and "TRUE" become "true" (likewise for "false"), and "17.0" and
+/// "17.00" become "17". Other values are returned unchanged, because "017", "1.10" and "12e3" may
+/// be codes. The result is valid as long as `value` is.
 [[nodiscard]] std::string_view to_key(std::string_view value, char decimal_separator = '.');
 
 /// Orders class names by to_key(), so that a set or a map keeps the first spelling of each class.
@@ -258,10 +266,11 @@ struct KeyLess {
   bool operator()(std::string_view a, std::string_view b) const { return to_key(a) < to_key(b); }
 };
 
-/// Returns true for a code such as "017", which would lose its first digit as a number.
+/// Returns true for a code such as "017", whose leading zero would be lost if parsed as a number.
 [[nodiscard]] bool has_leading_zero(std::string_view text);
-/// Parses a class that an option gives as a number. Returns nullopt if `text` must be treated as a
-/// name. Codes such as "017" and long ids are names, because a float would not preserve them.
+/// Parses a numeric class label from a command-line option. Returns nullopt if `text` must be
+/// treated as a class name. Codes such as "017" and long ids are treated as names, because a float
+/// would not preserve them.
 [[nodiscard]] std::optional<float> parse_numeric_class(std::string_view text);
 
 /// Formats a label for display. Integers are printed without a decimal point or exponent. A label
@@ -287,7 +296,8 @@ struct KeyLess {
 [[nodiscard]] std::optional<std::uint32_t> find_positive_by_name(
     std::span<const std::string> names);
 
-/// Returns true if the user means `label` by `text`. `names` are those of the labels 1, 2, ….
+/// Returns true if the user-supplied `text` refers to `label`. `names` holds the class names for
+/// labels 1, 2, ….
 [[nodiscard]] bool is_label(std::string_view text, float label, std::span<const std::string> names);
 
 }  // namespace hogwild::sgd

@@ -5,11 +5,11 @@
 //
 //   Source        reads the segments of one format, and delivers their rows in batches
 //   RowBatch      is a RowMatrix with labels, weights and line numbers
-//   RowStore      keeps rows in memory, or if they exceed a limit, in temporary files
-//   RowSelection  numbers the training rows or the held-out rows of some batches
+//   RowStore      stores rows in memory, or in temporary files if they exceed a limit
+//   RowSelection  is a view of either the training rows or the held-out rows in a list of batches
 //
 // LabelEncoding decides whether the labels describe a binary, multiclass, multilabel or regression
-// problem, and RowLabels holds the labels in the form that the learner reads.
+// problem, and RowLabels holds the labels in the form used by the learner.
 
 #include <algorithm>
 #include <cmath>
@@ -34,7 +34,7 @@ enum class DataSplit : std::uint8_t { kTrain, kTest };
 /// The label value of an unlabeled row. It is NaN, so test for it with std::isnan().
 inline constexpr double kNoLabel = std::numeric_limits<double>::quiet_NaN();
 
-/// The second or a later label of a multilabel row, such as 17 in the line `3,17 5:1`.
+/// An additional label of a multilabel row, such as 17 in the line `3,17 5:1`.
 struct ExtraLabel {
   std::uint64_t row;
   float label;
@@ -55,28 +55,28 @@ struct RowBatch {
   RowVector<ExtraLabel> extra_labels{};  ///< sorted by row; empty unless multilabel
   RowVector<float> weight{};             ///< sample weight per row; may be empty if all are 1
   std::uint32_t feature_count = 0;       ///< the largest 1-based feature id
-  std::uint32_t array_columns = 0;       ///< the width of the source if it is an array, or 0
-  /// For each line that starts no row, such as a comment, the row that follows it.
+  std::uint32_t array_columns = 0;       ///< column count if the source is an array, else 0
+  /// For each skipped input line, such as a comment, the index of the next row.
   RowVector<std::uint32_t> skipped_lines{};
-  std::uint64_t lines_before = 0;  ///< the lines from `first_byte` to this batch
-  std::uint64_t first_byte = 0;    ///< where the rows' segment starts in a text file
-  /// The values that a table of predictions copies from its input. Null unless requested.
+  std::uint64_t lines_before = 0;  ///< number of lines between `first_byte` and this batch
+  std::uint64_t first_byte = 0;    ///< byte offset of this batch's segment in a text file
+  /// Input values that are copied to the prediction table. Null unless requested.
   std::shared_ptr<const KeptValues> kept{};
-  bool may_be_empty = false;  ///< True if an input with only this batch is valid even without rows.
-  /// The exposure of each row, if the rows come from a table with exposures
-  /// and are read for prediction.
+  /// True if the input is valid even if this batch is its only one and has no rows.
+  bool may_be_empty = false;
+  /// The exposure of each row. Set only when a table with exposures is read for prediction.
   std::vector<double> exposure{};
-  /// The group id of each row, or empty if the rows have no groups. The rows of a group stay
-  /// together when test rows and validation rows are chosen.
+  /// The group id of each row, or empty if the rows have no groups. A group is never split when
+  /// test rows and validation rows are chosen.
   RowVector<std::uint32_t> group{};
-  /// For each term of a recipe, the features that it gave to each row. Null unless requested.
+  /// For each term of the recipe, the features it generated for each row. Null unless requested.
   std::shared_ptr<const std::vector<EntryLists>> term_entries{};
-  /// Holds the features that the --init model would give these rows in prediction. It is set only
+  /// The features that the --init model would compute for these rows at prediction time. Set only
   /// in a run with --init, and only if these features may differ from `rows`.
   std::optional<RowMatrix> rows_as_predicted{};
-  bool has_clamped_outliers = false;  ///< True if `rows_as_predicted` hides an extreme value.
-  RowVector<std::uint64_t> hash{};    ///< The result of hash_rows(), or empty if it was not kept.
-  bool is_spilled = false;            ///< True if a RowStore has put the arrays into files.
+  bool has_clamped_outliers = false;  ///< True if an outlier was clamped in `rows_as_predicted`.
+  RowVector<std::uint64_t> hash{};    ///< Cached result of hash_rows(); may be empty.
+  bool is_spilled = false;            ///< True if a RowStore has moved the arrays to files.
 
   [[nodiscard]] std::size_t row_count() const { return rows.row_count(); }
   /// Returns true if some row has a sample weight other than 1.
@@ -89,13 +89,14 @@ struct RowBatch {
   [[nodiscard]] std::optional<std::uint32_t> row_group(std::size_t row) const {
     return group.empty() ? std::nullopt : std::optional(group[row]);
   }
-  /// Records that `count` lines without a row come directly before `row`, the latest row so far.
+  /// Records that `count` input lines were skipped just before `row`, which must be the latest row.
   void skip_lines(std::size_t row, std::size_t count);
-  /// Returns the 1-based line of `row`, counted from `first_byte`.
+  /// Returns the 1-based line number of `row`, relative to `first_byte`.
   [[nodiscard]] std::uint64_t line_number(std::size_t row) const;
-  /// Returns an error at the line of `row`. It reads the file up to `first_byte`, to count lines.
+  /// Returns an error located at the line of `row`. This reads the file up to `first_byte` in order
+  /// to count the preceding lines.
   [[nodiscard]] std::unexpected<DataError> row_error(std::size_t row, std::string reason) const;
-  /// Returns all labels of `row` except its first, by binary search.
+  /// Returns all labels of `row` except the first. Uses binary search.
   [[nodiscard]] std::span<const ExtraLabel> find_extra_labels(std::uint64_t row) const {
     return std::ranges::equal_range(extra_labels, row, {}, &ExtraLabel::row);
   }
@@ -107,17 +108,17 @@ struct RowBatch {
   }
 };
 
-/// Consecutive batches of rows. All are sparse, or all are dense with the features 0, 1, 2, ….
+/// Consecutive batches of rows. Either all are sparse, or all are dense with features 0, 1, 2, ….
 using Batches = std::vector<RowBatch>;
 
-/// Returns one hash per row, of its labels, its nonzeros, its sample weight and its group.
+/// Returns a hash of each row, covering its labels, nonzeros, sample weight and group.
 [[nodiscard]] RowVector<std::uint64_t> hash_rows(const RowBatch& batch);
 
-/// A hash of rows and their order. It depends neither on their format nor on their division into
-/// batches, and is not cryptographic.
+/// An order-sensitive, non-cryptographic hash of a sequence of rows. It is independent of the file
+/// format and of the batch boundaries.
 class Fingerprint {
  public:
-  /// Adds the next rows, given their hash_rows().
+  /// Appends rows to the fingerprint. `hashes` is the result of hash_rows() for these rows.
   void add(std::span<const std::uint64_t> hashes);
   [[nodiscard]] std::uint64_t value() const;
 
@@ -126,7 +127,7 @@ class Fingerprint {
   std::uint64_t sum_ = 0;
 };
 
-/// Returns the Fingerprint of `batches`. Without RowBatch::hash, it reads all entries.
+/// Returns the Fingerprint of `batches`. Scans all entries unless RowBatch::hash is cached.
 [[nodiscard]] std::uint64_t compute_fingerprint(std::span<const RowBatch> batches,
                                                 unsigned threads);
 

@@ -11,15 +11,15 @@
 
 namespace hogwild::sgd {
 
-/// Returns true if a matrix of this size belongs in the dense layout: at least a quarter of its
-/// values must be nonzero. It then takes at most twice the memory of the sparse layout, and
-/// products with it are several times as fast.
+/// Returns true if a matrix of this size should use the dense layout, which requires that at least
+/// a quarter of its values are nonzero. The dense layout then takes at most twice as much memory as
+/// the sparse layout, and multiplication is several times faster.
 [[nodiscard]] constexpr bool is_dense_enough(std::uint64_t nonzeros, std::uint64_t rows,
                                              std::uint64_t columns) {
   return rows > 0 && columns > 0 && columns <= 4 * nonzeros / rows;
 }
 
-/// Returns the features 0, 1, …, count − 1.
+/// Returns an array of the feature ids 0, 1, …, count − 1.
 [[nodiscard]] Array<std::uint32_t> make_consecutive_features(std::size_t count);
 
 /// A move-only matrix of floats that is stored by rows, in one of two layouts:
@@ -27,8 +27,8 @@ namespace hogwild::sgd {
 ///   sparse   compressed sparse rows (CSR), with 8 bytes per nonzero and 8 bytes per row
 ///   dense    the features 0, 1, 2, … in every row, and 4 bytes per value, zeros included
 ///
-/// Both present a row as two parallel arrays, features() and values(), so only code that allocates
-/// a matrix or multiplies whole blocks of rows needs to know the layout.
+/// Both layouts expose a row as two parallel arrays, features() and values(), so the layout matters
+/// only to code that allocates a matrix or multiplies whole blocks of rows.
 ///
 /// Invariant, once filled: no feature occurs twice in a row, and in the sparse layout starts()
 /// ascends from 0 to entry_count(). In a RowBatch, the features of a row ascend.
@@ -85,9 +85,9 @@ class RowMatrix {
   [[nodiscard]] std::span<const float> values(std::size_t row) const {
     return value_.span().subspan(offset(row), offset(row + 1) - offset(row));
   }
-  /// Calls visit(feature, value) for each entry that `row` has in the sparse layout, so that the
-  /// result does not depend on the layout. The zeros of a dense matrix are skipped, unless its
-  /// source listed all values.
+  /// Calls visit(feature, value) for each entry that `row` would have in the sparse layout, so that
+  /// the result does not depend on the layout. In a dense matrix, zeros are skipped unless the
+  /// source listed every value explicitly.
   template <class Visit>
   void for_each_nonzero(std::size_t row, const Visit& visit) const {
     const bool visits_all = nonzero_count() == entry_count();
@@ -105,7 +105,7 @@ class RowMatrix {
   [[nodiscard]] std::size_t offset(std::size_t row) const {
     return start_.size() == 0 ? row * feature_.size() : start_[row];
   }
-  /// Returns the row_count() + 1 values of offset() of a sparse matrix. A dense one has none.
+  /// Returns the row_count() + 1 row offsets of a sparse matrix. Empty for a dense matrix.
   [[nodiscard]] std::span<const std::uint64_t> starts() const { return start_.span(); }
   /// Returns the concatenated features of all sparse rows, or the shared features of dense rows.
   [[nodiscard]] std::span<const std::uint32_t> all_features() const { return feature_.span(); }

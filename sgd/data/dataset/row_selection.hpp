@@ -13,28 +13,29 @@
 
 namespace hogwild::sgd {
 
-/// A view of the training rows or of the held-out rows in some batches. It numbers these rows from
-/// 0, so that nothing that is computed from them depends on where the batches end.
+/// A view of either the training rows or the held-out rows in a list of batches. The selected rows
+/// are numbered consecutively from 0, so that results do not depend on the batch boundaries.
 class RowSelection {
  public:
-  /// Selects the `split` of `batches`, which must outlive this object, and start at the row
-  /// `first_row` of their data set. Without a `holdout`, all rows are training rows. With one, the
-  /// selection takes a bit per row, in the files of `store` if the rows are far too many for
-  /// memory.
+  /// Selects the `split` of `batches`, which must outlive this object. `first_row` is the index of
+  /// their first row in the whole data set. Without a `holdout`, all rows are training rows. With a
+  /// `holdout`, the selection needs one bit per row. These bits are kept in the temporary files of
+  /// `store` if the data is far too large for memory.
   explicit RowSelection(std::span<const RowBatch> batches, std::optional<Holdout> holdout = {},
                         DataSplit split = DataSplit::kTrain, std::uint64_t first_row = 0,
                         unsigned threads = 1, const RowStore& store = RowStore());
-  /// Returns the selection of all other rows of batches().
+  /// Returns the complementary selection: all rows of batches() that are not selected here.
   [[nodiscard]] RowSelection complement() const;
 
   [[nodiscard]] std::span<const RowBatch> batches() const { return batches_; }
   [[nodiscard]] std::uint64_t row_count() const { return first_number_.back(); }
   [[nodiscard]] std::uint64_t nonzero_count() const { return nonzeros_; }
-  /// Returns true if some batch has RowBatch::group.
+  /// Returns true if any batch has group ids (RowBatch::group).
   [[nodiscard]] bool has_groups() const;
-  /// Returns true if some batch has sample weights.
+  /// Returns true if any batch has sample weights.
   [[nodiscard]] bool has_weights() const;
-  /// Returns true if some batch is in a file, so that each pass over the rows may read the disk.
+  /// Returns true if any batch was spilled to a file, so that a pass over the rows may read from
+  /// disk.
   [[nodiscard]] bool is_spilled() const;
 
   /// Calls visit(batch, row, number) for each selected row of batches()[index]. `row` is the
@@ -66,9 +67,9 @@ class RowSelection {
     }
   }
 
-  /// Divides the selected rows into ranges, each of which gets a Part of its own, and calls
-  /// add(part, batch, row, number) for each row. Returns the parts in order. They depend neither on
-  /// the `threads` nor on where the batches end.
+  /// Splits the selected rows into ranges, creates one Part per range, and calls add(part, batch,
+  /// row, number) for each row. Returns the parts in order. The result is independent of `threads`
+  /// and of the batch boundaries.
   template <class Part, class Add>
   [[nodiscard]] std::vector<Part> fold_ranges(unsigned threads, const Add& add) const {
     return parallel_map_ranges(
@@ -81,17 +82,17 @@ class RowSelection {
           return part;
         });
   }
-  /// Calls `validate` for all batches on several `threads`, and returns the error of the earliest.
+  /// Calls `validate` on all batches in parallel, and returns the error of the first invalid batch.
   [[nodiscard]] Result<void> validate_batches(
       unsigned threads, const std::function<Result<void>(const RowBatch&)>& validate) const;
 
  private:
-  /// Has one bit for each row of all batches, which is set if the row is held out.
+  /// A bitmap over the rows of all batches. A row's bit is set if the row is held out.
   struct HeldOutRows {
     Array<std::uint64_t> words{};
-    std::vector<std::size_t> first_word{0};  ///< For each batch, and for the end.
+    std::vector<std::size_t> first_word{0};  ///< Start of each batch in `words`, then the end.
   };
-  /// Says which rows of one batch are selected.
+  /// The selection mask for the rows of one batch.
   struct BatchMask {
     const std::uint64_t* held_out;  ///< Null without a holdout.
     bool selects_held_out;
@@ -108,7 +109,7 @@ class RowSelection {
   }
   void apply_holdout(const Holdout& holdout, std::uint64_t first_row, unsigned threads,
                      const RowStore& store);
-  /// Returns the batch of the selected row `number`, and the row's position in that batch.
+  /// Returns the batch index and the position within that batch of selected row `number`.
   [[nodiscard]] std::pair<std::size_t, std::size_t> find_row(std::uint64_t number) const;
 
   std::span<const RowBatch> batches_;

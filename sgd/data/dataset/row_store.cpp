@@ -188,10 +188,11 @@ class RowArena : public std::enable_shared_from_this<RowArena> {
     File& file = files_[static_cast<std::size_t>(kind)];
     if (file.descriptor < 0) file.descriptor = limits_.create_file();
 
-    // Encoded rows take the space that their input frees meanwhile, so only their last page is
-    // allocated now. But a DiskFullHandler must learn of a full disk while the block can still go
-    // into memory. And where the file system lacks fallocate(), the C library imitates that call by
-    // writing zeros, which must not happen while other threads write rows.
+    // Encoded rows reuse the disk space that is freed as their input is consumed, so only their
+    // last page is allocated now. There are two exceptions. A DiskFullHandler must be notified of a
+    // full disk while the block can still be placed in memory. And if the file system does not
+    // support fallocate(), the C library emulates it by writing zeros, which must not happen while
+    // other threads are writing rows.
     const auto last_byte = static_cast<off_t>(file.bytes + bytes - 1);
     const bool may_reserve_later = kind == BlockKind::kEncoded && !limits_.on_disk_full;
     const bool needs_reservations =

@@ -8,8 +8,8 @@
 
 namespace hogwild::sgd {
 
-/// The allocator of a RowVector. It uses the heap, unless it was given room of exactly the
-/// requested size. A copy of the vector is always on the heap.
+/// The allocator for RowVector. It allocates from the heap, unless it was given a preallocated
+/// buffer of exactly the requested size. A copy of the vector always uses the heap.
 template <class T>
 class RowAllocator {
  public:
@@ -18,7 +18,7 @@ class RowAllocator {
   using propagate_on_container_swap = std::true_type;
 
   RowAllocator() = default;
-  /// Creates the allocator of one vector, for whose `size` elements there is `room`.
+  /// Creates an allocator for a single vector. `room` is a preallocated buffer of `size` elements.
   RowAllocator(std::shared_ptr<T> room, std::size_t size) : room_(std::move(room)), size_(size) {}
 
   [[nodiscard]] T* allocate(std::size_t size) {
@@ -36,8 +36,8 @@ class RowAllocator {
   std::size_t size_ = 0;
 };
 
-/// A vector whose size grows with the rows of a batch. A parser fills it on the heap, and
-/// RowStore::keep() moves it to wherever the rows go.
+/// A vector of per-row data in a batch. A parser fills it on the heap, and RowStore::keep() then
+/// moves it to the same storage as the rows.
 template <class T>
 using RowVector = std::vector<T, RowAllocator<T>>;
 

@@ -163,8 +163,8 @@ Result<bool> stream_rows(Source& source, const std::string& name, const ReadOpti
 
   std::atomic<bool> has_rows{false};
   const auto forward_batch = [&](RowBatch batch, const OrderedTicket& ticket) -> Result<void> {
-    // Skip empty batches, except those of a table that is read for prediction, which is allowed to
-    // have no rows.
+    // Skip empty batches, unless they come from a table that is read for prediction, which is
+    // allowed to have no rows.
     if (batch.row_count() == 0 && !batch.may_be_empty) return {};
     has_rows = true;
     if (options.progress != nullptr) options.progress->add_rows(batch.row_count());

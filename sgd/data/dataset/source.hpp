@@ -19,10 +19,11 @@ namespace hogwild::sgd {
 struct Recipe;
 class RecipeFitter;
 
-/// The readable names of some hashed features. They reveal the data, so models never keep them.
+/// Human-readable names for hashed features. They reveal the training data, so they are never
+/// stored in a model.
 struct HashedNames {
   std::vector<std::uint32_t> features{};
-  std::vector<std::uint32_t> terms{};  ///< The column or the cross of each of `features`.
+  std::vector<std::uint32_t> terms{};  ///< The column or cross that produced each feature.
   std::string joined{};  ///< The name of each of `features`, terminated by a zero byte.
 
   [[nodiscard]] std::size_t size_bytes() const {
@@ -32,74 +33,79 @@ struct HashedNames {
   friend bool operator==(const HashedNames&, const HashedNames&) = default;
 };
 
-/// The names can be larger than the model, so the objects of a process share them. Never null.
+/// A shared pointer to HashedNames, which avoids copying names that can be larger than the model
+/// itself. Never null.
 using SharedNames = std::shared_ptr<const HashedNames>;
 
-/// Identifies the state of the files of an input.
+/// Identifies the version of an input's files.
 struct InputVersion {
-  std::uint64_t hash = 0;  ///< Equal for copies of the files.
+  std::uint64_t hash = 0;  ///< The same for identical copies of the files.
   std::uint64_t changed_unix_ms = 0;
 };
 
-/// Holds the facts that a Source has found in its input, apart from the rows.
+/// Information that a Source has collected about its input, other than the rows themselves.
 struct SourceFindings {
-  std::shared_ptr<const Recipe> recipe{};  ///< Null unless it converts a table or text.
+  std::shared_ptr<const Recipe> recipe{};  ///< Null unless the input is a table or text.
   HashedNames names{};
-  std::vector<std::string> summary{};          ///< Lines that list the columns, as known so far.
-  std::vector<std::string> warnings{};         ///< Lines for the user about possible mistakes.
-  std::vector<std::string> unknown_classes{};  ///< Sorted labels to predict that `recipe` lacks.
-  std::optional<InputVersion> version{};       ///< Set for Parquet and for divided inputs.
-  std::uint64_t skipped_records = 0;           ///< Records of a table that have no label.
-  /// Lines for the user about values far outside the range of the --init model.
+  std::vector<std::string> summary{};   ///< Text lines describing the columns found so far.
+  std::vector<std::string> warnings{};  ///< Warnings about possible mistakes.
+  /// Labels in the prediction input that were not seen in training, sorted.
+  std::vector<std::string> unknown_classes{};
+  std::optional<InputVersion> version{};  ///< Set for Parquet and for divided inputs.
+  /// Number of table records skipped because they have no label.
+  std::uint64_t skipped_records = 0;
+  /// Warnings about values that are far outside the range seen by the --init model.
   std::vector<std::string> suspicious_values{};
-  /// Set if `recipe` is preliminary (RecipeOptions::is_shard), so that ShardRounds can continue.
+  /// Used by ShardRounds to continue fitting. Set only if `recipe` is preliminary
+  /// (RecipeOptions::is_shard).
   std::shared_ptr<const RecipeFitter> fitter{};
 };
 
-/// The resources for reading rows.
+/// Options for reading rows.
 struct ReadOptions {
   unsigned threads = 1;
   ProgressMeter* progress = nullptr;
   CancelCheck is_cancelled{};
-  /// True if the caller compares the rows with a fingerprint, so the times of files do not matter.
+  /// True if the caller verifies the rows against a fingerprint, so file timestamps can be ignored.
   bool is_verified = false;
-  /// If true, stored batches get RowBatch::hash, which spares their fingerprint a pass over them.
+  /// If true, RowBatch::hash is filled in for stored batches, which saves a pass over the rows when
+  /// the fingerprint is computed.
   bool hashes_rows = false;
 };
 
-/// A callback for the batches of one segment. Calls overlap until they wait for the ticket, and
-/// then go on in the order of the rows. An error ends the reading.
+/// A callback that receives the batches of one segment. Calls run concurrently until they wait on
+/// the ticket, and then continue in row order. Returning an error stops the read.
 using BatchSink = std::function<Result<void>(RowBatch batch, const OrderedTicket& ticket)>;
 
 /// The rows of one input. Each format implements this interface, and open_source() chooses one.
 ///
-/// The input consists of *segments*, which can be read independently: files, or ranges of them if
-/// nodes divide the input. A segment arrives in *batches* of about a megabyte, so it may be larger
-/// than the memory, compressed, or a pipe.
+/// The input consists of *segments* that can be read independently. A segment is a file, or a byte
+/// range of a file if the input is divided among nodes. Segments are delivered in *batches* of
+/// about a megabyte, so a segment may be compressed, piped, or larger than memory.
 class Source {
  public:
   virtual ~Source() = default;
 
   /// Returns the size of each segment in bytes, or 0 where it is unknown.
   [[nodiscard]] const std::vector<std::uint64_t>& segment_bytes() const { return segment_bytes_; }
-  /// Returns the findings so far. confirm() completes them.
+  /// Returns the findings collected so far. They are complete after confirm().
   [[nodiscard]] virtual SourceFindings& findings() { return findings_; }
 
   /// Checks that the first files have all required columns, without converting any row.
   /// REQUIRES: the input is not a pipe.
   [[nodiscard]] virtual Result<void> validate_header() { return {}; }
   /// Validates the rows of `segment` and passes them to `sink`. Returns the earliest error,
-  /// whatever the number of threads. Different segments may be read concurrently.
+  /// regardless of the number of threads. Different segments may be read concurrently.
   [[nodiscard]] virtual Result<void> read(std::size_t segment, const ReadOptions& options,
                                           const BatchSink& sink) = 0;
-  /// Checks the guesses of this source against the segments that were read since the last call.
-  /// Returns false if it has corrected a guess, so that these segments must be read again.
-  /// After a fault of the storage, the call may be repeated.
+  /// Checks this source's guesses about the input against the segments read since the last call.
+  /// Returns false if a guess had to be corrected, in which case these segments must be read again.
+  /// The call may be retried after a storage error.
   [[nodiscard]] virtual Result<bool> confirm() { return true; }
-  /// Returns the current version of the input, if it is in a bucket, where callers cannot examine
-  /// the files themselves.
+  /// Fetches the current version of an input in an object store, where callers cannot inspect the
+  /// files directly.
   [[nodiscard]] virtual Result<InputVersion> fetch_version() const { return InputVersion{}; }
-  /// Returns the error for an input called `name` that has turned out to have no rows.
+  /// Returns the error to report if the input `name` turns out to have no rows.
   [[nodiscard]] virtual DataError no_rows_error(const std::string& name) const {
     return empty_input_error(name, "no rows; expected at least one");
   }
@@ -112,22 +118,22 @@ class Source {
   SourceFindings findings_;
 };
 
-/// Reads the `segments` of `source` into `store`, several at a time, and returns the batches of
-/// each. The result lacks the last segments if the store has become overfull.
+/// Reads the given `segments` of `source` into `store`, several at a time, and returns the batches
+/// of each segment. If the store becomes overfull, the remaining segments are omitted.
 [[nodiscard]] Result<std::vector<Batches>> read_segments(Source& source,
                                                          std::span<const std::uint32_t> segments,
                                                          RowStore& store,
                                                          const ReadOptions& options);
 
-/// Reads all rows of `source`, and repeats that until Source::confirm() accepts them. Fails if
-/// there are no rows; that error calls the input `name`. The rows may take all the memory of
-/// `store`. REQUIRES: `store` has no DiskFullHandler.
+/// Reads all rows of `source`, repeating the read until Source::confirm() succeeds. Fails if there
+/// are no rows; `name` identifies the input in that error. The rows may use the entire memory limit
+/// of `store`. REQUIRES: `store` has no DiskFullHandler.
 [[nodiscard]] Result<Batches> read_all_rows(Source& source, const std::string& name,
                                             const RowStore& store, const ReadOptions& options);
 
-/// Passes all rows of `source`, which is called `name`, to `sink` in order, without keeping them.
-/// Fails if there are none, except for a table to predict, which then gives a batch without rows.
-/// Otherwise returns the result of Source::confirm().
+/// Streams all rows of `source` to `sink` in order, without storing them, and returns the result of
+/// Source::confirm(). Fails if there are no rows, except that a table read for prediction yields an
+/// empty batch instead. `name` identifies the input in that error.
 [[nodiscard]] Result<bool> stream_rows(Source& source, const std::string& name,
                                        const ReadOptions& options, const BatchSink& sink);
 

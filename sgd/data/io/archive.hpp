@@ -1,19 +1,19 @@
 #pragma once
 
-// The container of a model file; docs/reference/formats.md lists its fields.
+// The container format of model files. docs/reference/formats.md lists the fields.
 //
 //   hogwild model 8\n
 //   {"loss":"hinge","weights":{"dtype":"<f8","offset":0,"count":2},…}\n
 //   the bytes of all arrays
 //   the CRC-32 of everything above, in 4 little-endian bytes
 //
-// JSON alone would be slow for millions of weights, so vectors of numbers follow the header, which
-// describes each by the arguments of numpy.frombuffer(). A single double is a string, because
-// Boost.JSON 1.81 reads a tenth of all doubles back inexactly. JSON must be valid UTF-8, which the
-// user's names need not be, so strings have %NN for each invalid byte and for '%'.
+// Plain JSON would be slow for millions of weights, so numeric vectors are stored in binary after
+// the header, which describes each vector with the arguments of numpy.frombuffer(). Scalar doubles
+// are stored as strings, because Boost.JSON 1.81 parses a tenth of all doubles inexactly. JSON must
+// be valid UTF-8, but user-supplied names may not be, so invalid bytes and '%' are escaped as %NN.
 //
-// A long array of floats that is mostly 0 is *masked*: {"size":…,"mask":…,"values":…} has a bit for
-// each element, and the nonzero values. Such a file has the version 9.
+// A long array of floats that are mostly 0 is *masked*: {"size":…,"mask":…,"values":…} stores one
+// bit per element, plus the nonzero values. Files with masked arrays use format version 9.
 
 #include <algorithm>
 #include <cstddef>
@@ -30,14 +30,14 @@
 
 namespace hogwild::sgd {
 
-/// Writes or reads the named fields of a model file, so that they are listed only once, as Codec
-/// does for messages. Both directions apply the same checks. Equal fields give equal bytes.
+/// Writes or reads the named fields of a model file, so that the fields are listed only once, as
+/// Codec does for messages. Both directions apply the same checks. The output is deterministic.
 ///
-/// Reading takes memory in proportion to the size of the file, whatever its header claims. It
-/// ignores unknown fields, and all fields after the first error.
+/// Memory use while reading is proportional to the file size, regardless of what the header claims.
+/// The reader ignores unknown fields, and skips all fields after the first error.
 class Archive {
  public:
-  /// The format of doubles that are stored as floats if that changes none of them.
+  /// A format tag for doubles, which stores them as floats if the conversion is lossless.
   struct Compact {};
 
   /// Creates an archive that writes fields without modifying them.
@@ -49,13 +49,12 @@ class Archive {
   [[nodiscard]] bool is_reading() const { return is_reading_; }
   /// Returns the first error, as a message for the user.
   [[nodiscard]] const std::optional<std::string>& error() const { return error_; }
-  /// Returns the file with the fields that have been written.
-  /// Releases each array once it is copied.
+  /// Returns the file contents for the fields written so far. Frees each array after copying it.
   [[nodiscard]] std::string to_file() &&;
 
-  /// Writes or reads a field. If it is absent or null, `value` stays as it is. An enum needs the
-  /// names of its values as `format`, and a struct the function that lists its fields. So do
-  /// optionals and vectors of them.
+  /// Writes or reads a field. If the field is absent or null, `value` is left unchanged. For an
+  /// enum, `format` must be the names of its values, and for a struct, the function that lists its
+  /// fields. The same applies to optionals and vectors of these types.
   void field(std::string_view name, auto& value, const auto&... format) {
     field_ = name;
     if (!enter_field(name)) return;
@@ -63,7 +62,7 @@ class Archive {
     leave();
     field_ = name;  // Nested fields have overwritten the name that check() reports.
   }
-  /// Rejects the last field unless `is_valid`.
+  /// Reports the most recent field as invalid if `is_valid` is false.
   void check(bool is_valid);
 
  private:
@@ -113,15 +112,15 @@ class Archive {
   /// Writes or reads `numbers` as an array of the type Stored, whose NumPy name is `dtype`.
   template <typename Stored, typename Number>
   void transfer_array(std::vector<Number>& numbers, std::string_view dtype);
-  /// Writes or reads `numbers` as a masked array, whose values have the given `format`. Does
-  /// nothing, and returns false, if they are or should be stored plainly.
+  /// Writes or reads `numbers` as a masked array whose values use the given `format`. Returns false
+  /// without doing anything if the array is not masked in the file, or should not be masked.
   template <typename Number, typename... Format>
   bool transfer_masked(std::vector<Number>& numbers, Format... format);
   /// Makes the current value a list of `size` elements, or reads its size. Returns that size.
   std::size_t transfer_size(std::size_t size);
 
-  /// Makes the field `name` the current value. Returns false, and stays at the same value, if a
-  /// reader has failed or finds the field absent or null.
+  /// Makes the field `name` the current value. When reading, returns false and leaves the current
+  /// value unchanged if the field is absent or null, or if an error has occurred.
   [[nodiscard]] bool enter_field(std::string_view name);
   /// Makes the element `index` of the current list the current value.
   void enter_element(std::size_t index);
@@ -130,15 +129,16 @@ class Archive {
 
   bool is_reading_ = false;
   bool has_masks_ = false;
-  std::unique_ptr<Tree> tree_;  ///< The header, and the position in it.
+  std::unique_ptr<Tree> tree_;  ///< The JSON header and the current position in it.
   std::string_view field_;      ///< The name of the last field.
   std::optional<std::string> error_;
-  std::vector<std::string> written_arrays_;  ///< Kept apart, so no large buffer has to grow.
-  std::string_view arrays_;                  ///< The arrays of the file that is being read.
+  /// Stored separately, to avoid growing one large buffer.
+  std::vector<std::string> written_arrays_;
+  std::string_view arrays_;       ///< The arrays of the file that is being read.
   std::size_t copied_bytes_ = 0;  ///< The total size of the arrays that have been read or written.
 };
 
-/// Returns true if each of `values` is less than the next, as most lists in a model must be.
+/// Returns true if `values` is strictly ascending, as most lists in a model must be.
 [[nodiscard]] bool is_sorted_and_unique(const auto& values) {
   return std::ranges::adjacent_find(values, std::greater_equal()) == values.end();
 }

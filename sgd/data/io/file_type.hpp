@@ -6,8 +6,8 @@
 
 namespace hogwild::sgd {
 
-/// The first bytes of a row file.
-/// As in PNG, converting line endings or dropping bit 7 corrupts them.
+/// The magic number of a row file. As in PNG, it is designed to expose corruption caused by
+/// converting line endings or stripping bit 7.
 inline constexpr std::string_view kRowFileMagic = "\x89HWD\r\n\x1a\n";
 
 /// The first bytes of a NumPy file (`.npy`).
@@ -21,22 +21,21 @@ inline constexpr std::string_view kNpyMagic = "\x93NUMPY";
 /// The first bytes of a Parquet file.
 inline constexpr std::string_view kParquetMagic = "PAR1\x15";
 
-/// The first bytes of a frame file, in which the Python package passes a table.
+/// The magic number of a frame file, which the Python package uses to pass a table.
 inline constexpr std::string_view kFrameFileMagic = "\x89HWT\r\n\x1a\n";
 
-/// Returns true if `path` ends in .csv or .tsv, apart from the ending of a compression format.
+/// Returns true if `path` ends in .csv or .tsv, ignoring any compression suffix.
 [[nodiscard]] bool has_csv_ending(std::string_view path);
-/// Returns true if `path` likewise ends in .jsonl, .ndjson or .json.
+/// Returns true if `path` ends in .jsonl, .ndjson or .json, ignoring any compression suffix.
 [[nodiscard]] bool has_json_ending(std::string_view path);
 
 /// Returns true if `text` starts with `{}`, or with an object and its first key, as in `{"name":`.
 [[nodiscard]] bool starts_like_json_object(std::string_view text);
-/// Returns true if `text` starts with an array of such objects.
+/// Returns true if `text` starts like a JSON array of objects.
 [[nodiscard]] bool starts_like_json_array(std::string_view text);
 
-/// Returns a message for the user if `text`, which its reader has rejected, starts like JSON, JSON
-/// Lines, or the format of fastText, libffm or Vowpal Wabbit. The message names the format, and
-/// says what to do.
+/// Returns an error message if `text`, which failed to parse, looks like JSON, JSON Lines, or the
+/// fastText, libffm or Vowpal Wabbit format. The message names the format and explains what to do.
 [[nodiscard]] std::optional<std::string> describe_foreign_format(std::string_view text);
 
 }  // namespace hogwild::sgd

@@ -143,8 +143,8 @@ std::uint64_t regular_file_size(const std::string& file) {
 }
 
 std::uint64_t choose_segment_bytes(const std::vector<std::string>& files) {
-  // The limits are judgements: more segments divide the work more evenly,
-  // but each has a fixed cost.
+  // These limits are heuristics. More segments divide the work more evenly, but each segment has a
+  // fixed cost.
   constexpr std::uint64_t kUsualSegmentCount = 256;
   constexpr std::uint64_t kMaxSegmentCount = 16'384;
   constexpr std::uint64_t kMinBytes = 64U << 10U;
@@ -180,7 +180,7 @@ InputFile::InputFile(std::string path, ProgressMeter* progress)
     if (name_ != "-") {
       size_ = size;
     } else if (progress_ != nullptr) {
-      // The caller counts the sizes of named files, but does not know that of standard input.
+      // The caller adds up the sizes of named files, but cannot know the size of standard input.
       progress_->add_work(size);
     }
   }

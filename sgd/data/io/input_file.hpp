@@ -1,21 +1,22 @@
 #pragma once
 
-// sgd/data/io/ turns paths into bytes and lines. It knows nothing about rows or features.
+// sgd/data/io/ turns paths into bytes and lines. It is independent of rows and features.
 //
-// list_files() expands a path, directory or glob pattern into file names. InputFile reads one file,
-// pipe or standard input sequentially, or a regular file at any position.
-// LineReader sits on top of InputFile. It detects gzip, bzip2, xz and zstd by their
-// magic numbers, decompresses as it reads, and returns chunks of about 1 MiB that end at line
-// boundaries, so that the parsers in sgd/input/formats/ can work on several chunks in parallel:
+// list_files() expands a path, directory or glob pattern into file names. InputFile reads a file, a
+// pipe or standard input sequentially, and also supports random access to regular files. LineReader
+// is built on InputFile. It detects gzip, bzip2, xz and zstd by their magic numbers, decompresses
+// as it reads, and returns chunks of about 1 MiB that end at line boundaries, so that the parsers
+// in sgd/input/formats/ can work on several chunks in parallel:
 //
 //   path -> list_files() -> InputFile -> (decompressor) -> LineReader -> TextBuffer chunks
 //
-// A TextSegment names a byte range of a file that can be read independently, so that each node can
-// read only its own part of a large input.
-// file_type.hpp has the magic numbers of hogwild's binary data files, so that a text reader can
-// recognize and reject them. StorageCall marks the calls that may hang on faulty storage, and
-// Archive writes and reads the container of a model file. ProgressMeter tells a display how far the
-// reading, or a later stage of a job, has come.
+// A TextSegment is a byte range of a file that can be read independently, so that each node needs
+// to read only its own part of a large input.
+//
+// file_type.hpp defines the magic numbers of hogwild's binary data files, so that a text reader can
+// recognize and reject them. StorageCall marks calls that may hang on faulty storage, and Archive
+// reads and writes the container format of model files. ProgressMeter reports the progress of
+// reading, and of the later stages of a job, to the display.
 //
 // Errors are sticky: after one, a reader behaves as if its input had ended, and status() returns
 // the error. Always check status() at the end of the input.
@@ -39,18 +40,19 @@ inline constexpr std::string_view kWeightSuffix = ".weight";
 
 /// Expands `path` (a file, a directory or a glob pattern) into a sorted list of files.
 ///
-/// Includes subdirectories. Skips row-weight files, a README or LICENSE beside other files, and
-/// names that start with '.' or '_' unless `path` spells that character out. Never returns an empty
-/// list: if nothing matches, it returns `path` itself, so that opening it reports the error.
+/// Includes subdirectories. Skips row-weight files, README and LICENSE files (if there are other
+/// files), and names that start with '.' or '_' unless `path` contains that character explicitly.
+/// Never returns an empty list: if nothing matches, it returns `path` itself, so that opening it
+/// reports the error.
 [[nodiscard]] std::vector<std::string> list_files(const std::string& path);
 
 /// Returns true if `path` is in an object store.
 [[nodiscard]] bool is_bucket_url(std::string_view path);
-/// Returns true if `file` is to be read as Parquet: by its name, its first bytes, or because it is
-/// in a bucket.
+/// Returns true if `file` should be read as Parquet, based on its name or magic number. Files in an
+/// object store are always read as Parquet.
 [[nodiscard]] bool is_parquet(const std::string& file);
 
-/// The state of a file at one time.
+/// A snapshot of a file's metadata, used to detect changes.
 struct FileStamp {
   std::string path;
   bool is_regular;
@@ -59,8 +61,8 @@ struct FileStamp {
   std::uint64_t changed_unix_ms;  ///< Also advances if the file is replaced by an older one.
 };
 
-/// Returns the state of `path`, where "-" means standard input. Fails where InputFile would fail to
-/// open it, but opens nothing.
+/// Returns a FileStamp for `path`, where "-" means standard input. Does not open the file, but
+/// fails in the same cases in which InputFile would fail to open it.
 [[nodiscard]] Result<FileStamp> stamp_file(const std::string& path);
 /// Returns the error for a `file` that has changed while it was in use.
 [[nodiscard]] std::unexpected<DataError> changed_file_error(const std::string& file);
@@ -69,8 +71,9 @@ struct FileStamp {
 [[nodiscard]] bool has_weight_file(const std::string& file);
 /// Returns the size of `file` in bytes, or 0 if it is missing or not a regular file.
 [[nodiscard]] std::uint64_t regular_file_size(const std::string& file);
-/// Returns the size of the segments into which `files` are divided among nodes: a few hundred of
-/// 64 KiB to 64 MiB, more of them above 16 GiB, and larger ones above 1 TiB.
+/// Returns the segment size to use when dividing `files` among nodes. Normally this yields a few
+/// hundred segments of 64 KiB to 64 MiB. Inputs above 16 GiB get more segments, and inputs above
+/// 1 TiB get larger segments.
 [[nodiscard]] std::uint64_t choose_segment_bytes(const std::vector<std::string>& files);
 
 /// Returns up to `size` leading bytes of a regular file, or an empty string for any other path.
@@ -83,17 +86,18 @@ struct FileStamp {
 /// Thread safety: not thread-safe.
 class InputFile {
  public:
-  /// The size of the internal buffer, and thus the most that peek() can be asked for.
+  /// The size of the internal buffer, which is also the maximum size for peek().
   static constexpr std::size_t kBufferBytes = std::size_t{1} << 18U;
 
   /// Opens `path`, where "-" means standard input. A failure is reported by status(). If `progress`
-  /// is not null, the bytes read are added to it, and the size of standard input, if it has one.
+  /// is not null, it is advanced by the number of bytes read. For standard input, the input size is
+  /// also added to the total work, if the size is known.
   explicit InputFile(std::string path, ProgressMeter* progress = nullptr);
   InputFile(const InputFile&) = delete;
   InputFile& operator=(const InputFile&) = delete;
   ~InputFile();
 
-  /// Fills `buffer` from the byte `position` on, or fails. Any thread may call this.
+  /// Fills `buffer` with the bytes at offset `position`, or returns an error. Thread-safe.
   [[nodiscard]] Result<void> read_at(std::uint64_t position, std::span<std::byte> buffer) const;
   /// Returns the offset of the first line that starts at or after `offset`, or the file's end.
   [[nodiscard]] std::uint64_t find_line_start(std::uint64_t offset);
@@ -105,7 +109,7 @@ class InputFile {
   [[nodiscard]] std::string_view peek(std::size_t min_bytes);
   /// Advances past the first `count` bytes that peek() returned.
   void consume(std::size_t count);
-  /// Continues reading at the byte `position`. REQUIRES: the input is a regular file.
+  /// Moves the read position to byte offset `position`. REQUIRES: the input is a regular file.
   void seek(std::uint64_t position);
   /// Fills `buffer` and returns its size, or a smaller count at the end of the input or on error.
   [[nodiscard]] std::size_t read(std::span<char> buffer);

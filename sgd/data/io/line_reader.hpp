@@ -16,31 +16,31 @@
 
 namespace hogwild::sgd {
 
-/// A section of a text that can be read independently: the lines of an uncompressed file that start
-/// in the byte range [first, first + bytes), or all of a file or a pipe.
+/// A part of a text input that can be read independently. It is either a whole file or pipe, or the
+/// lines of an uncompressed file that start in the byte range [first, first + bytes).
 struct TextSegment {
   std::string file;
   std::uint64_t first = 0;
   std::uint64_t bytes = 0;
-  bool is_whole = false;  ///< If true, `bytes` is no limit. It is 0 for a pipe.
+  bool is_whole = false;  ///< If true, `bytes` is only the size (0 for a pipe), not a read limit.
 };
 
-/// Returns one segment for each of `files`. If `is_divided`, uncompressed files are cut into
-/// several; see choose_segment_bytes(). The result depends only on sizes and magic numbers.
+/// Returns one segment per file. If `is_divided` is true, uncompressed files are split into several
+/// segments; see choose_segment_bytes(). The result depends only on file sizes and magic numbers.
 [[nodiscard]] std::vector<TextSegment> list_text_segments(const std::vector<std::string>& files,
                                                           bool is_divided);
 
 /// Returns true if `bytes` starts with the magic number of gzip, bzip2, xz or zstd. Needs 4 bytes.
 [[nodiscard]] bool looks_compressed(std::string_view bytes);
 
-/// Returns true if `path` is a regular file that starts with such a magic number.
+/// Returns true if `path` is a regular file that is compressed with gzip, bzip2, xz or zstd.
 [[nodiscard]] bool is_compressed_file(const std::string& path);
 
-/// Recognizes unsupported file formats (such as zip, lz4 or UTF-16) from a file's first
-/// 512 bytes. Returns a message that says how to convert the file, or "" if none is recognized.
+/// Detects unsupported file formats (such as zip, lz4 or UTF-16) from a file's first 512 bytes.
+/// Returns a message that explains how to convert the file, or "" if no such format is detected.
 [[nodiscard]] std::string describe_unsupported_format(std::string_view prefix);
-/// Checks that a file that starts with `prefix` may be plain text. Returns an error message if it
-/// is compressed, a row file, or in a recognized unsupported format.
+/// Checks whether a file that starts with `prefix` could be plain text. Returns an error message if
+/// the file is compressed, is a row file, or is in a known unsupported format.
 [[nodiscard]] std::expected<void, std::string> validate_text_prefix(std::string_view prefix);
 
 /// Reads a file, a pipe or standard input as a sequence of chunks that consist of whole lines.
@@ -52,11 +52,12 @@ struct TextSegment {
 /// Thread safety: calls must not overlap.
 class LineReader {
  public:
-  /// The target chunk size. A chunk is larger if a single line is; the last may be much smaller.
+  /// The target chunk size. Chunks with a very long line are larger, and the last may be much
+  /// smaller.
   static constexpr std::size_t kChunkBytes = std::size_t{1} << 20U;
 
-  /// Opens the lines of `segment` to be read in chunks of about `chunk_bytes`. The file "-" is
-  /// standard input. Adds the bytes read to `progress`, if not null.
+  /// Opens `segment` for reading in chunks of about `chunk_bytes`. The file name "-" means standard
+  /// input. If `progress` is not null, it is advanced by the number of bytes read.
   explicit LineReader(const TextSegment& segment, std::size_t chunk_bytes = kChunkBytes,
                       ProgressMeter* progress = nullptr);
 
@@ -69,10 +70,11 @@ class LineReader {
 
   /// Combines `parsed`, the result of parsing the chunks so far, with status().
   ///
-  /// Corrupt compressed data yield garbage before a checksum fails. After a syntax error in such a
-  /// file, this function therefore reads on for about a second, and prefers to report corruption.
+  /// Corrupt compressed data can produce garbage before the checksum error is detected. After a
+  /// syntax error in a compressed file, this function therefore continues reading for about a
+  /// second, and reports the corruption instead if it finds any.
   [[nodiscard]] Result<void> finish(Result<void> parsed);
-  /// Returns true if the chunks so far hold all of the input.
+  /// Returns true if the entire input has been returned.
   [[nodiscard]] bool is_at_end() const { return at_end_; }
   /// Returns true if the input is compressed. Valid after the first call to next().
   [[nodiscard]] bool is_compressed() const { return compression_ != nullptr; }
@@ -121,8 +123,8 @@ class LineReader {
 /// Fails if the file is unreadable or its compressed data is corrupt.
 [[nodiscard]] Result<TextBuffer> read_decompressed(const std::string& path);
 
-/// Converts the line number of `error` from relative to `segment` to relative to its file. This
-/// reads the file up to the start of the segment.
+/// Converts the line number in `error` from segment-relative to file-relative. This reads the file
+/// up to the start of the segment.
 [[nodiscard]] DataError locate_error(const TextSegment& segment, DataError error);
 
 }  // namespace hogwild::sgd

@@ -8,11 +8,11 @@
 
 namespace hogwild::sgd {
 
-/// The parts of a job that may take long, in their usual order.
+/// The potentially long-running stages of a job, in their usual order.
 enum class JobStage : std::uint8_t {
   kIdle,
   kExamining,    ///< Opens the input, and fits a recipe on a sample.
-  kDownloading,  ///< Its work is counted in bytes, like that of the next two stages.
+  kDownloading,  ///< Progress is measured in bytes, here and in the next two stages.
   kLoading,
   kPredicting,
   kSummarizing,
@@ -20,52 +20,54 @@ enum class JobStage : std::uint8_t {
   kEncoding,
   kShuffling,
   kTraining,
-  kTakingOver,  ///< Reads the segments that have passed to this node from other nodes.
+  kTakingOver,  ///< Reads the segments that were reassigned to this node from other nodes.
   kExactPass,
-  kAveraging,  ///< Finds the means of the features, on which explanations are centred.
+  kAveraging,  ///< Computes the feature means, which are used to centre explanations.
   kEvaluating,
   kWriting,
 };
 
-/// Returns the name of `stage` for the user, such as "exact pass".
+/// Returns the display name of `stage`, such as "exact pass".
 [[nodiscard]] std::string_view to_string(JobStage stage);
 
-/// The state of one stage. Each stage chooses the unit of its work.
+/// The progress of one stage. The unit of work depends on the stage.
 struct StageProgress {
   JobStage stage = JobStage::kIdle;
-  std::uint64_t number = 0;  ///< Counts the stages, because a job may repeat one.
-  std::uint64_t pass = 0;    ///< The number of an exact pass, from 1, and otherwise 0.
+  std::uint64_t number = 0;  ///< Sequence number of the stage, since a job may repeat a stage.
+  std::uint64_t pass = 0;    ///< The 1-based number of the exact pass, or 0 in other stages.
   std::uint64_t done = 0;
   std::uint64_t total = 0;  ///< 0 if unknown.
-  std::uint64_t rows = 0;   ///< The rows that have been parsed, in a stage that reads input.
+  std::uint64_t rows = 0;   ///< Number of rows parsed so far, in stages that read input.
 };
 
-/// Carries the progress of a job from the threads that work to a display that polls. It also
-/// carries the notes for the user that should not wait for the end of a stage.
+/// Passes a job's progress from the worker threads to a display, which polls for it. It also queues
+/// notes that should be shown to the user before the stage ends.
 ///
-/// Thread safety: any thread may call any member. Each call takes a lock, so report work in
-/// portions of thousands of rows.
+/// Thread safety: all methods may be called from any thread. Each call takes a lock, so report
+/// progress in batches of thousands of rows.
 class ProgressMeter {
  public:
   /// Starts `stage`, which has at least `total` units of work.
   void begin(JobStage stage, std::uint64_t total = 0, std::uint64_t pass = 0);
   /// Starts `stage` like begin(), unless it is the current stage.
   void resume(JobStage stage, std::uint64_t total = 0);
-  /// Announces `amount` more units of work. They raise the total once they exceed that of begin().
+  /// Adds `amount` units of expected work. The total is the sum of these amounts or the value
+  /// passed to begin(), whichever is larger.
   void add_work(std::uint64_t amount);
   /// Records that `amount` more units of work are done.
   void advance(std::uint64_t amount);
-  /// Records that `done` units of work are done in all.
+  /// Sets the amount of completed work to `done`.
   void advance_to(std::uint64_t done);
   void add_rows(std::uint64_t rows);
   [[nodiscard]] StageProgress read() const;
 
   /// Queues `note` for the display. Repeating a note has no effect.
   void post_note(std::string note);
-  /// Sets the notes that the end of this stage will probably give. A display shows them early if
-  /// the stage takes long.
+  /// Sets previews of the notes that are expected at the end of this stage. The display shows them
+  /// early if the stage takes a long time.
   void set_previews(std::vector<std::string> notes);
-  /// Returns the queued notes, after the previews if `with_previews`. No note is returned twice.
+  /// Removes and returns the queued notes, preceded by the previews if `with_previews` is true. No
+  /// note is returned twice.
   [[nodiscard]] std::vector<std::string> take_notes(bool with_previews);
   /// Returns true if the user has not seen `note` yet, in which case the caller must show it.
   [[nodiscard]] bool claim_note(const std::string& note);

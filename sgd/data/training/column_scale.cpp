@@ -7,8 +7,8 @@
 namespace hogwild::sgd {
 namespace {
 
-// The thresholds for outliers are judgements. Lower ones mistake the tail of a skewed column for
-// outliers, and higher ones let a few values squeeze all others together.
+// The outlier thresholds are heuristics. Lower thresholds would mistake the tail of a skewed column
+// for outliers, and higher thresholds would let a few values squeeze all the others together.
 
 /// A value is an outlier if it lies this many standard deviations from the mean.
 constexpr double kOutlierDeviations = 5.0;
@@ -18,8 +18,8 @@ constexpr double kMaxOutlierInflation = 8.0;
 /// The largest standardized value for which the gradient sums stay in range.
 constexpr double kMaxStandardizedValue = 32'768;
 
-/// The minimum or the maximum of a column. It may be a placeholder for missing values,
-/// such as −999.
+/// The minimum or the maximum of a column. It may be a placeholder for missing values, such as
+/// −999.
 struct RangeEnd {
   double value = 0.0;
   double tolerance = 0.0;      ///< Closer values belong to the end, as the code 998 does to 999.
@@ -136,8 +136,8 @@ ColumnScale measure_column_scale(std::span<const WeightedValue> values) {
   }
 
   // Dividing a nearly constant column by its tiny deviation would inflate the few other values. The
-  // deviation grows with the root of the fraction of rows that differ from the usual value. So use
-  // the deviation that the column would have if that fraction were kMinVaryingShare.
+  // deviation grows with the square root of the fraction of rows that differ from the usual value,
+  // so use the deviation that the column would have if that fraction were kMinVaryingShare.
   const double varying_share = weigh_unusual_values(values) / all.weight();
   if (varying_share < kMinVaryingShare) {
     const double unit = deviation * std::sqrt(kMinVaryingShare / varying_share);

@@ -2,10 +2,10 @@
 //
 // A feature has an id, which comes from the input, and a position in ColumnSummary::features, where
 // the frequent features of sparse rows come first. Each part has its own order, so merging must
-// match the features by id. It concatenates the ids of all parts, and looks up their common
-// positions at once. For example, parts with the ids [7, 2] and [2, 9] give the list [7, 2, 2, 9].
-// If the common order is [2, 7, 9], the positions are [1, 0, 0, 2]. One walk over the parts then
-// adds each feature's statistics at the next position of that list.
+// match the features by id. It concatenates the ids of all parts, and finds their merged positions
+// in one bulk lookup. For example, parts with the ids [7, 2] and [2, 9] give the list [7, 2, 2, 9].
+// If the merged order is [2, 7, 9], the positions are [1, 0, 0, 2]. A single pass over the parts
+// then adds each feature's statistics at the next position in that list.
 
 #include "sgd/data/training/column_summary.hpp"
 
@@ -29,7 +29,7 @@
 namespace hogwild::sgd {
 namespace {
 
-// The sizes of samples and tasks in this file are judgements. Larger samples are more precise but
+// The sample and task sizes in this file are heuristics. Larger samples are more precise but
 // slower, and larger tasks have less overhead but divide less evenly among threads.
 
 /// Distributions are measured for this many of the most frequent features. The other features are
@@ -37,7 +37,7 @@ namespace {
 constexpr std::uint32_t kMaxMeasuredFeatures = 1U << 17U;
 /// The number of values in the sample from which the distributions are taken.
 constexpr std::uint64_t kSampleValues = 2'000'000;
-/// A sampled row takes about 40 bytes beside its values, so a shorter row counts as this many.
+/// Each sampled row has about 40 bytes of overhead, so it is counted as at least this many values.
 constexpr std::uint64_t kMinValuesPerSampledRow = 8;
 /// The number of rows from which rough medians are taken.
 constexpr std::uint64_t kPilotRows = 32;
@@ -230,7 +230,7 @@ std::int32_t choose_scale_exponent(std::span<const SampledRow> sample, unsigned 
 void add_missed_outlier(std::uint32_t index, float sampled_extreme, ColumnSummary& summary) {
   const float outlier = summary.features[index].extreme;
   if (std::abs(outlier) <= 2 * std::abs(sampled_extreme)) return;
-  if (summary.entry_stats(index).density == 0.0F) return;  // The sample lacks the feature entirely.
+  if (summary.entry_stats(index).density == 0.0F) return;  // The feature is not in the sample.
   const double probability = 1.0 / static_cast<double>(summary.rows);
   EntryStats& stats = summary.entries[index];
 
@@ -411,11 +411,11 @@ void combine_entries(std::span<const ColumnSummary* const> parts, ColumnSummary&
   }
 }
 
-/// Appends the features of the `parts` that `all` lacks, in the order of their first appearance,
-/// and merges the count, the extreme and the root mean square of every feature.
+/// Appends the features of `parts` that are missing from `all`, in order of first appearance, and
+/// merges the count, the extreme value and the root mean square of every feature.
 /// REQUIRES: all.rows is final.
 void combine_features(std::span<const ColumnSummary* const> parts, ColumnSummary& all) {
-  // List the ids of `all` and then those of each part. `positions` maps this list to all.features.
+  // Concatenate the ids of `all` and of each part. `positions` maps this list to all.features.
   std::vector<std::uint32_t> ids;
   for (const FeatureSize& feature : all.features) ids.push_back(feature.id);
   const std::size_t first_of_parts = ids.size();

@@ -1,11 +1,11 @@
 #pragma once
 
-// A ColumnSummary holds the statistics from which the order and the scales of the features are
-// derived. Summaries can be merged, so it does not matter how the rows are divided among nodes.
+// A ColumnSummary holds the statistics used to order and scale the features. Summaries can be
+// merged, so it does not matter how the rows are divided among nodes.
 //
-// The list of features, their counts and their mean squares cover all rows. The distribution of
-// each feature comes from a random sample of about two million values, so the cost is nearly
-// constant. All values are in the units of the input.
+// The list of features, their counts and their mean squares are computed from all rows. The
+// distribution of each feature is estimated from a random sample of about two million values, so
+// its cost is nearly constant. All values are in the units of the input.
 
 #include <algorithm>
 #include <cstdint>
@@ -23,13 +23,13 @@ struct FeatureSize {
   /// The value at which `count` saturates. A feature with this count is never dropped.
   static constexpr std::uint32_t kMaxCount = UINT32_MAX;
 
-  std::uint32_t id = 0;  ///< 0-based, as the input numbers it.
+  std::uint32_t id = 0;  ///< The 0-based feature id in the input.
   float root_mean_square = 0.0F;
-  float extreme = 0.0F;  ///< The value of the largest magnitude that was seen, or 0.
-  /// The number of rows that have a positive sample weight and a value other than 0.
+  float extreme = 0.0F;  ///< The observed value with the largest magnitude, or 0.
+  /// The number of rows with a positive sample weight in which the feature is nonzero.
   std::uint32_t count = 0;
 
-  /// Adds `rows` to `count`, up to kMaxCount.
+  /// Adds `rows` to `count`, saturating at kMaxCount.
   void add_count(std::uint64_t rows) {
     count = static_cast<std::uint32_t>(std::min<std::uint64_t>(count + rows, kMaxCount));
   }
@@ -37,7 +37,7 @@ struct FeatureSize {
   friend bool operator==(const FeatureSize&, const FeatureSize&) = default;
 };
 
-/// The statistics of one feature's entries in the sample. Rows count by their sample weights.
+/// Statistics of one feature's entries in the sample, weighted by the rows' sample weights.
 struct EntryStats {
   float density = 0.0F;  ///< The fraction of the rows that have an entry.
   float mean = 0.0F;
@@ -49,7 +49,8 @@ struct EntryStats {
   friend bool operator==(const EntryStats&, const EntryStats&) = default;
 };
 
-/// Returns the statistics of entries with these `moments`, in rows of this `total_sample_weight`.
+/// Converts the `moments` of a feature's entries to EntryStats. `total_sample_weight` is the total
+/// weight of all rows, including rows without an entry.
 [[nodiscard]] EntryStats to_entry_stats(const Moments& moments, double total_sample_weight);
 
 /// The distribution of one feature over all rows, with a total weight of 1.
@@ -60,50 +61,53 @@ struct ColumnSketch {
   friend bool operator==(const ColumnSketch&, const ColumnSketch&) = default;
 };
 
-/// The statistics of the features of some rows.
+/// Per-feature statistics for a set of rows.
 struct ColumnSummary {
   std::uint64_t rows = 0;
   std::uint64_t sampled_rows = 0;
   std::uint64_t nonzeros = 0;
   double mean_weight = 1.0;  ///< The mean sample weight of the rows.
   double mean_squared_weight = 1.0;
-  double max_norm = 0.0;                ///< The norm of the longest row that was seen.
-  std::int32_t scale_exponent = 0;      ///< Times 2 to this power, typical row norms are at most 1.
+  double max_norm = 0.0;  ///< The largest row norm observed.
+  /// Multiplying the rows by 2^scale_exponent makes typical row norms at most 1.
+  std::int32_t scale_exponent = 0;
   std::vector<FeatureSize> features{};  ///< In training order: frequent features come first.
-  std::vector<EntryStats> entries{};    ///< For the leading `features`; the others are rare.
-  std::vector<ColumnSketch> sketches{};  ///< For frequent features that vary, by ascending index.
+  /// Parallel to the first elements of `features`. The remaining features are rare.
+  std::vector<EntryStats> entries{};
+  /// Distributions of the frequent, non-constant features, sorted by index.
+  std::vector<ColumnSketch> sketches{};
 
   [[nodiscard]] double total_weight() const { return mean_weight * static_cast<double>(rows); }
   [[nodiscard]] EntryStats entry_stats(std::uint32_t index) const {
     return index < entries.size() ? entries[index] : EntryStats{};
   }
-  /// Returns the distribution of a feature over all rows, with a total weight of about 1. Without a
-  /// sketch, it only has the right mean and variance.
+  /// Returns the distribution of a feature over all rows, with a total weight of about 1. If the
+  /// feature has no sketch, only the mean and variance of the result are accurate.
   [[nodiscard]] ValueSketch describe(std::uint32_t index) const;
 
   friend bool operator==(const ColumnSummary&, const ColumnSummary&) = default;
 };
 
-/// Returns the exponent e for which 2^e times the positive row `norm` lies in [0.5005, 1.001).
-/// Short rows are not enlarged, so the result is at most 0.
+/// Returns the exponent e such that 2^e·norm lies in [0.5005, 1.001), for a positive row `norm`.
+/// Rows with a small norm are not scaled up, so the result is at most 0.
 [[nodiscard]] std::int32_t to_scale_exponent(double norm);
 
-/// Returns the statistics of `rows`, which are about the fraction `share` of the data. Neither the
-/// result nor the bound on the memory depends on `threads`. Advances `progress` by the number of
-/// batches.
+/// Computes the statistics of `rows`. `share` is the approximate fraction of the whole data set
+/// that these rows represent. Neither the result nor the memory bound depends on `threads`.
+/// Advances `progress` by the number of batches.
 ///
-/// Features that occur at least twice in a sample come first, by descending frequency, so their
-/// weights share cache lines and the index gaps in deltas are small. The rest follow in the order
-/// in which training meets them, so the rare features of a row are adjacent. The features of dense
-/// rows keep the order of their ids.
+/// Features that occur at least twice in the sample come first, by descending frequency, so that
+/// their weights share cache lines and the index gaps in deltas are small. The rest follow in the
+/// order in which training first encounters them, so that the rare features of a row are adjacent.
+/// The features of dense rows stay in id order.
 [[nodiscard]] ColumnSummary summarize_columns(const RowSelection& rows, unsigned threads,
                                               double share = 1.0,
                                               ProgressMeter* progress = nullptr);
 
-/// Returns the statistics of the rows of all `parts`. If there are several, the features of their
-/// samples come first, by descending frequency and then by id. The rare features follow in the
-/// order of their first appearance, so those of one part stay adjacent. Apart from that, the order
-/// of the parts affects only rounding.
+/// Merges the summaries `parts` into one. If there are several parts, the sampled features come
+/// first, sorted by descending frequency and then by id. The rare features follow in order of first
+/// appearance, so that each part's rare features stay adjacent. Apart from that, the order of the
+/// parts affects only rounding.
 [[nodiscard]] ColumnSummary combine_columns(std::span<const ColumnSummary* const> parts);
 
 }  // namespace hogwild::sgd

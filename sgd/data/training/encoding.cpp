@@ -67,10 +67,10 @@ class RowEncoder {
     const std::size_t unknown = for_each_known(row, write);
     if (count == values.size()) return unknown;
 
-    // The remaining entries are for centred features that the row lacks, because centring makes
-    // their implicit 0 nonzero. Mark the features that the row has, and then write the others.
-    // The mark is the row's number, so it never needs clearing. All features beyond the last
-    // centred feature share one more mark.
+    // The remaining entries are for centred features that are absent from the row, because centring
+    // makes their implicit 0 nonzero. Mark the features that are present, and then write the
+    // others. The mark is the row number, so it never needs clearing. All features beyond the last
+    // centred feature share one extra mark.
     if (centred_.empty()) return unknown;
     const std::size_t shared_mark = std::size_t{centred_.back()} + 1;
     last_row_with_feature_.resize(shared_mark + 1, SIZE_MAX);

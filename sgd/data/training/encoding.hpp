@@ -11,35 +11,36 @@
 
 namespace hogwild::sgd {
 
-/// All decisions about how the rows of an input become the rows of the learner.
+/// Defines how input rows are converted to the rows used by the learner.
 struct Encoding {
-  /// Turns the value x of one feature into (x − mean)·factor.
+  /// Maps a feature's value x to (x − mean)·factor.
   struct Scale {
-    float mean = 0.0F;  ///< If it is not 0, the feature gets an entry in every row.
+    float mean = 0.0F;  ///< If nonzero, every row stores an entry for this feature.
     float factor = 1.0F;
     friend bool operator==(const Scale&, const Scale&) = default;
   };
 
   FeatureIndex index{};
   LabelEncoding labels{};
-  /// The scales by feature index. The last one has the mean 0, and stands for all further features,
-  /// so the table stays in the CPU cache however many rare features there are.
+  /// The scale of each feature index. The last element has a mean of 0 and also applies to all
+  /// remaining features, so the table fits in the CPU cache no matter how many rare features there
+  /// are.
   std::vector<Scale> scales{Scale{}};
-  /// The moments of the sample weights of all training rows.
+  /// The mean and the mean square of the sample weights, over all training rows.
   double mean_weight = 1.0;
   double mean_squared_weight = 1.0;
-  /// True if --min-count has left features of the training rows without an index.
+  /// True if --min-count dropped some features of the training rows, so that they have no index.
   bool drops_features = false;
 };
 
 /// The settings of encode_rows().
 struct EncodeOptions {
-  /// The purpose of the rows that are not held out. Test rows may have unknown features, which are
-  /// dropped, and unknown classes. They keep their order.
+  /// Whether the rows that are not held out are training rows or test rows. Test rows keep their
+  /// order, and may contain unknown classes and unknown features. Unknown features are dropped.
   DataSplit split = DataSplit::kTrain;
-  bool is_shuffled = false;  ///< True for training rows that are in training order already.
+  bool is_shuffled = false;  ///< True if the training rows are already in training order.
   std::optional<Holdout> holdout{};
-  std::uint64_t first_row = 0;  ///< The number of the first row in its data set, for `holdout`.
+  std::uint64_t first_row = 0;  ///< Index of the first row in the data set; used by `holdout`.
   unsigned threads = 1;
   ProgressMeter* progress = nullptr;
 };
@@ -48,16 +49,16 @@ struct EncodeOptions {
 struct EncodedRows {
   TrainingRows rows;
   TrainingRows held_out;
-  std::uint64_t unknown_entries = 0;  ///< The values of test rows that were dropped.
+  std::uint64_t unknown_entries = 0;  ///< Number of entries dropped from test rows.
 };
 
-/// Converts `batches` by `encoding` to rows in `store`, in the layout that suits their density.
-/// Training rows are put in the order of row_key(). Each batch is freed once it is converted, so
-/// the rows are not held twice; see row_sorter.hpp.
+/// Converts `batches` using `encoding` and stores the rows in `store`, in the dense or the sparse
+/// layout depending on their density. Training rows are sorted by row_key(). Each batch is freed as
+/// soon as it is converted, so the rows are not stored twice; see row_sorter.hpp.
 ///
-/// Fails like encode_labels(), or if a training row has a
-/// class that `encoding` lacks, or a feature that it neither has nor drops.
-/// Throws like RowStore::allocate().
+/// Fails in the same cases as encode_labels(). Also fails if a training row has a class or a
+/// feature that is not in `encoding`, except for features dropped by --min-count. Throws like
+/// RowStore::allocate().
 [[nodiscard]] Result<EncodedRows> encode_rows(Batches batches, const Encoding& encoding,
                                               RowStore& store, const EncodeOptions& options = {});
 

@@ -9,7 +9,7 @@
 
 namespace hogwild::sgd {
 
-// The limits in bytes are judgements, which trade memory against the speed of a lookup.
+// The size limits below are heuristics that trade memory for lookup speed.
 
 FeatureIndex FeatureIndex::from_features(Features features, unsigned threads) {
   constexpr std::size_t kMaxBytesPerFeature = 128;

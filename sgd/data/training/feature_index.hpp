@@ -10,25 +10,25 @@
 
 namespace hogwild::sgd {
 
-/// Maps between a data set's sparse feature ids
-/// and the consecutive feature indices used in training.
+/// Maps between a data set's sparse feature ids and the consecutive feature indices used in
+/// training.
 ///
 /// A "feature" here is a 0-based source id (the svmlight id minus 1), and an "index" is a position
 /// in the weight vector. A feature that occurs in no training row has no index.
 /// Invariant: to_index() and to_feature() are inverses.
 class FeatureIndex {
  public:
-  /// How many entries ahead a loop prefetches when it accesses a large table at random.
+  /// The prefetch distance, in entries, for loops that access a large table at random.
   static constexpr std::size_t kPrefetchDistance = 96;
 
-  /// A list of 0-based feature ids, as the input data numbers them.
+  /// A list of 0-based feature ids from the input data.
   using Features = std::span<const std::uint32_t>;
 
   /// Returns the mapping in which features[i] has index i. REQUIRES: they are distinct.
   [[nodiscard]] static FeatureIndex from_features(Features features, unsigned threads = 1);
-  /// Returns the same mapping as from_features(), for a caller that looks up each feature about
-  /// once. It takes at most 32 bytes per feature instead of 144,
-  /// but may be slower for scattered ids.
+  /// Returns the same mapping as from_features(), optimized for callers that look up each feature
+  /// only about once. It uses at most 32 bytes per feature instead of 144, but lookups may be
+  /// slower for scattered ids.
   [[nodiscard]] static FeatureIndex make_compact(Features features);
 
   /// Returns the number of features that have an index.
@@ -47,7 +47,7 @@ class FeatureIndex {
     return slot < indices_.size() ? indices_[slot] : kNoIndex;
   }
 
-  /// Returns to_index() of each of `features`. It is faster than single calls.
+  /// Returns to_index() for each of `features`. This is faster than separate calls.
   [[nodiscard]] Array<std::uint32_t> to_indices(Features features) const;
   /// The result of to_index() for an unknown feature.
   static constexpr std::uint32_t kNoIndex = 0xffffffffU;
@@ -59,7 +59,7 @@ class FeatureIndex {
 
  private:
   static constexpr std::uint32_t kWordBits = 32;
-  /// Says which of kWordBits consecutive ids are in ids_, and at which position they start.
+  /// A bitmap of which of kWordBits consecutive ids are in ids_, and the position of the first one.
   struct BitmapWord {
     std::uint32_t bits;
     std::uint32_t first_slot;
@@ -69,25 +69,25 @@ class FeatureIndex {
   [[nodiscard]] static FeatureIndex build(Features features, std::size_t max_bytes,
                                           unsigned threads);
 
-  // Each function builds one layout for features_, whose ids are below `table_size`. A table suits
-  // dense ids, a bitmap hashed ones, and a binary search within ranges the sparsest.
+  // Each function builds one layout for features_, whose ids are below `table_size`. A table is
+  // best for dense ids, a bitmap for hashed ids, and a binary search within ranges for very sparse
+  // ids.
   void build_table(std::size_t table_size, unsigned threads);
   void build_bitmap(std::size_t table_size);
   void build_ranges(std::size_t table_size);
 
   /// Returns the position of `feature` in ids_, or a position past the end if it has none.
   [[nodiscard]] std::size_t find_slot(std::uint32_t feature) const;
-  /// Returns find_slot(`feature`) in the layout with a bitmap.
+  /// Implements find_slot() for the bitmap layout.
   [[nodiscard]] std::uint32_t find_bitmap_slot(std::uint32_t feature) const;
   /// Returns find_bitmap_slot() of each of `features`.
   [[nodiscard]] Array<std::uint32_t> find_bitmap_slots(Features features) const;
 
   Array<std::uint32_t> features_;  ///< by index
-  /// The indexed features in ascending order, if a table over all ids would be too large;
-  /// else empty.
+  /// The indexed features in ascending order. Empty unless a table over all ids would be too large.
   std::vector<std::uint32_t> ids_;
-  Array<BitmapWord> bitmap_;  ///< If it is not empty, it replaces the search in ids_.
-  /// For each value of `id >> range_shift_`, the first position in ids_. It shortens the search.
+  Array<BitmapWord> bitmap_;  ///< If not empty, this is used instead of searching ids_.
+  /// For each value of `id >> range_shift_`, the first position in ids_. Used to narrow the search.
   std::vector<std::uint32_t> range_starts_;
   int range_shift_ = 0;
   /// The index of each feature. It is addressed by feature if ids_ is empty, else parallel to ids_.

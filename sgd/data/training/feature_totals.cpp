@@ -175,8 +175,9 @@ struct TotalsTablePlan {
   std::size_t table_count;
 };
 
-/// Chooses the layout and the number of the tables, so that they stay small beside `rows`. The
-/// number of tables affects rounding, so it depends neither on `threads` nor on the memory.
+/// Chooses the layout and the number of tables so that they stay small compared with `rows`. The
+/// number of tables affects rounding, so it depends neither on `threads` nor on the available
+/// memory.
 TotalsTablePlan plan_totals_tables(const RowSelection& rows, unsigned threads) {
   constexpr std::uint64_t kMaxTables = 64;
   std::uint32_t id_count = 0;
@@ -200,9 +201,10 @@ TotalsTablePlan plan_totals_tables(const RowSelection& rows, unsigned threads) {
 
 /// Lets one of several threads add sparse rows to a table that they share.
 ///
-/// The threads divide the features among them, in *stripes* of consecutive ids. Each thread reads
-/// all entries, which is cheap, but looks up and adds only those of its own stripes, which misses
-/// the cache. Every feature is still summed in the order of the rows, as by a single thread.
+/// The features are divided among the threads in *stripes* of consecutive ids. Each thread reads
+/// all entries, which is cheap, but performs the lookups and additions, which cause cache misses,
+/// only for its own stripes. Every feature is still summed in row order, as it would be by a single
+/// thread.
 class StripeAccumulator {
  public:
   /// Creates the accumulator `number` of `count`, which is a power of two.
@@ -218,7 +220,7 @@ class StripeAccumulator {
     const std::span<const float> all_values = matrix.all_values();
     const Array<std::size_t> own = find_own_entries(all_ids);
 
-    // Give the entries their rows' keys, and skip those of rows that are not selected.
+    // Attach the row's key to each entry, and skip the entries of unselected rows.
     Array<std::uint32_t> ids(own.size());
     Array<Entry> entries(own.size());
     std::size_t count = 0;
@@ -242,7 +244,7 @@ class StripeAccumulator {
   }
 
  private:
-  /// Few totals of such a stripe share a cache line with those of another thread.
+  /// The number of ids per stripe. It is large enough that threads rarely share a cache line.
   static constexpr std::uint32_t kStripeIds = 64;
 
   struct Entry {
@@ -300,8 +302,8 @@ void add_batches_in_stripes(const RowSelection& rows, std::span<const std::size_
   sums.max_norm = std::ranges::max(max_norms);
 }
 
-/// Returns one of plan.table_count tables of partial totals per feature. Each table sums adjacent
-/// batches, which a disk reads fastest. A feature's slot is its position in
+/// Computes one of the plan.table_count tables of partial totals per feature. Each table covers
+/// adjacent batches, which are the fastest to read from disk. A feature's slot is its position in
 /// the table. `threads` is a power of two.
 FeatureTotals fill_totals_table(const RowSelection& rows, const TotalsTablePlan& plan,
                                 std::size_t table_number, unsigned threads,

@@ -16,8 +16,9 @@ struct FeatureTotal {
   static constexpr unsigned kKeyBits = 31;
 
   double squares = 0.0;
-  float extreme = 0.0F;  ///< The value of the largest magnitude.
-  /// The leading bits of the least row_key() of the sparse rows with this feature; 0 in dense rows.
+  float extreme = 0.0F;  ///< The value with the largest magnitude.
+  /// The leading bits of the smallest row_key() among the sparse rows that contain this feature. It
+  /// is 0 for dense rows.
   std::uint32_t min_shuffle_key = kAbsent;
   std::uint64_t count = 0;  ///< The number of rows in which the value is not 0.
 
@@ -26,22 +27,22 @@ struct FeatureTotal {
 
 /// The result of sum_features().
 struct FeatureTotals {
-  /// Numbers the features in ascending order. It may also have features that do not occur.
+  /// Maps features to slots, in ascending order. May include features that do not occur.
   FeatureIndex slots{};
-  Array<FeatureTotal> totals{};  ///< By slot.
-  double max_norm = 0.0;         ///< The norm of the longest row.
+  Array<FeatureTotal> totals{};  ///< Indexed by slot.
+  double max_norm = 0.0;         ///< The largest row norm.
 };
 
-/// Replaces `extreme` by `value` if that has a larger magnitude.
+/// Replaces `extreme` with `value` if `value` has a larger magnitude.
 inline void keep_extreme(float& extreme, float value) {
   extreme = std::abs(value) > std::abs(extreme) ? value : extreme;
 }
 
-/// A callback for the index of a batch that has just been read. Calls may overlap.
+/// A callback that receives the index of each batch just after it is read. Calls may be concurrent.
 using BatchCallback = std::function<void(std::size_t index)>;
 
-/// Adds up all entries of `rows` by feature. Threads get tables of their own only while these are
-/// small beside the rows. The result does not depend on `threads`. Calls `on_batch` once for each
+/// Sums the entries of `rows` by feature. Per-thread tables are used only if they are small
+/// compared with the rows. The result does not depend on `threads`. Calls `on_batch` once for each
 /// batch.
 [[nodiscard]] FeatureTotals sum_features(const RowSelection& rows, unsigned threads,
                                          const BatchCallback& on_batch);

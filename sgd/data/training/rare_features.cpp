@@ -78,7 +78,7 @@ void subtract_counts(std::span<const RowSelection> held_out, unsigned threads,
   std::ranges::transform(columns.features, ids.begin(), &FeatureSize::id);
   const FeatureIndex index = FeatureIndex::from_features(ids, threads);
 
-  // Each thread counts in a table of its own, as far as the tables stay smaller than the rows.
+  // Use one table of counts per thread, as long as the tables stay smaller than the rows.
   std::uint64_t nonzeros = 0;
   for (const RowSelection& rows : held_out) nonzeros += rows.nonzero_count();
   std::vector<std::vector<std::uint32_t>> tables(

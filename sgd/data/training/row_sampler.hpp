@@ -14,22 +14,24 @@ struct SampledRow {
   std::size_t row;
 };
 
-/// Draws random samples of the rows with a positive sample weight. A sample has the rows with the
-/// least row_key(), so it contains all smaller samples.
+/// Draws random samples from the rows that have a positive sample weight. A sample consists of the
+/// rows with the smallest row_key(), so each sample contains all smaller samples.
 ///
-/// The rows of a sample are scattered, and the kernel reads a file ahead. Each walk over a sample
-/// of spilled rows would therefore read most of the file. So the sampler can copy one sample while
-/// another pass has each batch in memory anyway, and then draws the smaller samples from the copy.
+/// Sampled rows are scattered, so the kernel's read-ahead would make each pass over a sample of
+/// spilled rows read most of the file. To avoid this, the sampler can copy one sample during
+/// another pass, while each batch is in memory anyway. Smaller samples are then drawn from the
+/// copy.
 class RowSampler {
  public:
-  /// Samples `rows`, of which `candidates` have a positive sample weight, and which must outlive
-  /// this object. About `copied_rows` rows are copied.
+  /// Creates a sampler for `rows`, which must outlive this object. `candidates` is the number of
+  /// rows with a positive sample weight. About `copied_rows` rows will be copied.
   RowSampler(const RowSelection& rows, std::uint64_t candidates, std::uint64_t copied_rows);
 
   /// Copies the sampled rows of the batch `index`. Calls for different batches may overlap.
   void copy_batch(std::size_t index);
-  /// Returns about `count` rows in their order, or all if there are fewer. They have only their
-  /// entries and sample weights. REQUIRES: copy_batch() has been called for each batch.
+  /// Returns about `count` rows in their original order, or all rows if there are fewer. Only the
+  /// entries and sample weights of the returned rows are available.
+  /// REQUIRES: copy_batch() has been called for each batch.
   [[nodiscard]] std::vector<SampledRow> draw(std::uint64_t count, unsigned threads) const;
 
  private:
@@ -43,7 +45,7 @@ class RowSampler {
   const RowSelection& rows_;
   std::uint64_t candidates_;
   std::uint64_t copied_rows_;
-  std::vector<CopiedRows> copies_;  ///< By batch; empty if no rows are copied.
+  std::vector<CopiedRows> copies_;  ///< One per batch; empty if no rows are copied.
 };
 
 }  // namespace hogwild::sgd

@@ -180,7 +180,7 @@ RowSorter::StripePart RowSorter::allocate_part(Stripe& stripe, std::size_t words
   const std::size_t bytes = StoredBlock::measure<std::uint32_t>(words);
   if (bytes == 0) return {};
 
-  // A block takes its disk space at once, so it holds only a fraction of a large stripe.
+  // A block's disk space is allocated up front, so a block holds only a fraction of a large stripe.
   if (bytes > stripe.free_bytes) {
     constexpr std::uint64_t kUsualBlockBytes = 10 << 20;
     const std::uint64_t wanted_bytes = std::max(kUsualBlockBytes, stripe.expected_bytes / 32);
@@ -215,7 +215,7 @@ RowSorter::RunWriter::Entries RowSorter::RunWriter::add(std::uint64_t key, std::
   if (format.has_groups) *word++ = labels.groups().empty() ? 0 : labels.groups()[row];
   for (const std::uint32_t output : positives) *word++ = output;
 
-  // The CPU cannot follow so many buckets at once, so request the place of the next record.
+  // The hardware prefetcher cannot track this many buckets, so prefetch the next record's position.
   constexpr std::size_t kWordsPerCacheLine = 16;
   std::uint32_t* const values = format.dense_columns > 0 ? word : word + entries;
   cursor = values + entries;

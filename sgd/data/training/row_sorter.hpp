@@ -1,20 +1,21 @@
 #pragma once
 
-// SGD needs a full shuffle, because files are often sorted, and the exact passes take the first
-// rows for a random sample. So the rows are sorted by a hash of their number. Writing each row
-// straight to its place would touch the whole result at once, which a disk cannot bear. Instead,
-// the rows pass through a distribution sort in two steps (Rao, 1961; Sandelius, 1962):
+// SGD needs a full shuffle, because input files are often sorted, and because the exact passes use
+// the first rows as a random sample. The rows are therefore sorted by a hash of their row number.
+// Writing each row directly to its final position would cause random writes across the whole
+// result, which is far too slow on a disk. Instead, the rows go through a two-step distribution
+// sort (Rao, 1961; Sandelius, 1962):
 //
 //   1. Consecutive rows form a *run*. Each row becomes a record with its key, labels and entries.
-//      Within its run, the record goes to the *bucket* that the leading bits of its key select.
+//      Within its run, the record is placed in the *bucket* selected by its key's leading bits.
 //   2. Each bucket is collected from all runs, sorted, and written to its range of the result.
 //
-// A thread works on one run or one bucket at a time, and both have about the square root of the
-// size of all rows. Each step frees its input as it goes, the second by *stripes* of adjacent
-// buckets. The same code serves for rows in memory, where a bucket then fits into the CPU cache.
+// A thread works on one run or one bucket at a time, and the size of each is about the square root
+// of the total size. Each step frees its input as it proceeds; the second step frees *stripes* of
+// adjacent buckets. The same code is used for rows in memory, where a bucket fits in the CPU cache.
 //
-// Shuffling only within parts of the input would save one pass over the disk. But a part would then
-// be no random sample of sorted rows, and the order would depend on the size of the parts.
+// Shuffling only within parts of the input would save one pass over the disk. However, if the input
+// were sorted, a part would not be a random sample, and the order would depend on the part size.
 
 #include <atomic>
 #include <cstddef>
@@ -30,7 +31,8 @@
 
 namespace hogwild::sgd {
 
-/// The extent of some rows in each of their arrays, or their position in these arrays.
+/// The number of elements that a set of rows occupies in each array. Also used for offsets into
+/// these arrays.
 struct RowExtent {
   std::uint64_t rows = 0;
   std::uint64_t entries = 0;
@@ -44,11 +46,11 @@ struct RowExtent {
   }
 };
 
-/// Says which fields the rows of a RowSorter have.
+/// Describes which fields are present in the records of a RowSorter.
 struct RecordFormat {
-  /// A record starts with the two halves of its key, its number of entries, and its target or its
-  /// number of positives. The sample weight, the group, the positives, the feature indices and the
-  /// values follow. Each takes one word of 32 bits.
+  /// The number of header words in a record: the two halves of the key, the number of entries, and
+  /// either the target or the number of positives. The header is followed by the sample weight, the
+  /// group, the positives, the feature indices and the values. Each element is one 32-bit word.
   static constexpr std::size_t kHeadWords = 4;
 
   std::size_t dense_columns = 0;  ///< 0 for sparse rows.
@@ -56,7 +58,7 @@ struct RecordFormat {
   bool has_weights = false;
   bool has_groups = false;
 
-  /// Returns the words that the records of some rows take.
+  /// Returns the number of words needed to store the records of the rows in `extent`.
   [[nodiscard]] std::uint64_t count_words(const RowExtent& extent) const {
     const std::uint64_t row_words = kHeadWords + (has_weights ? 1 : 0) + (has_groups ? 1 : 0);
     return row_words * extent.rows + extent.positives +
@@ -64,7 +66,7 @@ struct RecordFormat {
   }
 };
 
-/// The size of the runs and the buckets of a sort, and how many of them may be in work at once.
+/// The size of a sort's runs and buckets, and how many of them may be processed concurrently.
 struct SortPlan {
   std::uint64_t piece_bytes = 0;
   unsigned threads = 1;
@@ -74,7 +76,7 @@ struct SortPlan {
   }
 };
 
-/// Plans the sort of `total_bytes` of records in `memory_bytes`, on up to `threads` threads.
+/// Plans how to sort `total_bytes` of records using `memory_bytes` and up to `threads` threads.
 [[nodiscard]] SortPlan plan_sort(std::uint64_t total_bytes, std::uint64_t memory_bytes,
                                  unsigned threads);
 
@@ -85,14 +87,16 @@ struct SortedRows {
   Array<std::uint8_t> hash_cache{};  ///< See TrainingRows::cached_hash().
 };
 
-/// Sorts rows by distinct keys that are spread evenly over 64 bits. The result depends only on the
-/// rows and their keys. Thread safety: different runs may be written concurrently.
+/// Sorts rows by their 64-bit keys, which must be distinct and uniformly distributed. The result
+/// depends only on the rows and their keys.
+/// Thread safety: different runs may be written concurrently.
 class RowSorter {
  public:
-  /// Writes one run in two rounds: count() for each row, allocate(), and add() for the same rows.
+  /// Writes one run in two passes. Call count() for each row, then allocate(), and then add() for
+  /// the same rows.
   class RunWriter {
    public:
-    /// The place for the entries of one row.
+    /// The destination for the entries of one row.
     struct Entries {
       std::uint32_t* indices;  ///< Unused for dense rows.
       std::span<float> values;
@@ -101,50 +105,50 @@ class RowSorter {
     RunWriter(RowSorter& sorter, std::size_t run)
         : sorter_(sorter), run_(run), sizes_(sorter.bucket_count_) {}
 
-    /// Announces a row with `entries` entries, and with the labels of `row` in `labels`.
+    /// Counts a row that has `entries` entries. Its labels are at index `row` in `labels`.
     void count(std::uint64_t key, std::size_t entries, const RowLabels& labels, std::size_t row);
-    /// Makes room for the announced rows. Throws like RowStore::allocate().
+    /// Allocates space for the counted rows. Throws like RowStore::allocate().
     void allocate();
-    /// Writes an announced row. The caller must fill in its entries.
+    /// Writes a row that was passed to count(). The caller must fill in its entries.
     [[nodiscard]] Entries add(std::uint64_t key, std::size_t entries, const RowLabels& labels,
                               std::size_t row);
 
    private:
     RowSorter& sorter_;
     std::size_t run_;
-    std::vector<RowExtent> sizes_;         ///< By bucket.
-    std::vector<std::uint32_t*> cursors_;  ///< The place of the next record of each bucket.
+    std::vector<RowExtent> sizes_;         ///< Indexed by bucket.
+    std::vector<std::uint32_t*> cursors_;  ///< The next write position in each bucket.
   };
 
-  /// Creates a sorter for about `expected_bytes` of records. It keeps them in `scratch`, which must
-  /// outlive it.
+  /// Creates a sorter for about `expected_bytes` of records. The records are stored in `scratch`,
+  /// which must outlive the sorter.
   RowSorter(const RecordFormat& format, std::size_t run_count, std::size_t bucket_count,
             std::uint64_t expected_bytes, RowStore& scratch);
 
-  /// Returns all rows in `store`, by ascending key, and advances `progress` by their number. Throws
-  /// like RowStore::allocate(). REQUIRES: each run has been written.
+  /// Returns all rows sorted by key and allocated in `store`, and advances `progress` by the number
+  /// of rows. Throws like RowStore::allocate(). REQUIRES: all runs have been written.
   [[nodiscard]] SortedRows finish(RowStore& store, unsigned threads, ProgressMeter* progress) &&;
 
  private:
-  /// The records of one run for the buckets of one stripe.
+  /// The records that one run contributes to one stripe.
   struct StripePart {
     std::shared_ptr<StoredBlock> block;
     std::uint32_t* words = nullptr;
   };
-  /// Adjacent buckets, whose records share a few large blocks. Freeing many small ranges instead
-  /// would be slow on a disk, and would return no huge page to the system.
+  /// A group of adjacent buckets whose records share a few large blocks. Freeing many small ranges
+  /// instead would be slow on a disk, and would never release a whole huge page.
   struct Stripe {
-    std::vector<StripePart> parts;     ///< By run.
-    std::uint64_t expected_bytes = 0;  ///< The estimated size of the parts that are still to come.
+    std::vector<StripePart> parts;     ///< Indexed by run.
+    std::uint64_t expected_bytes = 0;  ///< Estimated size of the parts not yet allocated.
     std::shared_ptr<StoredBlock> last_block{};
-    std::size_t free_bytes = 0;  ///< In `last_block`.
+    std::size_t free_bytes = 0;  ///< Unused space in `last_block`.
   };
   struct KeyedRecord {
     std::uint64_t key;
     const std::uint32_t* words;
   };
 
-  /// Returns ⌊key / 2⁶⁴ · buckets⌋, from the key's upper half, so buckets ascend with the keys.
+  /// Returns ⌊key / 2⁶⁴ · buckets⌋, computed from the key's upper half. Buckets are in key order.
   [[nodiscard]] std::size_t find_bucket(std::uint64_t key) const {
     return (key >> 32U) * bucket_count_ >> 32U;
   }
@@ -156,7 +160,7 @@ class RowSorter {
   const std::size_t bucket_count_;
   const std::size_t buckets_per_stripe_;
   RowStore& scratch_;
-  /// (runs, buckets + 1): the number of words that a run has for all earlier buckets.
+  /// The offset of each bucket within each run, in words. The shape is (runs, buckets + 1).
   Array<std::uint64_t> offsets_;
 
   std::mutex mutex_;  ///< Guards the members below while runs are written.

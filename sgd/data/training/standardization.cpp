@@ -23,11 +23,11 @@
 namespace hogwild::sgd {
 namespace {
 
-// Thresholds without a derivation in this file are judgements. Rescaling and centring speed up
-// training on uneven columns, but would distort text and fill in sparse rows.
+// Thresholds in this file are heuristics unless a derivation is given. Rescaling and centring speed
+// up training on unevenly scaled columns, but would distort text and fill in sparse rows.
 
-/// A feature of text is rescaled if its magnitude differs from the typical one by more
-/// than this factor.
+/// A text feature is rescaled if its magnitude differs from the typical magnitude by more than this
+/// factor.
 constexpr double kMaxScaleRatio = 8.0;
 /// In sparse data, a column is centred only if more than this fraction of the rows has it. Centring
 /// adds an entry to all other rows, and one frequent word among many does not slow training down.
@@ -48,8 +48,8 @@ double nearest_power_of_two(double value) {
   return std::exp2(std::min(100.0, std::nearbyint(std::log2(value))));
 }
 
-/// Returns the share of the rows that a column must exceed to be centred. It is a half if most
-/// entries of a mean row, which has `row_length` entries, are in frequent columns, as in a table.
+/// Returns the fraction of rows in which a column must occur to be centred. It is 0.5 if, as in a
+/// table, most of the `row_length` entries of an average row are in frequent columns.
 double choose_min_centred_density(const ColumnSummary& summary, double row_length) {
   double dense_length = 0.0;  // a row's entries in columns that more than half of the rows have
   for (const EntryStats& column : summary.entries) {
@@ -196,8 +196,8 @@ class StandardizationFitter {
   /// Multiplies all factors by the power of two that brings the typical row norm close to 1.
   void apply_common_factor() {
     if (const double norm = estimate_typical_norm(); norm > 0.0) {
-      // The factor 2^(−1 − ⌊log₂(norm / kMaxUnitNorm)⌋) gives a norm of 0.5
-      // to 1 times kMaxUnitNorm.
+      // The factor 2^(−1 − ⌊log₂(norm / kMaxUnitNorm)⌋) gives a norm of 0.5 to 1 times
+      // kMaxUnitNorm.
       result_.common_factor = std::ldexp(0.5F, -std::ilogb(norm / kMaxUnitNorm));
     }
     for (float& factor : result_.factor) factor *= result_.common_factor;
@@ -226,8 +226,8 @@ class StandardizationFitter {
   [[nodiscard]] ColumnScale measure_scale(std::uint32_t j) const {
     if (summary_.entry_stats(j).density > 0.0F) return measure_column_scale(summary_.describe(j));
 
-    // A column that the sample lacks has only a few values, so its unit is the largest of them. If
-    // that is unknown, the norm of the column, root_mean_square · √rows, is an upper bound.
+    // A column that is not in the sample has only a few values, so use the largest as its unit. If
+    // that value is unknown, the column's norm, root_mean_square · √rows, is an upper bound.
     const FeatureSize size = summary_.features[j];
     if (size.extreme != 0.0F) return {.unit = std::abs(size.extreme)};
     return {.unit = size.root_mean_square * std::sqrt(static_cast<double>(summary_.rows))};
@@ -332,8 +332,7 @@ class StandardizationFitter {
     record_if_suspicious(j, scale, has_outliers);
   }
 
-  /// Lists column `j` in result_.outliers if it has outliers, a placeholder,
-  /// or too little precision.
+  /// Adds column `j` to result_.outliers if it has outliers, a placeholder or too little precision.
   void record_if_suspicious(std::uint32_t j, const ColumnScale& scale, bool has_outliers) {
     // Floats near x are up to 2⁻²³·|x| apart, so a spread of 2⁻²¹·|x| covers only a few of them.
     const bool is_blurred = scale.unit > 0.0 && scale.unit < 0x1p-21 * std::abs(scale.centre);
@@ -355,8 +354,8 @@ class StandardizationFitter {
     if (is_constant) return offset == 0.0 ? 1.0 : offset;
     if (options_.has_intercept) return scale.unit;
 
-    // Without an intercept, the column cannot be centred,
-    // so divide by at least its root mean square.
+    // Without an intercept, the column cannot be centred, so divide by at least its root mean
+    // square.
     return std::max(scale.unit, std::hypot(scale.deviation, offset));
   }
 

@@ -9,20 +9,21 @@ namespace hogwild::sgd {
 
 struct ColumnSummary;
 
-/// The largest row norm that counts as 1. Unit rows
-/// that are printed with few digits are slightly off.
+/// The largest row norm that is treated as 1. The tolerance allows for normalized rows that were
+/// printed with few digits.
 inline constexpr double kUnitRowNorm = 1.001;
 
-/// A column that occurs in a smaller fraction of the rows is rare. It is rescaled only if a value
-/// far exceeds the typical row norm, because the values of rare words vary naturally.
+/// A column is considered rare if it occurs in less than this fraction of the rows. A rare column
+/// is rescaled only if a value far exceeds the typical row norm, because the values of rare words
+/// vary naturally.
 inline constexpr double kRareFraction = 0.01;
 
-/// Sparse rows with more features than this count as text.
+/// Sparse data with more features than this is treated as text.
 inline constexpr std::uint32_t kMaxSparseTableColumns = 4096;
 
-/// Returns true if sparse rows of numbers look like word frequencies, which need no scaling: they
-/// have very many `features`, or they are normalized. The mean squared norm of normalized rows may
-/// be well below 1, because some rows may be empty.
+/// Returns true if sparse numeric rows look like word frequencies, which need no scaling. This is
+/// the case if there are very many `features` or if the rows are normalized. The mean squared norm
+/// of normalized rows may be well below 1, because some rows may be empty.
 [[nodiscard]] constexpr bool look_like_text(std::size_t features, double mean_squared_norm) {
   return features > kMaxSparseTableColumns ||
          (mean_squared_norm > 0.5 && mean_squared_norm < kUnitRowNorm * kUnitRowNorm);
@@ -32,21 +33,22 @@ inline constexpr std::uint32_t kMaxSparseTableColumns = 4096;
 struct OutlierFeature {
   std::uint32_t index = 0;
   float ratio = 1.0F;       ///< The standard deviation divided by the unit.
-  float extreme = 0.0F;     ///< In the unit of the input.
+  float extreme = 0.0F;     ///< In the units of the input.
   float gap = 0.0F;         ///< See ColumnScale::gap.
-  bool is_blurred = false;  ///< True if the spread is only a few steps of a float.
+  bool is_blurred = false;  ///< True if the spread is close to the limit of float precision.
 
   friend bool operator==(const OutlierFeature&, const OutlierFeature&) = default;
 };
 
-/// A per-feature affine transform: training sees (x − mean[j])·factor[j] for value x of feature j.
+/// A per-feature affine transform that maps the value x of feature j to (x − mean[j])·factor[j].
 ///
 /// The numeric columns of a table are divided by their spread (see ColumnScale), and regularization
-/// applies to the weights of the result. Text stays unchanged, except for features whose scale is
-/// far from that of the others. Centring only speeds up SGD: the intercept absorbs it.
+/// applies to the weights of the scaled columns. Text features are left unchanged, unless their
+/// scale is very different from the rest. Centring only speeds up SGD, because the intercept
+/// absorbs the shift.
 struct Standardization {
-  /// The offset of each feature index, in the units of the incoming rows; 0 if it is not centred. A
-  /// centred feature gets an explicit entry in every row.
+  /// The offset for each feature index, in the units of the input, or 0 if the feature is not
+  /// centred. A centred feature has an explicit entry in every row.
   std::vector<float> mean;
   /// The scale of each feature index. Empty if the rows are left unchanged.
   std::vector<float> factor;
@@ -58,17 +60,18 @@ struct Standardization {
   [[nodiscard]] bool changes_rows() const { return !factor.empty(); }
 };
 
-/// What fit_standardization() needs to know besides the rows.
+/// Options for fit_standardization().
 struct StandardizationOptions {
   /// If false, nothing is centred, and columns are divided by at least their root mean square.
   bool has_intercept = true;
-  /// If set, exactly the feature ids below it are numeric columns. Otherwise all features are,
-  /// unless the rows look like text; see docs/reference/learning.md, "Column scales".
+  /// If set, only features with an id below this value are numeric columns. If unset, all features
+  /// are numeric columns unless the rows look like text; see docs/reference/learning.md, "Column
+  /// scales".
   std::optional<std::uint32_t> numeric_ids{};
 };
 
-/// Chooses the `columns` to centre or rescale. The result applies to rows in the units
-/// of the input.
+/// Chooses which `columns` to centre or rescale. The resulting transform applies to rows in the
+/// units of the input.
 [[nodiscard]] Standardization fit_standardization(const ColumnSummary& columns,
                                                   const StandardizationOptions& options);
 

@@ -118,9 +118,9 @@ std::uint64_t TrainingRows::hash_features(std::uint64_t row) const {
   const std::span features = rows_->features(row);
   const std::span values = rows_->values(row);
 
-  // Hash each entry by multiplications and xor-shifts, and add up the hashes of the nonzeros. The
-  // factors are the two of MurmurHash3's finalizer,
-  // and a prime near 2³² divided by the golden ratio.
+  // Hash each entry with multiplications and xor-shifts, and add up the hashes of the nonzeros. The
+  // multipliers are the two constants from MurmurHash3's finalizer, and a prime near 2³² divided by
+  // the golden ratio.
   std::uint32_t sum = 0;  // With 32 bits and no branch, the loop is vectorized.
   for (std::size_t i = 0; i < values.size(); ++i) {
     const auto bits = std::bit_cast<std::uint32_t>(values[i]);

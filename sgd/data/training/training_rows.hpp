@@ -1,10 +1,10 @@
 #pragma once
 
-// sgd/data/training/ converts rows into the form that the learner reads.
+// sgd/data/training/ converts rows into the form used by the learner.
 //
-//   summarize_columns()    measures the features of some batches, and puts them in order
-//   fit_standardization()  chooses their scales from the summary of all rows
-//   encode_rows()          applies these decisions, an Encoding, to batches, and shuffles them
+//   summarize_columns()    computes feature statistics from batches, and orders the features
+//   fit_standardization()  chooses the feature scales from the summary of all rows
+//   encode_rows()          applies the resulting Encoding to the batches, and shuffles the rows
 //
 // Nothing is converted before all decisions are made, so no step has to be undone. The result
 // depends only on the rows, and not on threads, memory limits or the file format. All nodes that
@@ -32,10 +32,10 @@ namespace hogwild::sgd {
 
 struct TrainingSums;
 
-/// The labeled rows that the learner reads, with feature indices and scaled values.
+/// The labeled rows used by the learner, with feature indices and scaled values.
 ///
 /// The indices within a sparse row are not sorted. A dense row has the indices 0, 1, 2, …, but may
-/// lack the last features, which are then 0. Each row has either one target or a list of positive
+/// omit the last features, which are then 0. Each row has either one target or a list of positive
 /// outputs; labels are not multiplied into the values. Copies share the entries and the labels.
 ///
 /// The entries are stored in one of two ways:
@@ -47,15 +47,15 @@ struct TrainingSums;
 /// Thread safety: const members may be called from any thread.
 class TrainingRows {
  public:
-  /// A callback that loads the rows of one lazy segment.
-  /// It may throw, and may return an error if it is cancelled.
+  /// A callback that loads the rows of one lazy segment. It may throw, and may return an error if
+  /// it is cancelled.
   using SegmentLoader =
       std::function<Result<TrainingRows>(std::size_t segment, const CancelCheck&)>;
 
   /// Creates an empty set of rows.
   TrainingRows() : TrainingRows(RowMatrix(), RowLabels(), 0) {}
-  /// Wraps a matrix of feature indices. `hash_cache` has a 0 for each row, or is empty if that
-  /// array should be on the heap; see cached_hash().
+  /// Wraps a matrix of feature indices. `hash_cache` is zero-filled storage for cached_hash(), with
+  /// one byte per row. If it is empty, the cache is allocated on the heap.
   /// REQUIRES: `labels` has one entry per row, and every index is below `feature_count`.
   TrainingRows(RowMatrix rows, RowLabels labels, std::uint32_t feature_count,
                Array<std::uint8_t> hash_cache = {});
@@ -65,8 +65,8 @@ class TrainingRows {
   /// Creates rows that are loaded on first access, in segments. Segment i has segment_rows[i] rows
   /// and is loaded by `loader`. `nonzeros` is the number of entries in all segments.
   ///
-  /// `reference` has no rows, and gives the numbers of features and outputs. `on_corruption`
-  /// is called if a segment cannot be loaded.
+  /// `reference` is an empty set of rows that defines the feature and output counts.
+  /// `on_corruption` is called if a segment cannot be loaded.
   TrainingRows(const TrainingRows& reference, std::span<const std::uint64_t> segment_rows,
                std::uint64_t nonzeros, SegmentLoader loader, CorruptionHandler on_corruption);
 
@@ -75,8 +75,8 @@ class TrainingRows {
   /// Returns the number of feature indices (weights per output), including any that no row uses.
   [[nodiscard]] std::uint32_t feature_count() const { return feature_count_; }
 
-  /// A row's position within loaded rows; the result of load(). A segment that fits neither on disk
-  /// nor in memory stays loaded only while a Lease refers to it.
+  /// The result of load(): the loaded rows, and the position of the requested row in them. A
+  /// segment that fits neither on disk nor in memory stays loaded only while a Lease refers to it.
   struct Lease {
     std::shared_ptr<const TrainingRows> rows;
     std::uint64_t row = 0;
@@ -113,10 +113,10 @@ class TrainingRows {
   [[nodiscard]] double weight(std::uint64_t row) const {
     return weights().empty() ? 1.0 : double{weights()[row]};
   }
-  /// Returns a hash of the nonzeros of `row`, which ignores their order.
+  /// Returns an order-independent hash of the nonzeros of `row`.
   /// REQUIRES: the rows are not lazy.
   [[nodiscard]] std::uint64_t hash_features(std::uint64_t row) const;
-  /// Returns the byte in which ValidationRows keeps its hash of `row`. It starts as 0.
+  /// Returns the byte in which ValidationRows caches its hash of `row`. It is initially 0.
   /// REQUIRES: the rows are not lazy.
   [[nodiscard]] std::atomic_ref<std::uint8_t> cached_hash(std::uint64_t row) const {
     return std::atomic_ref(short_hashes_.get()[row]);
@@ -126,13 +126,13 @@ class TrainingRows {
     assert(!lazy_);
     return *rows_;
   }
-  /// Marks the result of a SegmentLoader as rows that must be dropped after use.
+  /// Marks rows returned by a SegmentLoader as transient, so that they are dropped after use.
   void set_transient() { is_transient_ = true; }
   [[nodiscard]] const RowLabels& labels() const { return *labels_; }
   /// Returns the target of each row, or an empty span if there are several outputs.
   [[nodiscard]] std::span<const float> targets() const { return labels_->targets(); }
 
-  /// Returns the sums from evaluating the --init model on the input of these rows, or null. They
+  /// Returns the sums computed by evaluating the --init model on these rows' input, or null. They
   /// are stored with the rows, because a node that takes over a segment must also report its sums.
   [[nodiscard]] const TrainingSums* initial_sums() const { return initial_sums_.get(); }
   void set_initial_sums(std::shared_ptr<const TrainingSums> sums) {
@@ -150,7 +150,7 @@ class TrainingRows {
   std::shared_ptr<const RowLabels> labels_;
   std::shared_ptr<const TrainingSums> initial_sums_;
   std::uint64_t row_count_;
-  /// For each row, a hash of its features from 1 to 255, or 0 until it is needed. Null if lazy.
+  /// A cached hash (1 to 255) of each row's features, or 0 if not computed yet. Null if lazy.
   std::shared_ptr<std::uint8_t> short_hashes_;
   std::uint64_t nonzeros_;
   std::uint32_t feature_count_;

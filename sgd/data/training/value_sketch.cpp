@@ -37,8 +37,8 @@ SketchBuilder::SketchBuilder(ValueSketch pilot, int resolution)
   if (pilot.empty()) return;
   median_ = find_weighted_median(pilot);
 
-  // The typical distance is the median absolute deviation of the values
-  // that differ from the median.
+  // The typical distance is the median absolute deviation of the values that differ from the
+  // median.
   std::erase_if(pilot, [this](WeightedValue each) { return each.value == median_; });
   for (WeightedValue& each : pilot) each.value = std::abs(each.value - median_);
   if (!pilot.empty()) inverse_distance_ = 1.0 / find_weighted_median(pilot);
@@ -110,7 +110,7 @@ void SketchBuilder::append_bin(const Bin& bin, ValueSketch& sketch) const {
   const double variance = bin.squares / bin.sample_weight - mean * mean;
   const double third_moment = bin.cubes / bin.sample_weight - mean * (3 * variance + mean * mean);
 
-  // The two values lie at mean + d, where d solves d² − (μ₃/μ₂)·d − μ₂ = 0. So d = shift ± reach.
+  // The two values lie at mean + d, where d solves d² − (μ₃/μ₂)·d − μ₂ = 0: d = shift ± reach.
   const double shift = third_moment / variance / 2;
   const double reach = std::sqrt(variance + shift * shift);
   const bool has_spread = reach > std::abs(shift);  // Also false for NaN, from a variance of 0.

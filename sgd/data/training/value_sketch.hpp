@@ -7,7 +7,7 @@
 
 namespace hogwild::sgd {
 
-/// The weighted mean and variance of some values. They are summed relative to the first value, to
+/// Accumulates a weighted mean and variance. Values are summed relative to the first value, to
 /// avoid cancellation.
 class Moments {
  public:
@@ -36,28 +36,31 @@ class Moments {
   double squares_ = 0.0;
 };
 
-/// A value that stands for one or more rows.
+/// A value that represents one or more rows.
 struct WeightedValue {
   double value = 0.0;
-  double weight = 0.0;  ///< The total sample weight of these rows, or their share of all rows.
+  double weight = 0.0;  ///< The total sample weight of these rows, or their fraction of all rows.
 
   friend bool operator==(const WeightedValue&, const WeightedValue&) = default;
 };
 
-/// A few weighted values that stand in for many. Sketches are merged by concatenating them.
+/// A short list of weighted values that approximates a distribution. Sketches are merged by
+/// concatenating them.
 using ValueSketch = std::vector<WeightedValue>;
 
 /// Compresses a stream of values to a sketch with the same weight, mean, variance and range, and
 /// similar tails.
 ///
-/// The values are put into bins by the logarithm of their distance from a rough median. Each bin
-/// becomes the two values that keep its first three moments, as in Gaussian quadrature. The median,
-/// 0 and both ends of the range are kept exactly, so an indicator, a nearly constant column and a
-/// placeholder lose nothing. A normal distribution takes about 12 values per unit of resolution.
+/// The values are binned by the logarithm of their distance from an approximate median. Each bin is
+/// replaced by two values that preserve its first three moments, as in Gaussian quadrature. The
+/// median, 0, the minimum and the maximum are kept exactly, so indicators, nearly constant columns
+/// and placeholder values are represented without loss. A normal distribution needs about 12 values
+/// per unit of resolution.
 class SketchBuilder {
  public:
-  /// Places `resolution` bins in each doubling of the distance. `pilot` has some typical values, or
-  /// none; they are not added.
+  /// Creates a builder with `resolution` bins per doubling of the distance from the median. `pilot`
+  /// holds typical values used to place the bins, and may be empty. Its values are not added to the
+  /// sketch.
   SketchBuilder(ValueSketch pilot, int resolution);
 
   /// Adds one value. REQUIRES: `value` is finite, and `sample_weight` is positive.
@@ -72,7 +75,7 @@ class SketchBuilder {
   [[nodiscard]] ValueSketch finish() const;
 
  private:
-  /// The sums of the powers of the values in a bin, relative to the first value.
+  /// Power sums of the values in a bin, relative to the bin's first value.
   struct Bin {
     double origin = 0.0;
     double sample_weight = 0.0;
@@ -88,16 +91,18 @@ class SketchBuilder {
 
   std::uint64_t resolution_;
   double median_ = 0.0;
-  double inverse_distance_ = 0.0;  ///< 1 over the typical distance from the median; 0 if unknown.
+  /// Reciprocal of the typical distance from the median, or 0 if unknown.
+  double inverse_distance_ = 0.0;
   WeightedValue low_{std::numeric_limits<double>::infinity()};
   WeightedValue high_{-std::numeric_limits<double>::infinity()};
-  std::vector<Bin> bins_;  ///< 0, the median, and then bins above and below the median in turn.
+  /// The bins for 0 and for the median, followed by alternating bins above and below the median.
+  std::vector<Bin> bins_;
 };
 
-/// Returns the result of a SketchBuilder for those `values` that have a positive weight.
+/// Compresses `values` with a SketchBuilder, skipping values whose weight is not positive.
 [[nodiscard]] ValueSketch compress_values(ValueSketch values, int resolution);
 
-/// Returns the upper weighted median of `values`, and sorts them. REQUIRES: `values` is not empty.
+/// Sorts `values` and returns their upper weighted median. REQUIRES: `values` is not empty.
 [[nodiscard]] double find_weighted_median(std::span<WeightedValue> values);
 /// Returns the weighted mean and variance of `values`.
 [[nodiscard]] Moments measure_moments(std::span<const WeightedValue> values);
