@@ -18,7 +18,7 @@ def read_archive(content: bytes) -> dict[str, Any]:
     """Return the fields of a model file, with its arrays in place. Raise ValueError if it is corrupt."""
     checksum = int.from_bytes(content[-4:], "little")
     if not content.startswith(_FIRST_LINES) or zlib.crc32(memoryview(content)[:-4]) != checksum:
-        raise ValueError("the model is corrupt, or another version of hogwild wrote it")
+        raise ValueError("the model is corrupt, or was written by another version of hogwild")
 
     header_start = len(_FIRST_LINES[0])
     header_end = content.index(b"\n", header_start)

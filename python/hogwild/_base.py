@@ -208,7 +208,7 @@ class LinearModel(BaseEstimator):
     def _compute_importances(self) -> dict[Term, float]:
         check_is_fitted(self)
         if self._model.recipe is None:
-            raise AttributeError("a model of a matrix has no importances; use coef_, or fit it on a DataFrame")
+            raise AttributeError("a model fitted on a matrix has no importances; use coef_, or fit on a DataFrame")
         return self._get_model().compute_importances()
 
     @property
@@ -237,7 +237,9 @@ class LinearModel(BaseEstimator):
         """The HTML report of the last training run. A notebook displays it, and its method `save` writes it."""
         check_is_fitted(self)
         if "data" not in getattr(self, "_report", {}):
-            raise AttributeError("a loaded model has no report; `hogwild predict --report` makes one for labelled rows")
+            raise AttributeError(
+                "a loaded model has no report; run `hogwild predict --report` on labelled rows to create one"
+            )
         return Report(self._report, self._get_label_names())
 
     def _name_weights(self, weights: np.ndarray) -> dict[str, float]:
@@ -317,13 +319,15 @@ class LinearModel(BaseEstimator):
         """
         model = self._get_model()
         if is_dask(X):
-            raise TypeError("predict_contributions needs an X in memory; pass X.compute(), or one partition at a time")
+            raise TypeError(
+                "predict_contributions requires an in-memory X; pass X.compute(), or one partition at a time"
+            )
         if model.recipe is None:
-            raise ValueError("the model was fitted on a matrix, whose columns contribute their values times coef_")
+            raise ValueError("the model was fitted on a matrix, so each column contributes its value times coef_")
 
         table = _validation.validate_features(self, X)
         if len(table) == 0:
-            raise ValueError("X has no rows; expected at least one to explain")
+            raise ValueError("X has no rows; expected at least one row to explain")
 
         parts = split_table_scores(model, table, _options.resolve_threads(self))
         ordered = {name: self._order_outputs(part) for name, part in parts.items()}

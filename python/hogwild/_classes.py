@@ -23,7 +23,7 @@ def find_classes(y: np.ndarray) -> np.ndarray:
         if all(isinstance(value, str) for value in values):
             return np.array(sorted(values), dtype=object)
         if any(not isinstance(value, str | Number | np.bool_) or value != value for value in values):
-            raise ValueError("y has missing values, or others that are neither strings nor numbers; drop those rows")
+            raise ValueError("y has missing values, or values that are neither strings nor numbers; drop those rows")
 
     # Booleans and integers are always valid classes.
     if y.dtype.kind in "biu" and len(y):
@@ -108,8 +108,8 @@ class ClassEncoding:
 
         if np.any(indices < 0):
             raise ValueError(
-                f"y has classes that the first call did not name, such as {y[indices < 0].tolist()[0]!r}; "
-                f"pass all in `classes` (known: {self.classes})"
+                f"y has classes that were not declared in the first call, such as {y[indices < 0].tolist()[0]!r}; "
+                f"list all classes in `classes` (known: {self.classes})"
             )
         return indices
 

@@ -25,7 +25,7 @@ from ._validation import Features, unwrap_labels
 
 def _has_probabilities(classifier: "HogwildClassifier") -> bool:
     if classifier.loss != "log_loss":
-        raise AttributeError(f'loss={classifier.loss!r} gives no probabilities; use loss="log_loss"')
+        raise AttributeError(f'loss={classifier.loss!r} does not provide probabilities; use loss="log_loss"')
     return True
 
 
@@ -186,9 +186,7 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
     ) -> TrainingResult:
         """Label `rows` with the classes y, add the flags for the classes, and continue as `_train`."""
         if initial_model is not None and initial_model.is_multilabel:
-            raise ValueError(
-                "a multi-label model can be trained further only by the program; see `hogwild train --init`"
-            )
+            raise ValueError("cannot continue training a multi-label model from Python; use `hogwild train --init`")
 
         # The parameter `threshold` replaces the threshold of the initial model, even if the parameter is None.
         if initial_model is not None and initial_model.threshold:
@@ -407,7 +405,7 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
         classes = find_classes(y)
         if previous_model and classes.tolist() != self.classes_.tolist():
             raise ValueError(
-                f"warm_start needs the same classes: the classes were {self.classes_}, but y has {classes}"
+                f"warm_start requires the same classes as before: the classes were {self.classes_}, but y has {classes}"
             )
 
         initial_model = previous_model if previous_model and can_warm_start(self, previous_model) else None

@@ -306,7 +306,7 @@ def _validate_column(name: str, kind: str | None, column: Any) -> None:
     if getattr(column.type, "vendor_name", None) == "Python":  # see _frames._convert_objects()
         raise TypeError(
             f"column {name!r} has objects of the types {column.type.type_name}; "
-            "expected only single values, only lists and dense arrays, or only dicts"
+            "expected all scalars, all lists or dense arrays, or all dicts"
         )
     if find_writer_type(column.type) is None:
         raise TypeError(

@@ -24,7 +24,7 @@ _MAX_DENSIFIED_VALUES = 10**8
 
 def import_pyarrow() -> Any:
     """Import pyarrow, or raise an ImportError that names the extra."""
-    return import_optional("pyarrow", "dataframe", "an X that is a table or has missing values")
+    return import_optional("pyarrow", "dataframe", "passing a table or missing values as X")
 
 
 def _is_pandas(X: object) -> bool:
@@ -79,7 +79,7 @@ def select_columns(frame: Frame, names: Sequence[str]) -> Frame:
     if list(positions) == list(names):
         return frame
     if missing := [name for name in names if name not in positions]:
-        raise ValueError(f"X lacks columns that the model was trained with: {', '.join(map(repr, missing[:20]))}")
+        raise ValueError(f"X is missing columns that the model was trained with: {', '.join(map(repr, missing[:20]))}")
     selected = [positions[name] for name in names]
     return frame.iloc[:, selected] if _is_pandas(frame) else frame.select(selected)
 
@@ -199,8 +199,8 @@ def array_to_arrow(X: Any, names: Sequence[str]) -> Any:
     """Convert a matrix, or a list of rows, to a ``pyarrow.Table`` with the columns `names`."""
     if sparse.issparse(X) and X.shape[0] * X.shape[1] > _MAX_DENSIFIED_VALUES:
         raise ValueError(
-            f"a sparse X of the shape {X.shape} is too large for a model with missing values or curves; "
-            "fill the values in, and leave splines=False and auto_features=False"
+            f"a sparse X of shape {X.shape} is too large for a model with missing values or curves; "
+            "fill in the missing values, and use splines=False and auto_features=False"
         )
 
     values = X.toarray() if sparse.issparse(X) else np.asarray(X, dtype=None if hasattr(X, "dtype") else object)

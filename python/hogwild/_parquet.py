@@ -262,7 +262,7 @@ class File:
                 missing_rows -= len(batch)
                 yield _flatten(batch) if has_structs and columns else batch
             if missing_rows:
-                raise ValueError(f"row group {group + 1} has another number of rows than the footer states")
+                raise ValueError(f"row group {group + 1} does not have the number of rows recorded in the footer")
 
 
 def _compute_version(files: list[File]) -> tuple[int, int]:

@@ -31,7 +31,7 @@ def find_program() -> str:
     program = PROGRAM if os.path.exists(PROGRAM) else shutil.which("hogwild")
     if not program:
         raise FileNotFoundError(
-            f"the program is neither at {PROGRAM} nor on PATH; run `pip install .` in a checkout of hogwild"
+            f"cannot find the hogwild program at {PROGRAM} or on PATH; run `pip install .` in a checkout of hogwild"
         )
     return program
 
@@ -120,7 +120,7 @@ class ProgramLog:
                 self.on_event(event, describe_event(event, self._columns))
 
         if code := process.wait():
-            ending = f"was ended by signal {-code}" if code < 0 else f"exited with code {code}"
+            ending = f"was killed by signal {-code}" if code < 0 else f"exited with code {code}"
             message = "\n".join(dict.fromkeys(self._problems)) or f"hogwild {ending}"
             error_type = ValueError if code in _INVALID_INPUT_CODES else RuntimeError
             raise error_type(message)

@@ -136,7 +136,7 @@ class _TrainingLog(ProgramLog):
     def on_event(self, event: dict, message: str) -> None:
         if event["event"] == "join_failed":
             message = (
-                f"cannot join {event['seed']}: {message}; `join` needs nodes that wait for a run, "
+                f"cannot join {event['seed']}: {message}; `join` requires nodes that are waiting for a run, "
                 f"so start them again for each fit (the timeout is {JOIN_TIMEOUT_S} s)"
             )
         elif event["event"] == "waiting":  # a node repeats this event while a wait lasts

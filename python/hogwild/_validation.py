@@ -142,7 +142,7 @@ def unwrap_labels(y: ArrayLike) -> ArrayLike:
         if len(values) == 0 or (len(values) == 1 and _is_missing(values[0])):
             raise ValueError("y has missing values or empty lists; drop those rows")
         if len(values) > 1:
-            raise ValueError(f"y has the list {list(values)}; expected one label per row")
+            raise ValueError(f"y contains the list {list(values)}; expected one label per row")
         return values[0]
 
     return np.array(list(map(unwrap, labels)))
@@ -151,7 +151,7 @@ def unwrap_labels(y: ArrayLike) -> ArrayLike:
 def validate_targets(y: ArrayLike, are_numbers: bool) -> np.ndarray:
     """Return y as a vector without NaN. If `are_numbers`, its dtype is float64."""
     if isinstance(y, str):
-        raise ValueError(f"y={y!r}; expected the values of the target, such as X[{y!r}], and an X without that column")
+        raise ValueError(f"y={y!r}; expected the target values, such as X[{y!r}], with that column removed from X")
 
     # scikit-learn would convert pandas' nullable integers and booleans to floats.
     targets = y if sparse.issparse(y) else np.asarray(y, order="C")
@@ -164,7 +164,7 @@ def validate_targets(y: ArrayLike, are_numbers: bool) -> np.ndarray:
         try:
             targets = targets.astype(np.float64, copy=False)
         except (TypeError, ValueError) as error:
-            raise ValueError(f"y must have numbers, and no missing values: {error}") from None
+            raise ValueError(f"y must be numeric and have no missing values: {error}") from None
     if targets.dtype.kind == "f":
         assert_all_finite(targets, input_name="y")
     return targets
@@ -205,14 +205,16 @@ def validate_column_parameters(estimator: Any, names: Sequence[str]) -> None:
     for parameter, labels in ("column_kinds", declared), ("crosses", crossed):
         if unknown := [label for label in labels if _frames.to_name(label) not in names]:
             if field := structs.get(_frames.to_name(unknown[0])):
-                raise ValueError(f"{parameter} names {unknown[0]!r}; name one of its fields, such as {field!r}")
+                raise ValueError(
+                    f"{parameter} refers to the struct {unknown[0]!r}; specify one of its fields, such as {field!r}"
+                )
             raise ValueError(f"{parameter} names {unknown[0]!r}, which is not a column of X")
 
 
 def _validate_new_matrix(estimator: Any, X: Features) -> Any:
     """Record the columns of X, and return it as an array, a CSR matrix or a ``pyarrow.Table``."""
     if estimator.column_kinds or estimator.crosses:
-        raise ValueError("column_kinds and crosses need a table as X, such as a pandas DataFrame")
+        raise ValueError("column_kinds and crosses require X to be a table, such as a pandas DataFrame")
     if hasattr(X, "collect"):  # a lazy table, such as a LazyFrame of Polars
         raise TypeError(f"X is a {type(X).__name__}, whose rows are not in memory; expected a DataFrame or a matrix")
 

@@ -91,19 +91,19 @@ class _HogwildParams(HasFeaturesCol, HasLabelCol, HasPredictionCol, HasWeightCol
     l1_ratio = _declare("l1_ratio", "fraction of alpha that goes to the L1 term of the elastic net")
     fit_intercept = _declare("fit_intercept", "whether to learn an intercept")
     solver = _declare("solver", "auto for SGD and then exact passes, or sgd for SGD alone")
-    max_iter = _declare("max_iter", "number of epochs of SGD")
-    column_kinds = _declare("column_kinds", "kinds of columns that override their types")
-    auto_features = _declare("auto_features", "whether to find curves, crosses and pieces of words")
+    max_iter = _declare("max_iter", "number of SGD epochs")
+    column_kinds = _declare("column_kinds", "overrides for the column kinds inferred from the column types")
+    auto_features = _declare("auto_features", "whether to find curves, crosses and character n-grams")
     crosses = _declare("crosses", "pairs of columns whose products are features")
     splines = _declare("splines", "whether to learn a curve for each numeric column")
-    ngrams = _declare("ngrams", "maximum number of words in a feature of a text")
-    char_ngrams = _declare("char_ngrams", "whether pieces of 3 and 4 characters are features of a text")
+    ngrams = _declare("ngrams", "maximum length of word n-grams in text columns")
+    char_ngrams = _declare("char_ngrams", "whether to use character n-grams of length 3 and 4 in text columns")
     hash_bits = _declare("hash_bits", "words are hashed into 2^hash_bits features")
     min_count = _declare("min_count", "features that occur in fewer training rows are dropped")
-    n_jobs = _declare("n_jobs", "threads of each task; None means spark.task.cpus")
-    random_state = _declare("random_state", "seed of the shuffling")
+    n_jobs = _declare("n_jobs", "number of threads per task; None means spark.task.cpus")
+    random_state = _declare("random_state", "random seed for shuffling")
     timeout = _declare("timeout", "seconds to wait for a lost task or for free slots")
-    verbose = _declare("verbose", "whether to print the progress")
+    verbose = _declare("verbose", "whether to print progress")
 
     _sklearn_class: ClassVar[type]
 
@@ -353,12 +353,12 @@ class _HogwildEstimator(Estimator, _HogwildParams, DefaultParamsReadable, Defaul
             return FeatureColumns((self.getFeaturesCol(),), is_table=False)
         else:
             raise ValueError(
-                "the DataFrame has no column 'features', so name the features, without any that the label was made "
-                f"from: featuresCols={[name for name in dataset.columns if name not in targets]}"
+                "the DataFrame has no column 'features', so list the feature columns, omitting any that were used to "
+                f"compute the label: featuresCols={[name for name in dataset.columns if name not in targets]}"
             )
 
         if not names or self.getLabelCol() in names:
-            raise ValueError(f"the features are {names}; expected at least one column, and not the label")
+            raise ValueError(f"the feature columns are {names}; expected at least one, not including the label")
         return FeatureColumns(tuple(names), is_table=True)
 
     def _fit(self, dataset: DataFrame) -> _HogwildModel:

@@ -13,8 +13,8 @@ namespace hogwild::sgd {
 std::expected<void, std::string> validate_contribution_support(const LinearModel& model) {
   if (model.recipe) return {};
   return std::unexpected(
-      "contributions need a model of a table or of text; in this model, each feature contributes "
-      "its value times its weight, which hogwild export lists");
+      "contributions require a model trained on a table or on text; in this model, each feature "
+      "contributes its value times its weight, and you can list the weights with hogwild export");
 }
 
 ModelTerms::ModelTerms(const LinearModel& model, const FeatureIndex& index)

@@ -508,7 +508,8 @@ std::string format_feature_importance(std::span<const FeatureImportance> effects
     text += label->empty() ? fmt::format("{:7.0f} %  {}\n", 100.0 * effect.effect, name)
                            : fmt::format("{:9.{}f}  {}\n", effect.effect, decimals, name);
   }
-  return text.empty() ? text : text + "each effect holds with the other columns and words fixed\n";
+  return text.empty() ? text
+                      : text + "each effect assumes that the other columns and words stay fixed\n";
 }
 
 }  // namespace hogwild::sgd

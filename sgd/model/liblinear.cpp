@@ -37,14 +37,14 @@ WriteResult write_liblinear(const LinearModel& model, const ByteSink& write) {
   constexpr std::size_t kFlushBytes = std::size_t{1} << 20U;
 
   if (traits(model.loss).liblinear_solver.empty()) {
-    return std::unexpected(fmt::format("LIBLINEAR has no {} loss; use the table of weights (.csv)",
-                                       to_string(model.loss)));
+    return std::unexpected(fmt::format(
+        "LIBLINEAR has no {} loss; export a weight table (.csv) instead", to_string(model.loss)));
   }
   const std::size_t outputs = model.output_count();
   if (model.feature_count > kMaxNumbers / outputs) {
     return std::unexpected(fmt::format(
         "feature ids up to {}{} need more than {} weights in LIBLINEAR's text format, which also "
-        "stores zeros; use the table of weights (.csv)",
+        "stores zeros; export a weight table (.csv) instead",
         model.feature_count, outputs > 1 ? fmt::format(" and {} labels", outputs) : "",
         kMaxNumbers));
   }

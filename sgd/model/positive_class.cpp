@@ -40,7 +40,7 @@ double complement_threshold(double threshold) {
 std::string describe_ambiguous_threshold(std::span<const float> labels,
                                          std::span<const std::string> names) {
   return fmt::format(
-      "--threshold needs to know which class it is for; add --positive '{}' or --positive '{}'",
+      "it is unclear which class --threshold applies to; add --positive '{}' or --positive '{}'",
       format_label(labels[0], names), format_label(labels[1], names));
 }
 

@@ -17,7 +17,7 @@ namespace hogwild::sgd {
 
 /// The error message for using --positive on a problem that is not binary classification.
 inline constexpr std::string_view kPositiveRequirement =
-    "--positive: expected two classes, and one label in each row";
+    "--positive requires two classes and exactly one label per row";
 
 /// Returns the index of the class `given` in the two `labels`, or an error message that lists both
 /// classes. `names` holds the class names for labels 1, 2, …, if there are any.

@@ -231,7 +231,7 @@ class Coordinator:
         reason = f"a node was killed, possibly for lack of memory: {error}" if was_killed else str(error)
         self._failed_runs += 1
         if self._failed_runs == MAX_FAILED_RUNS:
-            raise RuntimeError(f"training has failed {MAX_FAILED_RUNS} times; the last time, {reason}")
+            raise RuntimeError(f"training has failed {MAX_FAILED_RUNS} times; last failure: {reason}")
         self._abandon_run(reason)
 
     def _abandon_run(self, reason: str) -> None:

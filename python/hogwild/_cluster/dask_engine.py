@@ -64,7 +64,7 @@ def _align_column(X: Any, column: Any, name: str) -> Any:
     sizes = X.chunks[0] if isinstance(X, da.Array) and not np.isnan(X.shape[0]) else None
     if not dask.is_dask_collection(column):
         if sizes is None:
-            raise TypeError(f"{name} must be a Dask Series or array with the partitions of X, such as a column of X")
+            raise TypeError(f"{name} must be a Dask Series or array partitioned like X, such as a column of X")
         column = da.from_array(np.asarray(column), chunks=-1)
 
     # Arrays are aligned by position.
@@ -93,8 +93,8 @@ def _align_rows(X: Any, column: Any, name: str) -> Any:
 
     if not (X.index.is_unique and column.index.is_unique and X.index.isin(column.index).all()):
         raise ValueError(
-            f"a partition of X has {len(X)} rows, but that of {name} has {len(column)} whose index does not match; "
-            f"take X and {name} from one DataFrame"
+            f"a partition of X has {len(X)} rows, but the corresponding partition of {name} has {len(column)} "
+            f"and a different index; take X and {name} from the same DataFrame"
         )
     return column.reindex(X.index)
 
@@ -115,7 +115,7 @@ def _list_partitions(X: Any, y: Any, sample_weight: Any, labels: pd.Index | None
     If column `labels` are given, each partition has these columns. Any that are not in X contain only missing values.
     """
     if y is None or isinstance(y, str):
-        raise ValueError(f"y={y!r}; expected the values of the target, such as a column of the DataFrame")
+        raise ValueError(f"y={y!r}; expected the target values, such as a column of the DataFrame")
 
     columns = [X, _align_column(X, y, "y")]
     if sample_weight is not None:
@@ -221,7 +221,7 @@ def _get_client() -> distributed.Client:
             "training on Dask needs a client; create one with dask.distributed.Client(), or pass X.compute()"
         ) from None
     if client.asynchronous:
-        raise RuntimeError("training on Dask needs a client that is not asynchronous")
+        raise RuntimeError("training on Dask requires a synchronous client")
     return client
 
 
@@ -230,7 +230,7 @@ def _raise_if_failed(futures: list[distributed.Future]) -> None:
         if future.status == "error":
             future.result()  # raises the error of the task
         if future.status == "cancelled":
-            raise RuntimeError("Dask has cancelled the fit; it may have lost data that it cannot compute again")
+            raise RuntimeError("Dask has cancelled the fit; it may have lost data that it cannot recompute")
 
 
 def _group_by_worker(client: distributed.Client, futures: list[distributed.Future]) -> dict[str | None, list]:
@@ -378,7 +378,7 @@ def _measure_partition(partition: Partition, estimator: Any) -> tuple[float, flo
     """
     X, y, sample_weights = partition
     if X.shape[0] != len(y):
-        raise ValueError(f"a partition of X has {X.shape[0]} rows, but that of y has {len(y)}")
+        raise ValueError(f"a partition of X has {X.shape[0]} rows, but the corresponding partition of y has {len(y)}")
     sample_weights = np.ones(len(y)) if sample_weights is None else np.asarray(sample_weights, float)
     if not sample_weights.any():
         return 0.0, 0.0, 0.0, 0.0
@@ -402,7 +402,7 @@ def score(estimator: Any, X: Any, y: Any, sample_weight: Any) -> float:
 
     sample_weights, errors, means, variances = np.array(measures).T
     if not sample_weights.any():
-        raise ValueError("X has no rows, or all have the weight 0")
+        raise ValueError("X has no rows, or all rows have weight 0")
     if is_classifier(estimator):
         return float(1 - errors.sum() / sample_weights.sum())
 

@@ -23,7 +23,9 @@ def import_dask_engine() -> Any:
 def reject_distributed(X: object) -> None:
     """Raise TypeError if X is distributed. Its conversion would move all rows to this process."""
     if is_dask(X):
-        raise TypeError("only fit trains on Dask; pass X.compute() if the rows fit into memory")
+        raise TypeError(
+            "training on a Dask collection is supported only by fit; pass X.compute() if the rows fit into memory"
+        )
     if type(X).__module__.startswith("pyspark."):
         raise TypeError("X is in Spark; use the estimators in hogwild.spark, or X.toPandas() if it fits into memory")
 
@@ -44,4 +46,6 @@ def per_partition(method: _Method) -> _Method:
 def reject_distributed_groups(groups: object) -> None:
     """Raise ValueError unless `groups` is None. The rows of a cluster keep their groups in a column."""
     if groups is not None:
-        raise ValueError('groups needs an X in memory; name a column of X instead, as in column_kinds={"id": "group"}')
+        raise ValueError(
+            'groups requires an in-memory X; use a column of X instead, as in column_kinds={"id": "group"}'
+        )

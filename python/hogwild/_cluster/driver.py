@@ -28,7 +28,9 @@ def fit(estimator: Any, run_tasks: Callable[..., None]) -> Any:
     """Validate `estimator`, fit it and return it. `run_tasks` starts the engine's tasks, and calls fit_shards()."""
     _options.validate_parameters(estimator)
     if estimator.join is not None:
-        raise ValueError("join does not work with distributed data, whose workers are the cluster; use join=None")
+        raise ValueError(
+            "join cannot be used with distributed data, because the workers form the cluster; use join=None"
+        )
     if getattr(estimator, "warm_start", False) and estimator.__sklearn_is_fitted__():
         raise ValueError("warm_start cannot continue a model on distributed data; use warm_start=False")
 

@@ -73,7 +73,7 @@ def _plan_classes(estimator: Any, summaries: list[ShardSummary]) -> tuple[ClassE
 def make_plan(estimator: Any, label_name: str, summaries: list[ShardSummary]) -> Plan:
     """Plan the fit of `estimator` on shards that all have rows. Raise ValueError if they cannot be trained on."""
     if not summaries:
-        raise ValueError("X has no rows, or all have the weight 0")
+        raise ValueError("X has no rows, or all rows have weight 0")
     widths = sorted(set().union(*(summary.widths for summary in summaries)))
     if len(widths) > 1:
         raise ValueError(f"the rows of X have different numbers of features, such as {widths[0]} and {widths[1]}")
@@ -97,7 +97,7 @@ def make_plan(estimator: Any, label_name: str, summaries: list[ShardSummary]) ->
             recipe_options = _choose_features(estimator, rows, [*label_options, *recipe_options])
         options += recipe_options
     elif estimator.column_kinds or estimator.crosses:
-        raise ValueError("column_kinds and crosses need a table as X, not an array or a column of vectors")
+        raise ValueError("column_kinds and crosses require X to be a table, not an array or a column of vectors")
 
     options += [
         f"--expect={len(summaries)}",

@@ -68,8 +68,9 @@ class FeatureColumns:
             for name in self.names:
                 if not isinstance(get_type(frame, name), _TABLE_TYPES):
                     raise TypeError(
-                        f"column {name!r} has the type {get_type(frame, name).simpleString()}; featuresCols takes "
-                        "numbers, booleans, strings, dates, arrays and structs, and featuresCol one column of vectors"
+                        f"column {name!r} has the type {get_type(frame, name).simpleString()}; featuresCols accepts "
+                        "numbers, booleans, strings, dates, arrays and structs, "
+                        "and featuresCol accepts a column of vectors"
                     )
             return [get_column(name) for name in self.names]
 
@@ -102,7 +103,7 @@ def _to_matrix(column: pa.ChunkedArray, name: str) -> np.ndarray | sparse.csr_ma
     A vector is a struct. A sparse vector has `type` 0, and has a `size` and `indices` in addition to its `values`.
     """
     if column.null_count:
-        raise ValueError(f"column {name!r} has rows that are null")
+        raise ValueError(f"column {name!r} contains null values")
 
     is_vector = pa.types.is_struct(column.type)
     lists = pc.struct_field(column, "values") if is_vector else column

@@ -48,7 +48,8 @@ def validate_partitions(
     for X, y, sample_weights in partitions:
         if X.shape[0] != len(y):
             raise ValueError(
-                f"a partition of X has {X.shape[0]} rows, but that of y has {len(y)}; partition them in the same way"
+                f"a partition of X has {X.shape[0]} rows, but the corresponding partition of y has {len(y)}; "
+                "partition them in the same way"
             )
         if len(y) == 0:
             continue

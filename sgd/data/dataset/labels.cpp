@@ -47,7 +47,7 @@ Result<RowLabels> encode_targets(const RowBatch& batch, const LabelEncoding& enc
   const auto row = static_cast<std::size_t>(std::ranges::find(targets, 0.0F) - targets.begin());
   if (row == targets.size()) return RowLabels(std::move(targets));
   return batch.row_error(
-      row, fmt::format("label {}; expected {} or {}, the classes of the training data",
+      row, fmt::format("found the label {}; expected {} or {}, the classes of the training data",
                        format_label(static_cast<float>(batch.label[row])), format_label(negative),
                        format_label(positive)));
 }
@@ -103,10 +103,10 @@ bool may_be_rate(float label) { return label > 0.0F && label < 1.0F; }
 /// Returns the error message for labels that are rates, such as `example`, instead of classes.
 std::string describe_rate_labels(float example) {
   return fmt::format(
-      "the labels look like rates, such as {}, and each would become a class; write each row "
-      "twice, with the label 1 and the successes (or the rate) as its weight, and with the label 0 "
-      "and the failures (or 1 - rate); pass the weights with --columns NAME=weight or in a file of "
-      "weights; or use --loss squared to predict numbers",
+      "the labels look like rates, such as {}, and each distinct rate would become a class; use "
+      "--loss squared to predict numbers, or write each row twice: once with label 1, weighted by "
+      "the number of successes (or the rate), and once with label 0, weighted by the number of "
+      "failures (or 1 - rate); pass the weights with --columns NAME=weight or in a weight file",
       format_label(example));
 }
 
@@ -314,8 +314,8 @@ bool look_like_targets(const std::map<double, std::uint64_t>& counts) {
 std::expected<void, std::string> validate_class_count(std::uint64_t labels, std::uint64_t rows) {
   if (!has_too_many_classes(labels, rows)) return {};
   return std::unexpected(
-      fmt::format("{} different labels in {} rows; expected --loss squared to predict numbers, or "
-                  "a few classes",
+      fmt::format("{} different labels in {} rows, which is too many for classification; use "
+                  "--loss squared to predict numbers",
                   labels, rows));
 }
 
@@ -336,7 +336,7 @@ Result<void> validate_weights(const RowBatch& batch) {
   for (std::size_t row = 0; row < batch.weight.size(); ++row) {
     const float sample_weight = batch.weight[row];
     if (sample_weight < 0.0F || !std::isfinite(sample_weight)) {
-      return batch.row_error(row, "the row has the weight " + format_number(sample_weight) +
+      return batch.row_error(row, "the row has weight " + format_number(sample_weight) +
                                       "; expected a finite, non-negative number");
     }
   }
@@ -434,10 +434,10 @@ Result<RowLabels> encode_labels(const RowBatch& batch, const LabelEncoding& enco
 std::string describe_unfit_class(float label) {
   if (may_be_rate(label)) return describe_rate_labels(label);
   if (std::abs(label) > kMaxClassLabel) {
-    return fmt::format("label {}; expected classes from -16777215 to 16777215{}",
+    return fmt::format("label {} is out of range; use class labels from -16777215 to 16777215{}",
                        format_label(label), kRegressionHint);
   }
-  return fmt::format("label {} exceeds the limit of {} distinct labels; expected classes{}",
+  return fmt::format("label {} exceeds the limit of {} distinct labels; use fewer classes{}",
                      format_label(label), kMaxOutputs, kRegressionHint);
 }
 
@@ -484,10 +484,10 @@ std::expected<void, std::string> validate_model_size(std::uint64_t features,
   if (outputs <= kMaxOutputs && (features == 0 || outputs <= kMaxCells / features)) return {};
 
   const double cells = static_cast<double>(features) * static_cast<double>(outputs);
-  return std::unexpected(fmt::format(
-      "{} features for each of {} labels, which would take {:.0f} GiB at 16 bytes per weight; "
-      "expected at most {} weights and {} labels",
-      features, outputs, std::ceil(16 * cells / 0x1p30), kMaxCells, kMaxOutputs));
+  return std::unexpected(
+      fmt::format("{} features for each of {} labels would take {:.0f} GiB at 16 bytes per weight; "
+                  "the limits are {} weights and {} labels",
+                  features, outputs, std::ceil(16 * cells / 0x1p30), kMaxCells, kMaxOutputs));
 }
 
 std::string format_label_list(std::span<const float> labels) {

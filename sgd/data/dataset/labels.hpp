@@ -220,7 +220,7 @@ class RowLabels {
 
 /// The error message for training rows whose features or labels are not in the run's encoding.
 inline constexpr const char* kUncoveredRowsMessage =
-    "has features or labels that no training row had when the run began";
+    "has features or labels that were not in the training data when the run began";
 
 /// Returns the error message for a `label` that cannot be a class: either its magnitude exceeds
 /// kMaxClassLabel, or there are already kMaxOutputs other classes.

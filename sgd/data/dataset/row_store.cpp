@@ -236,7 +236,7 @@ class RowArena : public std::enable_shared_from_this<RowArena> {
 
   [[nodiscard]] std::system_error make_disk_error(int error) const {
     return {error, std::generic_category(),
-            fmt::format("the rows fit neither into the memory nor into {}",
+            fmt::format("the rows do not fit into memory or into {}",
                         limits_.describe_full_directory())};
   }
 

@@ -37,8 +37,8 @@ std::string compute_crc(std::string_view bytes) {
 /// Returns a message unless `file` has the right first line and checksum.
 std::optional<std::string> find_framing_error(std::string_view file) {
   if (file.starts_with("solver_type ") || file.starts_with("id,weight")) {
-    return "found weights for other programs, which hogwild only exports; expected the file that "
-           "hogwild train --model writes";
+    return "the file contains exported weights, which hogwild cannot load; use the model file "
+           "written by hogwild train --model";
   }
   if (!file.starts_with(kArchiveMagic)) {
     return "not a model file; create one with hogwild train DATA --model FILE";
@@ -48,7 +48,7 @@ std::optional<std::string> find_framing_error(std::string_view file) {
     return "the checksum does not match, so the model file was truncated or modified";
   }
   if (!file.starts_with(kArchiveFirstLine) && !file.starts_with(kMaskedArchiveFirstLine)) {
-    return "another version of hogwild wrote this model, in a format that this one does not know; "
+    return "this model was written by another version of hogwild, in an unsupported format; "
            "upgrade hogwild";
   }
   return std::nullopt;
@@ -170,7 +170,7 @@ Archive::Archive(std::string_view file)
   static_cast<void>(take_until(file, '\n'));
   boost::system::error_code ignored;  // Invalid JSON gives null.
   tree_->root = boost::json::parse(take_until(file, '\n'), ignored);
-  if (!tree_->root.is_object()) error_ = "the header of the model is not a JSON object";
+  if (!tree_->root.is_object()) error_ = "the model header is not a JSON object";
   arrays_ = file;
 }
 

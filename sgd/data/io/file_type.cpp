@@ -84,8 +84,8 @@ bool starts_like_json_array(std::string_view text) {
 
 std::optional<std::string> describe_foreign_format(std::string_view text) {
   if (starts_like_json_array(text)) {
-    return "the file is one JSON array; expected one object on each line, so convert it: jq -c "
-           "'.[]' OLD.json >NEW.jsonl";
+    return "the file is a single JSON array; expected one object on each line, so convert it: "
+           "jq -c '.[]' OLD.json >NEW.jsonl";
   }
   if (starts_like_json_object(text)) {
     return "the file looks like JSON Lines; add --from jsonl";
@@ -95,21 +95,21 @@ std::optional<std::string> describe_foreign_format(std::string_view text) {
   const std::string_view line = take_line(text);
   if (line.starts_with("__label__")) {
     // A line with several labels becomes one row for each label.
-    return "the file looks like the format of fastText; convert it, and read the result with "
+    return "the file appears to be in fastText format; convert it, and read the result with "
            "--from text:\t"
            R"(awk '{t=$0;gsub(/__label__[^[:space:]]*/,"",t);for(i=1;i<=NF;i++))"
            R"(if(sub(/^__label__/,"",$i))print($i"\t"t)}' OLD >NEW)";
   }
   if (is_libffm_line(line)) {
     // The ids of libffm start at 0, and hashing may repeat an id within a row.
-    return "the file looks like the format of libffm; convert it to svmlight text:\t"
+    return "the file appears to be in libffm format; convert it to svmlight text:\t"
            R"(awk '{split("",v);for(i=2;i<=NF;i++){split($i,p,":");v[p[2]+1]+=p[3]})"
            R"(s=$1;for(k in v)s=s" "k":"v[k];print(s)}' OLD >NEW)";
   }
 
   if (!is_vowpal_wabbit_line(line)) return std::nullopt;
-  return "the file looks like the format of Vowpal Wabbit, which is not read; write its namespaces "
-         "as columns of a CSV file, or its numbered features as svmlight text";
+  return "the file appears to be in Vowpal Wabbit format, which is not supported; convert it to "
+         "CSV with one column per namespace, or to svmlight text if its features are numbered";
 }
 
 }  // namespace hogwild::sgd

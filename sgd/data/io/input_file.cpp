@@ -28,7 +28,8 @@ namespace {
 std::unexpected<DataError> directory_error(const std::string& path) {
   return std::unexpected(DataError{
       .file = path,
-      .reason = "is a directory; expected a file, or for DATA a directory that contains files",
+      .reason =
+          "is a directory; expected a file (DATA may also be a directory that contains files)",
       .cause = DataError::Cause::kInaccessible});
 }
 

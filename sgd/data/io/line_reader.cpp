@@ -202,11 +202,11 @@ std::string describe_unsupported_format(std::string_view prefix) {
   };
 
   if (has(kNpyMagic)) {
-    return "the file is a NumPy array; name it uncompressed, without --from and with its labels, "
-           "as in X.npy,y.npy";
+    return "the file is a NumPy array; pass it uncompressed and without --from, together with its "
+           "labels, as in X.npy,y.npy";
   }
   if (has(kZipMagic) && prefix.contains(".npy")) {
-    return "the file is an archive of NumPy arrays (.npz); unzip it, and name the arrays as in "
+    return "the file is an archive of NumPy arrays (.npz); unzip it, and pass the arrays as "
            "X.npy,y.npy";
   }
   if (has(kZipMagic) || has(kOldExcelMagic)) {
@@ -232,8 +232,8 @@ std::expected<void, std::string> validate_text_prefix(std::string_view prefix) {
   }
   if (looks_like_row_file(prefix)) {
     return std::unexpected(
-        "a row file (.hwd), not text; such rows must be the only DATA, in a regular, uncompressed "
-        "file");
+        "this is a row file (.hwd), not text; a row file must be the only DATA, and must be a "
+        "regular, uncompressed file");
   }
 
   std::string reason = describe_unsupported_format(prefix);

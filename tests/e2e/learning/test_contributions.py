@@ -168,8 +168,8 @@ def test_a_column_may_be_called_intercept(swarm):
 def test_numeric_rows_have_no_contributions(swarm):
     model = swarm.directory / "rows.model"
     hogwild("train", TRAIN, "--solver", "sgd", "--epochs", 1, "--model", model)
-    assert "a table or of text" in hogwild("predict", model, TRAIN, "--contributions", code=3).stderr
-    assert "a table or of text" in swarm.serve(model).text("/v1/predict?contributions", "POST", "1:1\n", status=400)
+    assert "a table or on text" in hogwild("predict", model, TRAIN, "--contributions", code=3).stderr
+    assert "a table or on text" in swarm.serve(model).text("/v1/predict?contributions", "POST", "1:1\n", status=400)
     model, _ = train(write_sales(swarm))
     rows = swarm.write("rows.svm", "1 1:1\n")
     assert "numeric rows" in hogwild("predict", model, rows, "--recipe", model, "--contributions", code=3).stderr

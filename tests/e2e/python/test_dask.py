@@ -275,7 +275,7 @@ def test_y_and_the_weights_are_aligned_by_their_index_or_refused(nodes, dd):
     assert model.score(features, y) == pytest.approx(model.score(X, Y))
     repeated = dd.from_pandas(X.assign(status=Y).set_index(X.index // 2), npartitions=4)
     assert model.score(repeated, repeated["status"]) == pytest.approx(model.score(X, Y))
-    with pytest.raises(ValueError, match="index does not match"):
+    with pytest.raises(ValueError, match="and a different index"):
         model.score(repeated, repeated["status"].sample(frac=1, random_state=0))
 
 
@@ -320,7 +320,7 @@ def test_invalid_input_raises_the_errors_of_a_local_fit(nodes, table, distribute
         fit(table[y == "stays"])
     with pytest.raises(ValueError, match="X has no rows"):
         fit(table[y == "neither"])
-    with pytest.raises(ValueError, match="a partition of X has 2000 rows, but that of y has"):
+    with pytest.raises(ValueError, match="a partition of X has 2000 rows, but the corresponding partition of y has"):
         HogwildClassifier().fit(features, y[y == "stays"])
     with pytest.raises(ValueError, match="column_kinds names 'height'"):
         fit(table, column_kinds={"height": "numeric"})

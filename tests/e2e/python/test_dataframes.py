@@ -230,7 +230,7 @@ def test_prediction_finds_columns_by_name_and_keeps_every_row(model):
     np.testing.assert_array_equal(model.decision_function(NEW_X.iloc[:, ::-1].assign(extra=[[]] * 500)), expected)
     with pytest.warns(UserWarning, match="X does not have valid feature names"):
         np.testing.assert_array_equal(model.decision_function(NEW_X.to_numpy()), expected)
-    with pytest.raises(ValueError, match="X lacks columns that the model was trained with: 'zip'"):
+    with pytest.raises(ValueError, match="X is missing columns that the model was trained with: 'zip'"):
         model.predict(NEW_X.drop(columns="zip"))
     assert model.predict_proba(NEW_X[:0]).shape == (0, 2)
     table = pd.DataFrame({"a;b": ["a;b", None, "c"] * 10})  # a row that equals the header, and an empty one
@@ -451,7 +451,7 @@ def test_training_warns_of_columns_that_may_be_misread(column, expected):
         ({}, X.rename(columns={"zip": "age "}), Y, "X has several columns named 'age'"),
         ({}, X, Y.where(SCORE > -2), "y has missing values"),
         ({}, X, Y[:5], "inconsistent numbers of samples: 1500 and 5"),
-        ({}, X, "status", "expected the values of the target"),
+        ({}, X, "status", "expected the target values"),
         ({}, X.to_numpy(), Y, "pass X as a DataFrame"),
         ({}, pl.from_pandas(X).lazy(), Y, "X is a LazyFrame"),
         ({}, X[:0], Y[:0], "expected at least one row"),

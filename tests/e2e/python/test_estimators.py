@@ -218,7 +218,7 @@ def test_partial_fit_is_as_good_as_fit_on_all_rows():
         model.partial_fit(ROWS[batch], LABELS[batch], classes=["a", "b", "c"])
     assert model.score(ROWS, LABELS) > at_once.score(ROWS, LABELS) - 0.015
     model.partial_fit(ROWS[:1], LABELS[:1])  # rows of one class
-    with pytest.raises(ValueError, match="classes that the first call did not name"):
+    with pytest.raises(ValueError, match="classes that were not declared in the first call"):
         model.partial_fit(ROWS[:2], ["a", "d"])
 
 

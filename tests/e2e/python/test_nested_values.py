@@ -137,8 +137,8 @@ def test_other_lists_are_ignored_with_a_warning(lists):
         (X.assign(vector=list(VECTORS * [1, np.nan, 1, 1])), '"vector"'),
         (X.assign(vector=list(VECTORS * [1, np.inf, 1, 1])), '"vector"'),
         (mix_types(sparse.csr_matrix), "'vector' has objects of the types csr_matrix"),
-        (X.drop(columns="meta"), "X lacks .* 'meta.lang'"),
-        (X.assign(meta="en"), "X lacks .* 'meta.lang'"),
+        (X.drop(columns="meta"), "X is missing .* 'meta.lang'"),
+        (X.assign(meta="en"), "X is missing .* 'meta.lang'"),
         (X.assign(**{"meta.lang": "en"}), '"meta.lang" names both'),
     ],
 )
@@ -148,7 +148,7 @@ def test_prediction_refuses_values_that_it_would_misread(model, table, expected)
 
 
 def test_a_struct_has_no_kind():
-    with pytest.raises(ValueError, match="name one of its fields, such as 'meta.lang'"):
+    with pytest.raises(ValueError, match="specify one of its fields, such as 'meta.lang'"):
         fit(X, column_kinds={"meta": "categorical"})
 
 

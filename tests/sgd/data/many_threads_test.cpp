@@ -170,7 +170,7 @@ BOOST_AUTO_TEST_CASE(the_earliest_invalid_label_is_reported) {
   batches[3].label.back() = 2e7;
   batches[4].label.back() = 3e7;
   const auto summary = summarize_rows(RowSelection(batches), LabelKind::kClasses, 4);
-  BOOST_TEST(error_message(summary).contains("label 20000000;"));
+  BOOST_TEST(error_message(summary).contains("label 20000000 is out of range;"));
 }
 
 BOOST_AUTO_TEST_SUITE_END()

@@ -137,9 +137,10 @@ BOOST_AUTO_TEST_CASE(training_rows_must_have_the_features_and_labels_of_the_run)
   };
   BOOST_TEST(error_for("+1 3:1\n") == "accepted");
   for (const std::string& text : {kSecond, with_empty_rows(kSecond, "1")}) {
-    BOOST_TEST(error_for(text).contains("has features or labels that no training row had"));
+    BOOST_TEST(
+        error_for(text).contains("has features or labels that were not in the training data"));
   }
-  BOOST_TEST(error_for("5 3:1\n-1 3:1\n").contains(":1:1: label 5"));
+  BOOST_TEST(error_for("5 3:1\n-1 3:1\n").contains(":1:1: found the label 5"));
   BOOST_TEST(error_for("+1,-1 3:1\n").contains("several labels"));
 }
 

@@ -19,10 +19,11 @@ BOOST_AUTO_TEST_CASE(features_are_ranked_by_weight_times_spread_for_each_class) 
   BOOST_TEST(
       (effects == std::vector<FeatureImportance>{
                       {"large", "yes", 10.0}, {"small", "yes", 0.2}, {"against", "no", 3.0}}));
-  BOOST_TEST(format_feature_importance(effects) ==
-             "what predicts \"yes\" (weight times spread):\n  10.0000  large\n   0.2000  "
-             "small\nwhat predicts \"no\" (weight times spread):\n"
-             "   3.0000  against\neach effect holds with the other columns and words fixed\n");
+  BOOST_TEST(
+      format_feature_importance(effects) ==
+      "what predicts \"yes\" (weight times spread):\n  10.0000  large\n   0.2000  "
+      "small\nwhat predicts \"no\" (weight times spread):\n"
+      "   3.0000  against\neach effect assumes that the other columns and words stay fixed\n");
   const FeatureInfo three{.features = {{"a"}, {"b"}}, .spread = {1.0, 1.0}};
   BOOST_TEST(
       (rank_features(dense({.labels = {1.0F, 2.0F, 3.0F}, .weight = {1, -1, 0, 0, 2, 3}}), three) ==
