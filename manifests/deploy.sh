@@ -283,7 +283,7 @@ check_data() {
       /data/* | lyrl2004:/data/*)
         [ -n "${DATA_CLAIM:-}" ] || die 2 "$data: set DATA_CLAIM to the PersistentVolumeClaim that the pods should mount at /data"
         ;;
-      *) die 2 "$data: pods do not see this machine's files; copy the file to a volume, set DATA_CLAIM to its claim, and use the path /data/FILE" ;;
+      *) die 2 "$data: pods cannot access this machine's files; copy the file to a volume, set DATA_CLAIM to its claim, and use the path /data/FILE" ;;
     esac
   done
   if [ -n "${DATA_CLAIM:-}" ]; then

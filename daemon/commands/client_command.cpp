@@ -34,11 +34,11 @@ struct CommandError {
 CommandError to_command_error(const ClientOptions& options, const http::ClientResponse& response) {
   std::string text = options.nodes[0].text() + ": " + http::describe_error_response(response);
   if (response.status == 401) {
-    text +=
-        options.http_token_file.empty()
-            ? "; add --http-token-file FILE (event=token_generated in the node's log has its path)"
-            : fmt::format("; --http-token-file {} must contain the token of the node",
-                          options.http_token_file.string());
+    text += options.http_token_file.empty()
+                ? "; add --http-token-file FILE (for the path, see event=token_generated in the "
+                  "node's log)"
+                : fmt::format("; --http-token-file {} must contain the node's token",
+                              options.http_token_file.string());
   }
 
   const bool is_denied = response.status == 401 || response.status == 403;
@@ -121,7 +121,8 @@ std::expected<std::string, CommandError> request_stop_or_leave(const NodeClient&
   if (!response || options.format == OutputFormat::kJson) return response;
 
   if (!is_stop) return options.nodes[0].text() + " is leaving its cluster and will exit";
-  return "the run is stopping; its nodes will save the model, and exit unless they serve it";
+  return "the run is stopping; its nodes will save the model, and then exit unless they are set to "
+         "serve it";
 }
 
 /// The states of a node, from the least to the most likely target of a command without an address.
@@ -161,7 +162,7 @@ std::string describe_fetch_error(const http::FetchError& error) {
 
   const char* const cause = error.is_refused
                                 ? "no node is listening there"
-                                : "this may be a gossip port, and HTTP is usually on the next port";
+                                : "this may be a gossip port; HTTP is usually on the next port";
   return fmt::format(
       "{}; {} (use the --http address that the node prints at startup, with https:// if it uses "
       "TLS)",

@@ -36,14 +36,16 @@ std::expected<void, std::string> validate_svmlight_weights(const sgd::Batches& b
                                                            const std::string& output) {
   const bool has_weights = std::ranges::any_of(batches, &sgd::RowBatch::has_weights);
   if (has_weights || sgd::RowSelection(batches).has_groups()) {
-    return std::unexpected(fmt::format(
-        "the rows have {}, which svmlight text cannot hold; convert them to a row file (.hwd)",
-        has_weights ? "weights" : "groups"));
+    return std::unexpected(
+        fmt::format("the rows have {}, which the svmlight format cannot store; convert them to a "
+                    "row file (.hwd)",
+                    has_weights ? "weights" : "groups"));
   }
 
   if (output != "-" && sgd::has_weight_file(output)) {
     return std::unexpected(
-        fmt::format("{}{} would give weights to the new rows; remove it, or choose another output",
+        fmt::format("{}{} would be read as sample weights for the new rows; remove that file, or "
+                    "choose a different output name",
                     output, sgd::kWeightSuffix));
   }
   return {};
@@ -178,8 +180,8 @@ std::expected<std::unique_ptr<OutputFile>, std::string> open_recipe_output(
       is_regular_file(options.model, error) && sgd::load_model(options.model);
   if (has_trained_model) {
     return std::unexpected(
-        fmt::format("--model would replace the trained model {}; use --recipe to convert with it, "
-                    "or another name",
+        fmt::format("--model would replace the trained model {}; use --recipe to convert with that "
+                    "model, or choose a different name",
                     options.model.string()));
   }
   return OutputFile::open_optional(options.model);

@@ -19,8 +19,8 @@ sgd::WriteResult export_to(OutputFile& file, const sgd::LinearModel& model, unsi
   if (file.path().extension() == ".csv") {
     if (const std::size_t unnamed = sgd::count_unnamed_features(model); unnamed > 0) {
       report_data_warning(fmt::format(
-          "{} of {} features have no name, so the table does not give the predictions; a model has "
-          "only hashes of words, of unlisted categories and of very large crosses",
+          "{} of {} features have no name, so the table cannot reproduce the predictions; words, "
+          "unlisted categories and very large crosses are stored only as hashes",
           unnamed, model.feature.size()));
     }
     return file.commit(sgd::to_weights_csv(model, sgd::make_feature_info(model), threads));

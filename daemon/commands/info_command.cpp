@@ -104,7 +104,8 @@ http::Summary summarize_model(const sgd::LinearModel& model, const http::ModelSu
   if (interface.positive_class) {
     std::string text = fmt::format("\"{}\"", http::to_printable(*interface.positive_class));
     if (model.threshold) text += fmt::format(", if its probability exceeds {}", *model.threshold);
-    if (model.is_positive_guessed) text += ", by a guess; --threshold also needs --positive";
+    if (model.is_positive_guessed)
+      text += ", which was guessed; to use --threshold, also pass --positive";
     summary.push_back({"positive", text});
   }
   summary.push_back({"input", describe_expected_input(model, interface)});
@@ -119,8 +120,8 @@ http::Summary summarize_model(const sgd::LinearModel& model, const http::ModelSu
   summary.push_back({"weights", fmt::format("{} nonzero; digest {}", model.nonzero_weights(),
                                             *interface.digest)});
   summary.push_back({"state", model.has_training_state()
-                                  ? "kept for --init; it can reveal training rows, so hand out "
-                                    "the result of hogwild export"
+                                  ? "kept for --init; it can reveal training rows, so run hogwild "
+                                    "export before you share the model"
                                   : "none; --init would have to guess what the earlier rows were"});
   return summary;
 }

@@ -40,11 +40,10 @@ int run_keygen(const KeygenOptions& options) {
       {options.retire_in, RotationStep::kRetire}};
   const auto is_requested = [](const auto& step) { return !step.first.empty(); };
   if (std::ranges::count_if(steps, is_requested) > 1) {
-    return report_error(
-        "keygen",
-        "expected one of --add-to, --promote-in and --retire-in: finish each step on "
-        "all nodes before the next",
-        kUsage);
+    return report_error("keygen",
+                        "use only one of --add-to, --promote-in and --retire-in; finish each step "
+                        "on all nodes before you start the next",
+                        kUsage);
   }
 
   for (const auto& [file, step] : steps) {

@@ -229,8 +229,10 @@ class LocalCluster {
     }
 
     if (options_.out != requested) {
-      print_prose(stdout, fmt::format("Another run uses {}; the results of this run go to {}",
-                                      requested.string(), options_.out.string()));
+      print_prose(
+          stdout,
+          fmt::format("Another run is using {}; the results of this run will be written to {}",
+                      requested.string(), options_.out.string()));
     }
     return {};
   }
@@ -266,8 +268,9 @@ class LocalCluster {
     if (!options_.upload.empty()) {
       const char* const files =
           options_.upload_model ? "The model, statistics and logs" : "Statistics and logs";
-      print_prose(stdout, fmt::format("{} will go to {}; use --upload none to prevent that", files,
-                                      options_.upload));
+      print_prose(stdout,
+                  fmt::format("{} will be uploaded to {}; use --upload none to prevent that", files,
+                              options_.upload));
     }
     std::fflush(stdout);
   }
@@ -640,8 +643,8 @@ class LocalCluster {
       if (const auto address = http::parse_destination(member.gossip)) seeds.push_back(*address);
     }
     print_prose(stdout,
-                fmt::format("The original nodes are gone, and the run is left to {}. The "
-                            "node \"observer\" joins to fetch the result; it does not train.",
+                fmt::format("The original nodes are gone, and the run continues on {}. A node "
+                            "named \"observer\" is joining to fetch the result; it does not train.",
                             fmt::join(names, ", ")));
 
     last_killed_.reset();

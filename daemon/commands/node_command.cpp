@@ -57,10 +57,9 @@ std::expected<std::optional<sgd::Snapshot>, DataFailure> load_checkpoint(NodeOpt
     options.adopts_cluster_name = false;
   }
   if ((*file)->cluster != options.cluster) {
-    return data_failure(kRefused,
-                        fmt::format("{0} belongs to cluster {1}, but this is cluster {2}; "
-                                    "expected --cluster {1}, or another --state",
-                                    path.string(), (*file)->cluster, options.cluster));
+    return data_failure(kRefused, fmt::format("{0} belongs to cluster {1}, but this is cluster "
+                                              "{2}; use --cluster {1} or a different --state",
+                                              path.string(), (*file)->cluster, options.cluster));
   }
 
   auto checkpoint = sgd::decode<sgd::Snapshot>((*file)->content);
@@ -175,18 +174,19 @@ std::expected<KeyRing, std::string> load_cluster_keys(const NodeOptions& options
 
   if (const auto file = provide_user_key_file()) {
     if (auto keys = read_key_file(*file)) return keys;
-    return std::unexpected(fmt::format(
-        "your key {} is damaged, or other users may access it; remove the file to get a new key",
-        file->string()));
+    return std::unexpected(
+        fmt::format("your key {} is damaged or accessible to other users; remove the file to "
+                    "generate a new key",
+                    file->string()));
   }
 
   if (options.warns_without_user_key) {
     log.warning(
         "key_missing",
         {{"reason",
-          "no directory can hold a private key, so every user of this machine can join, read "
-          "the rows and stop the run"},
-         {"hint", "set HOME to a directory of yours, or give all nodes the same --key-file"}});
+          "there is no private directory to store a key in, so any user of this machine can join, "
+          "read the data and stop the run"},
+         {"hint", "set HOME to a directory that you own, or give all nodes the same --key-file"}});
   }
   return KeyRing();
 }

@@ -66,8 +66,8 @@ void print_prediction_metrics(const NodeReport& report, std::uint64_t unknown_la
   http::Summary summary = summarize_result(report, {});
   if (unknown_labels > 0) {
     summary.push_back(
-        {"warning",
-         fmt::format("{} labels are unknown to the model and count as wrong", unknown_labels)});
+        {"warning", fmt::format("{} labels are unknown to the model and are counted as errors",
+                                unknown_labels)});
   }
   print_summary(stderr, summary);
   print_prose(stderr, format_details(report));
@@ -112,15 +112,17 @@ int report_metrics(const PredictOptions& options, const sgd::Predictor& predicto
   }
   const std::string label = options.table.label.value_or("");
   if (!label.empty() && metrics.rows == 0) {
-    report_data_warning(fmt::format("--label: no row has a value in a column \"{}\"", label));
+    report_data_warning(fmt::format("--label: no row has a value in the column \"{}\"", label));
   }
 
   // Write --report, as a web page or as JSON.
   if (file == nullptr) return kDone;
   const bool is_page = is_html_path(options.report);
   if (is_page && metrics.rows == 0) {
-    return report_error("predict", "--report: no row has a label, which the page needs; use .json",
-                        kBadData);
+    return report_error(
+        "predict",
+        "--report: an HTML report requires labels, but no row has one; use a .json file instead",
+        kBadData);
   }
   const auto written = file->commit(is_page ? render_report(options.report, report) : json);
   return written ? kDone : report_error("predict", written.error(), kFailed);
@@ -237,7 +239,7 @@ DataResult<sgd::SharedRecipe> make_prediction_recipe(const PredictOptions& optio
     const auto given = read_with_retries([&] { return sgd::load_recipe(options.recipe.string()); });
     if (!given) return bad_data(given.error());
     if (sgd::hash_recipe(*given) != sgd::hash_recipe(model.recipe)) {
-      return data_failure(kBadData, "--recipe: the model was trained with another one");
+      return data_failure(kBadData, "--recipe: the model was trained with a different recipe");
     }
   }
 
@@ -317,7 +319,9 @@ DataResult<void> validate_prediction_output(const PredictOptions& options,
   const bool is_single_column =
       !options.contributions && writes_single_column(predictor, select_prediction_format(options));
   if (is_single_column) return {};
-  return data_failure(kUsage, "--output: only the predictions for CSV form a table; use .txt");
+  return data_failure(kUsage,
+                      "--output: predictions can be written as a table only for CSV input; use a "
+                      ".txt file instead");
 }
 
 /// Returns the message for an `error` in `source`. If the model has a `recipe`, but the source was
@@ -328,7 +332,7 @@ std::string explain_prediction_error(const sgd::DataError& error, const sgd::Dat
 
   const auto foreign = sgd::describe_foreign_format(sgd::read_file_prefix(source.path, 4096));
   if (foreign) return source.path + ": " + *foreign;
-  return error.message() + "; for a table add --from csv, for lines of text --from text";
+  return error.message() + "; add --from csv for a table, or --from text for lines of text";
 }
 
 /// Reports `failure` as an error of `hogwild predict`, and returns the exit code.

@@ -68,7 +68,7 @@ int run_report(ReportOptions options) {
   const auto text = read_file(file);
   if (!text) {
     return report_error("report",
-                        file + " cannot be read: expected the --out directory of a run that ended",
+                        file + " cannot be read: expected the --out directory of a finished run",
                         kBadData);
   }
 

@@ -248,15 +248,16 @@ void print_start(const TrainJob& job) {
                                     name_positive_class_of_job(job), *threshold));
   }
   if (job.data.count_unknown_test_labels() > 0) {
-    print_prose(stdout,
-                fmt::format("{} test labels do not occur in the training data and count as wrong",
-                            job.data.count_unknown_test_labels()));
+    print_prose(
+        stdout,
+        fmt::format("{} test labels do not occur in the training data and are counted as errors",
+                    job.data.count_unknown_test_labels()));
   }
   if (const auto& initial = job.spec.initial) {
     print_prose(
         stdout,
         fmt::format(
-            "training starts from {}, which has {} nonzero weights; it counts as {:.0f} rows",
+            "training starts from {}, which has {} nonzero weights and is weighted as {:.0f} rows",
             job.learn.init.string(), initial->model.nonzero_weights(),
             initial->weigh(job.spec.constants.total_weight())));
   }
@@ -543,7 +544,7 @@ void report_unsaved_files(const SavedResult& result) {
     report_error("train", path + " was not written, because the model is incomplete", kFailed);
   }
   if (result.is_rescued) {
-    report_error("train", result.paths.model + " has the model instead", kFailed);
+    report_error("train", result.paths.model + " contains the model instead", kFailed);
   }
 }
 
@@ -553,8 +554,9 @@ void report_train_shortfall(const TrainJob& job, const sgd::Outcome& outcome,
   if (outcome.shortfall == sgd::Shortfall::kUpdateRefused) {
     report_error("train", describe_refusal(job), exit_code);
   } else if (outcome.is_incomplete()) {
-    const std::string saved = model_path.empty() ? "the model was not saved, see --model"
-                                                 : model_path + " has the model so far";
+    const std::string saved = model_path.empty()
+                                  ? "the model was not saved, see --model"
+                                  : model_path + " contains the model trained so far";
     report_error("train", http::format_outcome(outcome.name(), outcome.reason()) + "; " + saved,
                  exit_code);
   }

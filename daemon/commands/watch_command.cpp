@@ -152,7 +152,8 @@ class RunWatcher {
         return std::unexpected(describe_fetch_error(failure));
       }
       if (is_lost) {
-        return std::unexpected("no node of the run can be reached any more: " + failure.message);
+        return std::unexpected("none of the run's nodes can be reached any more: " +
+                               failure.message);
       }
       sleep_unless_stopped(std::chrono::milliseconds(200), control_.stop);
     }
@@ -284,7 +285,7 @@ class RunWatcher {
     if (!awaited_uploader_) return;
     upload_error_ = fmt::format(
         "{} cannot be reached. If its log has no links, run hogwild report DIR --upload URL",
-        uploader.name.empty() ? "the node that uploads" : uploader.name);
+        uploader.name.empty() ? "the uploading node" : uploader.name);
   }
 
   /// Prints the summary of the run, and from log level 2 on its details.
@@ -312,7 +313,7 @@ class RunWatcher {
     if (find_live_terminal()) redraw_line(stdout);
     if (upload_error_) print_upload_failure();
     if (on_finish_ == OnFinish::kServe && passes_check(node, "/readyz")) {
-      print_to(stdout, "Serving the result; Ctrl-C ends it\n");
+      print_to(stdout, "Serving the result; press Ctrl-C to stop\n");
     }
     std::fflush(stdout);
 

@@ -89,7 +89,7 @@ std::expected<KeyText, std::string> read_private_file(const std::filesystem::pat
   if (S_ISREG(status.st_mode) && (status.st_mode & (S_IROTH | S_IWOTH | S_IWGRP)) != 0) {
     return std::unexpected(
         fmt::format("mode {:04o} lets others read or change the cluster's key, expected 0600 (or "
-                    "0640): chmod 600 {}",
+                    "0640); run chmod 600 {}",
                     static_cast<unsigned>(status.st_mode & 07777U), path.string()));
   }
 
@@ -132,18 +132,17 @@ std::expected<KeyRing, std::string> parse_keys(std::string_view text) {
 
     auto secret = decode_key(line);
     if (!secret) {
-      return std::unexpected(
-          fmt::format("line {}: expected a key as `hogwild keygen` prints it: 44 characters of "
-                      "base64, got {}",
-                      number, line.size()));
+      return std::unexpected(fmt::format(
+          "line {}: expected a key from `hogwild keygen` (44 characters of base64), got {}", number,
+          line.size()));
     }
     const ClusterKey key = derive_cluster_key(*secret);
     wipe(*secret);
 
     if (std::ranges::find(ring, key.id, &ClusterKey::id) != ring.end()) {
       return std::unexpected(
-          fmt::format("line {}: the key with the id {} appears twice; expected different keys",
-                      number, format_key_id(key.id)));
+          fmt::format("line {}: the key with the id {} appears twice; remove the duplicate", number,
+                      format_key_id(key.id)));
     }
     if (ring.size() == kMaxKeys) {
       return std::unexpected(fmt::format(
@@ -206,10 +205,10 @@ std::expected<std::string, std::string> rotate_key_file(const std::filesystem::p
   if (step == RotationStep::kAdd) {
     entries.push_back(generate_key_file());
   } else if (keys_end - entries.begin() < 2) {
-    return fail(
-        step == RotationStep::kPromote
-            ? "the file has only one key, which already encrypts; add a key with --add-to first"
-            : "the file has only one key, so there is no old key to retire");
+    return fail(step == RotationStep::kPromote
+                    ? "the file has only one key, which is already used for encryption; add a key "
+                      "with --add-to first"
+                    : "the file has only one key, so there is no old key to retire");
   } else if (step == RotationStep::kPromote) {
     std::rotate(entries.begin(), keys_end - 1, keys_end);  // The last key becomes the first.
   } else {

@@ -23,8 +23,8 @@ std::optional<std::string> describe_task(const sgd::RunSpec& spec, bool is_loss_
   if (has_numbered_classes &&
       (!is_loss_given || std::ranges::any_of(labels.labels, has_fraction))) {
     return fmt::format(
-        "the labels are {} different numbers, each taken for a class; use --loss squared to "
-        "predict numbers, or --loss poisson to predict counts",
+        "the labels are {} different numbers, and each is treated as a class; use --loss squared "
+        "to predict numbers, or --loss poisson to predict counts",
         labels.labels.size());
   }
 
@@ -122,8 +122,8 @@ std::vector<DataNote> list_notes_on_run(const sgd::RunSpec& spec, const sgd::Tab
 
   if (spec.initial && !spec.initial->model.state) {
     notes.push_back(
-        {.text = "the model of --init has no summary of its rows, because it was exported or had "
-                 "no refinement; they are assumed to resemble the new rows",
+        {.text = "the --init model has no summary of its training rows, because it was exported or "
+                 "trained without refinement; those rows are assumed to resemble the new rows",
          .is_warning = true});
   }
   return notes;
@@ -131,13 +131,14 @@ std::vector<DataNote> list_notes_on_run(const sgd::RunSpec& spec, const sgd::Tab
 
 std::vector<DataNote> list_notes_on_split(const sgd::RunSpec& spec, bool can_divide) {
   if (spec.settings.is_split) {
-    return {{.text = "--split: each node reads all rows, because the data are not in regular "
-                     "files, or in too many; see hogwild data convert"}};
+    return {{.text = "--split: each node reads all rows, because the data is not in regular files "
+                     "or is spread over too many files; see hogwild data convert"}};
   }
 
   constexpr std::uint64_t kManyValues = 10'000'000;  // Parsing them takes about a second.
   if (spec.settings.expect <= 1 || spec.nonzeros < kManyValues || !can_divide) return {};
-  return {{.text = "each node reads all rows; with --split, each reads and keeps only its share"}};
+  return {{.text = "each node reads all rows; with --split, each node would read and keep only its "
+                   "own part"}};
 }
 
 }  // namespace hogwild::daemon

@@ -37,7 +37,7 @@ std::string format_storage_size(double bytes) { return http::format_si(bytes, "B
 void announce_spill(const std::string& directory, sgd::ProgressMeter* progress) {
   if (progress == nullptr) return;
   progress->post_note(fmt::format(
-      "the rows do not fit into the memory, so they go to temporary files in {}{}", directory,
+      "the rows do not fit in memory, so they are stored in temporary files in {}{}", directory,
       directory == temporary_directory() ? "; set TMPDIR to choose another disk" : ""));
 }
 
@@ -62,8 +62,8 @@ void refuse_excess_rows(const sgd::StorageLimits& limits, double stored_bytes,
   if (!error && disk.capacity > 0 && expected_bytes > capacity) {
     if (min_bytes > capacity) {
       throw std::runtime_error(
-          fmt::format("the rows will take about {}, but only {} fit into the memory or into {}, or "
-                      "divide the rows among machines with --split",
+          fmt::format("the rows will take about {}, but there is room for only {} in memory and in "
+                      "{}, or divide the rows among machines with --split",
                       format_storage_size(expected_bytes), format_storage_size(capacity),
                       limits.describe_full_directory()));
     }

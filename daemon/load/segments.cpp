@@ -282,7 +282,8 @@ sgd::Result<sgd::Batches> SplitSegments::take(const sgd::SegmentSummary& expecte
   constexpr std::uint64_t kLargeInputBytes = 1'000'000'000;  // A share of less is read in seconds.
   if (total_bytes_ >= kLargeInputBytes) {
     progress_.post_note(
-        "this node takes over rows of other nodes; training is slower until it has read them");
+        "this node is taking over rows from other nodes; training will be slower until it has read "
+        "them");
   }
 
   // Read on another thread, which can be left behind if the storage hangs.

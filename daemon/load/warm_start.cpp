@@ -66,7 +66,7 @@ DataResult<void> validate_init_model(const sgd::LinearModel& model, const LearnO
   if (given.loss && sgd::traits(*given.loss).has_log_link() != trained.has_log_link()) {
     return init_failure(
         kBadData, path,
-        fmt::format("its weights are for --loss {}; keep that loss, or train a new model",
+        fmt::format("the model was trained with --loss {}; keep that loss, or train a new model",
                     sgd::to_string(model.loss)));
   }
 
@@ -76,22 +76,25 @@ DataResult<void> validate_init_model(const sgd::LinearModel& model, const LearnO
     const auto is_similar = [&](const sgd::LossTraits& each) {
       return each.is_regression() && each.link == trained.link;
     };
-    return init_failure(kBadData, path,
-                        model.is_regression()
-                            ? "it predicts numbers; use " + sgd::list_losses(is_similar)
-                            : "it predicts classes; use a classification --loss, such as hinge");
+    return init_failure(
+        kBadData, path,
+        model.is_regression()
+            ? "the model predicts numbers; use " + sgd::list_losses(is_similar)
+            : "the model predicts classes; use a classification --loss, such as hinge");
   }
 
   if (!model.intercept.empty() && given.bias == false) {
-    return init_failure(kUsage, path, "it has an intercept; add --bias");
+    return init_failure(kUsage, path, "the model has an intercept; add --bias");
   }
 
   // The weights are valid only for features that are scaled and numbered by the same recipe.
   const sgd::Job of_model{.options = {.table = {.recipe = model.recipe}}};
   if (const auto conflict = sgd::find_conflict({.options = given}, of_model)) {
-    return init_failure(kUsage, path,
-                        fmt::format("it was trained with another {0}; omit {0} to use the model's",
-                                    conflict->option));
+    return init_failure(
+        kUsage, path,
+        fmt::format(
+            "the model was trained with a different {0}; omit {0} to use the model's setting",
+            conflict->option));
   }
   return {};
 }
@@ -114,7 +117,9 @@ DataResult<JobInputs> load_job_inputs(LearnOptions& learn, bool defines_job) {
   // Load the --init model, and check that this job can continue from it.
   const std::string path = learn.init.string();
   if (job.solver == sgd::SolverKind::kSgd) {
-    return init_failure(kUsage, path, "--solver sgd would forget its rows; omit --solver");
+    return init_failure(
+        kUsage, path,
+        "--solver sgd would make the model forget its earlier training rows; omit --solver");
   }
   auto model = read_with_retries([&] { return sgd::load_model(path); });
   if (!model) {

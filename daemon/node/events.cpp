@@ -112,10 +112,12 @@ class EventHandler {
           "name_in_use",
           {{"name", context_.options.name},
            {"holder", to_host_port(event.member.profile.gossip).text()},
-           {"hint", "give this node another --name, or stop the other node with hogwild leave"}});
-      context_.leave(kRefused, "its name is in use");
+           {"hint",
+            "choose a different --name for this node, or stop the other node with hogwild leave"}});
+      context_.leave(kRefused, "its name is already in use");
     } else if (event.type == Type::kExpelled) {
-      context_.fail("the other members have removed this node from the cluster; start it again");
+      context_.fail(
+          "the other nodes have removed this node from the cluster; restart it to rejoin");
     }
   }
 
@@ -317,12 +319,11 @@ class EventHandler {
   }
 
   void handle(const sgd::command::LeaveRefused& command) {
-    context_.log.log_sensitive(
-        kLogError, "refused_by_run", "reason",
-        command.reason +
-            "; start this node with the settings and data of the run, or with "
-            "another --cluster or --state");
-    context_.leave(kRefused, "its settings or data do not fit into the run");
+    context_.log.log_sensitive(kLogError, "refused_by_run", "reason",
+                               command.reason +
+                                   "; start this node with the same settings and data as the run, "
+                                   "or with a different --cluster or --state");
+    context_.leave(kRefused, "its settings or data do not match the run");
   }
 
   void handle(const sgd::command::LeaveOverflowed&) {
@@ -360,7 +361,7 @@ class EventHandler {
     if (const auto limit = context_.run_status().rate_limit; limit && !context_.options.rate) {
       context_.log.event(
           LogLevel::kEvaluations, "rate_inherited",
-          {{"rate", *limit}, {"hint", "use --rate to give this node its own limit"}});
+          {{"rate", *limit}, {"hint", "use --rate to set a different limit for this node"}});
     }
     services_.loader.exchange_rows();
   }
@@ -390,7 +391,7 @@ class EventHandler {
                         {"seed", spec.settings.seed}});
     if (context_.run_status().lacks_memory) {
       context_.log.warning("memory_low", {{"reason", sgd::describe_memory_shortage(spec)},
-                                          {"hint", "one node with enough memory suffices"}});
+                                          {"hint", "only one node needs to have enough memory"}});
     }
   }
 
@@ -399,7 +400,8 @@ class EventHandler {
     const sgd::Run& run = context_.run();
 
     if (context_.options.is_observer) {
-      context_.log.error("data_missing", {{"reason", "none of the remaining nodes has the rows"}});
+      context_.log.error("data_missing",
+                         {{"reason", "none of the remaining nodes has the training data"}});
       context_.leave(kIncomplete, "no node is left to continue the run");
       return;
     }
@@ -407,17 +409,19 @@ class EventHandler {
     // A node with rows of its own (--shard) is gone, and the run waits for its return.
     if (context_.run_status().rows_missing && run.wait()) {
       context_.log.warning("data_missing",
-                           {{"reason", "the run is paused, and waits for " + run.wait()->text},
-                            {"hint", "start that node again, or end the run with hogwild stop"}});
+                           {{"reason", "the run is paused while waiting for " + run.wait()->text},
+                            {"hint", "restart that node, or end the run with hogwild stop"}});
       return;
     }
 
     // The last node with the data found them invalid, so waiting is of no use.
     if (last_data_failure_ && run.local().options().is_trainer &&
         !run.local().options().keeps_serving) {
-      context_.log.error("data_load_failed",
-                         {{"reason", last_data_failure_->reason},
-                          {"hint", "the last node with the data found this; see its log"}});
+      context_.log.error(
+          "data_load_failed",
+          {{"reason", last_data_failure_->reason},
+           {"hint",
+            "this error was reported by the last node that had the data; see that node's log"}});
       context_.leave(kBadData, last_data_failure_->reason);
       return;
     }
@@ -425,12 +429,12 @@ class EventHandler {
     if (notice.run == 0) {  // No run exists yet.
       context_.log.warning(
           "data_missing",
-          {{"reason", "no member has training data"},
-           {"hint", "start a member that has the data, with --train, --join and --expect"}});
+          {{"reason", "no node has training data"},
+           {"hint", "start a node that has the data, using --train, --join and --expect"}});
     } else {
       context_.log.warning("data_missing",
-                           {{"reason", "no member has the data of run " + sgd::hex(notice.run)},
-                            {"hint", "start a member that has the data, with --train and --join"}});
+                           {{"reason", "no node has the data for run " + sgd::hex(notice.run)},
+                            {"hint", "start a node that has the data, using --train and --join"}});
     }
   }
 
@@ -469,7 +473,7 @@ class EventHandler {
     context_.log.warning("invalid_object",
                          {{"kind", notice.kind},
                           {"from", name_of(notice.source)},
-                          {"reason", "it is damaged, or exceeds a limit of the protocol"}});
+                          {"reason", "the object is corrupt or exceeds a protocol limit"}});
   }
 
   void handle(const sgd::notice::RoundCommitted& notice) {

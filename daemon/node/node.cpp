@@ -126,8 +126,8 @@ void Node::init_name_and_directories() {
   }
   if (options.writes_results()) {  // Any other node locks --out only if it has to write.
     if (const auto locked = services_.results.lock_directory(); !locked) {
-      context_.log.error("output_dir_failed",
-                         {{"reason", locked.error()}, {"hint", "give this node another --out"}});
+      context_.log.error("output_dir_failed", {{"reason", locked.error()},
+                                               {"hint", "choose a different --out for this node"}});
       throw std::runtime_error("--out " + locked.error());
     }
   }
@@ -231,7 +231,7 @@ void Node::log_start() {
                        {{"file", backend_->generated_token_file().string()}});
   } else if (context_.options.http_token_file.empty()) {
     context_.log.warning("http_read_only",
-                         {{"reason", "no private directory for a token"},
+                         {{"reason", "there is no private directory to store a token in"},
                           {"hint", "use --http-token-file FILE to allow stop and leave"}});
   }
   for (const std::string& notice : context_.options.notices) {

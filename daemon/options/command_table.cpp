@@ -39,24 +39,24 @@ constexpr OptionSpec kExportArguments[] = {
 constexpr OptionSpec kModelInfoArguments[] = {
     positional({"MODEL", ValueKind::kFile}, "Model file; may be compressed.",
                member_target<&InfoOptions::model>(), kInfoCommand)};
-constexpr OptionSpec kServeArguments[] = {
-    positional({"MODEL", ValueKind::kFile}, "Model file; may be compressed. SIGHUP reloads it.",
-               member_target<&ModelOptions::model>(), kServeCommand)};
+constexpr OptionSpec kServeArguments[] = {positional(
+    {"MODEL", ValueKind::kFile}, "Model file; may be compressed. Send SIGHUP to reload the file.",
+    member_target<&ModelOptions::model>(), kServeCommand)};
 constexpr OptionSpec kReportArguments[] = {
     positional("DIR",
-               "The --out directory of a finished run. If it has a directory for each node, the "
-               "newest report is used.",
+               "The --out directory of a finished run. If it contains a subdirectory for each "
+               "node, the newest report is used.",
                member_target<&ResultOptions::out>(), kReportCommand)};
 constexpr OptionSpec kClientArguments[] = {
-    positional("HOST:PORT", "HTTP address or port of a node [one on this machine].", {add_node})};
+    positional("HOST:PORT", "HTTP address or port of a node [a local node].", {add_node})};
 constexpr OptionSpec kLeaveArguments[] = {
     positional("HOST:PORT",
-               "HTTP address or port of the node [7421]. In an unfinished run, the node exits with "
-               "code 143, and the last node writes the model so far.",
+               "HTTP address or port of the node [7421]. If the run has not finished, the node "
+               "exits with code 143, and the last node to leave saves the model trained so far.",
                {add_node})};
 constexpr OptionSpec kWatchArguments[] = {positional(
     "HOST:PORT...",
-    "HTTP addresses or ports to try [one on this machine]. Other members are discovered.",
+    "HTTP addresses or ports to try [a local node]. The other nodes are discovered automatically.",
     {.set = add_node, .repeatable = true})};
 constexpr std::string_view kTrainingModes[] = {"async", "sync"};
 constexpr OptionSpec kLocalArguments[] = {
@@ -71,7 +71,7 @@ constexpr OptionSpec kLocalArguments[] = {
 constexpr Shorthand kTrainShorthands[] = {
     {"train", "DATA", "A CSV, Parquet or svmlight file or directory"}};
 constexpr Shorthand kNodeShorthands[] = {
-    {"train", "DATA", "Training data; a node that joins needs none"}};
+    {"train", "DATA", "Training data; optional for a node that joins"}};
 constexpr Shorthand kLocalShorthands[] = {
     {"train", "DATA", "A CSV, Parquet or svmlight file [generated data]"}};
 constexpr Shorthand kPredictShorthands[] = {{"model", "MODEL", "The model file"},
@@ -105,8 +105,8 @@ constexpr CommandSpec kCommands[] = {
      "hogwild predict my.model test.csv --report metrics.json\n",
      kPredictShorthands,
      "output keep top probabilities scores contributions threshold from label report"},
-    {kServeCommand, make_options<ServeOptions>, "serve",
-     "Answer HTTP requests for predictions with a model", kServeArguments,
+    {kServeCommand, make_options<ServeOptions>, "serve", "Serve a model's predictions over HTTP",
+     kServeArguments,
      "hogwild serve my.model                      # at http://127.0.0.1:8080\n"
      "hogwild serve my.model --http 0.0.0.0:8080  # for other machines too\n"
      "hogwild serve my.model --http-cert cert.pem --http-key key.pem\n"},
@@ -130,7 +130,7 @@ constexpr CommandSpec kCommands[] = {
      "hogwild info my.model\n"
      "hogwild info my.model --json\n"},
     {kExportCommand, make_options<ExportOptions>, "export",
-     "Write a model to hand out, or its table of weights", kExportArguments,
+     "Export a model for distribution, or its weights", kExportArguments,
      "hogwild export my.model public.model  # without its training state\n"
      "hogwild export my.model my.liblinear\n"
      "hogwild export my.model weights.csv\n"

@@ -28,8 +28,9 @@ constexpr std::size_t kHelpColumns = 80;
 constexpr double kMinUnlistedBound = 1e6;
 
 constexpr std::string_view kSourcesHelp =
-    "You can also set each option in the environment (`HOGWILD_MAX_TIME=60s`), or in the TOML file "
-    "of --config (`max-time = \"60s\"`). Flags override the environment, which overrides the file.";
+    "You can also set each option in the environment (`HOGWILD_MAX_TIME=60s`), or in a TOML file "
+    "passed to --config (`max-time = \"60s\"`). Flags override the environment, which overrides "
+    "the file.";
 constexpr std::string_view kExitCodesHelp =
     "0 success, 1 failure or diverged model, 2 usage error, 3 invalid data or model, 4 rejected by "
     "the cluster, 5 incomplete result, 130 interrupted, 143 terminated before completion.";
@@ -100,7 +101,7 @@ std::string format_option_facts(const OptionSpec& option) {
   add("Default", option.default_value.empty() ? option.default_description : option.default_value);
   add("Values", format_choices(option));
   if (option.range && option.range->max < kMinUnlistedBound) add("Range", format_range(option));
-  if (option.target.repeatable) text += "Repeat it, or separate values by commas. ";
+  if (option.target.repeatable) text += "Accepts several values, repeated or separated by commas. ";
 
   std::vector<std::string_view> commands;
   for (const CommandSpec& command : command_table()) {
@@ -135,7 +136,7 @@ std::string format_general_help(HelpLength length) {
   if (length == HelpLength::kFull) {
     notes += fmt::format("{}\n\nExit codes: {}\n\n", kSourcesHelp, kExitCodesHelp);
   }
-  notes += "`hogwild COMMAND -h` shows the common options, and --help shows all.";
+  notes += "`hogwild COMMAND -h` shows the common options, and --help shows all of them.";
   return text + wrap_text(notes, kHelpColumns, 0);
 }
 

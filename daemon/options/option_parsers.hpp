@@ -109,7 +109,7 @@ inline ParseResult<sgd::Interval> parse_interval(const OptionSpec& option, std::
   if (text.ends_with('i')) {
     const auto updates = parse_count(text.substr(0, text.size() - 1));
     if (updates > 0U) return sgd::Interval{.in_updates = true, .amount = *updates};
-    return std::unexpected("expected a number of updates from 1, such as 1000i");
+    return std::unexpected("expected a positive number of updates, such as 1000i");
   }
 
   const auto time = check_range(option, http::parse_duration(text),
@@ -140,8 +140,8 @@ inline ParseResult<FaultSpec> parse_fault(const OptionSpec&, std::string_view te
       fault.seed = *seed;
     } else {
       return std::unexpected(
-          "expected fields such as drop=.1,dup=.05,reorder=.1,seed=7, with probabilities from 0 to "
-          "below 1");
+          "expected fields such as drop=.1,dup=.05,reorder=.1,seed=7, with probabilities of at "
+          "least 0 and less than 1");
     }
   }
   return fault;
@@ -325,7 +325,8 @@ inline ParseResult<void> set_test_data(const OptionSpec& option, std::string_vie
   // A plain number is a share too, unless a file has that name.
   if (const auto share = parse_finite_double(text); share && !std::filesystem::exists(text)) {
     if (*share <= 0 || *share >= 1) {
-      return std::unexpected("expected DATA, or a share of the training rows such as 10% or 0.1");
+      return std::unexpected(
+          "expected DATA, or a fraction of the training rows such as 10% or 0.1");
     }
     job.holdout = share;
   }
@@ -406,7 +407,7 @@ inline ParseResult<sgd::InstructionSet> parse_instructions(const OptionSpec&,
   const auto instructions = sgd::parse_instruction_set(text);
   if (!instructions) return std::unexpected("expected auto, portable or avx2");
   if (sgd::is_available(*instructions)) return *instructions;
-  return std::unexpected("this CPU does not support it; the best it supports is " +
+  return std::unexpected("this CPU does not support it; the best supported set is " +
                          std::string(to_string(sgd::best_instruction_set())));
 }
 
@@ -435,9 +436,8 @@ inline ParseResult<HostPort> parse_peer_address(const OptionSpec&, std::string_v
   const http::UrlParts url(text);
   if (!url.is_http()) return http::parse_destination(add_default_host(text), kDefaultGossipPort);
   if (!url.is_tls()) return http::parse_destination(url.authority, kDefaultHttpPort);
-  return std::unexpected(
-      "expected the gossip address of a node with HTTPS; hogwild members https://" +
-      std::string(url.authority) + " lists it");
+  return std::unexpected("for a node with HTTPS, use its gossip address; hogwild members https://" +
+                         std::string(url.authority) + " lists it");
 }
 
 /// Validates a host name without a port, for --http-host.

@@ -210,7 +210,7 @@ struct OptionCollector {
       add_value(following.front(), raw);
       following = following.subspan(1);
     } else {
-      errors.add("{}: its value is missing", flag);
+      errors.add("{}: a value is required", flag);
     }
   }
 

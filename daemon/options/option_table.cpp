@@ -51,60 +51,68 @@ constexpr auto kLossHelp = [] {
 constexpr OptionSpec kOptions[] = {
     // Data.
     {"train", kDataValue, kLearning, {}, "none",
-     "Training data. It may be a file (CSV or Parquet with --label, svmlight or .hwd; may be "
-     "compressed), Parquet at `s3://BUCKET/PATH`, several files (`'part-*.gz'` or a directory), `-` "
-     "for standard input, NumPy arrays (`X.npy,y.npy[,weights.npy]`), "
+     "Training data. Accepts a file (CSV or Parquet with --label, svmlight or .hwd, optionally "
+     "compressed), Parquet at `s3://BUCKET/PATH`, several files (`'part-*.gz'` or a directory), "
+     "`-` for standard input, NumPy arrays (`X.npy,y.npy[,weights.npy]`), "
      "`synth:rcv1[?n=ROWS&seed=S&part=P]` or `lyrl2004:DIR[?topic=T&part=P]` (RCV1-v2).",
      member_target<&LearnOptions::train>(), {}, kTrainCommand},
     {"test", kDataValue, kLearning, {}, "none",
-     "Test data, or a share of the rows, such as 10%. These rows measure loss and accuracy, and are "
-     "never trained on. Every node holds out the same rows. 0.1 means 10%, unless a file has that name.",
+     "Test data, or a percentage to hold out, such as 10%. Test rows are used to measure loss and "
+     "accuracy, and never for training. Every node holds out the same rows. You can also write "
+     "10% as 0.1, unless a file with that name exists.",
      test_target()},
     {"from", "FORMAT", kRecipeFitting | kPredictCommand,
      {}, "csv for .csv and .tsv, jsonl for .jsonl, .ndjson and .json, otherwise svmlight",
-     "Read csv, jsonl or text, whatever the file's name. Text has `LABEL<TAB>TEXT` or `TEXT` on each line.",
+     "Input format: csv, jsonl or text. This overrides the file extension. In the text format, "
+     "each line is either `LABEL<TAB>TEXT` or just `TEXT`.",
      member_target<&TableOptions::format>()},
     {"label", "COLUMN", kRecipeFitting | kPredictCommand,
      {}, "from the model or recipe, otherwise label",
-     "Column to predict: its name, or last. A nested field has a name such as meta.topic. It may contain numbers or class names.",
+     "Name of the column to predict, or `last`. The column may contain numbers or class names. To "
+     "select a nested field, use a dotted name such as meta.topic.",
      job_target<&TableOptions::label>()},
     {"columns", "NAME=KIND", kRecipeFitting, {}, "inferred from the values",
-     "Set the type of columns, as in id=ignored,a=text. KIND is numeric, date, categorical, text, "
-     "embedding (lists of numbers), ignored, "
-     "weight (the sample weight of each row), exposure (the time or size that a count of --loss "
-     "poisson covers), or group (such as a patient, whose rows then stay together in --test N%, in "
-     "--cv and in the choice of lambda). date:dmy:1930 also sets the order of a date (mdy, dmy or ymd) and, optionally, "
-     "the earliest two-digit year. date@Europe/Rome sets the time zone of its hours and weekdays. A "
-     "name may contain commas. A nested field, such as meta.site, gives features only if it is named.",
+     "Set column types, as in id=ignored,a=text. KIND is numeric, date, categorical, text, "
+     "embedding (lists of numbers), ignored, weight (the sample weight of each row), exposure "
+     "(for --loss poisson, the time or size over which each count was observed), or group (such "
+     "as a patient id). Rows of the same group are kept together by --test N%, by --cv and when "
+     "lambda is chosen. For dates, date:dmy:1930 also sets the field order (mdy, dmy or ymd) and, "
+     "optionally, the earliest year that a two-digit year can represent. date@Europe/Rome sets "
+     "the time zone used for hours and weekdays. Column names may contain commas. A nested field, "
+     "such as meta.site, is used as a feature only if you list it here.",
      columns_target()},
     {"auto-features", {}, kRecipeFitting, {}, "off",
-     "Find curves, pairs of columns and pieces of words. It turns on --splines, --char-ngrams and "
-     "--ngrams 2, and chooses values for --cross on a sample of the training rows. The model is usually more "
-     "accurate, but takes longer, and can be worse on rows from a later time.",
+     "Add splines, crosses and n-grams automatically. This option turns on --splines, "
+     "--char-ngrams and --ngrams 2, and uses a sample of the training rows to choose values for "
+     "--cross. The model is usually more accurate, but it takes longer to train, and may do worse "
+     "on data collected later.",
      member_target<&TableOptions::has_auto_features>()},
     {"cross", "A:B", kRecipeFitting, {}, "none",
-     "Add the product of two columns as features. Each may hold numbers, dates or categories. "
-     "A@8 cuts a number or a date into 8 bins, and A@values gives each number a weight of its own; "
-     "both also work without B. A@hour, A@weekday and A@month are parts of a date.",
+     "Add the product of two columns as features. Each column may be numeric, a date or "
+     "categorical. A@8 divides a numeric or date column into 8 bins, and A@values learns a "
+     "separate weight for each distinct number. Both forms also work without B. A@hour, A@weekday "
+     "and A@month extract parts of a date.",
      parsed_job_target<parse_cross, &TableOptions::crosses>()},
     {"splines", {}, kRecipeFitting, {}, "off",
-     "Learn a curve for each numeric column. It is piecewise linear, instead of a straight line.",
+     "Learn a curve for each numeric column. The model fits a piecewise linear function instead "
+     "of a straight line.",
      member_target<&TableOptions::has_splines>()},
     {"recipe", {"MODEL", ValueKind::kFile}, kRecipeFitting | kPredictCommand, {}, "none",
-     "Turn CSV or text into features as this model does. If the training data is already converted, "
-     "the new model stores this recipe, and can then predict from CSV or text. Such a model reads "
-     "converted data only with this option.",
+     "Reuse this model's feature extraction for CSV or text. If the training data has already "
+     "been converted, the recipe is stored in the new model, which can then predict from CSV or "
+     "text. To use such a model on converted data, you must pass this option again.",
      member_target<&LearnOptions::recipe, &InputOptions::recipe>()},
     {"hash", "BITS", kRecipeFitting, "18", {},
-     "Hash words into 2^BITS features. Unlisted categories and very large crosses share them. "
-     "More bits mean fewer collisions, but larger models.",
+     "Hash words into 2^BITS features. Categories that the recipe does not list and very large "
+     "crosses are hashed into the same features. More bits mean fewer collisions, but larger "
+     "models.",
      job_target<&TableOptions::hash_bits>(), ValueRange{1, 24}},
     {"ngrams", "N", kRecipeFitting, "1", {},
      "Use word n-grams of up to N words as features.",
      job_target<&TableOptions::ngrams>(), ValueRange{1, 5}},
     {"char-ngrams", {}, kRecipeFitting, {}, "off",
-     "Use pieces of 3 and 4 characters as features too. They relate words with a common stem or a "
-     "typo, and include punctuation.",
+     "Also use character 3-grams and 4-grams as features. They help the model to match words that "
+     "share a stem or contain a typo, and they include punctuation.",
      member_target<&TableOptions::has_char_ngrams>()},
     {"delimiter", "C", kRecipeFitting | kPredictCommand, {}, "detected per file: , or ; or | or tab",
      "CSV field delimiter: a single character, or tab.",
@@ -113,208 +121,228 @@ constexpr OptionSpec kOptions[] = {
      "Decimal separator in CSV: a point or a comma.",
      parsed_job_target<parse_decimal_separator, &TableOptions::decimal_separator>()},
     {"quoting", "STYLE", kRecipeFitting | kPredictCommand, {}, "detected per file",
-     "Quotes in CSV: standard, backslash or none. standard: they enclose fields, and `\"\"` is a "
-     "quote. backslash: `\\\"` is a quote too. none: they are text.",
+     "CSV quoting style: standard, backslash or none. With standard, quotes enclose fields, and "
+     "`\"\"` is a literal quote. With backslash, `\\\"` is also a literal quote. With none, "
+     "quotes are ordinary characters.",
      job_target<&TableOptions::quoting>()},
     {"header", {}, kRecipeFitting | kPredictCommand, {}, "as in the training data, otherwise on",
-     "With =false, a CSV file has no line of names. Its columns are then named 1, 2, and so on.",
+     "Use --header=false if the CSV file has no header line. The columns are then named 1, 2, and "
+     "so on.",
      job_target<&TableOptions::has_header>()},
     // Learning.
     {"loss", "LOSS", kLearning, {},
-     "squared if the labels are many different numbers, else logistic",
+     "squared if the labels are numbers with many distinct values, otherwise logistic",
      kLossHelp.data(),
      job_target<&JobOptions::loss>()},
     {"solver", "SOLVER", kLearning, {}, "auto",
-     "Learn by auto (SGD, then exact passes) or sgd. The passes run for as long as they improve the "
-     "model. Stochastic gradient descent (SGD) alone runs until --epochs, --updates or --max-time.",
+     "Solver: auto (SGD, then exact passes) or sgd. With auto, the exact passes continue as long "
+     "as they improve the model. With sgd, only stochastic gradient descent (SGD) runs, until it "
+     "reaches --epochs, --updates or --max-time.",
      job_target<&JobOptions::solver>()},
     {"lambda", "L", kLearning, {}, "auto: chosen from the data, or about 1/rows",
-     "L2 regularization strength [from the data]. The objective is `L/2*|w|^2` + mean loss, where "
-     "numeric columns count as standardized. Increase it if the model overfits. It equals "
-     "scikit-learn's alpha, and `1/(C*rows)` for LIBLINEAR's C.",
+     "L2 regularization strength [chosen from the data]. The objective is `L/2*|w|^2` plus the "
+     "mean loss, with numeric columns treated as standardized. Increase L if the model overfits. "
+     "L is the same as scikit-learn's alpha, and equals `1/(C*rows)` for LIBLINEAR's C.",
      parsed_job_target<parse_lambda, &JobOptions::lambda>(), ValueRange{0, 1e6}},
     {"bias", {}, kLearning, {}, "on",
-     "Fit an intercept, unless --bias=false. It is not regularized.",
+     "Fit an intercept, unless --bias=false. The intercept is not regularized.",
      job_target<&JobOptions::bias>()},
     {"l1", "X", kLearning, {}, "0",
-     "L1 regularization strength, for a sparser model. It adds `X*|w|_1` to the objective. The L2 "
-     "penalty stays; for the lasso, add --lambda 0.",
+     "L1 regularization strength, for a sparser model. This adds `X*|w|_1` to the objective. The "
+     "L2 penalty still applies, so add --lambda 0 if you want the lasso.",
      job_target<&JobOptions::l1>(), ValueRange{0, 1e6}},
     {"min-count", "N", kLearning, {}, "1",
-     "Drop features that occur in fewer than N training rows. With millions of features, 2 often "
-     "halves the model and saves much time, but small data sets lose accuracy. An update keeps the "
-     "features of its --init model, but counts only the new rows, so omit the option for small updates.",
+     "Drop features that occur in fewer than N training rows. With millions of features, a value "
+     "of 2 often halves the model size and saves a lot of time, but on small data sets it reduces "
+     "accuracy. With --init, the features of the initial model are kept, but occurrences are "
+     "counted only in the new rows, so omit this option for small updates.",
      job_target<&JobOptions::min_count>(), ValueRange{1, 1e9}},
     {"class-weight", "L=W", kLearning, {}, "1 for each class",
-     "Weight the classes: balanced, or such as no=1,yes=5. The loss of label L is multiplied by W. "
-     "Increase W if the recall of a class is too low. balanced gives all classes the same total "
-     "weight. Unlike --threshold, this distorts the probabilities.",
+     "Class weights: balanced, or a list such as no=1,yes=5. The loss of rows with label L is "
+     "multiplied by W. Increase W if the recall of a class is too low. With balanced, all classes "
+     "have the same total weight. Unlike --threshold, class weights distort the predicted "
+     "probabilities.",
      OptionTarget{.set = add_class_weight, .repeatable = true}},
     {"init", {"MODEL", ValueKind::kFile}, kLearning, {}, "zeros",
-     "Continue training this model on new rows. The result is about as if its earlier rows were there "
-     "too. The model is first tested on the new rows. Only exact passes run, so --epochs has no effect. The model keeps its loss, "
-     "regularization, class weights, positive class and threshold unless they are given. Joiners need no --init.",
+     "Continue training this model on new rows. The result approximates training on the old and "
+     "new rows together. The model is first evaluated on the new rows. Only exact passes run, so "
+     "--epochs has no effect. The model keeps its loss, regularization, class weights, positive "
+     "class and threshold unless you override them. Nodes that join the run do not need --init.",
      member_target<&LearnOptions::init>()},
     {"forget", "ROWS", kLearning, {}, "all rows it was trained on",
-     "Weight the --init model as at most this many rows. Use it if the data drifts over time: "
-     "smaller values forget old rows faster.",
+     "Limit the weight of the --init model to ROWS rows. Use this if your data drifts over time. "
+     "With smaller values, the model forgets old rows faster.",
      member_target<&JobOptions::forget>()},
     {"force", {}, kLearning, {}, "off",
-     "Update the --init model even if the rows contradict it. Without this option, an update is "
-     "refused if the model is far worse on the new rows than no model, or if they multiply the "
-     "rows of a small class.",
+     "Update the --init model even if new rows contradict it. Without this option, the update is "
+     "refused if the model does far worse on the new rows than a constant prediction, or if the "
+     "new rows greatly enlarge a small class.",
      job_target<&JobOptions::is_forced>()},
     {"labels", "A,B[,...]", kLearning | kDataConvertCommand, {}, "from the training data",
-     "Allowed labels. Set them if later data may have labels that the training data does not. Any "
-     "other label is an error.",
+     "Allowed labels. Set this if later data may contain labels that do not occur in the training "
+     "data. A label that is not in the list causes an error.",
      {set_labels}},
     {"positive", "CLASS", kLearning | kPredictCommand | kExportCommand | kServeCommand, {},
-     "the model's; for a new model, the larger number, yes, true or positive, or else the clearly rarer class",
-     "The positive one of two classes. Scores, --threshold, precision and recall refer to it. The "
-     "model stores it. --threshold needs this option if the class would otherwise be a guess. You "
-     "can name either class after training, too.",
+     "as in the model; for a new model, the larger number, yes, true or positive, or else the clearly rarer class",
+     "Positive class for binary classification. Scores, --threshold, precision and recall all "
+     "refer to this class, which is stored in the model. --threshold requires this option if the "
+     "positive class would otherwise have to be guessed. You can also choose either class after "
+     "training.",
      job_target<&JobOptions::positive, &ModelOptions::positive>()},
     {"cv", "K", kTrainCommand, {}, "off",
-     "Estimate the quality by K-fold cross-validation. This repeats the whole job K times before it "
-     "trains on all rows, so it suits data that are too small for --test.",
+     "Estimate model quality by K-fold cross-validation. The whole job runs K times before the "
+     "final model is trained on all rows. Use this for data sets that are too small for --test.",
      member_target<&TrainOptions::folds>(), ValueRange{2, 1000}},
     {"threads", "T", kThreaded, {}, "the available CPUs (affinity mask, cgroup quota)",
-     "Maximum number of worker threads. Small data sets and small requests use one, and SGD uses "
-     "fewer if more would make the model worse. Fewer are also used if memory is short, or if the "
-     "system limits threads. Using more threads than CPUs is slower.",
+     "Maximum number of worker threads. Small data sets and small requests use a single thread, "
+     "and SGD uses fewer threads if more would make the model worse. The number is also reduced "
+     "if memory is low or the system limits threads. Using more threads than CPUs is slower.",
      member_target<&LearnOptions::threads, &ModelOptions::threads, &DataOptions::threads>(),
      ValueRange{1, 1024}},
     {"instructions", "SET", kLearning, "auto", {},
-     "Instruction set: auto, portable or avx2. auto uses the fastest set that the CPU supports. Runs "
-     "are reproducible only with the same set.",
+     "Instruction set: auto, portable or avx2. With auto, the fastest set that the CPU supports "
+     "is used. Runs are reproducible only with the same instruction set.",
      parsed_target<parse_instructions, &LearnOptions::instructions>()},
     {"pin", "WHEN", kLearning, "auto", {},
-     "Pin each worker to a CPU: auto, on or off. auto pins if --threads is above 1 and equals the "
-     "number of available CPUs. on is slower if other processes use the same CPUs.",
+     "Pin each worker to a CPU: auto, on or off. With auto, workers are pinned if --threads is "
+     "greater than 1 and equals the number of available CPUs. Pinning slows down training if "
+     "other processes use the same CPUs.",
      member_target<&LearnOptions::pin>()},
     {"seed", "S", kLearning, {}, "1, or the seed of the run that a node joins",
-     "Random seed for the row order. The same seed gives a bit-identical model with one thread in "
-     "`train`, and in sync mode with a --broadcast-interval in updates. Time-based options such as "
-     "--rate can prevent this. The seed never affects ids, keys or the rows of --test N%.",
+     "Random seed for the row order. The same seed produces a bit-identical model in two cases: "
+     "in `train` with one thread, and in sync mode if --broadcast-interval is a number of "
+     "updates. Time-based options such as --rate can break this reproducibility. The seed never "
+     "affects ids, keys or which rows --test N% holds out.",
      job_target<&JobOptions::seed>()},
     // Stopping.
     {"epochs", "E", kLearning,
-     {}, "from the size of the data; no limit with --updates, or with --solver sgd --max-time",
-     "End SGD after E passes over the data. The work of all nodes counts together.",
+     {}, "depends on the data size; no limit with --updates, or with --solver sgd --max-time",
+     "Stop SGD after E passes over the data. Passes are counted for the whole cluster, not for "
+     "each node.",
      job_target<&JobOptions::epochs>(), ValueRange{0, 1e6, /*is_min_exclusive=*/true}},
     {"updates", "N", kLearning, {}, "no limit",
-     "End SGD after N rows, summed over all nodes.",
+     "Stop SGD after N rows, summed over all nodes.",
      job_target<&JobOptions::updates>(), ValueRange{1, kNoUpperBound}},
     {"max-time", kTimeValue, kLearning, {}, "no limit",
-     "Stop after this time, such as 60s. It counts from the start of training, and the result is the "
-     "model so far. With --solver auto it is only an upper bound, which includes the exact passes.",
+     "Stop after this time, such as 60s. The time is measured from the start of training, and the "
+     "model trained so far becomes the result. With --solver auto, this is only an upper limit, "
+     "and it includes the exact passes.",
      parsed_job_target<parse_seconds, &JobOptions::max_time_s>(), ValueRange{0.001, kSecondsPerYear}},
     {"min-loss", "X", kLearning, {}, "off",
-     "End SGD when the test loss falls to X. For a regression, X is the RMSE. It needs "
-     "--test. If X is not reached, SGD ends after --epochs or their default.",
+     "Stop SGD when the test loss falls to X. For regression, X is the RMSE. Requires --test. If "
+     "the loss never reaches X, SGD stops after --epochs, or after the default number of epochs.",
      job_target<&JobOptions::min_loss>(), ValueRange{0, 1e6}},
     // Cluster.
     {"name", "NAME", kNodeCommand, {}, "the host name, plus -PORT unless the port is 7420",
-     "Name of this node. It must be unique in the cluster.",
+     "Name of this node. The name must be unique within the cluster.",
      parsed_target<parse_name, &NodeOptions::name>()},
     {"gossip", "[HOST:]PORT", kNodeCommand, "7420", {},
-     "Address for other nodes, TCP and UDP. Port 0 picks a free port. The default host is 0.0.0.0 "
-     "with --key-file or --insecure, or [::] on a machine without IPv4. Otherwise it is 127.0.0.1, which only "
-     "this machine can reach.",
+     "Address to listen on for other nodes. Both TCP and UDP are used. Port 0 picks a free port. "
+     "With --key-file or --insecure, the default host is 0.0.0.0, or [::] on a machine without "
+     "IPv4. Otherwise the default is 127.0.0.1, which is reachable only from this machine.",
      member_target<&NodeOptions::gossip>()},
-    {"advertise", "HOST[:PORT]", kNodeCommand, {}, "the address on the route to the other nodes",
-     "Address at which other nodes reach this one. Set it if it differs from --gossip, as behind NAT.",
+    {"advertise", "HOST[:PORT]", kNodeCommand, {}, "the local address that is used to reach the other nodes",
+     "Address that other nodes use to reach this node. Set this if the address differs from "
+     "--gossip, for example behind NAT.",
      parsed_target<parse_advertised_address, &NodeOptions::advertise>()},
     {"http", "[HOST:]PORT", kNodeCommand | kServeCommand, {}, "7421 for node, 8080 for serve",
-     "Address of the web page and API [7421; serve: 8080]. Port 0 picks a free port. The default host "
-     "is 127.0.0.1, which only this machine can reach.",
+     "Address of the web page and API [7421; serve: 8080]. Port 0 picks a free port. The default "
+     "host is 127.0.0.1, which is reachable only from this machine.",
      member_target<&HttpServerOptions::http>()},
     {"first-port", "PORT", kLocalCommand, "7420", {},
-     "Gossip port of the first node. Its HTTP port and the ports of the other nodes follow. "
-     "Port 0 picks free ports.",
+     "Gossip port of the first node. The ports after it are used for that node's HTTP server and "
+     "for the other nodes. Port 0 picks free ports.",
      member_target<&LocalOptions::first_port>(), ValueRange{0, 60000}},
     {"join", "HOST[:PORT]", kNodeCommand, {}, "none",
-     "Join the cluster of this node. Any live member works, by its gossip address or its http:// "
-     "address. A port alone means this machine. Each retry resolves the name again.",
+     "Join a cluster through the node at this address. You can use the gossip address or the "
+     "http:// address of any live node. A port without a host refers to this machine. The host "
+     "name is resolved again on each retry.",
      parsed_target<parse_peer_address, &NodeOptions::join>()},
-    {"join-timeout", kTimeValue, kNodeCommand, {}, "10m, but a spare node waits for a job for ever",
-     "Give up waiting for other nodes after this time. Any progress restarts the clock. The exit code "
-     "is 4 before the node is in a run, and 5 afterwards.",
+    {"join-timeout", kTimeValue, kNodeCommand, {}, "10m, but a spare node waits indefinitely for a job",
+     "Maximum time to wait for other nodes. The timer restarts whenever there is progress. On a "
+     "timeout, the exit code is 4 if the node has not entered a run yet, and 5 if it has.",
      member_target<&NodeOptions::join_timeout>(), ValueRange{0.1, kSecondsPerYear}},
     {"cluster", "NAME", kNodes, "hogwild", {},
      "Cluster name. A node only joins nodes with the same name. Without this option, a node with "
      "--join adopts the name of the node that it joins.",
      parsed_target<parse_name, &NodeOptions::cluster>()},
     {"key-file", kFileValue, kNodes, {}, "a private key that admits only your nodes on this machine",
-     "Key from `hogwild keygen`; needed between machines. The first key encrypts the traffic, and any "
-     "key can decrypt. The file must not be readable by other users.",
+     "Key file from `hogwild keygen`, for several machines. The first key in the file is used to "
+     "encrypt traffic, and any of the keys can be used to decrypt it. The file must not be "
+     "readable by other users.",
      member_target<&NodeOptions::key_file>()},
     {"insecure", {}, kNodeCommand, {}, "off",
-     "Let other users and machines join without a key. Give it to all nodes, and only on a trusted network.",
+     "Let other users and machines join without a key. Pass this option to every node, and use it "
+     "only on a trusted network.",
      member_target<&NodeOptions::insecure>()},
     {"mode", "MODE", kNodes, "async", {},
-     "Mode: async, sync or idle. async: nodes train without waiting for each other. sync: nodes train "
-     "in rounds, starting from the same state. idle: join the cluster, but do not train.",
+     "Mode: async, sync or idle. In async mode, nodes train without waiting for each other. In "
+     "sync mode, they train in rounds and start each round from the same state. An idle node "
+     "joins the cluster but does not train.",
      member_target<&NodeOptions::mode>()},
     {"shard", {}, kNodeCommand, {}, "the same data on all nodes",
-     "Treat --train as this node's private shard. Its rows never leave the node, and no other node "
-     "trains on them. Set --expect to the number of shards. A shard may be empty. With --test "
-     "N%, each node holds out that share of its own rows. A second node with the same rows is "
-     "refused.",
+     "Treat --train as this node's private shard. The rows never leave the node, and no other "
+     "node trains on them. Set --expect to the number of shards. A shard may be empty. With "
+     "--test N%, each node holds out that percentage of its own rows. If a second node has the "
+     "same rows, it is refused.",
      job_target<&JobOptions::is_sharded>()},
-    {"shard-id", "N", kNodeCommand, {}, "a shard is identified by its rows alone",
-     "Number that tells shards with equal rows apart. Shards with different numbers may have the same "
-     "rows, which then count once for each shard.",
+    {"shard-id", "N", kNodeCommand, {}, "shards are identified only by their rows",
+     "Number that distinguishes shards with identical rows. Shards with different numbers may "
+     "contain the same rows, which are then counted once per shard.",
      member_target<&LearnOptions::shard_id>()},
     {"split", {}, kNodes, {}, "every node holds all rows",
-     "Let each node load only its share of the data. All nodes name the same files. Use it for large "
-     "data, to save time and memory. Set --expect to the number of nodes.",
+     "Load only a part of the data on each node. Pass the same files to every node, and set "
+     "--expect to the number of nodes. This saves time and memory on large data sets.",
      job_target<&JobOptions::is_split>()},
     {"expect", "N", kNodes, "1", {},
-     "Wait for N members before training starts. With --shard or --split, only members with "
-     "--train count. A node with --train states the job if it has this option or no --join; "
-     "all such nodes need the same settings.",
+     "Wait for N nodes before training starts. With --shard or --split, only nodes with --train "
+     "are counted. A node with --train defines the job if it has this option, or if it has no "
+     "--join. All nodes that define the job must use the same settings.",
      job_target<&JobOptions::expect>(), ValueRange{1, 1000}},
     {"loss-interval", kIntervalValue, kNodes, "1s", {},
-     "Evaluate the model at this interval. It is a time (1s), or a number of updates over all nodes "
-     "(1000i). It is also evaluated at 0.1, 0.2, 0.5, 1, 2, 3, 4, 5, 10, 20, 50, 100 epochs and so "
-     "on. Shorter intervals use more CPU.",
+     "Evaluate the model at this interval. The interval is either a time (1s) or a number of "
+     "updates summed over all nodes (1000i). The model is also evaluated after 0.1, 0.2, 0.5, 1, "
+     "2, 3, 4, 5, 10, 20, 50, 100 epochs and so on. Shorter intervals use more CPU.",
      job_target<&JobOptions::loss_interval>(), ValueRange{0.001, 24 * 3600}},
     {"broadcast-interval", kIntervalValue, kNodes, "5ms", {},
-     "Send updates at this interval. It is a time (5ms), or a number of local updates (200i). Longer "
-     "intervals use less bandwidth, but need more epochs. Large, long or overloaded runs raise a "
-     "time automatically. In sync mode, this is the round length (default 20ms); a number of updates "
-     "makes the run reproducible, given the same members.",
+     "Send updates at this interval. The interval is either a time (5ms) or a number of local "
+     "updates (200i). Longer intervals use less bandwidth, but require more epochs. A time "
+     "interval is increased automatically if the run is large, long or overloaded. In sync mode, "
+     "this option sets the round length (default 20ms), and specifying a number of updates makes "
+     "the run reproducible as long as the same nodes take part.",
      job_target<&JobOptions::broadcast_interval>(), ValueRange{0.0001, 3600}},
     {"rate", "U", kNodes, {}, "no limit",
-     "Limit a node to U rows per second. Without it, a node that joins a run in which all nodes are "
-     "limited takes the highest of their limits.",
+     "Limit each node to U rows per second. If a node without this option joins a run in which "
+     "every node is limited, it adopts the highest of those limits.",
      member_target<&NodeOptions::rate>(), ValueRange{0, 1e12, /*is_min_exclusive=*/true}},
     {"bandwidth", {"RATE", ValueKind::kBandwidth}, kNodes, {}, "no limit for TCP, and 1Gbit for UDP",
-     "Limit outgoing bits per second, as in 200Mbit. That leaves room for other traffic. The node "
-     "adapts to slower links automatically. Transfers and exact passes (TCP) get the part that the "
-     "updates of SGD (UDP) leave, but at least half.",
+     "Limit outgoing bits per second, as in 200Mbit. Use this to leave room for other traffic. "
+     "The node adapts to slower links automatically. Transfers and exact passes (TCP) can use "
+     "whatever bandwidth the SGD updates (UDP) leave free, and always at least half of the limit.",
      parsed_target<parse_bandwidth_option, &NodeOptions::bandwidth_bits_per_second>(),
      ValueRange{1e5, 1e12}},
     // Results.
     {"on-finish", "ACTION", kNodes, "exit", {},
-     "After the run: exit, or serve HTTP requests.",
+     "What to do after the run: exit or serve. With serve, the node keeps answering HTTP requests.",
      member_target<&NodeOptions::on_finish>()},
     {"out", "DIR", kLearning, {}, "./hogwild-out/NAME, but none for train",
-     "Directory for the model, reports and statistics. A node adds its logs, and each node of a local "
-     "cluster has a subdirectory. The files of the previous run move to `earlier/`.",
+     "Directory for the model, reports and statistics. A node also writes its logs there, and "
+     "each node of a local cluster uses its own subdirectory. Files from the previous run are "
+     "moved to `earlier/`.",
      member_target<&ResultOptions::out>()},
     {"state", "DIR", kNodes, {}, "none",
-     "Directory for checkpoints and the member list. It lets a node rejoin after a restart, and a "
-     "run resume after all nodes have stopped. A job that is done returns its result again.",
+     "Directory for checkpoints and the member list. With this option, a node can rejoin after a "
+     "restart, and a run can resume after all nodes have stopped. If the job has already "
+     "finished, running it again returns the saved result.",
      member_target<&NodeOptions::state>()},
     {"checkpoint-interval", kTimeValue, kNodes, "10s", {},
-     "Save to --state at this interval. A node also saves when it leaves. Shorter intervals lose less "
-     "work in a crash, but write more.",
+     "Time between checkpoints in --state. A node also saves a checkpoint when it leaves. With a "
+     "shorter interval, less work is lost in a crash, but more is written to disk.",
      member_target<&NodeOptions::checkpoint_interval>(), ValueRange{0.1, 24 * 3600}},
     {"upload", {"URL|none", ValueKind::kUrl}, kLearning | kReportCommand, "none", {},
-     "Upload the statistics and logs to this server. Each file is sent with PUT URL/NAME. Honors "
-     "http_proxy, https_proxy and no_proxy. `train` needs --out for it, and sends no logs.",
+     "Upload statistics and logs to this server. Each file is sent with PUT URL/NAME. The "
+     "variables http_proxy, https_proxy and no_proxy are respected. With `train`, this option "
+     "requires --out, and no logs are sent.",
      parsed_target<parse_upload_url, &ResultOptions::upload>()},
     {"upload-model", {}, kLearning | kReportCommand, {}, "off",
      "Also upload model.bin and all_logs.txt.",
@@ -324,61 +352,71 @@ constexpr OptionSpec kOptions[] = {
      "PEM file with the CA certificates to trust for HTTPS.",
      member_target<&ResultOptions::ca_file, &ClientOptions::ca_file>()},
     {"model", kFileValue, kDataConvertCommand | kLearning | kPredictCommand, {}, "not written",
-     "Write the model to this file. An incomplete result never replaces it. `predict` reads it, and "
-     "`data convert` writes only its recipe, which maps columns and words to features.",
+     "Write the model to this file. An existing file is never overwritten with an incomplete "
+     "result. For `predict`, this is the model to read. `data convert` writes only the recipe, "
+     "which maps columns and words to features.",
      member_target<&ResultOptions::model, &ModelOptions::model, &DataOptions::model>(),
      {}, kPredictCommand},
     {"weights-csv", kOutputFileValue, kLearning, {}, "not written",
-     "Write the weights to this CSV file. It names the columns and words of CSV and text input.",
+     "Write the weights to this CSV file. For CSV and text input, the weights are labelled with "
+     "column names and words.",
      member_target<&ResultOptions::weights>()},
     {"report", kOutputFileValue, kLearning | kPredictCommand | kReportCommand, {}, "not written",
-     "Write a report: JSON, or a page if it ends in .html. It has the metrics and the statistics.",
+     "Write a report as JSON, or as HTML for a .html file. The report contains the metrics and "
+     "statistics.",
      member_target<&ResultOptions::report, &PredictOptions::report>()},
     // Predictions.
     {"data", kDataValue, kPredictCommand, {}, {},
-     "Data to predict. If it has labels, the accuracy is also printed.",
+     "Data to make predictions for. If the data has labels, the accuracy is also printed.",
      member_target<&InputOptions::data>(), {}, kPredictCommand},
     {"output", kOutputFileValue, kPredictCommand, {}, "standard output",
-     "Write to this file; a .csv keeps the input columns. It has one prediction per row.",
+     "Output file; a .csv file also keeps the input columns. The file contains one prediction per "
+     "input row.",
      member_target<&PredictOptions::output>()},
     {"keep", "COLUMN", kPredictCommand, {}, "all columns for a .csv or .tsv, otherwise none",
-     "Copy only these columns, such as id,url. Their values stay unchanged. The output is then a "
-     "table with a header, also on standard output.",
+     "Copy only these input columns, such as id,url. The values are copied unchanged. With this "
+     "option, the output is always a table with a header, even on standard output.",
      parsed_target<parse_value<std::string>, &PredictOptions::kept_columns>()},
     {"top", "K", kPredictCommand, {}, "off",
-     "Print the K likeliest classes with probabilities. The predicted class comes first, even if a "
-     "--threshold has chosen the less likely of two. The model needs the logistic loss.",
+     "Print the K most likely classes with probabilities. The predicted class always comes first, "
+     "even if --threshold selected the less likely of two classes. Requires a model trained with "
+     "the logistic loss.",
      member_target<&PredictOptions::top>(), ValueRange{1, 1'000'000}},
     {"scores", {}, kPredictCommand, {}, "labels",
-     "Also print the scores. That is `w*x + b`, or LABEL:SCORE per class for a multiclass model.",
+     "Also print the scores. The score is `w*x + b`. For a multiclass model, LABEL:SCORE is "
+     "printed for each class.",
      member_target<&PredictOptions::scores>()},
     {"probabilities", {}, kPredictCommand, {}, "off",
-     "Also print LABEL:PROBABILITY for each class. The model needs the logistic loss.",
+     "Also print LABEL:PROBABILITY for each class. Requires a model trained with the logistic "
+     "loss.",
      member_target<&PredictOptions::probabilities>()},
     {"contributions", {}, kPredictCommand, {}, "off",
-     "Also print each column's part of the score. With the parts of the pairs and the intercept, "
-     "they add up to it. The model must be trained on a table or on text.",
+     "Also print each column's contribution to the score. The contributions of the columns, the "
+     "column pairs and the intercept add up to the score. Requires a model trained on a table or "
+     "on text.",
      member_target<&PredictOptions::contributions>()},
     {"binary-scores", {}, kPredictCommand, {}, "off",
-     "Write only the scores, as binary doubles. They are little-endian, and have no header. There is "
-     "one per row, or one per class for a multiclass model. Any --contributions follow in each row.",
+     "Write only the scores, as binary doubles. The values are little-endian, and there is no "
+     "header. Each row has one score, or one score per class for a multiclass model. With "
+     "--contributions, each row's contributions follow its scores.",
      member_target<&PredictOptions::binary_scores>()},
-    {"threshold", "P", kLearning | kPredictCommand | kExportCommand | kServeCommand, {}, "the model's, or 0.5",
-     "Predict the positive class above probability P. Lower P to find more of that class, or "
-     "raise it for the other. The model stores it, and needs the logistic loss.",
+    {"threshold", "P", kLearning | kPredictCommand | kExportCommand | kServeCommand, {}, "as in the model, otherwise 0.5",
+     "Predict the positive class above probability P. Lower P to predict the positive class more "
+     "often, or raise P to predict it less often. The threshold is stored in the model. Requires "
+     "the logistic loss.",
      job_target<&JobOptions::threshold, &ModelOptions::threshold>(),
      ValueRange{0, 1, /*is_min_exclusive=*/true}},
     {"keep-state", {}, kExportCommand, {}, "off",
-     "Keep the training state, which --init needs. It can reveal training rows.",
+     "Keep the training state, which --init needs. Note that this state can reveal training rows.",
      member_target<&ExportOptions::keeps_state>()},
     // HTTP.
     {"http-token-file", kFileValue, kNodes | kClients,
      {}, "generated by the node, and found automatically by your local commands",
-     "Token for stop and leave; needed from other machines. It guards all requests that change state, "
-     "and the training state in a downloaded model.",
+     "Token for stop and leave; needed from other machines. The token is required for all "
+     "requests that change state, and to download a model together with its training state.",
      member_target<&NodeOptions::http_token_file, &ClientOptions::http_token_file>()},
     {"http-host", "NAME", kNodes | kServeCommand, {}, "none",
-     "Another host name that clients use, such as a proxy's.",
+     "Additional host name to accept, such as a proxy's.",
      parsed_target<parse_host_name, &HttpServerOptions::http_hosts>()},
     {"http-cert", kFileValue, kNodes | kServeCommand, {}, "none",
      "Serve HTTPS with this PEM certificate and its chain. Requires --http-key. SIGHUP reloads both "
@@ -389,37 +427,39 @@ constexpr OptionSpec kOptions[] = {
      member_target<&HttpServerOptions::http_key>()},
     // Logs.
     {"log-level", "0..3", kLearning, "1", {},
-     "Log verbosity. 0: warnings, the summary and links. 1: also the progress, the coordinator, "
-     "joins, departures and deaths. 2: also the details of the result, and all "
-     "membership changes and elections. "
-     "3: also rounds, and every send and receive.",
+     "Log verbosity. Level 0 shows warnings, the summary and links. Level 1 adds progress, the "
+     "coordinator, and nodes that join, leave or die. Level 2 adds the details of the result, and "
+     "all membership changes and elections. Level 3 adds rounds and every message sent or "
+     "received.",
      member_target<&LogOptions::level>(), ValueRange{0, 3}},
     {"log-format", "FORMAT", kNodeCommand | kTrainCommand | kPredictCommand | kServeCommand | kExportCommand | kDataConvertCommand | kReportCommand, "text", {},
-     "Log format: text or json. json prints each event and error as one object per line.",
+     "Log format: text or json. With json, each event or error is printed as one JSON object per "
+     "line.",
      member_target<&LogOptions::format>()},
     {"log-file", kOutputFileValue, kLearning | kServeCommand, {}, "standard error",
-     "Append the log to this file. `node` and `serve` reopen it on SIGHUP, for log rotation. "
-     "`train` and `local` still print their progress.",
+     "Append the log to this file. `node` and `serve` reopen the file on SIGHUP, for log "
+     "rotation. `train` and `local` still print their progress.",
      member_target<&LogOptions::file>()},
     // Other.
     {"exit-with-parent", {}, kNodeCommand | kTrainCommand | kPredictCommand | kServeCommand | kExportCommand | kDataConvertCommand | kReportCommand, {}, "off",
      "Exit when the parent process exits or is killed.",
      member_target<&CommonOptions::exits_with_parent>()},
     {"fault", "SPEC", kNodes, {}, "none",
-     "Disturb incoming datagrams, for testing. An example is `drop=.1,dup=.05,reorder=.1,seed=7`.",
+     "Inject faults into incoming datagrams, for testing. For example: "
+     "`drop=.1,dup=.05,reorder=.1,seed=7`.",
      hidden_target<parse_fault, &NodeOptions::fault>()},
     {"json", {}, kInfoCommand | kDataInfoCommand | kClients | kReportCommand | kPredictCommand | kEventPrinters, {}, "text",
-     "Print JSON instead of text. `train`, `node` and `serve` print one object for each event, as "
-     "with --log-format json. The other commands print one object. For `predict`, that is "
-     "the report with the metrics, and the predictions go to --output. Without --output, "
-     "`predict` ignores this setting in the environment and in a configuration file.",
+     "Print JSON instead of text. `train`, `node` and `serve` print one object per event, as with "
+     "--log-format json. The other commands print a single object. `predict` prints the report "
+     "with the metrics, and writes the predictions to --output. If --output is not given, "
+     "`predict` ignores this option when it is set in the environment or in a configuration file.",
      hidden_target<parse_json_switch, &CommonOptions::format>()},
     {"reason", "TEXT", kStopCommand, {}, "requested",
-     "Stop reason for the reports, at most 200 bytes.",
+     "Reason to record in the reports, at most 200 bytes.",
      parsed_target<parse_stop_reason, &ClientOptions::reason>()},
     {"add-to", kFileValue, kKeygenCommand, {}, "none",
-     "Key rotation, step 1: add a new key. It is used only to decrypt. Copy the file to all nodes "
-     "before the next step.",
+     "Key rotation, step 1: add a new key. The new key is used only for decryption at first. Copy "
+     "the file to all nodes before the next step.",
      member_target<&KeygenOptions::add_to>()},
     {"promote-in", kFileValue, kKeygenCommand, {}, "none",
      "Key rotation, step 2: encrypt with the last key.",

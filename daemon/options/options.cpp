@@ -251,9 +251,9 @@ std::string describe_file_conflict(const FileArgument& first, const FileArgument
   const bool replaces_initial_model = first.option == "init" && second.option == "model";
   const char* const advice =
       replaces_initial_model
-          ? "give the new model its own name, such as one with the date, so that a "
-            "retry learns no row twice and a bad update can be undone"
-          : "expected two files";
+          ? "save the new model under a different name, for example with the date, so that a retry "
+            "does not train on the same rows twice and a bad update can be undone"
+          : "use two different files";
   const std::filesystem::path& shown = second.is_written ? second.path : first.path;
   return fmt::format("{} and {} name the same file, '{}'; {}", first.source, second.source,
                      sanitize_for_message(shown.string()), advice);
@@ -314,7 +314,8 @@ void validate_recipe(const CommonOptions& options, const InputOptions& input, Us
   if (const auto arrays = sgd::parse_npy_paths(data);
       arrays && !options.option_source("label").empty()) {
     errors.add(
-        "--label: applies only to CSV; name the labels of a NumPy array after a comma: {},y.npy",
+        "--label: applies only to CSV; for a NumPy array, add the label file after a comma: "
+        "{},y.npy",
         sanitize_for_message(arrays->values));
     return;
   }
@@ -336,9 +337,8 @@ void validate_recipe(const CommonOptions& options, const InputOptions& input, Us
 void validate_cross_validation(const LearnOptions& learn, UsageErrors& errors) {
   for (const auto& [name, is_set] :
        {std::pair("init", !learn.init.empty()), {"min-loss", learn.job.min_loss > 0.0}}) {
-    errors.add_if(
-        is_set,
-        "--cv and --{}: a model could depend on the rows that test it; use only one of them", name);
+    errors.add_if(is_set, "--cv and --{}: test rows could leak into training; use only one of them",
+                  name);
   }
 
   const auto is_pipe = [](const std::string& file) {
@@ -378,7 +378,7 @@ void validate_learning(const CommonOptions& options, const LearnOptions& learn,
 /// Checks that a job with --min-loss has test rows.
 void validate_min_loss(const LearnOptions& learn, UsageErrors& errors) {
   errors.add_if(learn.job.min_loss > 0.0 && learn.test.empty(),
-                "--min-loss: it needs a test loss; add --test DATA or --test 10%");
+                "--min-loss: requires test data; add --test DATA or --test 10%");
 }
 
 /// Checks that the gossip port is protected, and differs from the HTTP port.
@@ -394,18 +394,18 @@ void validate_network(const NodeOptions& options, UsageErrors& errors) {
   const bool is_same_host =
       gossip.host == http.host || gossip.is_any_address() || http.is_any_address();
   errors.add_if(gossip.port != 0 && gossip.port == http.port && is_same_host,
-                "--http '{}': --gossip uses this port, too; expected another one", http.text());
+                "--http '{}': --gossip already uses this port; choose a different one",
+                http.text());
 }
 
 /// Checks the options of a node with --shard.
 void validate_shard(const NodeOptions& options, UsageErrors& errors) {
   const LearnOptions& learn = options.learn;
-  errors.add_if(
-      learn.job.is_split == true,
-      "--shard and --split: expected --shard if each node has its own files, or --split if "
-      "all have the same ones");
+  errors.add_if(learn.job.is_split == true,
+                "--shard and --split: use --shard if each node has its own files, or --split if "
+                "all nodes have the same files");
   errors.add_if(learn.train.empty() || options.mode == NodeMode::kIdle,
-                "{}: expected --train with this node's shard of the data",
+                "{}: requires --train with this node's shard of the data",
                 options.option_source("shard"));
 }
 
@@ -435,7 +435,7 @@ void validate_node_options(const NodeOptions& options, UsageErrors& errors) {
 
   validate_network(options, errors);
   if (learn.settings().is_sharded) validate_shard(options, errors);
-  errors.add_if(learn.shard_id && !learn.settings().is_sharded, "--shard-id: expected --shard too");
+  errors.add_if(learn.shard_id && !learn.settings().is_sharded, "--shard-id: requires --shard");
   validate_node_outputs(options, errors);
   errors.add_if(options.command != kNodeCommand && options.mode == NodeMode::kIdle,
                 "--mode idle: no node would train; expected async or sync");
@@ -446,18 +446,19 @@ void validate_train_options(const TrainOptions& options, UsageErrors& errors) {
   if (options.folds > 0) validate_cross_validation(options.learn, errors);
   validate_learning(options, options.learn, errors);
   errors.add_if(!options.upload.empty() && options.out.empty(),
-                "{}: it sends the files of an output directory; add --out DIR",
+                "{}: requires an output directory to upload from; add --out DIR",
                 options.option_source("upload"));
   validate_min_loss(options.learn, errors);
 }
 
 void validate_predict_options(const PredictOptions& options, UsageErrors& errors) {
   errors.add_if(options.binary_scores && (options.scores || options.probabilities),
-                "--binary-scores: it replaces --scores and --probabilities");
+                "--binary-scores: cannot be combined with --scores or --probabilities");
   errors.add_if(options.scores && options.probabilities,
                 "--scores and --probabilities: use only one of them");
-  errors.add_if(options.top && (options.scores || options.binary_scores),
-                "--top: it prints probabilities; omit --scores and --binary-scores");
+  errors.add_if(
+      options.top && (options.scores || options.binary_scores),
+      "--top: prints probabilities, so it cannot be combined with --scores or --binary-scores");
   errors.add_if(options.binary_scores && !options.kept_columns.empty(),
                 "--keep and --binary-scores: use only one of them");
   errors.add_if(options.format == OutputFormat::kJson && is_standard_output(options.output),
@@ -476,9 +477,9 @@ void validate_combinations(Options& options, UsageErrors& errors) {
   } else if (const auto* data = find_group<DataOptions>(options)) {
     validate_recipe(*data, *data, errors);
   } else if (const auto* report = find_group<ReportOptions>(options)) {
-    errors.add_if(
-        !report->upload.empty() && report->format == OutputFormat::kJson,
-        "--json cannot be combined with --upload; upload first, and --json then shows the links");
+    errors.add_if(!report->upload.empty() && report->format == OutputFormat::kJson,
+                  "--json cannot be combined with --upload; upload first, then run with --json to "
+                  "see the links");
   }
 
   errors.add_if(common_options(options).log.file == "-",

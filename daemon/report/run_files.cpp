@@ -110,7 +110,7 @@ std::expected<void, std::string> validate_output_names(const ResultOptions& opti
     for (const char* directory : {".", "earlier", "earlier/incomplete"}) {
       if (equivalent(file.parent_path(), options.out / directory, error)) {
         return std::unexpected(path.string() +
-                               ": each run replaces this file of --out; expected another name");
+                               ": each run overwrites this file in --out; choose a different name");
       }
     }
   }
@@ -213,7 +213,7 @@ std::expected<DirectoryLock, DirectoryError> DirectoryLock::acquire(
   if (has_lock_failed && errno == EWOULDBLOCK) {
     ::close(lock);
     return std::unexpected(
-        DirectoryError{.message = directory.string() + ": another process uses this directory",
+        DirectoryError{.message = directory.string() + ": another process is using this directory",
                        .is_in_use = true});
   }
   return DirectoryLock(lock);

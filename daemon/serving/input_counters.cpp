@@ -10,7 +10,8 @@ void InputCounters::add_values(const sgd::Recipe& recipe, const sgd::TableStats&
 }
 
 void InputCounters::write_to(http::MetricsWriter& out, const sgd::Recipe* recipe) const {
-  out.counter("hogwild_predicted_rows_total", "Rows that were predicted.").sample(rows_.load());
+  out.counter("hogwild_predicted_rows_total", "Rows for which predictions were made.")
+      .sample(rows_.load());
   if (recipe == nullptr || recipe->format != sgd::InputFormat::kTable) return;
 
   const std::lock_guard lock(mutex_);

@@ -53,10 +53,10 @@ class KeyAudit {
     const std::string keys =
         format_keys(std::vector<std::string>(unknown_.begin(), unknown_.end()));
     if (has_known_) {
-      return std::vector{"the model does not know these keys, and ignores them: " + keys};
+      return std::vector{"these keys are unknown to the model and were ignored: " + keys};
     }
     return std::unexpected(
-        fmt::format("the model knows none of the keys {}; expected an array of objects with {}",
+        fmt::format("the model uses none of the keys {}; expected an array of objects with {}",
                     keys, expected));
   }
 
@@ -169,7 +169,7 @@ std::expected<JsonInput, std::string> convert_json_records(sgd::JsonRows rows,
   const std::vector<std::string> inputs = list_input_keys(recipe);
   if (rows.rows.size() * inputs.size() > kMaxJsonFields) {
     return std::unexpected(
-        fmt::format("expected {} rows at most, since the model has {} columns; got {}",
+        fmt::format("expected at most {} rows, since the model has {} columns; got {}",
                     kMaxJsonFields / inputs.size(), inputs.size(), rows.rows.size()));
   }
 

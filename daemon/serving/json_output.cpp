@@ -121,7 +121,7 @@ std::expected<std::string, std::string> predict_as_json(const JsonInput& input,
   predictor.for_each_prediction(input.rows, append_row, top);
   if (written < input.rows.row_count()) {
     return std::unexpected(fmt::format(
-        "expected about {} rows at most, since a response is limited to {} bytes; got {}", written,
+        "expected at most about {} rows, since a response is limited to {} bytes; got {}", written,
         kMaxJsonResponseBytes, input.rows.row_count()));
   }
 

@@ -39,7 +39,8 @@ sgd::Result<LoadedModel> reload_served_model(const ModelOptions& options) {
   try {
     return load_served_model(options);
   } catch (const std::bad_alloc&) {
-    return sgd::file_error(path.string(), "not enough memory for the old and the new model");
+    return sgd::file_error(path.string(),
+                           "not enough memory to hold both the old and the new model");
   }
 }
 
@@ -144,10 +145,10 @@ http::Health ModelServer::health() const {
 void ModelServer::metrics(http::MetricsWriter& out) const {
   const http::ModelSummary& model = model_.summary;
   http::add_process_metrics(out, version(), to_unix_seconds(started_at_));
-  out.gauge("hogwild_model_info", "Always 1; the labels identify the model that answers.")
+  out.gauge("hogwild_model_info", "Always 1; the labels identify the model being served.")
       .sample(1, {{"file", *model.file}, {"digest", *model.digest}});
   out.gauge("hogwild_model_load_time_seconds",
-            "Time at which that model was loaded, in seconds since the Unix epoch.")
+            "Time at which the served model was loaded, in seconds since the Unix epoch.")
       .sample(to_unix_seconds(*model.loaded_at));
   out.counter("hogwild_model_reloads_total", "Reloads of the model file, by result.")
       .samples("result", {{"ok", reloads_total_}, {"failed", failed_reloads_total_}});
@@ -214,7 +215,8 @@ void ModelServer::finish_model_reload(sgd::Result<LoadedModel> loaded) {
   } else {
     ++failed_reloads_total_;
     // The reason may quote the file, which clients may not read.
-    model_.summary.reload_error = "the file could not be loaded; the server's log has the reason";
+    model_.summary.reload_error =
+        "the file could not be loaded; see the server's log for the reason";
     log_.warning("model_reload_failed",
                  {{"digest", *model_.summary.digest}, {"reason", loaded.error().message()}});
   }

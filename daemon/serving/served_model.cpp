@@ -103,8 +103,8 @@ std::string suggest_request(std::string_view body) {
     return "; for JSON, send Content-Type: application/json, as curl --json does";
   }
   if (http::trim_ascii(body).empty() || body.contains('\n')) return {};
-  return "; the body has no line breaks, which curl -d removes from a file: use curl --data-binary "
-         "@FILE, or send JSON";
+  return "; the body has no line breaks, possibly because curl -d removed them; use curl "
+         "--data-binary @FILE, or send JSON";
 }
 
 }  // namespace
@@ -174,7 +174,7 @@ http::PredictResult ServedModel::predict(const http::PredictionQuery& query,
   if (query.rows.starts_with("--") && query.rows.contains("\r\nContent-Disposition: form-data")) {
     return api_error(
         ApiError::kInvalid,
-        "the body is a multipart form, as curl -F sends it; use curl --data-binary @FILE");
+        "the body is a multipart form, as sent by curl -F; use curl --data-binary @FILE");
   }
 
   const RowFormat from = query.from.value_or(infer_row_format(query.rows, model_));
@@ -184,7 +184,7 @@ http::PredictResult ServedModel::predict(const http::PredictionQuery& query,
     if (!answer) return api_error(ApiError::kInvalid, answer.error());
     return http::PredictedRows{from, std::move(*answer)};
   } catch (const std::bad_alloc&) {  // One request must not end the process.
-    return api_error(ApiError::kUnavailable, "out of memory; send fewer rows at once");
+    return api_error(ApiError::kUnavailable, "out of memory; send fewer rows per request");
   }
 }
 
@@ -281,7 +281,7 @@ std::expected<void, std::string> ServedModel::validate_row_count(
         std::min(kMaxScoresPerRequest / *query.top, kMaxRankedScoresPerRequest / scores_per_row);
   }
   if (rows <= max_rows) return {};
-  return std::unexpected(fmt::format("expected {} rows at most, since each has {} scores; got {}",
+  return std::unexpected(fmt::format("expected at most {} rows, since each has {} scores; got {}",
                                      max_rows, scores_per_row, rows));
 }
 

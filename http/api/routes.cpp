@@ -567,7 +567,7 @@ Response make_unknown_path_response(std::string_view path, PredictionBackend& ba
   }
   if (!supports_route(backend, *intended)) {
     return make_error_response(
-        404, "this is hogwild serve, and only a node has this path; GET / lists all paths");
+        404, "this path exists only on a node, not on hogwild serve; GET / lists all paths");
   }
   return make_error_response(404, fmt::format("there is no such path; use {}", intended->pattern));
 }

@@ -29,7 +29,7 @@ function renderEffects(data, isRegression) {
   });
 
   const note =
-    "a word's effect is its weight times the spread of its values, and holds with the other columns and words fixed";
+    "a word's effect is its weight times the spread of its values, with all other columns and words held fixed";
   const heading = element("h2", {}, "What matters most ", words.length > 0 && element("span", { class: "soft" }, note));
   setContent($("effects"), groups.length > 0 && [heading, element("div", { class: "groups" }, groups)]);
 }

@@ -41,7 +41,7 @@ function drawThresholdChart({ thresholds, calibration, positive }, quoteClass, t
     series: [makeSeries("precision", "accent"), makeSeries("recall", "train")],
     xAxis: calibration
       ? { ...kShareAxis, name: `--threshold: the probability of ${name}` }
-      : { name: `threshold of the score of ${name}` },
+      : { name: `score threshold for ${name}` },
     markers: isKnown(threshold) ? [{ x: threshold, label: `this model: ${threshold}`, colour: "soft" }] : [],
     yAxis: kShareAxis,
     formatTick: formatShare,
@@ -62,7 +62,7 @@ function drawCalibrationChart({ calibration, weight: total }, positive) {
   addChart($("quality"), { id: "calibration", class: "card" }, {
     title: "Calibration",
     series: [{
-      label: `share of the rows that are ${positive}`,
+      label: `fraction of rows that are ${positive}`,
       colour: "accent",
       borderWidth: 1,
       pointRadius: radii,

@@ -47,8 +47,7 @@ function describeSources({ run, result: { metrics, shards } }, { train, test, mo
   const describeRows = (rows, source) =>
     formatCountOf(rows, "row") + (source ? ` of ${source === "-" ? "standard input" : source}` : "");
   const isHoldout = test?.endsWith("%"); // as in --test 10%
-  const describeTestRows = (rows) =>
-    isHoldout ? `${formatCount(rows)} others that were held out` : describeRows(rows, test);
+  const describeTestRows = (rows) => isHoldout ? `${formatCount(rows)} held-out rows` : describeRows(rows, test);
 
   const tested = metrics && describeTestRows(metrics.rows);
   if (model) return `The model ${model}, tested on ${tested}.`;
@@ -78,7 +77,7 @@ function makeRegressionTiles({ rmse, null_rmse: baseline, r2, mae }) {
 
 function makeMultilabelTiles({ micro_f1: microF1, macro_f1: macroF1 }, accuracy) {
   return [
-    { id: "accuracy", title: "Rows with all labels right", value: formatPercent(accuracy) },
+    { id: "accuracy", title: "Rows with all labels correct", value: formatPercent(accuracy) },
     { id: "f1", title: "Micro-F1", value: formatPercent(microF1, 1), note: `macro-F1: ${formatPercent(macroF1, 1)}` },
   ];
 }
@@ -275,8 +274,8 @@ function renderReport(report, files) {
   setContent(
     $("privacy"),
     names
-      ? "This file may quote names and values from your data. The copy that --upload sends does not."
-      : "This copy quotes no names or values from the data. The local report.html also names the classes and the features.",
+      ? "This file may contain names and values from your data. The copy sent by --upload does not."
+      : "This copy contains no names or values from the data. The local report.html also names the classes and the features.",
   );
   $("details").addEventListener("toggle", () => renderCharts(run));
 }

@@ -210,7 +210,7 @@ function describeInput({ input_format: format, columns, features }) {
 /// Shows the page of a server. `model` is the response of GET /v1/model.
 function renderServer(model) {
   setHeadline(`Serving ${model.file}`, location.host);
-  setContent($("about"), `Programs send rows to POST ${new URL("v1/predict", location)}`);
+  setContent($("about"), `To predict from a program, POST rows to ${new URL("v1/predict", location)}`);
 
   renderTiles($("tiles"), [
     { id: "output", title: "Predicts", ...describeOutput(model) },
@@ -230,7 +230,7 @@ function renderServer(model) {
   ]);
 
   renderProblems(
-    model.reload_error ? [`The last reload failed, so the previous model still answers: ${model.reload_error}`] : [],
+    model.reload_error ? [`The last reload failed, so the previous model is still in use: ${model.reload_error}`] : [],
   );
   renderPredictForm(model);
 }

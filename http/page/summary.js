@@ -157,7 +157,7 @@ function describeFinalNodes({ nodes, lost }) {
 function describeResultProblems({ outcome, outcome_reason: reason, nodes, lost, advice }, events) {
   const problems = [];
   if (outcome === "incomplete") {
-    problems.push(`Incomplete result (${reason.replaceAll("_", " ")}): the job was not done as stated.`);
+    problems.push(`Incomplete result (${reason.replaceAll("_", " ")}): the job was not done as specified.`);
   }
   if (lost.length > 0) {
     const death = lost.length === 1 &&

@@ -350,7 +350,7 @@ let chartedReport = null;
 function drawOutputCharts(report, output, caption, figures) {
   const { charts } = report.data;
   const unit = chooseUnit(report, charts[0].series[output].label);
-  setContent(caption, `${unit.caption}, beside the average row. A pair A:B comes on top of A and B`);
+  setContent(caption, `${unit.caption}, relative to the average row. A pair A:B applies in addition to A and B`);
 
   // A weak term should look flat, so every scale reaches at least half as far from 0 as the scores of the first term.
   // Only the shorter side of that term counts, because the tail of a skewed column would flatten all other terms.

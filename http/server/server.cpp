@@ -201,8 +201,9 @@ class Server::Session {
   /// Logs that the server has no room for a body, and returns the 503 response for the client.
   Response refuse_for_lack_of_memory() {
     server_->warn_of_overload(
-        "too many large HTTP requests arrive at once, so some get status 503");
-    return make_error_response(503, "too many large requests and responses at once; try again");
+        "too many large HTTP requests are in progress, so some are rejected with status 503");
+    return make_error_response(503,
+                               "too many large requests and responses are in progress; try again");
   }
 
   /// Starts to wait for input from the client. The client's time in the listen queue is deducted
@@ -392,7 +393,8 @@ class Server::Session {
         routed.result = co_await wait_for(std::move(*deferred));
         if (std::get<Response>(routed.result).result_int() == 503) {
           server_->warn_of_overload(
-              "predictions or model downloads cannot keep up, so some get status 503");
+              "predictions or model downloads cannot keep up, so some are rejected with status "
+              "503");
         }
       } else if (std::holds_alternative<EventStream>(routed.result)) {
         if (options().max_streams == 0) {

@@ -93,7 +93,8 @@ DataResult<void> ShardInput::answer_with_profile(const sgd::SourceFindings& find
   const auto answer = agreement_->rounds.share_profile();
   if (!answer) return rows_.reader().explain(answer.error());
   if (!input.can_divide()) {
-    return data_failure(kUsage, "--shard reads CSV or text twice; use regular files, or --recipe");
+    return data_failure(
+        kUsage, "--shard has to read CSV or text input twice; use regular files, or pass --recipe");
   }
 
   // The shard is identified by this first read, which a restarted node can repeat alone. Its

@@ -23,8 +23,9 @@ DataResult<void> SplitInput::open() {
   if (::access(directory.c_str(), W_OK | X_OK) != 0) {
     return data_failure(
         kFailed,
-        fmt::format("this node's share of {} is kept in {}, which is not writable; set TMPDIR",
-                    learn.train, directory));
+        fmt::format(
+            "this node's part of {} must be stored in {}, which is not writable; set TMPDIR",
+            learn.train, directory));
   }
 
   auto source_options = reader_.make_options(options_.given_recipe(), sgd::Extension::kByValues);

@@ -35,12 +35,11 @@ sgd::Result<void> validate_known_labels(const sgd::Batches& batches,
   const std::vector<float>& known = encoding.labels;
   const auto [batch, row] = *first_labelled;
   return batch->row_error(
-      row,
-      fmt::format("label {} is not in the training data, nor is any other label here; expected "
-                  "some of its {} labels from {} to {}{}",
-                  sgd::format_label(static_cast<float>(batch->label[row])), known.size(),
-                  sgd::format_label(known.front()), sgd::format_label(known.back()),
-                  sgd::kRegressionHint));
+      row, fmt::format("label {} is not in the training data, and neither is any other test label; "
+                       "expected some of the {} training labels, from {} to {}{}",
+                       sgd::format_label(static_cast<float>(batch->label[row])), known.size(),
+                       sgd::format_label(known.front()), sgd::format_label(known.back()),
+                       sgd::kRegressionHint));
 }
 
 /// Checks that the labels of the test rows `batches` suit the classes and the loss of `spec`.

@@ -300,12 +300,12 @@ void NodeBackend::publish_coordinator() {
 http::ApiResult<void> NodeBackend::request_stop(std::string_view reason) {
   const sgd::Run& run = context_.run();
   if (run.spec() == nullptr) {
-    return api_error(ApiError::kConflict, "no run is under way");
+    return api_error(ApiError::kConflict, "no run is in progress");
   }
   if (run.final_record()) {
     return api_error(
         ApiError::kConflict,
-        "the run is over; to end a node that serves its result, run hogwild leave HOST:PORT");
+        "the run is over; to stop a node that is serving the result, run hogwild leave HOST:PORT");
   }
   if (context_.is_leaving) {
     return api_error(ApiError::kConflict, "this node is leaving; ask another node");
@@ -363,7 +363,7 @@ http::ApiResult<void> NodeBackend::remove_member(std::string_view id) {
     const bool has_left = member->state == membership::MemberState::kLeft;
     return api_error(ApiError::kConflict,
                      fmt::format("{} {}", member->profile.name,
-                                 has_left ? "has left already, and is listed for 10 minutes"
+                                 has_left ? "has already left, and remains listed for 10 minutes"
                                           : "is alive; send POST /v1/leave to that member"));
   }
   return {};

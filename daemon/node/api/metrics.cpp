@@ -30,7 +30,7 @@ void NodeBackend::add_membership_metrics(http::MetricsWriter& out) const {
                  {swim.rtt.buckets.begin(), swim.rtt.buckets.end()},
                  swim.rtt.sum_seconds});
   out.gauge("hogwild_local_health_score",
-            "Lifeguard health score, which stretches timeouts; 0 is healthy.")
+            "Lifeguard health score. 0 is healthy, and higher values lengthen timeouts.")
       .sample(context_.core->swim().view().health().score());
 
   out.counter("hogwild_gossip_sent_bytes_total", "Bytes of membership datagrams sent.")
@@ -43,7 +43,7 @@ void NodeBackend::add_membership_metrics(http::MetricsWriter& out) const {
               "Messages from other nodes that were not accepted, by reason.")
       .samples("reason", label_by_reason<RefusalReason>(traffic.refused_total));
   out.counter("hogwild_messages_refused_by_peers_total",
-              "Requests of this node that other nodes did not accept, by reason.")
+              "Requests from this node that other nodes refused, by reason.")
       .samples("reason", label_by_reason<RefusalReason>(traffic.hints_total));
   out.counter("hogwild_messages_encryption_failed_total",
               "Messages not sent because the encryption nonces are exhausted.")
@@ -109,10 +109,10 @@ void NodeBackend::add_training_metrics(http::MetricsWriter& out) const {
   if (!context_.has_joined_run()) return;
   out.gauge("hogwild_pending_updates", "Rows that this node has processed and not yet published.")
       .sample(services_.trainer.pending_updates());
-  out.gauge("hogwild_lookahead_ratio", "Updates of the cluster per update of this node.")
+  out.gauge("hogwild_lookahead_ratio", "Ratio of the cluster's updates to this node's updates.")
       .sample(services_.trainer.lookahead());
   out.gauge("hogwild_replica_lag_deltas",
-            "Deltas that a live member has but this node has not yet applied.")
+            "Deltas held by a live member that this node has not yet applied.")
       .sample(replica.lag);
 }
 

@@ -105,7 +105,7 @@ http::MemberCounts count_members_for_status(const NodeCore& core) {
 const char* describe_pending_join(const NodeContext& context) {
   const sgd::Run& run = context.run();
   if (run.spec() != nullptr) return "";
-  if (!context.options.join.empty() && context.is_alone()) return "no other member was found";
+  if (!context.options.join.empty() && context.is_alone()) return "no other node was found";
 
   const bool has_peer_in_run =
       std::ranges::any_of(run.list_peers(Clock::now()), &sgd::PeerStatus::has_run);

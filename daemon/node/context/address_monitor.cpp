@@ -171,8 +171,8 @@ std::optional<http::PathFault> AddressMonitor::find_fault(const membership::Memb
   if (path.failed_connections >= kMinFailedConnections) {
     return http::PathFault{
         name, "tcp_closed",
-        fmt::format("{} accepts no TCP connections at {}, so other nodes must do its share of the "
-                    "reading and summing",
+        fmt::format("{} accepts no TCP connections at {}, so other nodes must read and process its "
+                    "part of the data",
                     name, to_host_port(path.address).text()),
         fmt::format("open TCP port {} in the firewall of {}", path.address.port, name)};
   }

@@ -55,11 +55,11 @@ std::string redact_data_failure(const DataFailure& failure) {
   if (failure.cause) return redact_data_error(*failure.cause);
   switch (failure.exit_code) {
     case kFailed:
-      return "it lacks the memory or the disk space for its data";
+      return "not enough memory or disk space for its data";
     case kRefused:
-      return "its data differ from those of the run";
+      return "its data differs from the run's data";
     default:
-      return "its data are invalid, or do not fit its options";
+      return "its data is invalid or does not match its options";
   }
 }
 

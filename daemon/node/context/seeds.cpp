@@ -97,11 +97,12 @@ void SeedJoiner::start() {
   }
   for (const HostPort& address : *saved) add(address);
   if (saved->empty()) return;
-  context_.log.event(LogLevel::kEvaluations, "peers_loaded",
-                     {{"count", saved->size()},
-                      {"first", saved->front().text()},
-                      {"file", (context_.options.state / "peers").string()},
-                      {"hint", "this node joins them; to start alone, use another --state"}});
+  context_.log.event(
+      LogLevel::kEvaluations, "peers_loaded",
+      {{"count", saved->size()},
+       {"first", saved->front().text()},
+       {"file", (context_.options.state / "peers").string()},
+       {"hint", "this node will join these peers; to start alone, use a different --state"}});
 }
 
 bool SeedJoiner::add(const HostPort& address) {

@@ -61,10 +61,11 @@ void Transport::open() {
                                     error.code().message());
       if (error.code() == asio::error::address_in_use) throw PortInUse("gossip", text);
       const bool is_foreign = error.code() == boost::system::errc::address_not_available;
-      throw std::runtime_error(is_foreign ? text +
-                                                "; give --gossip an address of this machine, and "
-                                                "--advertise the address of a router in front of it"
-                                          : text);
+      throw std::runtime_error(is_foreign
+                                   ? text +
+                                         "; set --gossip to an address of this machine, and use "
+                                         "--advertise for the address of a router in front of it"
+                                   : text);
     }
   }
 
@@ -122,7 +123,7 @@ void Transport::warn_of_loopback_name() const {
       "address_unreachable",
       {{"reason", fmt::format("{} resolves to {} here, which other machines cannot reach",
                               given.host, to_host_port(address_).host)},
-       {"hint", fmt::format("leave out {}, or give it the IP address of this machine", option)}});
+       {"hint", fmt::format("omit {}, or set it to the IP address of this machine", option)}});
 }
 
 bool Transport::is_own_address(const Endpoint& endpoint) const {
@@ -190,11 +191,12 @@ void Transport::advertise(const Endpoint& address, AddressSource source) {
   address_source_ = source;
   if (address == address_ || context_.is_leaving) return;
 
-  context_.log.event(
-      LogLevel::kEvaluations, "address_changed",
-      {{"gossip", to_host_port(address).text()},
-       {"old_address", to_host_port(address_).text()},
-       {"hint", "the cluster is on that network; use --advertise to choose another"}});
+  context_.log.event(LogLevel::kEvaluations, "address_changed",
+                     {{"gossip", to_host_port(address).text()},
+                      {"old_address", to_host_port(address_).text()},
+                      {"hint",
+                       "the new address is on the cluster's network; use --advertise to choose a "
+                       "different address"}});
   address_ = address;
   if (!follows_route_) cluster_network_.reset();  // It was the network of the old address.
   membership::Profile self = context_.members().self().profile;
@@ -267,8 +269,9 @@ void Transport::start() {
 
   // Both UDP sockets share one port. Steer the training traffic away from the membership probes.
   if (!gossip_socket_->divert_to_second_socket()) {
-    context_.log.event(LogLevel::kMembership, "notice",
-                       {{"text", "this kernel cannot give probes a receive queue of their own"}});
+    context_.log.event(
+        LogLevel::kMembership, "notice",
+        {{"text", "this kernel does not support a separate receive queue for probes"}});
   }
   log_if_buffer_is_small(*data_socket_, context_.log);
   context_.core->set_tracing(context_.log.is_enabled(LogLevel::kTraffic));

@@ -64,7 +64,7 @@ sgd::Result<std::optional<CheckpointFile>> parse_checkpoint_file(
   const auto corrupt = [&](std::string_view what) {
     return sgd::file_error(
         path.string(),
-        fmt::format("{}; remove it to start a new run, or to join a running one", what));
+        fmt::format("{}; remove it to start a new run or to join a run in progress", what));
   };
 
   if (text.starts_with(kMagicPrefix) && !text.starts_with(kMagic)) {

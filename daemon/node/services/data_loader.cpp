@@ -219,9 +219,10 @@ void DataLoader::encode_rows() {
   const auto members = std::max<std::size_t>(context_.run().list_peers(Clock::now()).size() + 1,
                                              spec->settings.expect);
   if (data_ && sgd::has_too_few_segments(spec->constants.segments, members)) {
-    context_.log.warning("split_unbalanced",
-                         {{"reason", "there are too few files to give all nodes equal shares"},
-                          {"hint", "train on a row file, see hogwild data convert"}});
+    context_.log.warning(
+        "split_unbalanced",
+        {{"reason", "there are too few files to divide the data evenly among the nodes"},
+         {"hint", "convert the data to a row file with hogwild data convert"}});
   }
 
   start_loading([spec](RowLoader& rows) { return rows.encode(*spec); });
@@ -350,7 +351,7 @@ bool DataLoader::retry_download(const DataFailure& failure) {
     if (bad_downloads_ == kMaxBadDownloads) return false;
     context_.log.warning(
         "fetched_data_unusable",
-        {{"hint", "the data are downloaded again, from another node if possible"}});
+        {{"hint", "the data will be downloaded again, from another node if possible"}});
     for (const sgd::DataSplit split : kSplits) {
       context_.run().row_transfers().report_corrupt_data(split, Clock::now());
     }

@@ -60,8 +60,8 @@ void ReadMonitor::poll() {
   const bool is_new_stall = !stalled_file_;
   stalled_file_ = error.message();
   if (is_new_stall) {
-    context_.log.warning("file_unreadable",
-                         {{"reason", *stalled_file_}, {"hint", "this node waits for a minute"}});
+    context_.log.warning("file_unreadable", {{"reason", *stalled_file_},
+                                             {"hint", "this node will wait for up to a minute"}});
   }
   if (stall->duration >= kStorageTimeout) on_failure(error);
 }
@@ -70,8 +70,8 @@ void ReadMonitor::on_wait_started(const sgd::DataError& error) {
   ++waiting_threads_;
   if (waiting_threads_ > 1) return;  // The wait has been reported.
   unreadable_file_ = redact_data_error(error);
-  context_.log.warning("file_unreadable",
-                       {{"reason", *unreadable_file_}, {"hint", "this node retries for a minute"}});
+  context_.log.warning("file_unreadable", {{"reason", *unreadable_file_},
+                                           {"hint", "this node will retry for up to a minute"}});
 }
 
 void ReadMonitor::on_wait_ended() {
@@ -89,10 +89,10 @@ void ReadMonitor::on_disk_full(const std::string& reason, bool is_kept) {
       "tmpdir_full",
       {{"directory", temporary_directory().native()},
        {"reason", reason},
-       {"hint", is_kept
-                    ? "further rows stay in memory while they fit; free some space, or set TMPDIR"
-                    : "the memory is full too, so further rows are read again whenever they are "
-                      "needed, which is slow; free some space, or set TMPDIR"}});
+       {"hint", is_kept ? "the remaining rows stay in memory as long as they fit; free some space, "
+                          "or set TMPDIR"
+                        : "memory is also full, so the remaining rows are read again whenever they "
+                          "are needed, which is slow; free some space, or set TMPDIR"}});
 }
 
 void ReadMonitor::on_failure(const sgd::DataError& error) {

@@ -45,7 +45,7 @@ bool is_written_since(const std::filesystem::path& path, std::uint64_t unix_ms) 
 void warn_of_kept_file(const std::filesystem::path& path, const sgd::Outcome& outcome,
                        const std::filesystem::path& out, Logging& log) {
   const std::string reason = fmt::format(
-      "{}; the model of this run is {}",
+      "{}; this run's model is in {}",
       outcome.is_incomplete() ? "the result is incomplete" : "the file is newer than the run",
       (out / "model.bin").native());
   log.warning("file_not_written",
@@ -97,9 +97,9 @@ struct FinalModelJob {
   }
 
   void warn_of_full_disk(const std::string& reason) const {
-    const std::string hint =
-        fmt::format("free some space; this node retries, and serves the model at {}/v1/model.bin",
-                    options.http_url());
+    const std::string hint = fmt::format(
+        "free some space; this node keeps retrying, and serves the model at {}/v1/model.bin",
+        options.http_url());
     log.warning("disk_full", {{"reason", reason}, {"hint", hint}});
   }
 

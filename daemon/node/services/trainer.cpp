@@ -87,9 +87,10 @@ void Trainer::start_session(std::unique_ptr<Session> session, unsigned workers) 
   const sgd::RunSpec& spec = *context_.run().spec();
   const std::size_t max_trainers = spec.max_trainers();
   if (max_trainers < spec.initial_members.size()) {
-    context_.log.event(LogLevel::kEvaluations, "trainers_limited",
-                       {{"trainers", max_trainers},
-                        {"hint", "the other nodes stand by; more --epochs use more nodes"}});
+    context_.log.event(
+        LogLevel::kEvaluations, "trainers_limited",
+        {{"trainers", max_trainers},
+         {"hint", "the other nodes are on standby; increase --epochs to use more nodes"}});
   }
 }
 
@@ -117,9 +118,10 @@ void Trainer::update_waiting_ratio(Instant now) {
 
   if (waiting_ratio_ < kWaitingRatioThreshold || has_logged_saturation_) return;
   has_logged_saturation_ = true;
-  context_.log.event({LogLevel::kEvaluations, Severity::kWarn}, "network_saturated",
-                     {{"waiting_ratio", waiting_ratio_},
-                      {"hint", "workers wait for the network: more nodes will not help"}});
+  context_.log.event(
+      {LogLevel::kEvaluations, Severity::kWarn}, "network_saturated",
+      {{"waiting_ratio", waiting_ratio_},
+       {"hint", "workers are waiting for the network, so more nodes will not help"}});
 }
 
 void Trainer::on_workers_exited() {

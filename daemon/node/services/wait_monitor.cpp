@@ -27,17 +27,17 @@ std::chrono::nanoseconds cpu_time_of_other_threads() {
 std::string describe_refusal(const RefusalEvent& refusal, const NodeOptions& options) {
   switch (refusal.reason) {
     case RefusalReason::kOtherVersion:
-      return fmt::format("it speaks version {} of the protocol, this node version {}",
+      return fmt::format("it uses protocol version {}, but this node uses version {}",
                          refusal.version, protocol_version());
     case RefusalReason::kOtherCluster:
-      return "it belongs to another cluster, so set --cluster to the name that hogwild status "
-             "shows there";
+      return "it belongs to another cluster; set --cluster to the name that hogwild status shows "
+             "for that node";
     case RefusalReason::kNotEncrypted:
       return "its cluster has a key and this node has none; give all nodes the same --key-file, or "
-             "all --insecure";
+             "start them all with --insecure";
     case RefusalReason::kEncrypted:
       return "its cluster has no key and this node has one; give all nodes the same --key-file, or "
-             "all --insecure";
+             "start them all with --insecure";
     case RefusalReason::kUnknownKey:
       if (options.wants_user_key()) {
         return "it belongs to another user, or has a --key-file; start this node as the same user "
@@ -67,11 +67,11 @@ std::string WaitMonitor::describe_join_failure() const {
     return "no response; run hogwild members to list the gossip addresses of live nodes";
   }
   if (!context_.members().self().profile.gossip.is_v4()) {
-    return "no response; it may be down, behind a firewall, or need --key-file and --gossip "
-           "'[::]:7420' to listen on IPv6";
+    return "no response; it may be down or behind a firewall, or it may need --key-file and "
+           "--gossip '[::]:7420' to listen on IPv6";
   }
-  return "no response; it may be down, on another network, behind a firewall, or listen on "
-         "127.0.0.1 only because it has no --key-file or belongs to hogwild local";
+  return "no response; it may be down, on another network or behind a firewall, or it may be "
+         "listening only on 127.0.0.1 because it has no --key-file or belongs to hogwild local";
 }
 
 // Returns what this node is waiting for, if anything. The text continues "waits for …". The run
@@ -129,9 +129,9 @@ void WaitMonitor::warn_of_other_version() const {
   context_.log.warning(
       "run_restarted",
       {{"reason",
-        "this node has met nodes with another protocol version, and starts a new run "
-        "that does not continue their work"},
-       {"hint", "to keep the work in an upgrade, give each node a --state directory"}});
+        "this node found nodes with a different protocol version, and is starting a new run that "
+        "does not continue their work"},
+       {"hint", "to keep your progress across upgrades, give each node a --state directory"}});
 }
 
 void WaitMonitor::poll() {

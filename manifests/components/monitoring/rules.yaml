@@ -17,7 +17,7 @@ spec:
           expr: hogwild_run_outcome{outcome="incomplete"} == 1
           labels: {severity: critical}
           annotations:
-            summary: '{{ $labels.instance }} serves the model of a job that was not done as stated'
+            summary: '{{ $labels.instance }} is serving the model of an incomplete job'
             description: 'Run `hogwild status` to see the reason.'
         - alert: HogwildMembersDead
           expr: max without (instance, pod) (hogwild_members{state="dead"}) > 0
@@ -38,7 +38,7 @@ spec:
           for: 2m
           labels: {severity: critical}
           annotations:
-            summary: '{{ $labels.instance }} is training, but the run makes no updates'
+            summary: '{{ $labels.instance }} is training, but the run is making no progress'
             description: 'Run `hogwild status` to see what the run is waiting for.'
         - alert: HogwildReplicaBehind
           expr: hogwild_replica_lag_deltas > 1000

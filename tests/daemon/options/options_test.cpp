@@ -159,7 +159,7 @@ BOOST_AUTO_TEST_CASE(a_seed_may_be_the_url_of_a_node) {
   BOOST_TEST((parse_or_fail("node --join http://a:1/v1/status --join http://b").join ==
               std::vector<HostPort>{{"a", 1}, {"b", 7421}}));
   check_rejected("node --join https://a:1/",
-                 "--join 'https://a:1/': expected the gossip address of a node with HTTPS; hogwild "
+                 "--join 'https://a:1/': for a node with HTTPS, use its gossip address; hogwild "
                  "members https://a:1 lists it");
 }
 

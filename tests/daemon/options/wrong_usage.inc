@@ -35,11 +35,11 @@ $ node -t
 $ local --mode idle
 --mode idle: no node would train
 $ node --train a.svm --min-loss 0.5
---min-loss: it needs a test loss
+--min-loss: requires test data
 $ node --train a.svm --min-loss 0.5 --epochs 3 --expect 2 --join a
---min-loss: it needs a test loss
+--min-loss: requires test data
 $ train a.svm --min-loss 3
---min-loss: it needs a test loss
+--min-loss: requires test data
 $ local async --mode sync
 'async' and --mode differ
 $ node --quux
@@ -53,11 +53,11 @@ $ keygen --json
 $ HOGWILD_EPOCH=1 node
 HOGWILD_EPOCH in the environment: no option has this name
 $ node --bias --name
---name: its value is missing
+--name: a value is required
 $ node --name --bias
---name: its value is missing
+--name: a value is required
 $ node --train=
---train: its value is missing
+--train: a value is required
 $ node --bias --bias
 --bias: given 2 times, expected once
 $ train --train a --train b
@@ -113,9 +113,9 @@ $ train x --cv 3 --lambda 1,2
 $ train - --cv 2
 --cv reads its input again for each fold; use a file instead of a pipe
 $ train x --cv 2 --init m
---cv and --init: a model could depend on the rows that test it; use only one of them
+--cv and --init: test rows could leak into training; use only one of them
 $ train x --cv 2 --test y --min-loss 3
---cv and --min-loss: a model could depend on the rows that test it; use only one of them
+--cv and --min-loss: test rows could leak into training; use only one of them
 $ node --class-weight 5
 --class-weight '5': expected balanced, or LABEL=WEIGHT such as -1=1,1=5 or yes=5; each weight must be greater than 0 and at most 1e6
 $ node --labels 1,1
@@ -151,7 +151,7 @@ $ train x --test 0%
 $ train x --test 100%
 --test '100%': expected a percentage above 0% and below 100%
 $ train x --test 20
---test '20': expected DATA, or a share of the training rows such as 10% or 0.1
+--test '20': expected DATA, or a fraction of the training rows such as 10% or 0.1
 $ node --name 'a b'
 --name 'a b': expected 1 to 63 of the characters a-z A-Z 0-9 . _ -
 $ node --http 70000
@@ -171,7 +171,7 @@ $ node --advertise 0.0.0.0
 $ node --http-host a:1
 --http-host 'a:1': expected a host name without a port
 $ train x --upload http://x
---upload: it sends the files of an output directory; add --out DIR
+--upload: requires an output directory to upload from; add --out DIR
 $ node --upload ftp://x
 --upload 'ftp://x': expected none or a URL such as https://transfer.sh: it must begin with http:// or https://
 $ node --upload http://
@@ -181,7 +181,7 @@ $ node --upload http://
 $ node --test 10%
 --test 10%: a percentage needs training data; add --train
 $ node --shard-id 1 --train a.svm
---shard-id: expected --shard too
+--shard-id: requires --shard
 $ data convert --hash 9 in out.svm
 --hash: applies only to CSV or text input; add --from text or --from csv
 $ train a.svm --label y
@@ -197,7 +197,7 @@ $ node --gossip 10.0.0.1:7420
 $ HOGWILD_GOSSIP=0.0.0.0:1 node
 HOGWILD_GOSSIP '0.0.0.0:1': other machines could join
 $ node --http 127.0.0.1:7420
---http '127.0.0.1:7420': --gossip uses this port, too
+--http '127.0.0.1:7420': --gossip already uses this port
 
 # An output that is an input or another output. "link" and "hard" refer to "a", and "dangling" to "new".
 $ train a --model m.onnx
@@ -219,7 +219,7 @@ $ node --train a --model m.JSON
 $ train a --model m.parquet
 --model 'm.parquet': cannot write this format; use .model
 $ train a --model a
---model and --train name the same file, 'a'; expected two files
+--model and --train name the same file, 'a'; use two different files
 $ train a --report link
 --report and --train name the same file
 $ train a --model hard

@@ -80,7 +80,7 @@ def test_ctrl_c_saves_the_current_model_and_reports_what_was_saved(swarm, model,
     for arguments, message in [
         (["train", "-", "--model", model], "nothing was saved"),
         (endless, "the model was not saved"),
-        ([*endless, "--model", model], f"{model} has the model so far"),
+        ([*endless, "--model", model], f"{model} contains the model trained so far"),
     ]:
         process = swarm.spawn(*arguments)
         if "-" in arguments:

@@ -130,7 +130,7 @@ def test_an_input_that_the_run_would_replace_is_refused(tmp_path, option, name):
     hogwild("train", *PENGUINS, "--out", tmp_path)
     content = (tmp_path / name).read_bytes()
     refused = hogwild("train", *PENGUINS[:3], "--out", tmp_path, option, tmp_path / name, code=2)
-    assert "each run replaces this file" in refused.stderr
+    assert "each run overwrites this file" in refused.stderr
     assert (tmp_path / name).read_bytes() == content
 
 
@@ -147,4 +147,4 @@ def test_the_log_file_has_the_result_and_no_names_from_the_data(command, tmp_pat
 
 def test_a_log_file_that_the_run_would_replace_is_refused(tmp_path):
     refused = hogwild("train", *PENGUINS, "--out", tmp_path, "--log-file", tmp_path / "all_logs.txt", code=2)
-    assert "each run replaces this file" in refused.stderr
+    assert "each run overwrites this file" in refused.stderr

@@ -124,7 +124,7 @@ def test_a_locked_mismatched_or_corrupt_checkpoint_is_refused(swarm):
 
     node = start_with_state(swarm, "node", *CHECKPOINTING)
     node.await_status(lambda s: s["checkpoint"]["updates"], "a checkpoint is written")
-    assert_refused(1, "another process uses this directory", *IDLE)
+    assert_refused(1, "another process is using this directory", *IDLE)
     node.signal(SIGTERM)
     node.end()
     assert_refused(4, "belongs to cluster tests-", *CHECKPOINTING, "--cluster", "other")

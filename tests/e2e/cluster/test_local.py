@@ -230,7 +230,7 @@ def test_two_concurrent_runs_do_not_collide(swarm):
     ports = [set(re.findall(r"node-\d  http://127\.0\.0\.1:(\d+)", text)) for text in [second.stdout, first.screen]]
     assert [len(found) for found in ports] == [2, 2]
     assert not ports[0] & ports[1]
-    assert f"the results of this run go to {swarm.directory}/out-2" in second.stdout
+    assert f"the results of this run will be written to {swarm.directory}/out-2" in second.stdout
     models = [(swarm.directory / out / "node-1" / "model.bin").read_bytes() for out in ["out", "out-2"]]
     assert models[0] != models[1]
 
@@ -408,7 +408,7 @@ def test_a_slow_run_shows_how_to_kill_a_node_survives_it_and_serves_until_ctrl_c
     os.kill(int(killed), SIGKILL)
     local.await_text("node-3 died; 2 nodes continue")
     hogwild("stop", address)
-    local.await_text("Serving the result; Ctrl-C ends it")
+    local.await_text("Serving the result; press Ctrl-C to stop")
     assert "identical on both nodes" in local.screen
     assert local.screen.count("node-3 died") == 1
     assert not re.search("event=|member failed", local.screen)
@@ -438,7 +438,7 @@ def replace_all_nodes(swarm, local, count, signal_number=SIGKILL):
     added.await_own_updates()
     for number in range(1, count + 1):
         local.signal_node(f"node-{number}", signal_number)
-    local.await_text(r"the run is left to added\.")
+    local.await_text(r"the run continues on added\.")
     wait_until((swarm.directory / "out/observer/all_logs.txt").exists, "the observer has entered the run")
     return added
 
@@ -497,7 +497,7 @@ def test_a_run_that_is_left_to_idle_nodes_is_not_awaited(swarm):
     swarm.start("idle", "--mode", "idle", "--join", seed, env={"HOGWILD_CLUSTER": ""}).await_training()
     os.kill(int(local.await_text(r" process (\d+)\n")[1]), SIGKILL)
     assert local.end() == 5, local.screen
-    assert "none of the remaining nodes has the rows" in local.screen
+    assert "none of the remaining nodes has the training data" in local.screen
 
 
 def test_killing_all_nodes_is_a_failure(swarm):
@@ -566,4 +566,4 @@ def test_watch_exits_with_1_when_all_nodes_die(swarm):
         node.signal(SIGKILL)
     _, errors = watch.communicate()
     assert watch.returncode == 1
-    assert "no node of the run can be reached any more" in errors
+    assert "none of the run's nodes can be reached any more" in errors

@@ -44,7 +44,7 @@ def test_a_run_continues_through_a_rolling_upgrade(swarm):
 def test_another_protocol_version_is_refused_and_both_sides_log_it(swarm):
     node = swarm.start("node", *IDLE)
     other = swarm.start("other", *IDLE, "--join", node.gossip, program=[OTHER], env={"E2E_PROTOCOL": "99"})
-    other.await_log(r"event=join_failed .*speaks version \d+ of the protocol, this node version 99")
+    other.await_log(r"event=join_failed .*uses protocol version \d+, but this node uses version 99")
     node.await_log("event=traffic_refused .*other_version")
     assert node.status()["cluster"]["members"]["alive"] == 1
     # A separate node, because on a busy machine the timeout may pass before the refusal arrives.

@@ -111,7 +111,7 @@ def test_a_result_replaces_only_a_model_from_before_the_run(swarm, model, is_wri
     first.assert_ends(0)
     assert get_outcome(first.report()) == ("complete", None)
     assert (model.read_bytes() == GOOD.encode()) == is_written_by_peer
-    assert (f"the model of this run is {first.out}/model.bin" in first.log) == is_written_by_peer
+    assert (f"this run's model is in {first.out}/model.bin" in first.log) == is_written_by_peer
 
 
 def test_nodes_that_share_a_model_from_the_future_replace_it_silently(swarm, model):
@@ -138,7 +138,7 @@ def test_a_restart_of_a_finished_job_warns_only_of_a_newer_model_that_differs(sw
 def test_the_model_cannot_be_a_file_that_each_run_moves_away(swarm):
     (swarm.directory / "node-2").mkdir()
     model = swarm.write("node-2/model.bin", GOOD)
-    swarm.launch("node-2", *DATA, "--model", model).assert_ends(2, "this file of --out")
+    swarm.launch("node-2", *DATA, "--model", model).assert_ends(2, "this file in --out")
     hogwild("local", "async", 2, *DATA, "--model", model, "--out", swarm.directory, "--first-port", 0, code=2)
     assert model.read_text() == GOOD
 
@@ -172,7 +172,7 @@ def test_a_file_may_change_once_its_rows_are_read(swarm, row_file, damage):
 def test_the_output_directory_is_locked_before_the_run(swarm):
     waiting = swarm.start("waiting", *DATA, "--expect", 2)
     (swarm.directory / "other").symlink_to(waiting.out)
-    swarm.launch("other", *DATA, "--join", waiting.gossip).assert_ends(1, "another process uses this directory")
+    swarm.launch("other", *DATA, "--join", waiting.gossip).assert_ends(1, "another process is using this directory")
     assert waiting.status()["run"]["id"] is None
 
 
@@ -187,7 +187,7 @@ def test_an_interrupted_train_writes_beside_the_existing_model(swarm, row_file, 
         damage(row_file)
     process.terminate()
     beside = swarm.directory / "live.incomplete.bin"
-    assert f"{beside} has the model so far" in process.communicate(timeout=LIMIT_SECONDS)[1]
+    assert f"{beside} contains the model trained so far" in process.communicate(timeout=LIMIT_SECONDS)[1]
     assert process.returncode == 143
     assert model.read_text() == GOOD
     report = json.loads(path.read_text())

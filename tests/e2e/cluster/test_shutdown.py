@@ -144,7 +144,7 @@ def test_an_output_directory_is_locked_and_may_be_renamed_during_the_run(swarm):
     node.await_training()
     wait_until(node.out.exists, "the output directory")
     (swarm.directory / "other").symlink_to(node.out)
-    swarm.launch("other", *DATA).assert_ends(1, "another process uses this directory")
+    swarm.launch("other", *DATA).assert_ends(1, "another process is using this directory")
     node.out.rename(swarm.directory / "moved")
     hogwild("stop", node.http)
     node.assert_ends()

@@ -129,7 +129,7 @@ def test_the_mode_may_be_a_flag(swarm, arguments, passed):
 
 
 def test_hints_about_the_speed_appear_only_where_they_apply(swarm):
-    assert "CPUs and share them" in print_command(swarm, "async 1000")
+    assert "fewer CPUs than the 1000 nodes that share them" in print_command(swarm, "async 1000")
     assert "CPUs" not in print_command(swarm, "async 1")
     for arguments in "async 1000 --rate 5", "async 1000 0", "async 1 --on-finish serve":
         assert print_command(swarm, arguments).startswith("local ")

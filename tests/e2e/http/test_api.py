@@ -95,7 +95,7 @@ def test_write_requests_need_the_token_from_the_token_file(swarm):
         assert "--http-token-file" in stderr
         assert "staple" not in stderr
     hogwild("leave", node.http, "--http-token-file", swarm.directory / "none", code=2)
-    assert "no run is under way" in hogwild("stop", node.http, *token, code=1).stderr
+    assert "no run is in progress" in hogwild("stop", node.http, *token, code=1).stderr
     hogwild("leave", node.http, *token)
     node.assert_ends()
 

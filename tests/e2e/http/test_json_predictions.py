@@ -107,7 +107,7 @@ def test_doubtful_rows_get_warnings_and_invalid_rows_get_errors(swarm, model):
     row = next(make_customers(1)) | {"note": "a\nb\nc"}
     misspelled = {key.replace("amount", "amuont"): value for key, value in row.items()}
     unknown, absent = server.predict([misspelled | {"extra": [1], "meta": {"a": 1}}])["warnings"]
-    assert re.search("ignores them: .amuont., .extra.$", unknown)
+    assert re.search("were ignored: .amuont., .extra.$", unknown)
     assert re.search("count as missing: .amount.$", absent)
     (novel,) = server.predict([row, row, row | {"city": "Atlantis"}])["warnings"]
     assert re.search("did not occur in training, such as .Atlantis. in row 3", novel)
@@ -116,7 +116,7 @@ def test_doubtful_rows_get_warnings_and_invalid_rows_get_errors(swarm, model):
         ([row | {"amount": [1]}], "row 1: found a list in the numeric column .amount."),
         ('[{"amount": 1e999}]', "row 1: found .1e999."),
         ([row, [1, 2]], "row 2: expected an object"),
-        ({"instances": [row]}, "knows none of the keys .instances."),
+        ({"instances": [row]}, "uses none of the keys .instances."),
         ([], "no rows"),
         ("", "not valid JSON"),
         ('[{"amount": Infinity}]', "row 1: found .Infinity."),

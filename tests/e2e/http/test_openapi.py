@@ -135,8 +135,8 @@ def test_a_server_documents_exactly_its_own_routes(swarm):
     for path in swarm.start_idle(1)[0].json("/v1/openapi.json")["paths"]:
         url = path.replace("{file}", "page.css")
         if path not in doc["paths"]:
-            assert "only a node" in server.text(url, status=404)
-            assert "only a node" in server.text(url.removeprefix("/v1"), status=404)
+            assert "only on a node" in server.text(url, status=404)
+            assert "only on a node" in server.text(url.removeprefix("/v1"), status=404)
         elif path != "/v1/predict":
             assert check_response(server, doc, doc["paths"][path]["get"], url) == 200
     operation = doc["paths"]["/v1/predict"]["post"]
@@ -251,7 +251,7 @@ def test_the_size_of_a_prediction_response_is_limited(swarm):
         data=["--train", swarm.write("classes.svm", [f"{row % 60 + 1} {row % 60 + 1}:1\n" for row in range(600)])]
     )
     assert node.text("/v1/predict", "POST", "1\n" * 8738).count("\n") == 8738
-    assert "expected 8738 rows at most" in node.text("/v1/predict", "POST", "1\n" * (1 << 19), status=400)
+    assert "expected at most 8738 rows" in node.text("/v1/predict", "POST", "1\n" * (1 << 19), status=400)
 
 
 @pytest.fixture

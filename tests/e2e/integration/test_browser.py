@@ -377,7 +377,7 @@ def test_the_report_of_train_shows_names_as_text_and_needs_no_other_file(swarm, 
     hogwild("train", *write_pets(swarm), "--report", file)
     report = open_tab(browser, file.as_uri())
     assert report.text("h1") == "Predicting “kind”"
-    assert re.fullmatch(r"Trained on 240 rows of .*pets.csv, and tested on 60 others .*", report.text("#sources"))
+    assert re.fullmatch(r"Trained on 240 rows of .*pets.csv, and tested on 60 held-out rows\.", report.text("#sources"))
     assert re.search(r"100.00 %\s+always predicting “.*”: \d\d", report.text("#accuracy-tile"))
     assert re.search(rf"(?m)^{re.escape(HOSTILE)}\s+[1-9]\d\s+0$", report.text(".matrix tbody"))
     assert "note:purrs" in report.text("#effects")

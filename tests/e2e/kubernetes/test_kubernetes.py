@@ -412,7 +412,7 @@ def test_a_failed_start_shows_the_reason(new_namespace):
     for prefix, code, reason in [
         ("TRAIN=/data/x.svm DATA_CLAIM=none", 2, 'DATA_CLAIM=none: .*"none" not found'),
         ("TRAIN=/data/x.svm", 2, "set DATA_CLAIM to the PersistentVolumeClaim"),
-        ("TRAIN=x.svm", 2, "x.svm: pods do not see this machine's files"),
+        ("TRAIN=x.svm", 2, "x.svm: pods cannot access this machine's files"),
         ("HOGWILD_GOSSIP=x:1", 2, "HOGWILD_GOSSIP is set by manifests/"),
         ("KUBECTL='kubectl --as=nobody'", 1, "you may not create a StatefulSet"),
         ("KUBECTL=nokubectl", 1, "nokubectl is not installed"),

@@ -85,7 +85,7 @@ def test_a_placeholder_and_counts_as_classes_are_reported_in_every_format(swarm)
     for source, name in zip(write_formats(swarm, X, X[:, 0] // 2), ['"x1"', 2, 2, 2]):
         result = hogwild("train", *source)
         assert f"the value -999 of feature {name} lies far" in result.stderr
-        assert "15 different numbers, each taken for a class; use --loss squared" in result.stdout
+        assert "15 different numbers, and each is treated as a class; use --loss squared" in result.stdout
 
 
 def test_the_ids_of_sparse_columns_do_not_change_their_scales(swarm):

@@ -253,7 +253,7 @@ def test_uniform_sample_weights_count_relative_to_other_batches(tmp_path):
     model.save(tmp_path / "model.bin")
     (tmp_path / "more.svm").write_text("1.5 1:1\n2.5 50:1\n")
     completed = run("train", tmp_path / "more.svm", "--epochs", 1, "--init", tmp_path / "model.bin")
-    assert "it counts as 600 rows" in completed.stdout
+    assert "is weighted as 600 rows" in completed.stdout
 
 
 def test_takes_the_usual_arguments_of_scikit_learn():
@@ -430,7 +430,7 @@ def test_a_class_of_weight_zero_is_not_predicted():
     model = HogwildClassifier(class_weight={"a": 0}, solver="sgd", max_iter=5, random_state=0).fit(ROWS, LABELS)
     assert np.mean(model.predict(ROWS) == "a") < 0.01
     # One batch has only that class, and one lacks it.
-    with pytest.warns(HogwildWarning, match="no summary of its rows"):
+    with pytest.warns(HogwildWarning, match="no summary of its training rows"):
         model.partial_fit(ROWS[LABELS == "a"][:20], ["a"] * 20, force=True).partial_fit(
             ROWS[LABELS == "b"][:20], ["b"] * 20
         )

@@ -93,7 +93,7 @@ def test_refused_nodes_exit_with_4_and_log_why_and_members_count_the_refusals(sw
         (encrypted, other, "other_key", "does not have the key"),
         (encrypted, ["--insecure"], "not_encrypted", "this node has none"),
         (plaintext, other, "encrypted", "has no key"),
-        (encrypted, [*key, "--cluster", "other"], "other_cluster", "another cluster, so set --cluster"),
+        (encrypted, [*key, "--cluster", "other"], "other_cluster", "another cluster; set --cluster"),
     ]
     outsiders = [swarm.start(reason, *IDLE, *flags, "--join", members[0].gossip) for members, flags, reason, _ in cases]
     impatient = [

@@ -271,7 +271,7 @@ def test_clients_prefer_an_active_run_to_a_finished_run(swarm):
     start_on_port(swarm, "a", 7421, "--epochs", 1, "--on-finish", "serve").await_finished()
     message = r"This run ended \S+ s ago; its nodes serve the result"
     wait_until(lambda: re.match(message, run("watch").stdout), message)
-    assert "the run is over; to end a node" in hogwild("stop", code=1).stderr
+    assert "the run is over; to stop a node" in hogwild("stop", code=1).stderr
     new = start_on_port(swarm, "b", 7423, *ENDLESS)
     new.await_training()
     assert re.search(r"node\.name +b\n", run("status").stdout)

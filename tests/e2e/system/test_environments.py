@@ -407,7 +407,7 @@ def test_without_a_place_for_a_key_the_run_warns_once(swarm):
     shell(f"mount -o remount,bind,ro {server.tmp}")
     output = run_command(*server.program(NAMELESS), "local", 3, "penguins.csv", "--label", "species")
     assert "identical on all 3 nodes" in output
-    assert len(re.findall("every user of this machine can join.*--key-file", output)) == 1
+    assert len(re.findall("any user of this machine can join.*--key-file", output)) == 1
 
 
 # ---- Settings of the shell ------------------------------------------------------------------------------------------

@@ -39,7 +39,7 @@ def measure_peak_bytes(swarm, *arguments):
 
     output = "".join(process.communicate())
     assert process.returncode == 0, output
-    assert output.count("the rows do not fit into the memory") == 1
+    assert output.count("the rows do not fit in memory") == 1
     return peak
 
 
