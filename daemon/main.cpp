@@ -1,4 +1,4 @@
-// The tests link everything but this file, so it is a unit of its own. Keep its includes light.
+// The tests link everything but this file, so it is compiled separately. Keep its includes light.
 
 #include "daemon/commands/dispatch.hpp"
 

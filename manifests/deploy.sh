@@ -4,7 +4,7 @@
 #
 # Environment, in addition to the variables of run.sh:
 #   IMAGE             the image to run; for kind, minikube and k3d, the default is to build and load one
-#   NAMESPACE         the namespace; by default, that of the current context
+#   NAMESPACE         the namespace; defaults to the namespace of the current context
 #   KUBECTL           the kubectl command, which may include arguments
 #   DATA_CLAIM        a PersistentVolumeClaim that the pods mount at /data
 #   ROLLOUT_TIMEOUT   how long to wait for the pods; 10m by default
@@ -50,7 +50,7 @@ await_child() {
   return "$code"
 }
 
-# Runs a command to completion, but lets a signal end the script at once.
+# Runs a command to completion, but lets a signal end the script immediately.
 run_interruptibly() { # COMMAND...
   run_in_background "$@"
   await_child

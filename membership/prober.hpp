@@ -22,8 +22,8 @@ using RandomEngine = std::mt19937_64;
 /// peer. Takes O(members) time.
 ///
 /// SWIM (section 4.3) bounds the time until a member is probed by shuffling the member list. This
-/// order has the same bound, and all nodes also probe a member soon after it falls silent. Failed
-/// probes count too, so that a suspect does not delay the probes of other members.
+/// order has the same bound, and all nodes also probe a member soon after it stops responding.
+/// Failed probes count too, so that a suspect does not delay the probes of other members.
 [[nodiscard]] std::uint64_t next_to_probe(const MemberTable& table, RandomEngine& random);
 
 /// The state of one liveness check of a member: first direct pings, then pings through other
@@ -62,11 +62,11 @@ struct Probe {
 /// repeats only after 2^32 others.
 class Prober {
  public:
-  /// Maximum number of probes in progress at once.
+  /// Maximum number of concurrent probes.
   static constexpr std::size_t kMaxProbes = 8;
   /// Minimum time between direct pings while other members also ping the target. At 25% packet
-  /// loss, a single ping or its ack is lost with probability 0.44,
-  /// but all of seven pings only with 0.003.
+  /// loss, a single ping or its ack is lost with probability 0.44, but all of seven pings only with
+  /// 0.003.
   static constexpr Duration kMinPingInterval = std::chrono::milliseconds(90);
 
   /// The action that the caller must take for a probe whose timer has expired.

@@ -124,8 +124,8 @@ class Swim {
   [[nodiscard]] Instant next_deadline() const;
 
   /// Starts to join the cluster by exchanging member lists with the node at `seed`. Appends the
-  /// first TCP request to the outbox. It is safe to call this repeatedly,
-  /// and with this node's own address.
+  /// first TCP request to the outbox. It is safe to call this repeatedly, and with this node's own
+  /// address.
   void join(Endpoint seed, Instant now);
   /// Exchanges member lists again with the first seed that is a live peer, which knows the nodes
   /// that joined through it. Use it when this node is known to have missed some gossip.
@@ -133,8 +133,8 @@ class Swim {
   /// Returns true if a live peer has the address `seed`, or responded at that address in the last
   /// join. The second case covers a load balancer, whose address belongs to no member.
   [[nodiscard]] bool is_joined_via(Endpoint seed) const;
-  /// Returns true if this node has a live peer, and one of its seeds is such a peer
-  /// or this node itself.
+  /// Returns true if this node has a live peer, and one of its seeds is such a peer or this node
+  /// itself.
   [[nodiscard]] bool has_joined() const;
   /// Marks a suspect or dead member as left, and appends a kLeft event and gossip packets to the
   /// outbox. This is final: if the process is still running, it must restart. Returns false, and
@@ -151,8 +151,8 @@ class Swim {
   /// stops probing. A second call does nothing. Poll is_leave_complete() to find out when the
   /// process may exit.
   void leave(Instant now);
-  /// Returns true once three members (or all that stay) have acked this node's leave, or
-  /// a second has passed since leave().
+  /// Returns true once three members (or all that stay) have acked this node's leave, or a second
+  /// has passed since leave().
   [[nodiscard]] bool is_leave_complete(Instant now) const;
 
   /// Returns all members that this node knows, including itself.

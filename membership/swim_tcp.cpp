@@ -3,7 +3,7 @@
 // A push-pull reconciles the member lists of two nodes:
 //
 // 1. The initiator sends a summary (id, incarnation and state) of each member that it knows.
-// 2. The peer responds with the updates that the initiator lacks, and the ids that the peer wants.
+// 2. The peer responds with the updates that the initiator needs, and the ids that the peer wants.
 // 3. The initiator sends the wanted updates over UDP.
 
 #include <algorithm>
@@ -15,15 +15,15 @@ namespace hogwild::membership {
 
 namespace {
 
-// The counts in this file are judgements: higher ones reach more members at once, but cost more
-// packets and memory.
+// The counts in this file are heuristics: higher values reach more members in one step, but cost
+// more packets and memory.
 
 /// Maximum number of seeds that are remembered for reconnects.
 constexpr std::size_t kMaxSeeds = 64;
 /// Number of members that a leaving node notifies directly if it has more than kMaxLeaveRecipients
 /// peers. Gossip reaches the others.
 constexpr std::size_t kLargeClusterLeaveRecipients = 20;
-/// A new member announces itself to this many members at once, so that all members of a small
+/// A new member announces itself directly to this many members, so that all members of a small
 /// cluster know each other before a run begins.
 constexpr std::size_t kJoinGossipFanout = 8;
 
@@ -66,8 +66,8 @@ bool Swim::has_joined() const {
   return has_live_peers() && (is_own_seed_ || std::ranges::any_of(seeds_, is_reached));
 }
 
-/// Appends `request` to the outbox, and stores `pending` under the returned token
-/// until the request ends.
+/// Appends `request` to the outbox, and stores `pending` under the returned token until the request
+/// ends.
 TcpToken Swim::send_tcp_request(const PendingTcpRequest& pending, const TcpMessage& request,
                                 Duration timeout) {
   const TcpToken token = ++last_token_;
@@ -119,8 +119,8 @@ void Swim::start_push_pull(Endpoint to, std::uint64_t to_id) {
   send_tcp_request(pending, request, kPushPullTimeout);
 }
 
-/// Continues a push-pull after a probe or a lookup has revealed the id of the
-/// process at the address.
+/// Continues a push-pull after a probe or a lookup has revealed the id of the process at the
+/// address.
 void Swim::on_peer_identified(const PendingTcpRequest& pending, std::uint64_t responder) {
   for (Seed& seed : seeds_) {
     if (seed.endpoint == pending.to) seed.responder_id = responder;

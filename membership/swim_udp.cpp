@@ -10,8 +10,8 @@ namespace hogwild::membership {
 namespace {
 
 /// The passes in which the updates of one message are applied. Deaths and leaves come first,
-/// because they free names and addresses. Suspicions come last,
-/// because their subject must be known.
+/// because they free names and addresses. Suspicions come last, because their subject must be
+/// known.
 enum class UpdatePass { kDepartures, kAlive, kSuspicions };
 
 UpdatePass select_update_pass(const MemberUpdate& update) {
@@ -79,8 +79,8 @@ void Swim::append_refutation(Packet& response) const {
   }
 }
 
-/// Responds with an ack. The ack also announces this node's leave,
-/// or refutes an accusation in the ping.
+/// Responds with an ack. The ack also announces this node's leave, or refutes an accusation in the
+/// ping.
 void Swim::on_ping(const Packet& packet, Endpoint from, std::uint64_t sender, Instant now) {
   last_pinged_at_ = now;
   const Member& self = members().self();

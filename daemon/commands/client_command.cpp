@@ -170,7 +170,8 @@ std::string describe_fetch_error(const http::FetchError& error) {
 }
 
 // Probes the default ports of this machine for the node that the user most likely means. A node
-// with an active run wins at once. Other nodes compare by their rank, and then by the latest run.
+// with an active run is chosen immediately. Otherwise, nodes are compared by rank, and then by the
+// most recent run.
 HostPort find_local_node() {
   constexpr int kMaxProbedNodes = 100;
   HostPort best{"127.0.0.1", kDefaultHttpPort};

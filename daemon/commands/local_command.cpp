@@ -72,7 +72,7 @@ class SilenceTimer {
   std::atomic<milliseconds::rep> elapsed_ms_ = 0;
 };
 
-/// The facts that a node tells the process that has forked it.
+/// Status information that a node reports to its parent process.
 struct NodeFacts {
   std::array<char, 64> id;  ///< The member id, as text that ends with a zero byte.
   std::atomic<std::uint16_t> http_port;
@@ -243,7 +243,7 @@ class LocalCluster {
     if (!options_.sources.contains("cluster")) options_.cluster = "local-" + make_cluster_suffix();
 
     sgd::JobOptions& job = options_.learn.job;
-    // With --expect, each node states the job itself, instead of adopting it from the first node.
+    // With --expect, each node defines the job itself, instead of adopting it from the first node.
     if (!job.expect) job.expect = static_cast<unsigned>(nodes_.size());
     cpus_ = options_.sources.contains("threads") ? 0 : options_.learn.threads;
   }
@@ -391,8 +391,8 @@ class LocalCluster {
     node.gossip.port = static_cast<std::uint16_t>(first == 0 ? 0 : first + 2 * index);
     node.http.port = static_cast<std::uint16_t>(first == 0 ? 0 : first + 2 * index + 1);
     if (index > 0) node.join = {{"127.0.0.1", nodes_[0].facts->gossip_port.load()}};
-    // Be slow to warn of a failed join: the first node competes for the CPUs with all
-    // starting nodes.
+    // Be slow to warn of a failed join: the first node competes for the CPUs with all starting
+    // nodes.
     node.join_warning_delay = seconds(30);
     return node;
   }
@@ -663,7 +663,7 @@ class LocalCluster {
     observer.learn.job = {};
     observer.state.clear();
     observer.join = std::move(seeds);
-    observer.join_timeout = sgd::kDefaultJoinTimeout;  // A spare node would wait for ever.
+    observer.join_timeout = sgd::kDefaultJoinTimeout;  // A spare node would wait forever.
 
     // With these ports, the suggested commands and an open web page work again.
     observer.gossip.port = suggested_node().facts->gossip_port;

@@ -72,8 +72,8 @@ std::expected<std::optional<sgd::Snapshot>, DataFailure> load_checkpoint(NodeOpt
   return checkpoint;
 }
 
-/// Shows a node's progress on a terminal by running `hogwild watch` on a thread. Does
-/// nothing if the output is a pipe or a file, which get the plain log.
+/// Shows a node's progress on a terminal by running `hogwild watch` on a thread. Does nothing if
+/// the output is a pipe or a file, which get the plain log.
 class TerminalView {
  public:
   /// Sets `hooks` so that the node passes its port to the view, and modifies `options` so that the
@@ -191,8 +191,8 @@ std::expected<KeyRing, std::string> load_cluster_keys(const NodeOptions& options
   return KeyRing();
 }
 
-/// Runs `node`, and returns its exit code. An exception ends the process at once, because other
-/// threads may still be using the node.
+/// Runs `node`, and returns its exit code. An exception terminates the process immediately, because
+/// other threads may still be using the node.
 int run_event_loop(Node& node, Logging& log) {
   try {
     return node.run();

@@ -143,8 +143,8 @@ sgd::PredictionFormat select_prediction_format(const PredictOptions& options) {
 }
 
 /// Predicts the rows of `located`, passes the output to `write`, and prints the warnings. If
-/// `table` is set, the output is the input table in that format, with the predictions as further
-/// columns. May append a name to `classes`, which name the labels in the metrics.
+/// `table` is set, the output is the input table in that format, with the predictions as additional
+/// columns. May append a name to `classes`, the label names used in the metrics.
 sgd::Result<sgd::PredictionStats> predict_input(
     const PredictOptions& options, const LocatedInput& located, const sgd::Predictor& predictor,
     const sgd::SharedRecipe& recipe, std::optional<sgd::TableFormat> table,
@@ -230,8 +230,9 @@ DataResult<sgd::LinearModel> load_prediction_model(const PredictOptions& options
   return std::move(*model);
 }
 
-/// Returns the recipe that converts the input to features: that of `model`, with the label column
-/// of --label. Returns null if the model has no recipe. Fails if --recipe names a different one.
+/// Returns the recipe that converts the input to features. This is the model's recipe, with the
+/// label column taken from --label. Returns null if the model has no recipe. Fails if --recipe
+/// names a different one.
 DataResult<sgd::SharedRecipe> make_prediction_recipe(const PredictOptions& options,
                                                      const sgd::LinearModel& model) {
   const auto recipe = model.recipe ? std::make_shared<sgd::Recipe>(*model.recipe) : nullptr;

@@ -42,8 +42,8 @@ int upload_saved_run(const ReportOptions& options, NodeReport& report) {
   return outcome.first_error.empty() ? code : kFailed;
 }
 
-/// Returns `out` if it has a report. In a cluster, each node writes to a directory of its own below
-/// `out`, so otherwise returns the subdirectory with the newest report, if there is one.
+/// Returns `out` if it contains a report. Otherwise returns the subdirectory with the newest
+/// report, if there is one, because each node of a cluster writes to its own subdirectory.
 std::filesystem::path find_report_directory(const std::filesystem::path& out) {
   std::error_code error;
   if (exists(out / "report.json", error)) return out;

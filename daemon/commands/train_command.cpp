@@ -45,17 +45,17 @@ namespace {
 
 using StageResult = DataResult<void>;
 
-/// How long `train` waits for room on a full disk. Unlike a node,
-/// it cannot serve its model meanwhile.
+/// How long `train` waits for room on a full disk. Unlike a node, it cannot serve its model
+/// meanwhile.
 constexpr std::chrono::seconds kMaxFullDiskWait{10};
 
 /// Ends training early, with the model so far, after a signal or a failure. Before training there
-/// is nothing to save, so the process exits at once, as it does after a second Ctrl-C.
+/// is nothing to save, so the process exits immediately, as it does after a second Ctrl-C.
 /// Thread safety: any thread may call any function.
 class Interruption {
  public:
   static void install_handlers() { set_handlers(on_signal); }
-  /// Lets a signal end the process at once.
+  /// Restores the default handlers, so that a signal terminates the process immediately.
   static void remove_handlers() { set_handlers(SIG_DFL); }
   /// Reports `error`, and turns it into an interruption.
   static void fail(const std::exception& error) {
@@ -548,7 +548,7 @@ void report_unsaved_files(const SavedResult& result) {
   }
 }
 
-/// Prints why the job was not done as stated, if it was not. `model_path` may be empty.
+/// Prints why the job was not done as specified, if applicable. `model_path` may be empty.
 void report_train_shortfall(const TrainJob& job, const sgd::Outcome& outcome,
                             const std::string& model_path, int exit_code) {
   if (outcome.shortfall == sgd::Shortfall::kUpdateRefused) {
@@ -567,7 +567,7 @@ int save(const TrainJob& job, const sgd::TrainedModel& trained, ResultWriter& wr
   const sgd::EvaluationReport& evaluation = trained.evaluation;
   const sgd::Outcome outcome = sgd::derive_outcome(job.spec, evaluation, {trained.stop_reason});
 
-  // Write the files, after moving those of an earlier run out of the way.
+  // Move the files of any earlier run out of the way, and then write the new files.
   if (!job.options.out.empty()) {
     if (const auto moved = archive_earlier_files(job.options.out); !moved) {
       const auto paused = job.display->pause();

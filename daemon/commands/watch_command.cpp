@@ -145,8 +145,8 @@ class RunWatcher {
       // No node has reported a result. Give up, or try again after a pause.
       const bool is_lost = !is_any_node_up || Clock::now() - last_response > kUnreachableTimeout;
       if (!live_line_.empty() && is_lost) redraw_line(stdout);  // Erases the progress line.
-      // An address from the user must work at once. Nodes that this program has started get
-      // more time.
+      // An address given by the user must work on the first attempt. Nodes started by this program
+      // are allowed more time.
       const bool has_never_connected = members_.empty();
       if (has_never_connected && !owns_nodes()) {
         return std::unexpected(describe_fetch_error(failure));

@@ -45,8 +45,8 @@ std::optional<Secret> decode_key(std::string_view text) {
   return secret;
 }
 
-/// Derives the root key, HMAC(salt, secret), and the public id, which is the start of
-/// HMAC(root, label).
+/// Derives the root key, HMAC(salt, secret), and the public id, which is the start of HMAC(root,
+/// label).
 ClusterKey derive_cluster_key(const Secret& secret) {
   constexpr std::string_view kSalt = "hogwild cluster key";
   constexpr std::string_view kIdLabel = "hogwild key id";

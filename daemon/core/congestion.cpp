@@ -44,8 +44,8 @@ constexpr double kMaxHeadroom = 4;
 constexpr double kNegligibleDatagramLoss = 0.02;
 /// The proven rate decays by the factor e in this many ack windows, so it outlasts a brief loss.
 constexpr double kProvenRateLifetimeWindows = 4;
-/// The shortest time over which a delivery rate is measured. Even a slow link may pass a few
-/// datagrams at once.
+/// The shortest time over which a delivery rate is measured. Even a slow link may deliver a few
+/// datagrams in a burst.
 constexpr double kMinDeliverySeconds = 0.1;
 
 double compute_lost_fraction(DeliveryReceipt sample) {
@@ -174,8 +174,8 @@ std::size_t CongestionControl::repair_budget(Instant now) {
 }
 
 // Adjusts the limit `rate_` to `sample`, the counts of datagrams that were sent and that arrived
-// since the last adjustment. Loss causes a backoff. Loss that backoffs do not cure is
-// not congestion, and is tolerated from then on as `background_loss_`.
+// since the last adjustment. Loss causes a backoff. Loss that backoffs do not cure is not
+// congestion, and is tolerated from then on as `background_loss_`.
 CongestionControl::Change CongestionControl::adapt(Instant now, DeliveryReceipt sample) {
   if (!is_sample_ready(sample, now)) return Change::kTooEarly;
 
@@ -278,8 +278,8 @@ void CongestionControl::back_off(double loss, double used_rate, double delivered
                      max_rate_);
 }
 
-/// Restores the rate from before the series of backoffs, and accepts `loss` as
-/// unrelated to congestion.
+/// Restores the rate from before the series of backoffs, and accepts `loss` as unrelated to
+/// congestion.
 void CongestionControl::undo_backoffs(double loss) {
   rate_ = backoff_->rate;
   capacity_ = backoff_->capacity;

@@ -104,8 +104,8 @@ class CongestionControl {
   /// REQUIRES: max_bytes_per_second > 0.
   CongestionControl(double max_bytes_per_second, Instant now);
 
-  /// Charges `bytes` of sent model updates (deltas), whether new or retransmitted,
-  /// against the rate limit.
+  /// Charges `bytes` of sent model updates (deltas), whether new or retransmitted, against the rate
+  /// limit.
   void on_deltas_sent(std::size_t bytes);
   /// Charges control messages, such as heartbeats and gossip, against the rate limit, but for at
   /// most half of it. They are never throttled, so on a slow link they could otherwise starve the

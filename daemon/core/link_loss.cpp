@@ -7,7 +7,7 @@
 
 namespace hogwild::daemon {
 
-// The limits in this file are judgements, which trade a missed link against a false alarm.
+// The limits in this file are heuristics that balance missed lossy links against false alarms.
 
 void LinkLoss::end_period(DeliveryReceipt total, bool was_busy) {
   constexpr std::int32_t kMinDatagrams = 10;

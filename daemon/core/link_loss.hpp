@@ -16,7 +16,7 @@ class LinkLoss {
   /// Ends a period, after which the link has the cumulative counts `total`. If the receiver
   /// `was_busy`, its own queue may have lost the datagrams, so the period says nothing.
   void end_period(DeliveryReceipt total, bool was_busy);
-  /// Judges the last period of each of the `links` against that of the others.
+  /// Compares each link's loss in the last period with the loss on the other `links`.
   static void compare(std::span<LinkLoss* const> links);
 
   /// Returns the fraction that the link has recently lost, or nullopt if it is like the others.

@@ -12,7 +12,7 @@
 namespace hogwild::daemon {
 namespace {
 
-// The limits in this file are judgements. They leave room for a healthy cluster, and bound the
+// The limits in this file are heuristics. They leave room for a healthy cluster, and bound the
 // memory, traffic and waiting that faulty peers can cause.
 
 using membership::Swim;
@@ -521,8 +521,8 @@ void NodeCore::send_unicasts(std::span<sgd::PeerDatagram> datagrams, Instant now
         encode_datagram(Channel::kReplication, datagram.to.bits, datagram.bytes);
     send_to_peer(datagram.to, encoded);
 
-    // Every datagram also counts against the overall send rate, where repairs count as
-    // model deltas.
+    // Every datagram also counts against the overall send rate, where repairs count as model
+    // deltas.
     if (is_repair(datagram)) {
       congestion_.on_deltas_sent(encoded.size);
     } else {

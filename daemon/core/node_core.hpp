@@ -1,19 +1,20 @@
 #pragma once
 
-// daemon/core/ is a node without sockets, clocks or threads. The daemon (daemon/node/) drives one
-// such node with real I/O, and the simulator (tests/sim/) drives hundreds in a single thread.
+// daemon/core/ implements a node's logic without any sockets, clocks or threads. The daemon
+// (daemon/node/) drives one node with real I/O, and the simulator (tests/sim/) drives hundreds of
+// nodes in a single thread.
 //
 // * NodeCore (this file) owns the two protocols, membership::Swim and sgd::Run. It routes messages
-//   to them, and tells the run which members exist.
-// * Envelope (envelope.hpp) is the header of each message. It names the cluster, the protocol, the
-//   sender and the recipient.
+//   to them, and notifies the run of membership changes.
+// * Envelope (envelope.hpp) is the header of each message. It identifies the cluster, protocol,
+//   sender and recipient.
 // * SecureChannel encrypts and authenticates datagrams with the keys from cluster_key.hpp.
 // * CongestionControl (congestion.hpp) adapts the send rate to the measured packet loss.
 // * Reachability (reachability.hpp) detects members that are alive, but cut off from UDP.
-// * MemberMeta is the HTTP address, version and key ids that a node gossips.
-// * message_trace.hpp names the kind of each message, for the log.
+// * MemberMeta holds the HTTP address, version and key ids that a node gossips.
+// * message_trace.hpp classifies messages for logging.
 //
-// Each input is a call with the current time. The output accumulates in a NodeOutbox:
+// Every input is a method call that takes the current time. Output accumulates in a NodeOutbox:
 //
 //     received bytes -> SecureChannel (check, decrypt) -> Swim or Run, by the envelope's channel
 //     their outboxes -> SecureChannel (encrypt) -> NodeOutbox (datagrams, TCP requests, events)
@@ -60,35 +61,35 @@ struct NodeCoreOptions {
   std::uint64_t random_seed = 0;        ///< Seeds protocol jitter and ids, but not the training.
 };
 
-/// A batch of encoded UDP datagrams for one destination, as a range of NodeOutbox::bytes. Several
-/// batches may share a range. All datagrams but the last have exactly `segment_bytes` bytes, so
-/// that the kernel can send them in one system call.
+/// A batch of encoded UDP datagrams for one destination, stored as a range of NodeOutbox::bytes.
+/// Several batches may share a range. All datagrams but the last have exactly `segment_bytes`
+/// bytes, so that the kernel can send them in one system call.
 struct OutgoingDatagrams {
   Endpoint to;
-  /// True to send from the socket for training traffic, false for the gossip socket.
+  /// If true, the batch is sent from the training socket; otherwise, from the gossip socket.
   bool is_data = false;
   std::size_t begin = 0;  ///< Offset of the first datagram in NodeOutbox::bytes.
   std::size_t size = 0;   ///< Total bytes of all datagrams in the batch.
   std::size_t segment_bytes = 0;
 };
 
-/// An encoded request that the caller must send over TCP. The caller passes the
-/// response, or the failure, to NodeCore::on_tcp_response() with the same token.
+/// An encoded request that the caller must send over TCP. The caller passes the response, or the
+/// failure, to NodeCore::on_tcp_response() with the same token.
 struct OutgoingRequest {
   std::uint64_t token = 0;
   Endpoint to;
   sgd::RpcMessage message;
-  std::chrono::nanoseconds timeout{};  ///< For the head of the response.
+  std::chrono::nanoseconds timeout{};  ///< Time limit for receiving the response head.
 };
 
-/// A notification that this node refused a message, or that another node reports refusing a request
-/// of this node. It is emitted at most once per minute for each reason and direction.
+/// A notification that this node refused a message, or that another node refused one of this node's
+/// requests. Emitted at most once per minute for each reason and direction.
 struct RefusalEvent {
   RefusalReason reason = RefusalReason::kWrongProtocol;
   Endpoint from;  ///< Address of the other node.
   /// True if the other node refused this node's request, according to its unauthenticated response.
   bool is_remote = false;
-  std::uint8_t version = 0;  ///< If is_remote, the protocol version of the other node.
+  std::uint8_t version = 0;  ///< The other node's protocol version. Set only if is_remote.
   Instant time{};
 };
 
@@ -106,13 +107,13 @@ struct NodeOutbox {
   std::vector<OutgoingRequest> tcp_requests;
   std::vector<membership::MemberEvent> member_events;
   std::vector<sgd::RunEvent> run_events;
-  std::vector<sgd::RunJob> jobs;  ///< Call the result of each through NodeCore::call_run().
+  std::vector<sgd::RunJob> jobs;  ///< Background jobs. Pass each result to NodeCore::call_run().
   std::vector<RefusalEvent> refusals;
   std::vector<AdoptionEvent> adoptions;
   std::vector<sgd::FetchedRows> chunks;  ///< Downloaded chunks of the run's data set.
   std::vector<MessageTrace> traces;      ///< See NodeCore::set_tracing().
 
-  /// Returns the bytes of a batch in `datagrams`. They are valid until the outbox changes.
+  /// Returns the bytes of a batch in `datagrams`. The span is valid until the outbox is modified.
   [[nodiscard]] std::span<const std::byte> datagram_bytes(const OutgoingDatagrams& batch) const {
     return std::span(bytes).subspan(batch.begin, batch.size);
   }
@@ -121,7 +122,7 @@ struct NodeOutbox {
            run_events.empty() && jobs.empty() && refusals.empty() && adoptions.empty() &&
            chunks.empty() && traces.empty();
   }
-  /// Empties all lists and keeps their capacity, so that sending does not allocate.
+  /// Clears all lists but keeps their capacity, so that sending does not allocate memory.
   void clear() {
     datagrams.clear();
     bytes.clear();
@@ -136,7 +137,7 @@ struct NodeOutbox {
   }
 };
 
-/// Statistics of the UDP traffic of the training run between this node and one peer.
+/// Statistics for the UDP training traffic between this node and one peer.
 struct PeerTraffic {
   std::uint64_t datagrams_sent_total = 0;
   std::uint64_t datagrams_received_total = 0;
@@ -145,8 +146,8 @@ struct PeerTraffic {
   DeliveryTracker delivery;  ///< Measures how many of this node's datagrams reach the peer.
 };
 
-/// Counters of a node's traffic since it started. The delta_ fields count all UDP datagrams of the
-/// training run: model updates (deltas), heartbeats and retransmission requests.
+/// Traffic counters, accumulated since the node started. The delta_ fields count all UDP datagrams
+/// of the training run: model updates (deltas), heartbeats and retransmission requests.
 struct NodeTraffic {
   std::uint64_t sent_bytes_total = 0;  ///< Bytes of all UDP datagrams, including envelopes.
   std::uint64_t received_bytes_total = 0;
@@ -156,18 +157,18 @@ struct NodeTraffic {
   std::uint64_t delta_bytes_received_total = 0;
   /// Messages that this node refused, indexed by RefusalReason.
   std::array<std::uint64_t, kRefusalReasonCount> refused_total{};
-  /// Requests of this node that other nodes reported refusing, indexed by RefusalReason.
+  /// Requests from this node that other nodes refused, indexed by RefusalReason.
   std::array<std::uint64_t, kRefusalReasonCount> hints_total{};
   /// Messages that were not sent because this process has exhausted its message numbers.
   std::uint64_t encrypt_failures_total = 0;
 };
 
 /// The protocol logic of one node, without sockets or clocks. It decrypts incoming messages and
-/// routes them to the membership protocol or to the training run, which it both owns. It encrypts
-/// and addresses their outgoing messages, and appends them to a NodeOutbox.
+/// routes them to the membership protocol or the training run, both of which it owns. Outgoing
+/// messages are encrypted, addressed and appended to a NodeOutbox.
 ///
-/// A member that is alive but unreachable over UDP (see reachability.hpp) is reported as dead: to
-/// the run, in the member events, and by effective_member().
+/// A member that is alive but unreachable over UDP (see reachability.hpp) is treated as dead by the
+/// run, in member events and by effective_member().
 ///
 /// Invariant: after each call, the live peers of the run are exactly the members that are live in
 /// the member table and are not unreachable.
@@ -180,64 +181,65 @@ class NodeCore {
   /// the resulting messages and events to the outbox. Drops and counts a datagram that fails
   /// authentication. Ignores run messages from senders that are dead or unreachable.
   void on_datagram(Endpoint from, std::span<const std::byte> datagram, Instant now);
-  /// Handles the head of an untrusted TCP request, and returns the response. `has_key` says whether
-  /// TLS has authenticated the sender. Appends events and any further messages to the outbox. For a
-  /// refused request, the response is empty, or gives the reason (a RefusalHint).
+  /// Handles the head of an untrusted TCP request, and returns the response. `has_key` is true if
+  /// the sender was authenticated by TLS. Appends events and any additional messages to the outbox.
+  /// If the request is refused, the response is either empty or a RefusalHint with the reason.
   [[nodiscard]] sgd::RpcMessage on_tcp_request(Endpoint from, std::span<const std::byte> request,
                                                bool has_key, Instant now);
-  /// Handles the head of the response to, or the failure of, the OutgoingRequest with this token.
-  /// Returns true if it accepts the response. Call it exactly once per request. REQUIRES: with a
-  /// key, anything longer than a RefusalHint has come through TLS.
+  /// Handles the result of the OutgoingRequest identified by `token`: either the response head or a
+  /// failure. Returns true if the response is accepted. Must be called exactly once per request.
+  /// REQUIRES: if a key is in use, any response longer than a RefusalHint was received over TLS.
   bool on_tcp_response(std::uint64_t token,
                        std::expected<std::span<const std::byte>, membership::TcpFailure> response,
                        Instant now);
-  /// Runs the timers of the membership protocol and of the run that are due at `now`, and appends
-  /// the resulting messages and events to the outbox.
+  /// Fires all membership and run timers that are due at `now`, and appends the resulting messages
+  /// and events to the outbox.
   void on_tick(Instant now);
-  /// Returns the time at which the caller must next call on_tick(). Any call may change it.
+  /// Returns the time at which the caller must next call on_tick(). Any call may change the result.
   [[nodiscard]] Instant next_deadline() const;
 
-  /// Starts to join the cluster through the node at `seed`, by appending a TCP request to the
+  /// Starts joining the cluster through the node at `seed`, by appending a TCP request to the
   /// outbox. It is safe to call this repeatedly.
   void join(Endpoint seed, Instant now);
-  /// Like join(), but first asks `seed` for the name of its cluster, and adopts that name. That
-  /// happens only with `adopts_cluster_name`, and only until this node has accepted a message from
-  /// another node or has a run. After that, a seed with another name refuses this node as usual.
+  /// Like join(), but first asks `seed` for the name of its cluster, and adopts that name. The name
+  /// is adopted only if `adopts_cluster_name` is set, and only until this node accepts a message
+  /// from another node or enters a run. After that, a seed with a different cluster name refuses
+  /// this node as usual.
   void join_and_adopt_name(Endpoint seed, Instant now);
-  /// Receives the actual address of another process, and whether that process has connected to
-  /// this node or the other way round.
+  /// Callback for TCP contact with another process. `peer` is the actual address of that process,
+  /// and `is_inbound` is true if that process opened the connection.
   using ContactHandler = std::function<void(const Endpoint& peer, bool is_inbound)>;
-  /// Calls `handler` before each TCP message of the membership protocol is handled. Refused
-  /// messages do not count. The handler may call call_swim().
+  /// Registers `handler` to be called before each membership TCP message is handled. It is not
+  /// called for refused messages. The handler may call call_swim().
   void set_contact_handler(ContactHandler handler) { on_contact_ = std::move(handler); }
-  /// Turns on or off the recording of sent and accepted messages in NodeOutbox::traces.
+  /// Enables or disables the recording of sent and accepted messages in NodeOutbox::traces.
   void set_tracing(bool is_tracing) { is_tracing_ = is_tracing; }
   void set_keys(KeyRing keys) { channel_.set_keys(std::move(keys)); }
-  /// Marks a suspect or dead member as left, which is final, and appends the member event and
-  /// gossip packets to the outbox. Returns false, and changes nothing, for any other member.
+  /// Permanently marks a suspect or dead member as left, and appends the member event and gossip
+  /// packets to the outbox. Returns false, and changes nothing, for any other member.
   bool remove(std::uint64_t short_id, Instant now);
   /// Sets the opaque data that this node sends to the other members when it leaves the cluster.
-  /// They find it in Member::leave_reason.
+  /// The other members receive it in Member::leave_reason.
   /// REQUIRES: leave_reason.size() < membership::kMaxLeaveReasonBytes.
   void set_leave_reason(Bytes leave_reason) { swim_.set_leave_reason(std::move(leave_reason)); }
   /// Starts a graceful shutdown: leaves the run, and then the cluster. Appends the first messages
   /// and events of the shutdown to the outbox. Keep driving the node until has_left() returns true.
   void leave(Instant now);
   /// Returns true once the shutdown that leave() started is complete, so that the process may exit.
-  /// The last member of a run gets there only after the ExportModel command.
+  /// For the last member of a run, this happens only after the ExportModel command.
   [[nodiscard]] bool has_left(Instant now) const {
     return swim_.is_leave_complete(now) && !run_.is_ending_alone();
   }
 
-  /// Gives the `workers` rows, and appends their updates to the outbox when they are due. Updates
-  /// are held back by congestion control, and if the socket `has_backlog`. Returns the time at
-  /// which to call it again. Also call it after every input.
+  /// Assigns rows to `workers`, and appends their updates to the outbox when they are due. Updates
+  /// are delayed while `has_backlog` is true or congestion control does not allow sending. Returns
+  /// the time of the next required call. The caller must also call this after every input.
   [[nodiscard]] Instant drive_workers(sgd::WorkerChannel& workers, bool has_backlog, Instant now);
   /// Returns true if congestion control allows this node to broadcast new model updates now.
   [[nodiscard]] bool can_send(Instant now);
 
-  /// Calls `swim.step(arguments..., now)`, and moves the messages and events that it
-  /// produces into the outbox.
+  /// Calls `swim.step(arguments..., now)`, and moves the messages and events that it produces into
+  /// the outbox.
   void call_swim(Instant now, auto step, auto&&... arguments) {
     (swim_.*step)(std::forward<decltype(arguments)>(arguments)..., now);
     route_membership(now);
@@ -251,26 +253,26 @@ class NodeCore {
     route(actions, now);
   }
 
-  /// Returns the output of all calls since the caller last cleared it.
+  /// Returns the outbox, which holds all output produced since the caller last cleared it.
   [[nodiscard]] NodeOutbox& outbox() { return outbox_; }
   /// Returns the membership protocol, which holds the member table.
   [[nodiscard]] const membership::Swim& swim() const { return swim_; }
-  /// Returns a copy of a row of the member table, marked as dead if the member is unreachable.
+  /// Returns a copy of a member table entry, marked as dead if the member is unreachable.
   [[nodiscard]] membership::Member effective_member(membership::Member member) const;
   [[nodiscard]] const Reachability& reachability() const { return reachability_; }
-  /// Returns this node's state of the training run.
+  /// Returns this node's view of the training run.
   [[nodiscard]] const sgd::Run& run() const { return run_; }
   [[nodiscard]] sgd::Run& run() { return run_; }
   [[nodiscard]] const NodeTraffic& traffic() const { return traffic_; }
   [[nodiscard]] const CongestionControl& congestion_control() const { return congestion_; }
   /// Returns the channel that encrypts this node's messages and holds its keys.
   [[nodiscard]] const SecureChannel& channel() const { return channel_; }
-  /// Returns up to 16 nodes that reported refusing this node in the last minute, oldest first.
+  /// Returns up to 16 nodes that have refused this node in the last minute, oldest first.
   [[nodiscard]] const std::vector<RefusalEvent>& refused_by() const { return refused_by_; }
   /// Returns the actual address of a live process that advertises the same address as this node, if
-  /// this node has met one. Neither can admit the other.
+  /// such a process has been seen. The two processes cannot accept each other as members.
   [[nodiscard]] const std::optional<Endpoint>& address_rival() const { return address_rival_; }
-  /// Returns the statistics of the run's UDP traffic with each peer, by short id.
+  /// Returns the run's UDP traffic statistics for each peer, keyed by short id.
   [[nodiscard]] const std::map<std::uint64_t, PeerTraffic>& peer_traffic() const { return peers_; }
 
  private:
@@ -293,7 +295,7 @@ class NodeCore {
   void send_broadcasts(const sgd::DatagramBatch& deltas, std::span<sgd::PeerId> recipients);
   void send_unicasts(std::span<sgd::PeerDatagram> datagrams, Instant now);
   void append_trailer(sgd::PeerDatagram& datagram) const;
-  /// Asks a seed for its member list if this node does not know all initial members of its run.
+  /// Requests a seed's member list if any initial member of the run is still unknown to this node.
   void meet_initial_members(Instant now);
   /// Appends one datagram to NodeOutbox::bytes. `recipient` is a short id, or 0 for any process.
   /// The result has no destination yet, and its size is 0 if encryption failed.
@@ -317,8 +319,8 @@ class NodeCore {
   [[nodiscard]] std::expected<Envelope, RefusalReason> check_head(std::string_view cluster,
                                                                   std::span<const std::byte> head,
                                                                   bool has_key) const;
-  /// Returns the payload of `response`. If the peer has refused the request, or this node refuses
-  /// the response, records the reason and returns a failure.
+  /// Returns the payload of `response`. If the peer refused the request, or this node refuses the
+  /// response, records the reason and returns a failure.
   [[nodiscard]] std::expected<std::span<const std::byte>, membership::TcpFailure> open_response(
       const InFlightRequest& request, std::span<const std::byte> response, Instant now);
   void send_tcp_request(const InFlightRequest& request, std::uint64_t recipient,
@@ -329,9 +331,9 @@ class NodeCore {
                                   Instant now);
   void forget_refusal(Endpoint at);
   void on_hint(const RefusalHint& hint, Endpoint from, Instant now);
-  // The adoption of a cluster name (node_core_join.cpp).
+  // Cluster name adoption (node_core_join.cpp).
   void on_name_response(Endpoint seed, std::span<const std::byte> payload, Instant now);
-  /// Makes the current cluster name final. Does nothing if it is final already.
+  /// Makes the current cluster name final. Does nothing if the name is already final.
   void freeze_cluster_name(Instant now);
 
   // Fixed after construction.
@@ -340,7 +342,7 @@ class NodeCore {
   NodeOutbox outbox_;
   SecureChannel channel_;
   bool is_name_open_;                 ///< True while this node may adopt another cluster name.
-  std::vector<Endpoint> open_seeds_;  ///< The seeds that were asked while the name was open.
+  std::vector<Endpoint> open_seeds_;  ///< Seeds contacted while is_name_open_ was true.
   membership::Swim swim_;
   Reachability reachability_;
   sgd::Run run_;
@@ -349,14 +351,14 @@ class NodeCore {
   std::map<std::uint64_t, PeerTraffic> peers_;
   CongestionControl congestion_;
   double latency_s_ = 0;     ///< The result of measure_latency_s() at the last tick.
-  std::size_t flushes_ = 0;  ///< Counts the broadcasts, to rotate the order of their recipients.
+  std::size_t flushes_ = 0;  ///< Broadcast count, used to rotate the order of recipients.
   NodeTraffic traffic_;
   std::vector<RefusalEvent> refused_by_;
   ContactHandler on_contact_;
   std::optional<Endpoint> address_rival_;
   /// Time of the last RefusalEvent, indexed by is_remote and then by RefusalReason.
   std::array<std::array<std::optional<Instant>, kRefusalReasonCount>, 2> last_reported_{};
-  /// Limits the rate of hints, so that many misconfigured senders cause little work.
+  /// Rate limiter for refusal hints, which bounds the work caused by misconfigured senders.
   sgd::TokenBucket hint_limiter_;
   bool is_leaving_ = false;
   bool is_tracing_ = false;

@@ -196,8 +196,8 @@ std::expected<DecryptedMessage, RefusalReason> SecureChannel::decrypt_datagram(B
   return DecryptedMessage{*envelope, plaintext_};
 }
 
-/// Decrypts the payload of `message` into plaintext_. Returns false if the message
-/// is not authentic.
+/// Decrypts the payload of `message` into plaintext_. Returns false if the message is not
+/// authentic.
 bool SecureChannel::decrypt_payload(const DerivedKey& key, std::uint64_t number, ByteView message) {
   EVP_CIPHER_CTX* const context = decrypt_context_.get();
   const ByteView header = message.first(kEncryptedHeaderBytes);

@@ -102,14 +102,14 @@ class SecureChannel {
   static constexpr std::uint64_t kMessagesPerKey = std::uint64_t{1} << 24U;
 
   /// Creates the channel of the process with the short id `self`, in the cluster named `cluster`.
-  /// Empty `keys` disable encryption. Only tests set `first_number`,
-  /// the number of the first message.
+  /// Empty `keys` disable encryption. Only tests set `first_number`, the number of the first
+  /// message.
   /// REQUIRES: self != 0.
   SecureChannel(std::string cluster, std::uint64_t self, KeyRing keys,
                 std::uint64_t first_number = 0);
 
-  /// Replaces the cluster keys. The message numbers and the records that detect
-  /// replays are preserved.
+  /// Replaces the cluster keys. The message numbers and the records that detect replays are
+  /// preserved.
   void set_keys(KeyRing keys);
   /// Replaces the cluster name. The message numbers continue, so no nonce repeats even if an
   /// earlier name returns.

@@ -2,8 +2,8 @@
 //
 // locate_input() parses a DATA argument, such as the value of --train, and records a stamp of each
 // file: its size and its modification time. GuardedSource compares the stamps later to detect a
-// change. Both retry a storage fault, but fail at once on a user's mistake; see read_retry.hpp. For
-// example, locating /mnt/rows.svm can go wrong in three ways:
+// change. Both retry a storage fault, but fail immediately on a user's mistake; see read_retry.hpp.
+// For example, locating /mnt/rows.svm can go wrong in three ways:
 //
 //   the file is missing, and was never seen   The name is probably wrong, so the call fails.
 //   the file is missing, but `was_present`    The mount has probably gone, so the call retries.
@@ -40,7 +40,7 @@ sgd::Result<void> blame_storage(sgd::Result<void> result, bool was_present) {
   return result;
 }
 
-/// Runs `step`, and fails if it has met a storage fault, even one that it has not reported.
+/// Runs `step`, and fails if a storage fault occurred, even if `step` did not report the fault.
 sgd::Result<void> run_noticing_faults(const std::function<sgd::Result<void>()>& step) {
   sgd::take_storage_fault();  // Forgets any earlier fault.
   const sgd::Result<void> result = step();
@@ -48,8 +48,8 @@ sgd::Result<void> run_noticing_faults(const std::function<sgd::Result<void>()>& 
   return result;
 }
 
-/// Lists the local files of `input` with their sizes and times,
-/// so that later changes can be noticed.
+/// Lists the local files of `input` with their sizes and times, so that later changes can be
+/// noticed.
 sgd::Result<void> stamp_files(LocatedInput& input) {
   using enum sgd::DataSource::Kind;
   const sgd::DataSource& source = input.source;
@@ -236,8 +236,8 @@ class GuardedSource final : public sgd::Source {
   }
 
   /// Sets the version of a divided input from samples of its files, for the nodes to compare.
-  /// Usually only one node reads a segment,
-  /// so different files of equal sizes would otherwise go unnoticed.
+  /// Usually only one node reads a segment, so different files of equal sizes would otherwise go
+  /// unnoticed.
   sgd::Result<void> sample_files() {
     sample_hashes_.clear();
     sgd::InputVersion version;

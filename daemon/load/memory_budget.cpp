@@ -49,7 +49,7 @@ void refuse_excess_rows(const sgd::StorageLimits& limits, double stored_bytes,
   const auto memory_bytes = static_cast<double>(limits.memory_bytes);
   if (stored_bytes <= memory_bytes) return;
 
-  // The size is extrapolated from the first rows, but later rows may be sparser or lack labels.
+  // The size is extrapolated from the first rows, but later rows may be sparser or have no labels.
   // A late refusal only costs time, whereas a false one makes the job impossible.
   constexpr double kMaxOverestimate = 20;
   const double min_bytes = stored_bytes + (expected_bytes - stored_bytes) / kMaxOverestimate;
@@ -158,7 +158,7 @@ void MemoryBudget::set_model(const sgd::RunSpec& spec) {
   constexpr std::uint64_t kNewNodeBytes = 12U << 20U;  // An allowance for a node without a model.
   const sgd::ModelShape model = spec.model_shape();
 
-  // A node with all rows encodes them by a spec of its own, before there is a run.
+  // A node with all rows encodes them using its own spec before a run exists.
   const bool will_join = (users_.is_node || users_.local_nodes) && spec.id == 0;
   std::uint64_t startup_bytes = users_.local_nodes ? kNewNodeBytes : 0;
   if (will_join) startup_bytes += sgd::estimate_joining_bytes(model);

@@ -55,7 +55,7 @@ class MemoryBudget {
   /// Returns a store for the rows of `split`, which leaves room for the model once that is set.
   [[nodiscard]] sgd::RowStore make_store(sgd::DataSplit split, std::uint64_t freed_bytes = 0) const;
 
-  /// Sets the model to that of the run `spec`. The functions below require this call.
+  /// Takes the model from the run's `spec`. Must be called before the functions below.
   void set_model(const sgd::RunSpec& spec);
   /// Fails with a message about the rows `name` if the model does not fit even with one thread.
   [[nodiscard]] std::expected<void, std::string> validate_model(const sgd::RunSpec& spec,

@@ -2,7 +2,7 @@
 
 // The policy for faults of the storage. It is the same for all formats, commands and phases:
 //
-//   a wrong name, or invalid content   fails at once, with exit code 3
+//   a wrong name, or invalid content   fails immediately, with exit code 3
 //   a read that fails                  is retried for kStorageTimeout, and then gives exit code 1
 //   a read that hangs                  makes a member leave after kStorageTimeout, with exit code 1
 //
@@ -117,7 +117,7 @@ class ReadStallDetector {
 /// A read that owns all that it uses, and stops early if its argument returns true.
 using DetachedRead = std::function<sgd::Result<sgd::Batches>(const sgd::CancelCheck&)>;
 
-/// Runs `read` on a thread of its own, because a call that hangs in the kernel cannot be cancelled.
+/// Runs `read` on a separate thread, because a call that hangs in the kernel cannot be cancelled.
 /// Returns its result, or nullopt as soon as `should_abandon` returns true. Rethrows its exception.
 [[nodiscard]] std::optional<sgd::Result<sgd::Batches>> read_detached(
     DetachedRead read, const sgd::CancelCheck& should_abandon);

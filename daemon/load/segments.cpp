@@ -56,8 +56,8 @@ class SplitSegments::Encoder {
     }
 
     // A segment with 1 % of the input's bytes may use 1 % of the memory for rows; the excess goes
-    // to disk. All segments must fit together, because this node may take over those of failed
-    // nodes, and because the other nodes may run on the same host.
+    // to disk. All segments must fit together, because this node may take over the segments of
+    // failed nodes, and because the other nodes may run on the same host.
     sgd::RowStore store = store_.share(files_->compute_byte_fraction({&segment.summary.index, 1}));
     auto encoded = sgd::encode_rows(std::move(*batches), *encoding_, store,
                                     {.holdout = holdout_, .first_row = segment.first_row});
@@ -138,8 +138,8 @@ double SplitSegments::compute_byte_fraction(std::span<const std::uint32_t> indic
 }
 
 sgd::Result<bool> SplitSegments::read_and_keep(std::span<const std::uint32_t> indices) {
-  // Read the segments that `kept_` lacks. If memory and disk fill up, only the first of them may be
-  // read, and the result is false.
+  // Read the segments that are missing from `kept_`. If memory and disk fill up, reading may stop
+  // early, and the result is then false.
   std::vector<std::uint32_t> missing(indices.begin(), indices.end());
   std::erase_if(missing, [this](std::uint32_t index) { return kept_.contains(index); });
   if (missing.empty()) return true;
@@ -195,8 +195,8 @@ sgd::Result<sgd::DataSummary> SplitSegments::count_rows(std::span<const std::uin
 sgd::Result<sgd::DataSummary> SplitSegments::summarize(std::span<const std::uint32_t> indices,
                                                        std::span<const std::uint64_t> starts,
                                                        sgd::LabelKind kind) {
-  // The segments may not all fit at once. So summarize_in_rounds() reads some of them into `kept_`
-  // at a time, and calls this function with the indices that it has `added`.
+  // The segments may not all fit at the same time, so summarize_in_rounds() reads a few at a time
+  // into `kept_`, and calls this function with the indices that it has `added`.
   const auto summarize_kept = [&](std::span<const std::uint32_t> added) {
     // A RowSelection needs adjacent batches, so borrow them from their segments.
     sgd::Batches batches;

@@ -46,8 +46,8 @@ class SplitSegments : public std::enable_shared_from_this<SplitSegments> {
   [[nodiscard]] sgd::Result<sgd::DataSummary> summarize(std::span<const std::uint32_t> indices,
                                                         std::span<const std::uint64_t> starts,
                                                         sgd::LabelKind kind);
-  /// Returns the rows of all segments in the run `spec`. Those of other nodes are loaded on first
-  /// access. They take at most `memory_bytes` of memory, and the rest goes to disk.
+  /// Returns the rows of all segments in the run `spec`. Other nodes' segments are loaded on first
+  /// access. They use at most `memory_bytes` of memory, and the rest is stored on disk.
   [[nodiscard]] sgd::Result<sgd::EncodedRows> encode(const sgd::RunSpec& spec,
                                                      std::shared_ptr<const sgd::Encoding> encoding,
                                                      std::uint64_t memory_bytes);

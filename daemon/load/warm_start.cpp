@@ -35,8 +35,8 @@ std::expected<sgd::JobOptions, std::string> continue_options(const sgd::JobOptio
   if (model.is_binary() && !model.is_positive_guessed) {
     const std::vector<std::string> names = sgd::list_class_names(model.recipe);
     kept.positive = sgd::format_label(model.labels[0], names);
-    // The threshold is a probability of the positive class,
-    // so it flips if --positive swaps the classes.
+    // The threshold is a probability of the positive class, so it flips if --positive swaps the
+    // classes.
     const bool swaps_classes =
         given.positive && sgd::is_label(*given.positive, model.labels[1], names);
     if (kept.threshold && swaps_classes) {
@@ -129,12 +129,12 @@ DataResult<JobInputs> load_job_inputs(LearnOptions& learn, bool defines_job) {
     return std::unexpected(valid.error());
   }
 
-  // Options that the user left out default to those of the model. That holds only if this command
+  // Options that the user omitted default to the model's values. This applies only if this command
   // line defines the job; a node that merely joins a cluster gets them from the cluster.
   auto continued = continue_options(job, *model);
   if (!continued) return init_failure(kBadData, path, continued.error());
   if (defines_job) job = std::move(*continued);
-  // Prefer the model's recipe even to an equal --recipe, which may lack the ranges of the values.
+  // Prefer the model's recipe even to an equal --recipe, which may not include the value ranges.
   if (model->recipe) job.table.recipe = model->recipe;
   job.init = sgd::compute_model_digest(sgd::serialize_model(*model));
 

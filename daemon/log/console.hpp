@@ -11,8 +11,8 @@
 
 namespace hogwild::daemon {
 
-/// Returns the columns of the terminal at `descriptor`, or 80 if it reports none. Returns
-/// nullopt for files, pipes, and terminals that cannot move the cursor (TERM is `dumb` or unset).
+/// Returns the columns of the terminal at `descriptor`, or 80 if it reports none. Returns nullopt
+/// for files, pipes, and terminals that cannot move the cursor (TERM is `dumb` or unset).
 [[nodiscard]] std::optional<std::size_t> terminal_width(int descriptor);
 
 /// Breaks the lines of `text` at spaces so that they fit into `columns`, and indents each

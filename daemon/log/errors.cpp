@@ -28,7 +28,7 @@ bool is_thread_shortage(const std::exception& error) {
          from_asio->code() == boost::system::errc::resource_unavailable_try_again;
 }
 
-/// Ends the process with a message if `exception` stands for a lack of memory or of threads.
+/// Ends the process with a message if `exception` means that memory or threads have run out.
 void exit_if_shortage(const std::exception_ptr& exception) {
   try {
     std::rethrow_exception(exception);

@@ -21,7 +21,7 @@ void print_json_event(std::FILE* stream, LogPriority priority, std::string_view 
 [[nodiscard]] int run_or_report(const std::function<int()>& command);
 
 /// Makes the process print an error and exit with code 1 if any thread fails to catch an exception
-/// for a lack of memory or of threads. Other uncaught exceptions are bugs, and still abort.
+/// caused by running out of memory or threads. Other uncaught exceptions are bugs, and still abort.
 void exit_on_uncaught_shortage();
 
 /// True if report_error() prints JSON (`--log-format json`). It is set before a command runs.

@@ -18,8 +18,8 @@ std::string_view read_word_at(std::string_view text, std::size_t start) {
 }
 
 /// Parses the mention of an option at the start of `text`, a piece of an error message.
-/// For example, "--loss hinge needs…" gives {"text": "--loss hinge", "option": "loss",
-/// "value": "hinge"}.
+/// For example, "--loss hinge needs…" gives {"text": "--loss hinge", "option": "loss", "value":
+/// "hinge"}.
 boost::json::object read_option_part(std::string_view text) {
   const std::string_view name = read_word_at(text, 2);
   const std::size_t end = 2 + name.size();

@@ -164,7 +164,7 @@ ProgressDisplay::ProgressDisplay(DisplayOptions options) : options_(std::move(op
   thread_ = std::jthread([this](const std::stop_token& stop) {
     constexpr std::chrono::milliseconds kRefreshInterval{200};
     std::unique_lock lock(mutex_);
-    std::condition_variable_any sleeper;  // A request to stop ends its sleep at once.
+    std::condition_variable_any sleeper;  // A stop request wakes it immediately.
     const auto is_stopped = [&stop] { return stop.stop_requested(); };
     while (!sleeper.wait_for(lock, stop, kRefreshInterval, is_stopped)) refresh();
   });

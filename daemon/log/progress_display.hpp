@@ -3,9 +3,9 @@
 // The threads of a job count their work in a ProgressMeter. This file turns those counts into
 // lines:
 //
-//   ProgressTracker   adds the share that is done, and the time that is left
+//   ProgressTracker   adds the completed fraction and the remaining time
 //   ProgressSchedule  decides when a pipe or a log gets another line
-//   ProgressDisplay   does both on a thread of its own, for the commands without an event loop
+//   ProgressDisplay   does both on its own thread, for commands without an event loop
 
 #include <chrono>
 #include <cstdio>

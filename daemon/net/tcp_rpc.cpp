@@ -55,8 +55,8 @@ constexpr double kMinBytesInFlight = 64 << 10;
 /// The time between checks of a connection that has enough in flight.
 constexpr std::chrono::milliseconds kSendRoomPollInterval{2};
 
-/// The fields of Linux's tcp_info that are used here. <netinet/tcp.h> may lack the later ones, and
-/// conflicts with <linux/tcp.h>.
+/// The fields of Linux's tcp_info that are used here. <netinet/tcp.h> may not define the newer
+/// fields, and conflicts with <linux/tcp.h>.
 struct TcpPathInfo {
   std::uint8_t state;
   std::byte unused_1[67];
@@ -93,7 +93,7 @@ class InFlightLimit {
   }
 
  private:
-  /// Raises the limit at once to the bytes delivered per period. Lowers the limit to that value
+  /// Immediately raises the limit to the bytes delivered per period. Lowers the limit to that value
   /// only at the end of a period, and only if a round trip takes longer than a period.
   void adapt(const TcpPathInfo& path, steady_clock::time_point now) {
     using std::chrono::microseconds;
@@ -152,8 +152,8 @@ struct TcpRpc::SharedState {
     const auto now = steady_clock::now();
     if (!bytes_per_second) return now;
 
-    // Charge other traffic too, but at most as much as the chunk,
-    // so that bodies keep half of the rate.
+    // Charge other traffic too, but at most as much as the chunk, so that bodies keep half of the
+    // rate.
     const std::size_t charged = bytes + std::min(bytes, other_bytes);
     other_bytes = 0;
 
@@ -461,7 +461,7 @@ class TcpRpc::Link : public std::enable_shared_from_this<Link> {
   std::weak_ptr<sgd::RpcStream> rpc_stream_;
 };
 
-/// Accepts connections until the acceptor is closed, and serves each in a coroutine of its own.
+/// Accepts connections until the acceptor is closed, and serves each one in its own coroutine.
 asio::awaitable<void> TcpRpc::SharedState::accept(std::shared_ptr<SharedState> self) {
   const auto executor = self->acceptor.get_executor();
   while (true) {
@@ -512,8 +512,8 @@ void TcpRpc::request(const membership::Endpoint& to, sgd::RpcMessage message,
   const tcp::endpoint peer(to_address(to), to.port);
   const auto executor = shared_->acceptor.get_executor();
 
-  // Only a request with bodies may reuse a connection. A probe must test that a new
-  // connection is accepted.
+  // Only a request with bodies may reuse a connection. A probe must test that a new connection is
+  // accepted.
   std::shared_ptr<Link> link;
   for (Link* open : shared_->links) {
     if (!message.rpc_stream.expired() && open->try_reuse(peer)) {

@@ -34,8 +34,8 @@ namespace hogwild::daemon {
 /// Thread safety: use it only on the network thread, which it never blocks.
 class TcpRpc {
  public:
-  /// Returns the response to the request with this `head`. `has_key` is true if it
-  /// came through TLS.
+  /// Returns the response to the request with this `head`. `has_key` is true if it came through
+  /// TLS.
   using RequestHandler = std::function<sgd::RpcMessage(
       const membership::Endpoint& from, std::span<const std::byte> head, bool has_key)>;
   /// Receives the head of a response, or the failure. Returns true if the body should be read.

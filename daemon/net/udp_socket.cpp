@@ -167,8 +167,8 @@ UdpSocket::UdpSocket(boost::asio::io_context& context, const ip::udp::endpoint& 
   // Test whether the kernel supports UDP_SEGMENT. The value 0 does not change any send.
   has_segmentation_ = set_socket_option(socket_, SOL_UDP, UDP_SEGMENT, 0);
 
-  // With generic receive offload (GRO), one buffer takes many datagrams, so use fewer,
-  // larger buffers.
+  // With generic receive offload (GRO), one buffer takes many datagrams, so use fewer, larger
+  // buffers.
   const bool is_coalesced = set_socket_option(socket_, SOL_UDP, UDP_GRO, 1);
   batch_ = is_coalesced ? std::make_unique<ReceiveBatch>(kCoalescedBatchSize, kCoalescedBytes)
                         : std::make_unique<ReceiveBatch>(kReceiveBatchSize, kSlotBytes);
@@ -241,8 +241,8 @@ void UdpSocket::receive_some() {
   }
 }
 
-// Passes the datagrams in one buffer that recvmmsg() has filled to the handler. Returns
-// their number.
+// Passes the datagrams in one buffer that recvmmsg() has filled to the handler. Returns their
+// number.
 std::size_t UdpSocket::deliver_buffer(std::size_t index) {
   const MessageSlot& slot = batch_->slots[index];
   auto& [header, size] = batch_->messages[index];
@@ -278,7 +278,7 @@ void UdpSocket::send(const membership::Endpoint& to, std::span<const std::byte> 
     return;
   }
 
-  // Send at once, unless that would overtake the backlog.
+  // Send immediately, unless that would overtake the backlog.
   const auto rest = has_backlog() ? datagrams : send_some(to, datagrams, segment_bytes);
   if (rest.empty()) return;
 
@@ -353,8 +353,8 @@ bool UdpSocket::receive_errors() {
     msghdr message = slot.header();
     if (::recvmsg(socket_.native_handle(), &message, MSG_ERRQUEUE | MSG_DONTWAIT) < 0) break;
 
-    // An ICMP "port unreachable" appears as ECONNREFUSED, with the destination of
-    // the failed datagram.
+    // An ICMP "port unreachable" appears as ECONNREFUSED, with the destination of the failed
+    // datagram.
     const auto error = is_v6_ ? control_value<sock_extended_err>(message, SOL_IPV6, IPV6_RECVERR)
                               : control_value<sock_extended_err>(message, SOL_IP, IP_RECVERR);
     const bool is_closed =

@@ -1,7 +1,7 @@
 #pragma once
 
-// daemon/net/ holds the sockets for the traffic between nodes. It moves bytes and does not
-// decode them: envelopes, encryption and routing are in daemon/core/.
+// daemon/net/ holds the sockets for the traffic between nodes. It moves bytes and does not decode
+// them: envelopes, encryption and routing are in daemon/core/.
 //
 // * UdpSocket (this file) sends and receives datagrams in batches. A node has two of them on the
 //   gossip port, one for membership and one for the messages of the training run.
@@ -41,8 +41,8 @@ struct UdpCounters {
 /// A non-blocking UDP socket that sends and receives datagrams in batches.
 ///
 /// If the kernel supports it, one system call transfers many datagrams of equal size (UDP_SEGMENT,
-/// UDP_GRO). Datagrams that the kernel does not accept at once wait in a backlog of up to 8 MiB.
-/// Further datagrams are dropped and counted, and the protocols treat that as packet loss.
+/// UDP_GRO). Datagrams that the kernel does not accept immediately wait in a backlog of up to
+/// 8 MiB. Additional datagrams are dropped and counted, which the protocols treat as packet loss.
 /// Thread safety: use it only on the network thread.
 class UdpSocket {
  public:
@@ -66,8 +66,8 @@ class UdpSocket {
   [[nodiscard]] bool divert_to_second_socket();
 
   /// Starts to receive. Calls `receive` for each datagram, after injecting the drops, duplicates
-  /// and reordering that `fault` specifies. Calls `unreachable` for each ICMP
-  /// "port unreachable" error.
+  /// and reordering that `fault` specifies. Calls `unreachable` for each ICMP "port unreachable"
+  /// error.
   void start(const FaultSpec& fault, ReceiveHandler receive, UnreachableHandler unreachable);
   /// Splits `datagrams` into datagrams of `segment_bytes` each, and sends them to `to`. The last
   /// datagram may be shorter. Never blocks; failures are only counted.
@@ -99,8 +99,8 @@ class UdpSocket {
   void flush_backlog();
   /// Receives a bounded number of batches.
   void receive_some();
-  /// Passes the datagrams in buffer `index` of the received batch to the handler,
-  /// and returns their number.
+  /// Passes the datagrams in buffer `index` of the received batch to the handler, and returns their
+  /// number.
   std::size_t deliver_buffer(std::size_t index);
   /// Counts `bytes` of datagrams as not sent.
   void count_send_failures(std::size_t bytes, std::size_t segment_bytes);

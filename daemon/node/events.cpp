@@ -100,8 +100,8 @@ class EventHandler {
     services_.seeds.save_members();
     services_.transport.on_member_changed(event.member);
 
-    // Remember whether the latest member to go has found its data invalid. If no member with data
-    // remains, the handler of DataMissing reports that as the cause.
+    // Remember whether the member that most recently left or died reported invalid data. If no
+    // member with data remains, the handler of DataMissing reports that as the cause.
     if (has_left || event.type == Type::kFailed) {
       const bool had_bad_data = failure && failure->exit_code == kBadData;
       last_data_failure_ = had_bad_data ? failure : std::nullopt;
@@ -229,9 +229,9 @@ class EventHandler {
   }
 
   /// Starts an evaluation of the model in the background. During training, it only computes
-  /// metrics, on one thread of low priority so that it does not slow down the workers. The
-  /// final evaluation also finishes the training, and calls `sum` for each sum over the rows of
-  /// all nodes.
+  /// metrics, on one thread of low priority so that it does not slow down the workers. The final
+  /// evaluation also finishes the training, and calls `sum` for each sum over the rows of all
+  /// nodes.
   void handle(const sgd::command::Evaluate& command) {
     const sgd::RunState& run = *context_.run().state();
     sgd::PassResources resources = refinement_resources();
@@ -307,8 +307,9 @@ class EventHandler {
         [](const auto& completion) { completion(); }, /*on_error=*/on_done);
   }
 
-  /// Passes `report` to the run. If this node has failed, the report may lack steps, and must not
-  /// become the result of the members that stay. It is then held back until this node has left.
+  /// Passes `report` to the run. If this node has failed, the report may be incomplete, and must
+  /// not become the result for the remaining members. In that case, the report is held back until
+  /// this node has left.
   void on_evaluated(const sgd::EvaluationReport& report) {
     constexpr std::chrono::milliseconds kPollInterval{10};
     if (context_.is_leaving && is_failure(context_.exit_code) && !context_.run().has_left()) {
@@ -406,7 +407,7 @@ class EventHandler {
       return;
     }
 
-    // A node with rows of its own (--shard) is gone, and the run waits for its return.
+    // A node with a private shard (--shard) is gone, and the run is waiting for it to return.
     if (context_.run_status().rows_missing && run.wait()) {
       context_.log.warning("data_missing",
                            {{"reason", "the run is paused while waiting for " + run.wait()->text},
@@ -414,7 +415,7 @@ class EventHandler {
       return;
     }
 
-    // The last node with the data found them invalid, so waiting is of no use.
+    // The last node with the data reported that it is invalid, so there is no point in waiting.
     if (last_data_failure_ && run.local().options().is_trainer &&
         !run.local().options().keeps_serving) {
       context_.log.error(

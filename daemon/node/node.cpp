@@ -292,7 +292,7 @@ void Node::arm_timer() {
   if (context_.is_closed) return;
   Instant next = std::min(context_.core->next_deadline(), services_.trainer.next_deadline());
 
-  // A leaving node polls, because the last waits of run_to_end() have no timers of their own.
+  // A leaving node polls, because the last waits of run_to_end() do not set their own timers.
   if (context_.is_leaving) next = std::min(next, Clock::now() + milliseconds(10));
 
   // A timer that expires earlier can stay, because the turn that it causes arms the timer again.

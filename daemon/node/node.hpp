@@ -14,16 +14,16 @@
 //
 // Threads:
 //   network     the thread that calls Node::run(); it owns the core, and no other thread uses it
-//   workers     train on rows, and wake the network thread when they need more rows
+//   workers     run SGD, and wake the network thread when they need more rows
 //   loader      reads a data set, one job at a time
-//   readers     each read one segment for another thread, which can abandon a read that hangs
+//   readers     read one segment each, so that the requesting thread can abandon a hung read
 //   background  evaluates and writes models
-//   reduce      computes this node's part of each reduction, a sum over all partitions
+//   reduce      computes this node's part of each reduction (a sum over all partitions)
 //   serving     computes predictions, and formats models for HTTP
 //   protocol    encodes and decodes large snapshots, and builds the state of a run
 //   disk        writes checkpoints and downloads
-// The last five post their results to the network thread, which itself never does work in
-// proportion to the size of the model.
+// The last five threads post their results to the network thread. The network thread never does any
+// work that is proportional to the model size.
 
 #include <boost/asio/signal_set.hpp>
 #include <boost/asio/steady_timer.hpp>
@@ -45,8 +45,8 @@ class NodeBackend;
 
 using OutboxHandler = std::function<void(const NodeOutbox&)>;
 
-/// Returns a function that logs the events in an outbox of the core, and passes them to `services`
-/// and `backend`, which must outlive it.
+/// Returns a handler that logs the events in the core's outbox and dispatches them to `services`
+/// and `backend`. Both must outlive the handler.
 [[nodiscard]] OutboxHandler make_event_handler(NodeServices& services, NodeBackend& backend);
 
 /// Runs one cluster node: owns its sockets, its protocol core and its services, and drives them
@@ -56,10 +56,10 @@ using OutboxHandler = std::function<void(const NodeOutbox&)>;
 class Node {
  public:
   /// Opens the sockets and locks the --state and --out directories.
-  /// `keys` encrypt the traffic between nodes; if empty, it is not encrypted. `checkpoint` is the
-  /// saved run found in --state, if any. `log` must outlive the node.
-  /// Throws std::exception with a message for the user if the node cannot start; for a usage error,
-  /// that is std::invalid_argument.
+  /// `keys` is used to encrypt traffic between nodes; if it is empty, traffic is sent unencrypted.
+  /// `checkpoint` is the saved run found in --state, if any. `log` must outlive the node.
+  /// Throws a std::exception with a user-facing message if the node cannot start. Usage errors are
+  /// thrown as std::invalid_argument.
   Node(NodeOptions options, NodeHooks hooks, KeyRing keys, std::optional<sgd::Snapshot> checkpoint,
        Logging& log, JobInputs inputs);
   ~Node();
@@ -77,7 +77,7 @@ class Node {
   void log_start();
   /// Ticks the core, steps the trainer and drains the outbox. Runs after every Asio handler.
   void run_turn();
-  /// Tells the failure detector if the host was suspended since the last turn.
+  /// Notifies the failure detector if the host has been suspended since the last turn.
   void detect_host_suspend(Instant now);
   /// Sets the timer to the next deadline of the core or the trainer.
   void arm_timer();
@@ -87,17 +87,17 @@ class Node {
   void reload_files();
   void wait_for_signal();
   void handle_exit_signal(int signal);
-  /// Waits for the end of the run, or of this node's part in it, and takes all steps from there.
+  /// Waits until the run ends or this node leaves it, and then performs the shutdown steps.
   Coroutine run_to_end();
   void shut_down();
 
-  std::optional<DirectoryLock> state_lock_;  ///< It outlives the threads of context_.
+  std::optional<DirectoryLock> state_lock_;  ///< Must outlive the threads in context_.
   NodeContext context_;
   // Components
   NodeServices services_;
   std::unique_ptr<NodeBackend> backend_;
   // Signals
-  /// It must be initialized before signals_ replaces the handler of SIGHUP.
+  /// Must be initialized before signals_ replaces the SIGHUP handler.
   Terminal terminal_;
   boost::asio::signal_set signals_{context_.io, SIGTERM, SIGINT, SIGHUP};
   InterruptTracker interrupts_;
@@ -105,7 +105,7 @@ class Node {
   Coroutine end_ = run_to_end();
   boost::asio::steady_timer timer_{context_.io};
   std::optional<Instant> timer_deadline_;    ///< Empty while timer_ is not armed.
-  std::chrono::nanoseconds suspended_time_;  ///< The host's total suspend time, as last noticed.
+  std::chrono::nanoseconds suspended_time_;  ///< Total host suspend time at the last check.
   OutboxHandler handle_events_ = make_event_handler(services_, *backend_);
   NodeOutbox spare_outbox_;  ///< Swapped with the outbox while draining, to reuse its memory.
 };

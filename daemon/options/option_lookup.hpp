@@ -49,7 +49,7 @@ inline CommonOptions& common_options(Options& options) {
   return *find_group<CommonOptions>(options);
 }
 
-/// Returns the value of --threads, or null if the command lacks that option.
+/// Returns the value of --threads, or null if the command has no such option.
 inline unsigned* find_thread_option(Options& options) {
   return find_member(options, &LearnOptions::threads, &ModelOptions::threads,
                      &DataOptions::threads);

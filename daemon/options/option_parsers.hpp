@@ -505,8 +505,8 @@ inline ParseResult<sgd::DeclaredColumn> parse_column_kind(const OptionSpec& opti
   return column;
 }
 
-/// Returns the target of --columns. A name may contain commas: only a comma after `=KIND`
-/// ends a value.
+/// Returns the target of --columns. A name may contain commas: only a comma after `=KIND` ends a
+/// value.
 constexpr OptionTarget columns_target() {
   OptionTarget target = parsed_job_target<parse_column_kind, &sgd::TableOptions::columns>();
   target.is_whole_value = [](std::string_view text) {

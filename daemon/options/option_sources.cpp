@@ -98,8 +98,8 @@ bool has_expected_form(const OptionSpec& positional, std::string_view argument) 
 }
 
 /// Returns true if `argument` is meant for a shorthand of `command`, such as DATA. If the command
-/// has positional arguments of its own, the argument must also look like a path. `local asnyc` is
-/// thus reported as a wrong mode, and not as a missing file.
+/// has its own positional arguments, the argument must also look like a path. `local asnyc` is thus
+/// reported as a wrong mode, and not as a missing file.
 bool is_for_shorthand(const CommandSpec& command, const std::string& argument) {
   if (command.positionals.empty()) return true;
   const auto fits = [&](const OptionSpec& each) { return has_expected_form(each, argument); };
@@ -383,7 +383,7 @@ std::optional<std::string_view> find_intended_name(std::string_view word,
                : sgd::edit_distance(word.substr(0, 64), name);
   };
 
-  // A typo seldom hits the first letter, or more than one letter in four.
+  // A typo rarely affects the first letter, or more than one letter in four.
   const std::string_view nearest = std::ranges::min(names, {}, distance);
   if (nearest[0] != word[0] || 4 * distance(nearest) > nearest.size()) return std::nullopt;
   return nearest;

@@ -56,8 +56,8 @@ std::string describe_unknown_command(std::string_view word) {
                      meant ? fmt::format(", did you mean {}?", *meant) : "");
 }
 
-/// Returns true if `data` is the URL of a web server, or that of a bucket with credentials, which
-/// would end up in logs and reports.
+/// Returns true if `data` is the URL of a web server, or a bucket URL with credentials, which would
+/// end up in logs and reports.
 bool is_refused_url(std::string_view data) {
   const http::UrlParts url(data);
   return url.is_http() ||
@@ -409,8 +409,8 @@ void validate_shard(const NodeOptions& options, UsageErrors& errors) {
                 options.option_source("shard"));
 }
 
-/// Checks that a node's outputs are regular files. Several nodes can each replace the same
-/// file, but they cannot share a stream.
+/// Checks that a node's outputs are regular files. Several nodes can each replace the same file,
+/// but they cannot share a stream.
 void validate_node_outputs(const NodeOptions& options, UsageErrors& errors) {
   for (const auto& [flag, path] : {std::pair("--model", options.model),
                                    {"--weights-csv", options.weights},
@@ -428,8 +428,8 @@ void validate_node_outputs(const NodeOptions& options, UsageErrors& errors) {
 void validate_node_options(const NodeOptions& options, UsageErrors& errors) {
   const LearnOptions& learn = options.learn;
   validate_learning(options, learn, errors);
-  // A node with --join and without --expect never creates a run, and gets test rows from
-  // the cluster.
+  // A node with --join and without --expect never creates a run, and gets test rows from the
+  // cluster.
   const bool may_create_run = !learn.train.empty() && (options.join.empty() || learn.job.expect);
   if (may_create_run) validate_min_loss(learn, errors);
 
@@ -604,7 +604,8 @@ void apply_raw_option(const RawOption& raw, const CommandSpec& command, Options&
   }
 }
 
-/// Reports each shorthand, such as DATA, that `command` requires and `raw_options` lack.
+/// Reports each shorthand, such as DATA, that `command` requires but that is missing from
+/// `raw_options`.
 void validate_required_shorthands(const CommandSpec& command,
                                   const std::vector<RawOption>& raw_options, UsageErrors& errors) {
   for (const auto& [name, placeholder, help] : command.shorthands) {

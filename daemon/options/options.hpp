@@ -258,7 +258,7 @@ struct PredictOptions : CommonOptions, ModelOptions, InputOptions {
   bool contributions = false;    ///< True to print each term's part of the scores.
   /// The columns that `predict` copies into its output. If empty, a table gets all columns.
   std::vector<std::string> kept_columns;
-  std::optional<std::size_t> top;  ///< The number of likeliest classes that `predict` prints.
+  std::optional<std::size_t> top;  ///< Number of top classes that `predict` prints.
 };
 
 /// The options of `serve`.

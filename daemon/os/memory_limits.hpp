@@ -29,8 +29,8 @@ struct MemorySnapshot {
 /// The growth of this process alone never makes it true.
 [[nodiscard]] bool is_memory_contended(const MemorySnapshot& start, const MemorySnapshot& now);
 
-/// Returns the directory for large temporary files: TMPDIR, or else /var/tmp,
-/// since /tmp may be a tmpfs.
+/// Returns the directory for large temporary files: TMPDIR, or else /var/tmp, since /tmp may be a
+/// tmpfs.
 [[nodiscard]] std::filesystem::path temporary_directory();
 
 /// Returns true if the files in `directory` take memory instead of disk space.

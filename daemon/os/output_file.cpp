@@ -96,7 +96,7 @@ int open_anonymous_file(const fs::path& directory, mode_t mode) {
   const bool is_unsupported = errno == EOPNOTSUPP || errno == EISDIR || errno == EINVAL;
   if (!is_unsupported) return -1;
 
-  // Without support for O_TMPFILE, create a named file and unlink it at once.
+  // Without support for O_TMPFILE, create a named file and unlink it immediately.
   const fs::path name = make_sibling_name(directory / "output");
   const int named = ::open(name.c_str(), O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, mode);
   if (named >= 0) ::unlink(name.c_str());

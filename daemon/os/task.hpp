@@ -13,9 +13,9 @@ namespace hogwild::daemon {
 /// of handler, so all handlers are converted to this type.
 using Task = std::move_only_function<void()>;
 
-/// Queues `task` on the event loop `loop`, and returns at once. Any thread may call this.
+/// Queues `task` on the event loop `loop`, and returns immediately. Any thread may call this.
 void post_task(boost::asio::io_context& loop, Task task);
-/// Queues `task` for a thread of `pool`, and returns at once. Any thread may call this.
+/// Queues `task` for a thread of `pool`, and returns immediately. Any thread may call this.
 void post_task(boost::asio::thread_pool& pool, Task task);
 
 }  // namespace hogwild::daemon

@@ -40,7 +40,7 @@ std::uint64_t read_soft_limit(int resource) {
 
 /// Returns how many more bytes this process may map.
 std::uint64_t measure_spare_address_bytes(const std::filesystem::path& root) {
-  // The first field of statm counts all mapped pages, and the sixth those of data and stacks.
+  // The first field of statm counts all mapped pages, and the sixth counts data and stack pages.
   std::array<std::uint64_t, 6> pages{};
   std::ifstream statm(root / "proc/self/statm");
   for (std::uint64_t& field : pages) statm >> field;
@@ -98,7 +98,7 @@ std::uint64_t read_default_stack_bytes() {
   return bytes;
 }
 
-/// Returns how many threads can train `model` in `available_bytes`, if each further thread takes
+/// Returns how many threads can train `model` in `available_bytes`, if each additional thread uses
 /// `thread_bytes`.
 std::uint64_t count_training_threads(const ModelMemory& model, std::uint64_t available_bytes,
                                      std::uint64_t thread_bytes) {
@@ -140,7 +140,8 @@ ThreadCount fit_threads_to_host(unsigned requested, const Headroom& headroom) {
   threads.limit_to(headroom.address_bytes / 8 / (kBufferBytes + headroom.stack_bytes),
                    kAddressLimitName);
 
-  // Two sets of threads may run at once, as when a node loads test rows while its workers train.
+  // Two sets of threads may run at the same time, for example when a node loads test rows while its
+  // workers train.
   threads.limit_to(subtract_or_zero(headroom.tasks, kServiceThreads) / 2, kTaskLimitName);
   return threads;
 }

@@ -58,7 +58,7 @@ class ThreadCount {
 struct ModelMemory {
   std::uint64_t base_bytes = 0;        ///< For training on one thread.
   std::uint64_t refinement_bytes = 0;  ///< For leading the exact passes on one thread.
-  std::uint64_t thread_bytes = 0;      ///< For each further thread.
+  std::uint64_t thread_bytes = 0;      ///< Memory per additional thread.
 };
 
 /// Returns how many of the `requested` threads can train `model` within `headroom`. They never take

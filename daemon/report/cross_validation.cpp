@@ -53,8 +53,8 @@ void summarize_class_folds(std::span<const sgd::EvaluationReport> folds, sgd::Me
   report.log_loss->baseline = pooled.constant_log_loss();
 }
 
-/// Returns the Poisson deviance of always predicting `mean` on the rows of `fold`. It exceeds that
-/// of the fold's own mean m by 2·(m·ln(m/mean) − m + mean).
+/// Returns the Poisson deviance of always predicting `mean` on the rows of `fold`. This exceeds the
+/// deviance of the fold's own mean m by 2·(m·ln(m/mean) − m + mean).
 double compute_constant_deviance(const sgd::RegressionScores& fold, double mean) {
   const double own_mean = fold.mean_target;
   const double log_term = own_mean > 0 ? own_mean * std::log(own_mean / mean) : 0.0;

@@ -26,7 +26,7 @@ struct CrossValidationReport {
   std::optional<FoldScores> rmse{};      ///< Only for regression.
   std::optional<FoldScores> deviance{};  ///< Only under the log link.
   std::optional<FoldScores> log_loss{};  ///< Only with probabilities.
-  std::optional<std::string> warning{};  ///< Names the figures that do not beat their baseline.
+  std::optional<std::string> warning{};  ///< Lists metrics that do not beat the baseline.
 };
 BOOST_DESCRIBE_STRUCT(CrossValidationReport, (),
                       (loss, accuracy, rmse, deviance, log_loss, warning))

@@ -66,7 +66,7 @@ ReportedRun to_reported_run(const sgd::RunSpec& spec) {
           .row_scale = std::ldexp(1.0, constants.scale_exponent)};
 }
 
-/// Adds the figures of the --init model on the new rows to `result`, as far as they are known.
+/// Adds the --init model's metrics on the new rows to `result`, omitting any that are unknown.
 void add_update_test(const sgd::UpdateTest& test, http::ResultInfo& result) {
   const auto set_if_known = [](auto& field, double value) {
     if (!std::isnan(value)) field = value;
@@ -79,7 +79,7 @@ void add_update_test(const sgd::UpdateTest& test, http::ResultInfo& result) {
   set_if_known(result.init_baseline_rmse, test.best_constant.rmse);
 }
 
-/// Returns the fields of report.json's `result` that follow from the final `evaluation`.
+/// Returns the fields of report.json's `result` that are derived from the final `evaluation`.
 http::ResultInfo to_reported_result(const sgd::RunSpec& spec, std::uint64_t updates,
                                     const sgd::EvaluationReport& evaluation) {
   http::ResultInfo result;

@@ -38,8 +38,8 @@ using ReportedLinks = std::vector<std::pair<std::string, std::string>>;
 /// unit, and unset settings are null. The seed is a string, because JSON parsers may round it.
 [[nodiscard]] boost::json::object settings_to_json(const sgd::RunSettings& settings);
 
-/// Returns true if `name` sorts before `other` in natural order,
-/// in which "node-2" comes before "node-10".
+/// Returns true if `name` sorts before `other` in natural order, in which "node-2" comes before
+/// "node-10".
 [[nodiscard]] bool node_name_less(const std::string& name, const std::string& other);
 
 /// Returns the URL of the uploaded file `name`, or std::nullopt if it was not uploaded.
@@ -141,7 +141,7 @@ struct NodeReport {
   http::ResultInfo result;
   std::vector<http::HistoryRow> history;  ///< All evaluations, oldest first.
   std::optional<DataNames> data;          ///< Empty in a copy that is uploaded.
-  /// The facts that only `hogwild train` reports. They may quote the data, so nodes leave it null.
+  /// Details that only `hogwild train` reports. They may quote the data, so this is null on nodes.
   boost::json::value train;
   std::vector<ReportedNode> nodes;     ///< All known members, sorted by name.
   std::vector<MemberChange> members;   ///< The membership events, oldest first.

@@ -1,7 +1,7 @@
 #pragma once
 
-// Turns a report and its upload into log events,
-// which are the same for `hogwild train` and for nodes.
+// Turns a report and its upload into log events, which are the same for `hogwild train` and for
+// nodes.
 
 #include <functional>
 #include <span>

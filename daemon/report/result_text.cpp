@@ -49,8 +49,9 @@ std::string join_to_fit(std::span<const std::string> names, std::size_t columns)
 
 // ── The rows of the summary ──
 
-/// Adds the main test metric to `summary`, beside that of a constant prediction: the deviance for
-/// counts, the RMSE for other numbers, or the accuracy. REQUIRES: the result has metrics.
+/// Adds the main test metric to `summary`, together with the baseline of a constant prediction. The
+/// metric is the deviance for counts, the RMSE for other numbers, or the accuracy.
+/// REQUIRES: the result has metrics.
 void add_test_metrics(const NodeReport& report, http::Summary& summary) {
   const http::MetricsReport& metrics = *report.result.metrics;
   const bool is_weighted = metrics.weight != static_cast<double>(metrics.rows);
@@ -90,7 +91,7 @@ void add_test_metrics(const NodeReport& report, http::Summary& summary) {
                                  format_fixed(metrics.null_log_loss, 4))});
   }
 
-  // With two classes, the positive class gets a row of its own.
+  // With two classes, the positive class is shown in its own row.
   if (!metrics.positive) return;
   summary.push_back(
       {'"' + name_class(report, *metrics.positive) + '"',
@@ -99,7 +100,7 @@ void add_test_metrics(const NodeReport& report, http::Summary& summary) {
                    format_fixed(metrics.average_precision, 3), format_fixed(metrics.roc_auc, 3))});
 }
 
-/// Compares the --init model with the best constant, in the figures that `predict` prints.
+/// Compares the --init model with the best constant, using the metrics that `predict` prints.
 std::string describe_update_test(const NodeReport& report) {
   const http::ResultInfo& result = report.result;
   if (result.init_rmse) {
@@ -198,7 +199,7 @@ std::string list_leading_effects(std::span<const http::FeatureEffect> effects) {
   return describe_class(0) + "; " + describe_class(1);
 }
 
-/// Returns the number of decimals that suits a time of so many `seconds`.
+/// Returns the number of decimals to show for a duration of `seconds`.
 int count_time_decimals(double seconds) {
   if (seconds < 1) return 3;
   return seconds < 10 ? 2 : 1;
@@ -311,7 +312,7 @@ std::string format_other_metrics(const http::MetricsReport& metrics) {
                      format_fixed(metrics.macro_recall, 4));
 }
 
-/// Formats a row of a summary, with its label in a column of its own.
+/// Formats a row of a summary, with its label in a separate column.
 std::string format_labelled_row(const http::SummaryRow& row) {
   return fmt::format("{:{}}{}{}", row.label, kSummaryLabelColumns - 1,
                      row.text.starts_with('\t') ? "" : " ", row.text);

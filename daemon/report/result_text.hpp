@@ -29,7 +29,7 @@ void print_summary(std::FILE* stream, const http::Summary& summary);
 /// Prints one more row below a summary, such as a link that was not known before.
 void print_summary_row(std::FILE* stream, const http::SummaryRow& row);
 
-/// Formats the figures that the summary leaves out: the objective, the results by class, the
+/// Formats the metrics that the summary leaves out: the objective, the results by class, the
 /// confusion matrix and the effects of the features.
 [[nodiscard]] std::string format_details(const NodeReport& report);
 

@@ -9,7 +9,7 @@
 
 namespace hogwild::daemon {
 
-/// The facts about a final model, and about the files that were written for it.
+/// Description of a final model and of the files that were written for it.
 struct SavedResult {
   DataNames names;
   std::optional<std::string> digest;  ///< Empty if there is no model yet.
@@ -19,18 +19,18 @@ struct SavedResult {
   std::vector<std::string> kept_files;  ///< The files that this result was not allowed to replace.
   std::vector<std::string> errors;
 
-  /// Adds the facts about the model to `report`, with the names of the data in `learn`.
+  /// Adds the model description to `report`, along with the data source names from `learn`.
   void add_to(NodeReport& report, const LearnOptions& learn) const;
 };
 
 /// Writes a result to --out, --model, --weights-csv and --report. It defines the meaning of these
-/// options for all commands. One failure does not stop the other files,
-/// and does not lose the model.
+/// options for all commands. One failure does not stop the other files, and does not lose the
+/// model.
 ///
 /// Thread safety: none. Its functions block on the disk.
 class ResultWriter {
  public:
-  /// Decides what happens while the disk is full. By default, the write fails at once.
+  /// Decides what happens while the disk is full. By default, the write fails immediately.
   struct FullDiskPolicy {
     std::function<void(const std::string& error)> on_first_wait;
     std::function<bool()> should_wait;
@@ -64,7 +64,7 @@ class ResultWriter {
     std::filesystem::path path;
     std::string_view content;
     std::string error{};     ///< Why the last attempt failed; empty if it succeeded.
-    bool can_retry = false;  ///< True if that attempt only lacked room.
+    bool can_retry = false;  ///< True if that attempt failed only because the disk was full.
   };
 
   [[nodiscard]] File place_user_file(std::filesystem::path path, std::string_view content,

@@ -132,8 +132,8 @@ std::expected<UploadPlan, std::string> plan_upload(const ResultOptions& options,
     upload.bytes += bytes;
   }
 
-  // The reports are rendered when their turn comes,
-  // with the links to the files uploaded before them.
+  // The reports are rendered when their turn comes, with the links to the files uploaded before
+  // them.
   report.remove_user_data();
   for (const char* name : {"report.html", "report.json"}) {
     const auto render = [name, report](const http::UploadOutcome& so_far) mutable {

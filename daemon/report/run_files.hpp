@@ -16,12 +16,12 @@
 
 namespace hogwild::daemon {
 
-/// Returns the names and sizes of the run's output files that exist in `directory`,
-/// in upload order.
+/// Returns the names and sizes of the run's output files that exist in `directory`, in upload
+/// order.
 [[nodiscard]] std::vector<http::ReportFile> list_run_files(const std::filesystem::path& directory);
 
-/// Checks that no input and no other output is a file that a run replaces in --out,
-/// which must exist.
+/// Checks that no input and no other output is a file that a run replaces in --out, which must
+/// exist.
 [[nodiscard]] std::expected<void, std::string> validate_output_names(const ResultOptions& options,
                                                                      const LearnOptions& learn,
                                                                      const LogOptions& log);

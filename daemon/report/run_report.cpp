@@ -50,7 +50,7 @@ std::vector<http::ShardInfo> list_shards(const sgd::FinalRecord& record) {
   return shards;
 }
 
-/// Adds the facts that only a cluster has to `result`.
+/// Adds the cluster-specific fields to `result`.
 void add_cluster_result(const sgd::Run& run, http::ResultInfo& result) {
   const sgd::ReplicaStatus replica = run.replica_status();
   result.state_digest = sgd::hex(replica.digest);

@@ -197,7 +197,7 @@ std::expected<JsonInput, std::string> convert_json_records(sgd::JsonRows rows,
 // Converts JSON rows for a model with numbered features. `trained` describes its training data.
 std::expected<JsonInput, std::string> convert_json_features(const sgd::JsonRows& rows,
                                                             const sgd::InputSchema& trained) {
-  // Write the rows as svmlight text, so that they are parsed exactly like those of a file.
+  // Write the rows as svmlight text, so that they are parsed exactly like rows from a file.
   KeyAudit keys;
   std::string lines;
   std::uint32_t max_array_columns = 0;

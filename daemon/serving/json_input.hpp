@@ -1,8 +1,8 @@
 #pragma once
 
-// Converts the rows of a JSON request to features. JSON has no feature extraction of its own: the
-// rows go through the reader of JSON Lines, or else become svmlight text. So
-// a row gives the same prediction in JSON as in a file.
+// Converts the rows of a JSON request to features. There is no separate feature extraction for
+// JSON: rows are either passed to the JSON Lines reader or converted to svmlight text. A row
+// therefore produces the same prediction in JSON as in a file.
 
 #include <expected>
 #include <span>
@@ -29,7 +29,7 @@ struct JsonInput {
 ///
 /// A row is an object keyed by column name; for text it may also be a string. Null and an absent
 /// key are an empty field. Unknown keys are ignored. Returns a message if a value is invalid, or if
-/// there are keys and the model knows none of them. `keeps_terms` is that of
+/// there are keys and the model knows none of them. `keeps_terms` is passed to
 /// RowConverter::convert().
 [[nodiscard]] std::expected<JsonInput, std::string> convert_json_records(
     sgd::JsonRows rows, const sgd::RowConverter& converter, bool keeps_terms = false);

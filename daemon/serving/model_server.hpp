@@ -28,11 +28,12 @@ struct LoadedModel {
 };
 
 /// Loads and prepares `options.model`, with its --positive and --threshold.
-/// Fails if the file is unreadable or not a valid model, or if these options do not suit it.
+/// Fails if the file is unreadable or not a valid model, or if these options are not valid for the
+/// model.
 [[nodiscard]] sgd::Result<LoadedModel> load_served_model(const ModelOptions& options);
 
 /// The process of `hogwild serve`: answers HTTP requests with the model in one file, and reloads
-/// that file on SIGHUP. It is no member of any cluster.
+/// that file on SIGHUP. The server is not a member of any cluster.
 ///
 /// The network thread answers small requests itself, because passing one to another thread takes
 /// longer than predicting it. Larger requests go to a pool of --threads threads. One more thread

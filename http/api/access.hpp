@@ -6,8 +6,8 @@
 #include "http/api/backend.hpp"
 #include "http/api/message.hpp"
 
-// The checks of an AccessPolicy. Each returns an error response,
-// or std::nullopt if the request passes.
+// The checks of an AccessPolicy. Each returns an error response, or std::nullopt if the request
+// passes.
 namespace hogwild::http {
 
 /// Rejects a request whose host is not a name of this node. Otherwise another site could point its

@@ -46,7 +46,8 @@ struct PredictionQuery {
   std::optional<RowFormat> from{};  ///< Empty if the request names no format.
   bool with_probabilities = false;  ///< True to return class probabilities instead of scores.
   bool with_contributions = false;  ///< True to add each term's part of the scores.
-  /// If set, only this many likeliest classes are returned. It implies `with_probabilities`.
+  /// If set, only the given number of most likely classes is returned. Implies
+  /// `with_probabilities`.
   std::optional<std::size_t> top{};
 };
 
@@ -111,7 +112,7 @@ class Backend : public PredictionBackend {
   [[nodiscard]] virtual MemberList members() const = 0;
   /// Returns all evaluations of the run, oldest first, for `GET /v1/training/history`.
   [[nodiscard]] virtual History history() const = 0;
-  /// Returns the throughput of each node and the events of the run, for
+  /// Returns the throughput of each node and the events of the run, as served by
   /// `GET /v1/training/timeline`.
   [[nodiscard]] virtual Timeline timeline() const = 0;
   /// Returns the log lines that match `query`, oldest first, for `GET /v1/logs`.

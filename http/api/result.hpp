@@ -36,7 +36,7 @@ BOOST_DESCRIBE_STRUCT(ThresholdReport, (), (threshold, predicted, precision, rec
 struct CalibrationReport {
   double rows = 0;
   double probability = 0;  ///< The mean probability of the positive class.
-  double observed = 0;     ///< The share of the rows that are positive.
+  double observed = 0;     ///< The fraction of rows that are positive.
 };
 BOOST_DESCRIBE_STRUCT(CalibrationReport, (), (rows, probability, observed))
 
@@ -49,17 +49,19 @@ struct MetricsReport {
   double weight = 0;       ///< Their total sample weight. All other row counts are weighted.
   /// Present only for a regression. `null_rmse` is the RMSE of always predicting the mean.
   Metric rmse, mae, r2, null_rmse;
-  /// Present only under the log link. `null_deviance` is that of always predicting the mean rate.
+  /// Present only under the log link. `null_deviance` is the deviance of always predicting the mean
+  /// rate.
   Metric deviance, null_deviance;
-  /// Present with one class per row. `majority_accuracy` is the share of the largest class,
-  /// whose label is `majority`.
+  /// Present with one class per row. `majority_accuracy` is the fraction of rows in the largest
+  /// class, whose label is `majority`.
   Metric majority, majority_accuracy, balanced_accuracy;
   /// Present only with two classes. `positive` is the label of the positive class.
   Metric positive, precision, recall, f1, roc_auc, average_precision;
   Omissible<std::string> positive_class;                  ///< A name; not in logs or uploads.
   Omissible<std::vector<ThresholdReport>> thresholds;     ///< In ascending order.
   Omissible<std::vector<CalibrationReport>> calibration;  ///< Only with probabilities.
-  /// Present for every classification. `null_log_loss` is that of the best constant.
+  /// Present for every classification. `null_log_loss` is the log loss of the best constant
+  /// prediction.
   Metric log_loss, null_log_loss, macro_precision, macro_recall, macro_f1, micro_f1;
   Omissible<std::vector<LabelReport>> labels;  ///< The metrics of at most 1,000 labels.
   /// The confusion matrix: the number of test rows, indexed by [true class][predicted class].
@@ -88,11 +90,11 @@ struct ShardInfo {
   std::optional<std::string> node;  ///< The last node that had the shard, if it is known.
   std::uint64_t rows = 0;
   double epochs = 0;    ///< The number of passes over the shard's rows.
-  bool absent = false;  ///< True if the run ended for lack of this shard.
+  bool absent = false;  ///< True if the run ended because this shard was missing.
 };
 BOOST_DESCRIBE_STRUCT(ShardInfo, (), (fingerprint, node, rows, epochs, absent))
 
-/// The outcome of a job and the figures of its model.
+/// The outcome of a job and the metrics of its model.
 struct ResultInfo {
   std::optional<std::string> outcome;         ///< "complete" or "incomplete".
   std::optional<std::string> outcome_reason;  ///< Why the outcome is not complete.
@@ -134,7 +136,7 @@ struct ResultInfo {
   std::optional<std::string> state_digest;  ///< A checksum of the state, equal on nodes that agree.
   std::optional<SamplingInfo> sampling;
   std::uint64_t nodes = 0;  ///< The number of nodes with the final model, including this node.
-  std::vector<std::string> lost;   ///< The members that fell silent and did not return.
+  std::vector<std::string> lost;   ///< The members that stopped responding and did not return.
   std::uint64_t rows_missing = 0;  ///< The training rows in the absent shards.
   std::vector<ShardInfo> shards;   ///< Empty without `--shard`.
 };

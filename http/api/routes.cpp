@@ -312,8 +312,8 @@ HandlerResult get_asset(const ApiCall& call) { return serve_asset(call.request, 
 
 // ── Mutating handlers ──
 
-/// Responds with `status` and `body` if the action succeeded,
-/// and otherwise with the action's error.
+/// Responds with `status` and `body` if the action succeeded, and otherwise with the action's
+/// error.
 HandlerResult make_action_response(const ApiResult<void>& outcome, unsigned status,
                                    const json::value& body) {
   if (!outcome) return to_response(outcome.error());

@@ -56,8 +56,8 @@ struct RouteResult {
 ///
 /// Unless `backend` is a node, only the shared routes exist.
 ///
-/// HEAD is handled like GET, and the server drops the body. `backend` must outlive
-/// a returned DeferredResponse.
+/// HEAD is handled like GET, and the server drops the body. `backend` must outlive a returned
+/// DeferredResponse.
 [[nodiscard]] RouteResult route_request(const Request& request, const AccessPolicy& access,
                                         PredictionBackend& backend);
 

@@ -43,7 +43,7 @@ enum class MemberState { kAlive, kSuspect, kDead, kLeft };
 enum class WaitReason {
   kLoading,       ///< The node is loading its own data.
   kJoin,          ///< No address in --join has let the node into a cluster yet.
-  kJob,           ///< No member states a job, or several state different jobs.
+  kJob,           ///< No member defines a job, or several define different jobs.
   kMoreNodes,     ///< The cluster has fewer members than --expect.
   kPeers,         ///< Other members are not ready yet.
   kRunState,      ///< The state or the rows of a run have not arrived yet.
@@ -170,7 +170,7 @@ struct RunOverview {
   std::optional<std::uint64_t> resumed_updates;
   /// The start of the run, from which `t_seconds` in the history is measured.
   std::optional<WallTime> started_at;
-  /// True if the job was stated with test rows, even if no member has them any more.
+  /// True if the job was defined with test rows, even if no member has them any more.
   std::optional<bool> has_test_data;
 };
 BOOST_DESCRIBE_STRUCT(RunOverview, (),
@@ -264,8 +264,8 @@ struct RoundsInfo {
   double round_seconds = 0;        ///< The time for which members train in each round.
   /// The number of elections of a coordinator, the member that runs the rounds.
   std::uint64_t elections_total = 0;
-  /// The number of times that a member's work arrived too late for its round,
-  /// while this node was coordinator.
+  /// The number of times that a member's work arrived too late for its round, while this node was
+  /// coordinator.
   std::uint64_t stragglers_total = 0;
   std::optional<std::string> waiting;  ///< The reason why rounds are paused, if they are.
 };
@@ -327,7 +327,7 @@ struct MemberStatus {
   /// The number of rows that it trains on per second.
   std::optional<double> updates_per_second{};
   std::optional<std::uint64_t> exit_code{};  ///< Set only if it has left because of a failure.
-  std::optional<std::string> failure{};      ///< The reason for that failure, in its own words.
+  std::optional<std::string> failure{};      ///< The failure reason reported by the member.
 };
 BOOST_DESCRIBE_STRUCT(MemberStatus, (),
                       (id, name, state, gossip, http, incarnation, rtt_seconds, since, self,
@@ -386,12 +386,12 @@ struct InputColumn {
   std::string kind;            ///< A kind of --columns, such as "numeric" or "text".
   std::optional<double> mean;  ///< The mean of a numeric column in the training data.
   std::string example{};       ///< A category or a time for the server's greeting; not in JSON.
-  std::vector<std::string> categories{};  ///< The values that have weights of their own.
+  std::vector<std::string> categories{};  ///< The values that have their own weights.
 };
 BOOST_DESCRIBE_STRUCT(InputColumn, (), (name, kind, mean, categories))
 
-/// The response of `GET /v1/model`: key figures of the current model, its input and its output. On
-/// a node without a run, all are unset.
+/// The response of `GET /v1/model`: a summary of the current model, its input and its output. On a
+/// node without a run, all fields are unset.
 struct ModelSummary {
   /// A checksum of this node's copy of the model, in hex.
   std::optional<std::string> state_digest;
@@ -448,8 +448,8 @@ struct LogQuery {
   std::uint64_t since = 0;  ///< Selects lines with a greater sequence number.
 };
 
-/// The result of one check of /livez, /readyz or /startupz. Both members must refer
-/// to string literals.
+/// The result of one check of /livez, /readyz or /startupz. Both members must refer to string
+/// literals.
 struct HealthCheck {
   std::string_view name;
   std::string_view failure;  ///< The reason for the failure, or empty if the check passed.

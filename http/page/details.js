@@ -49,7 +49,7 @@ function createRowTable(rows) {
   ];
 }
 
-/// Creates a list of links to the files of a run. Each is {name, url, uploadedUrl}, and may lack either URL.
+/// Creates a list of links to the files of a run. Each is {name, url, uploadedUrl}, and either URL may be missing.
 function createFileLinks(files) {
   const items = files.map(({ name, url, uploadedUrl }) => {
     // The upload server chose this URL, and could have sent one that runs a script.

@@ -7,7 +7,7 @@ function describeEffectGroup(label, isRegression) {
   return `Predicts “${label}”`;
 }
 
-/// Shows the most important columns and words. `data` is that of report.json, if there is one.
+/// Shows the most important columns and words. `data` is the `data` field of report.json, if available.
 function renderEffects(data, isRegression) {
   // The label of a word says what it predicts. A column has an empty label, and its effect is a share from 0 to 1.
   const columns = (data?.effects ?? []).filter(({ label }) => label === "");
@@ -56,7 +56,7 @@ function createConfusionMatrix(confusion, names) {
   );
 }
 
-/// Returns the name of `label`. `classNames` are those of the labels 1, 2, …, if they have names.
+/// Returns the name of `label`. `classNames` lists the names of the labels 1, 2, …, if they have names.
 function getClassName(label, classNames) {
   if (classNames.length > 0) return classNames[label - 1] ?? "(unknown)";
   return `${Number(label?.toPrecision(7))}`; // A label is a 32-bit float, which has about 7 digits.

@@ -4,7 +4,7 @@
 const formatShare = (value) => `${formatNumber(100 * value, 3)} %`;
 const kShareAxis = { min: 0, max: 1 };
 
-/// Adds a chart to `parent`. `description` is that of drawChart().
+/// Adds a chart to `parent`. `description` is passed to drawChart().
 function addChart(parent, attributes, description) {
   parent.hidden = false;
   drawChart(parent.appendChild(element("figure", attributes)), {

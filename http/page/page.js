@@ -8,7 +8,7 @@
 //   events.js            the list of events, and their markers
 //   throughput_chart.js  rows per second, stacked by node
 //   quality_charts.js    the loss and the accuracy
-//   summary.js           the key figures and the warnings; it calls the three files above
+//   summary.js           the key metrics and the warnings; it calls the three files above
 //   model.js             the most important columns and words, and the results by class
 //   term_charts.js       the contribution of each term of the model
 //   details.js           the tables under "Details"
@@ -138,7 +138,8 @@ async function refresh() {
 
   if (!isFresh) {
     if (!hasEnded) showNoResponse();
-    // Do not fail over at once. After a run, all nodes exit together, and another node may still respond for a moment.
+    // Do not fail over immediately. After a run, all nodes exit together, and another node may still respond for a
+    // moment.
     failedPolls++;
     if (failedPolls > 1) await failOver();
     return;

@@ -104,7 +104,7 @@ function formatLabel(label) {
   return Array.isArray(label) ? label.join(", ") || "no label" : `${label}`;
 }
 
-/// Creates bars for the likeliest classes: their probabilities if the model has any, else their scores.
+/// Creates bars for the most likely classes: their probabilities if the model has any, else their scores.
 function createClassBars({ probabilities, scores }) {
   const kMaxBars = 5;
   const ranked = Object.entries(probabilities ?? scores).sort(([, a], [, b]) => b - a);

@@ -1,5 +1,5 @@
 // Builds report.html from the JSON that daemon/report/html_report.cpp has embedded in it. The
-// scripts above are those of the web page; see page.js.
+// scripts above are shared with the web page; see page.js.
 "use strict";
 
 /// Converts `report` to the run object that summary.js describes. A node that left early has no result, so its last
@@ -56,7 +56,7 @@ function describeSources({ run, result: { metrics, shards } }, { train, test, mo
   return run && `Trained on ${describeRows(run.rows, source)}${tested ? `, and tested on ${tested}` : ""}.`;
 }
 
-/// Returns the key figures of the final model, each beside that of a constant prediction.
+/// Returns the deviance tiles for the final model, with a constant prediction as the baseline.
 function makeDevianceTiles({ deviance, null_deviance: baseline }) {
   const note = `always predicting the mean: ${formatNumber(baseline, 4)}`;
   const explained = baseline > 0 ? 1 - deviance / baseline : 0;
@@ -82,7 +82,7 @@ function makeMultilabelTiles({ micro_f1: microF1, macro_f1: macroF1 }, accuracy)
   ];
 }
 
-/// Returns the key figures on how well a model of two classes finds the positive class.
+/// Returns tiles that show how well a binary classifier detects the positive class.
 function makePositiveClassTiles(metrics, quoteClass) {
   const { label, rows, predicted, precision, recall } = metrics.labels.find((each) => each.label === metrics.positive);
   const truePositives = formatCount(recall * rows);
@@ -110,8 +110,8 @@ function makePositiveClassTiles(metrics, quoteClass) {
   ];
 }
 
-/// Returns the key figures of the final model, with those of a constant prediction for comparison. The kind of the
-/// model follows from which metrics are known.
+/// Returns the key metrics of the final model, with a constant prediction as the baseline. The kind of model is
+/// inferred from which metrics are present.
 function makeResultTiles({ metrics, test_accuracy: accuracy }, quoteClass) {
   if (isKnown(metrics.deviance)) return makeDevianceTiles(metrics);
   if (isKnown(metrics.rmse)) return makeRegressionTiles(metrics);
@@ -141,7 +141,7 @@ function makeLogLossTiles({ log_loss: logLoss, null_log_loss: baseline }) {
   return [{ id: "log-loss", title: "Log loss", value: formatNumber(logLoss, 3), note }];
 }
 
-/// Returns the key figures of a cross-validation, each beside that of a constant prediction.
+/// Returns the key cross-validation metrics, with a constant prediction as the baseline.
 function makeFoldTiles(validation) {
   const metrics = [
     ["deviance", "Deviance", (value) => formatNumber(value, 4)],

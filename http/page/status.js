@@ -134,7 +134,7 @@ function toRun({ cluster, run, training, result }, history, timeline, nowMs) {
   };
 }
 
-/// Shows the progress of a training that has taken `seconds` so far, or else that of the current stage.
+/// Shows the progress of training, which has run for `seconds` so far, or else the progress of the current stage.
 function renderProgress({ node, training }, seconds) {
   const progress = isKnown(training.eta_seconds)
     ? seconds / (seconds + training.eta_seconds)

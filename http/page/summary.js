@@ -1,12 +1,12 @@
-// The summary of a run that the page and report.html share: key figures, charts and warnings.
+// The summary of a run that the page and report.html share: key metrics, charts and warnings.
 //
 // Both first convert their data to a *run*, an object with these members. Any number may be unknown.
 //
-//   isFinished   true if the figures are those of the saved model
+//   isFinished   true if the metrics describe the saved model
 //   task         "classification", "multilabel" or "regression"
 //   link         "identity", "logit" or "log". Under the log link, the loss is half the deviance
 //   lossName     the name of the loss function, such as "hinge"
-//   hasTestData  false if the job was stated without test rows
+//   hasTestData  false if the job was defined without test rows
 //   test         the latest test metrics: {accuracy, loss, rmse, r2, mae}
 //   baseline     the metrics of the best constant prediction: {accuracy, rmse}
 //   history      the evaluations, as in GET /v1/training/history
@@ -20,7 +20,7 @@
 const formatPasses = (count) => `${count} exact ${count === 1 ? "pass" : "passes"}`;
 const isRegressionRun = ({ task }) => task === "regression";
 
-/// Shows key figures, each of which is {id, title, value, note}.
+/// Shows metric tiles, each of which is {id, title, value, note}.
 function renderTiles(parent, tiles) {
   setContent(
     parent,
@@ -45,7 +45,8 @@ function describeMarked({ marked, isFinished }, formatMetric) {
     : `lowest: ${formatMetric(marked)} in epoch ${formatEpoch(marked.epoch)}`;
 }
 
-/// Returns two key figures on the quality of the model, which depend on the task and on whether there are test rows.
+/// Returns two tiles that show the model's quality. The choice of metrics depends on the task and on whether there are
+/// test rows.
 function makeQualityTiles(run) {
   const { test, baseline } = run;
   if (!run.hasTestData) {
@@ -131,7 +132,7 @@ function renderCharts(run) {
   if ($("details").open) drawAccuracyChart($("accuracy"), { ...run, endSeconds, markers });
 }
 
-/// Shows the key figures, the charts and the events of `run`.
+/// Shows the key metrics, the charts and the events of `run`.
 function renderSummary(run) {
   const clusterTiles = [
     {
@@ -147,7 +148,7 @@ function renderSummary(run) {
   renderEvents(run.timeline.events);
 }
 
-/// Returns the tile on the nodes of a finished run. `result` is that of the status or of report.json.
+/// Returns the "nodes" tile for a finished run. `result` comes from the status or from report.json.
 function describeFinalNodes({ nodes, lost }) {
   const agreement = nodes > 1 ? "finished with the same model" : "finished with the model";
   return { value: `${nodes}`, note: lost.length > 0 ? `${agreement}; ${lost.length} lost` : agreement };

@@ -1,4 +1,4 @@
-// Draws what each term of a model contributes to its scores. The data are those of TermChart in
+// Draws what each term of a model contributes to its scores. The data format is defined by TermChart in
 // sgd/model/term_charts.hpp. All charts plot the scores, and only their labels turn them into factors.
 "use strict";
 
@@ -135,7 +135,7 @@ function arrangeCells({ axes: [first, second] }, scores) {
 /// Returns the positions [from, to] that the chart of a curve should span. The `positions` of its levels are quantiles
 /// of the training rows, so an outer segment holds only a few of the rows, however wide it is.
 function findDenseRange(positions) {
-  // These limits are judgements. With few levels, an outer segment may hold many rows.
+  // These limits are heuristics. With few levels, an outer segment may hold many rows.
   const kMinLevels = 6;
   const kMaxTailWidths = 2;
   const kKeptTailWidths = 0.5;
@@ -144,7 +144,7 @@ function findDenseRange(positions) {
   if (positions.length < kMinLevels) return [min, max];
 
   // The quantiles of a large table come from a sample. A tail then has two segments: one to the extreme of the sample,
-  // and one to that of all rows.
+  // and one to the extreme of all rows.
   const coreWidth = positions.length >= 2 * kMinLevels ? positions.at(-3) - positions[2] : Infinity;
   const chooseInner = (outer, inner) => (Math.abs(outer - inner) > kMaxTailWidths * coreWidth ? inner : outer);
   const innerMin = chooseInner(positions[1], positions[2]);

@@ -420,8 +420,8 @@ class Server::Session {
     const auto pending = std::make_shared<PendingResponse>(
         asio::steady_timer(executor(), options().response_timeout), std::nullopt);
 
-    // The callback may run on any thread, even after this session has been destroyed. It
-    // therefore switches to the session's thread, and holds only a weak pointer.
+    // The callback may run on any thread, even after this session has been destroyed. It therefore
+    // switches to the session's thread, and holds only a weak pointer.
     deferred([session_executor = executor(), weak = std::weak_ptr(pending)](Response response) {
       asio::dispatch(session_executor, [weak, response = std::move(response)]() mutable {
         const auto waiting = weak.lock();
@@ -430,7 +430,7 @@ class Server::Session {
         waiting->timer.cancel();
       });
     });
-    if (pending->response) co_return std::move(*pending->response);  // It was delivered at once.
+    if (pending->response) co_return std::move(*pending->response);  // Delivered synchronously.
 
     // Sleep until the callback cancels the timer, or until the timer expires.
     co_await pending->timer.async_wait(kAwait);

@@ -8,7 +8,7 @@
 namespace hogwild::membership {
 
 // Timeouts and limits of the membership protocol. They are not configurable, because probe timeouts
-// adapt to the measured round-trip times. Values without a derivation are judgements, and their
+// adapt to the measured round-trip times. Values without a derivation are heuristics, and their
 // comments give the trade-offs. `bench membership` measures the resulting detection times, traffic
 // and false deaths.
 
@@ -23,13 +23,15 @@ inline constexpr Duration kMaxProbeTimeout = std::chrono::milliseconds(300);
 /// Number of members that are asked to ping a target that did not ack a direct ping. More helpers
 /// tolerate more packet loss. Each helper costs four packets.
 inline constexpr std::uint32_t kIndirectProbeHelpers = 3;
-/// Maximum number of pings that a helper has in progress. Further requests get a nack at once.
+/// Maximum number of pings that a helper has in progress. Additional requests are nacked
+/// immediately.
 inline constexpr std::size_t kMaxRelays = 64;
 /// Time to wait, after direct pings have failed, for pings through other members and for a TCP
-/// probe. A longer timeout causes fewer false suspicions under packet loss,
-/// but detects failures later.
+/// probe. A longer timeout causes fewer false suspicions under packet loss, but detects failures
+/// later.
 inline constexpr Duration kIndirectProbeTimeout = std::chrono::milliseconds(500);
-/// Expected number of members that probe a new suspect at once, to confirm or clear the suspicion.
+/// Expected number of members that immediately probe a new suspect, to confirm or clear the
+/// suspicion.
 inline constexpr std::uint32_t kSuspicionVerifiers = 5;
 
 /// Base of the time that a suspect has to respond before it is declared dead. The minimum of that

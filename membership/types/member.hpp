@@ -35,8 +35,8 @@ struct NodeId {
   std::uint64_t low = 0;
   std::uint64_t high = 0;
 
-  /// Builds an id from two random words. A low word of 0 becomes 1,
-  /// because short id 0 means "no member".
+  /// Builds an id from two random words. A low word of 0 becomes 1, because short id 0 means "no
+  /// member".
   [[nodiscard]] static NodeId from_words(std::uint64_t high, std::uint64_t low) {
     return {std::max<std::uint64_t>(low, 1), high};
   }

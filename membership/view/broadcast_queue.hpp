@@ -25,8 +25,8 @@ class BroadcastQueue {
   [[nodiscard]] std::size_t size() const { return rumors_.size(); }
 
   /// Appends queued updates to `packet` as long as it stays within `max_bytes`.
-  /// The least-sent updates come first, and among these the newest. Skips the update about
-  /// the member with the short id `excluded` (0 skips none). Removes updates that have been sent
+  /// The least-sent updates come first, and among these the newest. Skips the update about the
+  /// member with the short id `excluded` (0 skips none). Removes updates that have been sent
   /// `max_transmits` times. Takes O(r log r) time for r queued updates.
   void fill_packet(std::vector<std::byte>& packet, std::size_t max_bytes,
                    std::uint32_t max_transmits, std::uint64_t excluded = 0);

@@ -77,7 +77,7 @@ class View {
   /// accusers. `refused` is true if its port was closed. For a new suspect, appends a kSuspected
   /// event to `events`, with `evidence` as the human-readable cause.
   void accuse(std::uint64_t short_id, bool refused, std::string evidence, Instant now);
-  /// Marks an alive or suspect peer as dead at once, without waiting for a timeout. Appends a
+  /// Marks an alive or suspect peer as dead immediately, without waiting for a timeout. Appends a
   /// kFailed event to `events`, with `evidence` as the human-readable cause.
   void declare_dead(std::uint64_t short_id, std::string evidence, Instant now);
   /// Marks a suspect or dead member as left, at an operator's request, and appends a kLeft event to
@@ -89,8 +89,8 @@ class View {
   /// suspect itself. Accusations against this node always count, so that it refutes them. All
   /// accusations count during this node's first kMinAccuserAge.
   [[nodiscard]] bool can_accuse(std::uint64_t accuser, std::uint64_t subject, Instant now) const;
-  /// Ensures that no current suspect is declared dead by timeout within the
-  /// next two probe intervals.
+  /// Ensures that no current suspect is declared dead by timeout within the next two probe
+  /// intervals.
   void postpone_suspicions(Instant now);
   /// Records that a message from the member arrived at `now`. Ignores an unknown id.
   void record_contact(std::uint64_t short_id, Instant now);
@@ -139,8 +139,8 @@ class View {
   };
   /// Compares this view with the member list `remote` of the peer with the short id `from`, and
   /// returns the updates that the two nodes have to exchange. Leaves, deaths and accusations
-  /// against this node need no profile, so they are applied at once, subject to can_accuse(). Their
-  /// MemberEvents are appended to `events`.
+  /// against this node need no profile, so they are applied immediately, subject to can_accuse().
+  /// Their MemberEvents are appended to `events`.
   ViewDiff reconcile(const std::vector<MemberSummary>& remote, std::uint64_t from, Instant now);
   /// Returns the id, incarnation and state of each member, for a peer to compare with its own view.
   [[nodiscard]] std::vector<MemberSummary> summaries() const;

@@ -63,8 +63,8 @@ bool View::evict_if_full(Instant now) {
 }
 
 /// Returns a pseudo-random age for a new member's last probe, so that nodes that learn of many
-/// members at once probe them in different orders. The range is constant: if it grew with the
-/// number of members, all nodes would probe the earliest members last.
+/// members at the same time probe them in different orders. The range is constant: if it grew with
+/// the number of members, all nodes would probe the earliest members last.
 Duration View::probe_order_offset(std::uint64_t short_id) const {
   // Fibonacci hashing: multiply by 2^64 / φ, and keep the top 10 bits.
   const std::uint64_t hash = (short_id ^ table_.self().short_id()) * 0x9e3779b97f4a7c15U;

@@ -10,8 +10,8 @@ namespace hogwild::membership {
 
 namespace {
 
-// The thresholds in this file are judgements, which trade the time to detect a failure against
-// false deaths. `bench membership` measures both.
+// The thresholds in this file are heuristics that balance failure detection time against false
+// deaths. `bench membership` measures both.
 
 /// The period in which is_suspicion_storm() counts new suspects.
 constexpr Duration kStormWindow = std::chrono::seconds(2);
@@ -95,8 +95,8 @@ void View::on_tick(Instant now) {
   if (next_reap_ <= now) reap(now);
 }
 
-/// Declares each suspect dead whose timer has expired,
-/// unless its refutation may still be on the way.
+/// Declares each suspect dead whose timer has expired, unless its refutation may still be on the
+/// way.
 void View::expire_suspicions(Instant now) {
   // Collect the ids first, because declare_dead() erases from suspicions_.
   std::vector<std::uint64_t> due;

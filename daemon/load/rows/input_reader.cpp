@@ -81,8 +81,9 @@ DataResult<void> InputReader::validate_schema(const sgd::InputSchema& given,
   if (recipe) trained = sgd::InputSchema{recipe->format};
   if (!trained || input.kind == sgd::DataSource::Kind::kTableOrText) return {};
 
-  // With --recipe, the user says that the rows were converted by it. A node without --train has
-  // only test rows, whose fingerprint is compared with that of the run.
+  // By passing --recipe, the user asserts that the rows were converted with that recipe. A node
+  // without --train has only test rows, whose fingerprint is compared with the run's test
+  // fingerprint.
   const bool is_converted = !options_.learn.recipe.empty() || options_.learn.train.empty();
   if (const auto valid = sgd::validate_input(*trained, given, is_converted); !valid) {
     return bad_data({.file = input.name(), .reason = valid.error()});

@@ -151,8 +151,8 @@ DataResult<void> ShardInput::answer_with_recipe(const sgd::ShardStatistics& requ
   return read_with_common_recipe(std::move(*source), common->answer);
 }
 
-// A shard that joins an existing run has missed the rounds, or has taken part in those of another
-// run.
+// A shard that joins an existing run has missed the rounds, or took part in the rounds of a
+// different run.
 DataResult<void> ShardInput::adopt_recipe(const sgd::RunSpec& spec) {
   if (!agreement_) return {};
   if (agreement_->has_common_recipe &&

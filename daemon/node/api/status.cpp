@@ -19,8 +19,8 @@ namespace {
 using sgd::hex;
 using std::chrono::duration;
 
-/// The summary omits the norm of larger models, because computing it would block
-/// the network thread.
+/// The summary omits the norm of larger models, because computing it would block the network
+/// thread.
 constexpr std::size_t kMaxSummaryWeights = 1U << 20U;
 
 /// Returns the nonzeros in `rows` average training rows, or std::nullopt without training data.
@@ -50,7 +50,8 @@ std::optional<http::RefinementInfo> describe_refinement(const sgd::Run& run) {
 
 /// Sets the losses and the test metrics in `training` to the latest values that `run` has.
 void fill_latest_quality(const sgd::Run& run, http::TrainingInfo& training) {
-  // An evaluation may lack either loss, so each value comes from the last point that has it.
+  // Either loss may be missing from an evaluation, so each value comes from the last point that has
+  // it.
   for (const sgd::HistoryPoint& point : run.history()) {
     if (if_finite(point.train_loss)) training.train_loss = point.train_loss;
     if (!if_finite(point.test_loss)) continue;

@@ -10,7 +10,7 @@
 namespace hogwild::daemon {
 namespace {
 
-// The limits in this file are judgements. Each symptom is named within about ten seconds.
+// The limits in this file are heuristics. Each symptom is reported within about ten seconds.
 
 constexpr std::chrono::milliseconds kAddressPollInterval{500};
 constexpr int kPollsPerLossPeriod = 4;

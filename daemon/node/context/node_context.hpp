@@ -11,8 +11,8 @@
 //   make_run_options()  converts the command line to the options of a run
 //
 // Transport passes each incoming message to the core. Components call into the run with
-// NodeContext::call_run(). In both cases the core only appends messages and events to
-// its outbox, which Node (daemon/node/node.hpp) drains after the current handler.
+// NodeContext::call_run(). In both cases the core only appends messages and events to its outbox,
+// which Node (daemon/node/node.hpp) drains after the current handler.
 // Slow work goes through run_on(), whose result returns to the network thread.
 
 #include <algorithm>
@@ -100,7 +100,7 @@ struct NodeContext {
   /// Returns true if this node knows no other alive or suspect member.
   [[nodiscard]] bool is_alone() const { return members().counts().live() < 2; }
 
-  /// Returns the current figures of the run.
+  /// Returns the run's current status and metrics.
   [[nodiscard]] sgd::RunStatus run_status() const { return run().status(Clock::now()); }
 
   /// Returns the exit code for a node that is told to leave now. It is kTerminated if its work is
@@ -114,8 +114,8 @@ struct NodeContext {
   /// Starts to leave the cluster gracefully and logs `reason`. The process then exits with `code`,
   /// unless an earlier call has set a failure code. Repeated calls are safe.
   ///
-  /// If `code` is a failure, the other members receive it with `reason`. So `reason`
-  /// must make sense in their logs, and must not quote the data.
+  /// If `code` is a failure, the other members receive it with `reason`. So `reason` must make
+  /// sense in their logs, and must not quote the data.
   void leave(int code, std::string_view reason) {
     if (exit_code == kDone && is_failure(code)) set_failure(code, reason);
     // An earlier failure code is kept. Only Ctrl-C overrides it.
@@ -159,8 +159,8 @@ struct NodeContext {
         });
   }
 
-  /// Calls `attempt` until it returns a value, and then `on_done(value)`. The first call is made at
-  /// once. Other handlers of the network thread run between the calls.
+  /// Calls `attempt` until it returns a value, and then `on_done(value)`. The first call is made
+  /// immediately. Other handlers of the network thread run between the calls.
   template <typename Attempt, typename OnDone>
   void repeat_until_done(Attempt attempt, OnDone on_done) {
     if (auto value = attempt()) {

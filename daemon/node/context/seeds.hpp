@@ -44,7 +44,8 @@ class SeedJoiner {
   /// with the same list of seeds, at most one qualifies.
   [[nodiscard]] bool is_first_node() const;
   /// Returns why the most recently resolved seed was not contacted: its lookup failed, or it needs
-  /// a key or an IPv6 socket that this node lacks. Returns an empty string if it was contacted.
+  /// a key or an IPv6 socket that this node does not have. Returns an empty string if it was
+  /// contacted.
   [[nodiscard]] const std::string& error() const { return error_; }
 
  private:

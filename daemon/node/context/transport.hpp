@@ -27,8 +27,7 @@ struct PortInUse : std::runtime_error {
 /// protocol core. It also finds the address to advertise, and reloads the cluster keys.
 ///
 /// All traffic uses the --gossip port, so a firewall needs one rule for TCP and one for UDP. Two
-/// UDP sockets share the port, so that a flood of deltas fills other buffers than those
-/// of the probes.
+/// UDP sockets share the port, so that a flood of deltas cannot fill the buffers used for probes.
 ///
 /// A node that listens on all interfaces must tell the other members one address. It starts with a
 /// guess, and then takes its address on the route to a node of its cluster on another machine. That

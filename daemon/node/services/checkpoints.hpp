@@ -35,7 +35,7 @@ class Checkpointer {
 
   /// Saves a checkpoint now and then every --checkpoint-interval, or less often if writes are slow.
   void start();
-  /// Saves a checkpoint at once if the run has entered another phase. Call it in every turn.
+  /// Saves a checkpoint immediately if the run has entered a new phase. Call this on every turn.
   void save_if_run_changed();
   /// Saves the latest state. Returns true while a write is in progress; poll it until it returns
   /// false before the process exits.
@@ -45,14 +45,15 @@ class Checkpointer {
   [[nodiscard]] std::optional<http::CheckpointInfo> info() const;
 
  private:
-  /// The run and its phase. A change of either is saved at once, instead of at the next interval.
+  /// The run and its phase. If either changes, a checkpoint is saved immediately instead of at the
+  /// next interval.
   using Milestone = std::pair<sgd::RunId, sgd::Phase>;
   /// Identifies a state by its milestone, its digest and its last exact pass.
   using StateKey = std::tuple<Milestone, std::uint64_t, std::uint64_t>;
 
   [[nodiscard]] Milestone milestone() const;
-  /// Starts to write a checkpoint. Returns false if it is disabled, busy,
-  /// or the state is unchanged.
+  /// Starts to write a checkpoint. Returns false if it is disabled, busy, or the state is
+  /// unchanged.
   bool save();
   void write(sgd::SharedSnapshot snapshot);
   void on_write_ended(const StateKey& key, std::uint64_t updates,

@@ -18,7 +18,7 @@
 namespace hogwild::daemon {
 
 /// Provides a node's training and test rows. It loads the files that the user named, and downloads
-/// the rows that it lacks from peers. It also offers the rows to other peers.
+/// any missing rows from peers. It also offers the rows to other peers.
 ///
 /// Thread safety: network thread only. Loading runs on a dedicated thread.
 class DataLoader {
@@ -42,7 +42,7 @@ class DataLoader {
   /// nothing if it was already called for this run.
   void obtain_rows();
   /// Lets other members download the run's rows from this node, if it has them, and obtains
-  /// the test rows if it lacks only those.
+  /// the test rows if they are the only rows missing.
   void exchange_rows();
   /// Writes a downloaded chunk to disk in the background. Loads the data once all chunks are there.
   void store_chunk(sgd::FetchedRows chunk);

@@ -69,8 +69,8 @@ struct FinalModelJob {
   Logging& log;
   const std::atomic<bool>& is_leaving;
 
-  /// Writes the model and the table of evaluations. On a full disk, it retries until the
-  /// node leaves.
+  /// Writes the model and the table of evaluations. On a full disk, it retries until the node
+  /// leaves.
   SavedResult operator()() {
     // Writing needs more memory than any other step, and its arrays may not fit into the gaps in
     // the heap. So first return the buffers of the training to the system.
@@ -357,8 +357,8 @@ std::optional<http::UploadStatus> RunResults::upload_status() const {
   return status;
 }
 
-// Files are uploaded from --out. The logs keep growing, so their uploaded copies end
-// at this moment.
+// Files are uploaded from --out. The logs keep growing, so their uploaded copies end at this
+// moment.
 bool RunResults::start_upload() {
   if (!is_uploader()) return false;
   stage_ = Stage::kUploading;

@@ -43,7 +43,7 @@ class RunResults {
   /// Records a membership change for report.json, with the time since the run started.
   void record_member_change(MemberChange change);
   /// Writes the final model and the statistics in the background. REQUIRES: the run has finished,
-  /// or this node has ended it as the last one out.
+  /// or this node has ended it as the last node to leave.
   /// `order` is the index of the run's features, or null if this node has not built it.
   void export_model(std::shared_ptr<const sgd::FeatureIndex> order);
   /// Writes the reports, with the results so far if there is no model.

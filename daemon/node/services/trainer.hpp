@@ -25,8 +25,8 @@ class Trainer {
   /// Creates the workers in the background, and starts them on the training rows of `data`.
   /// REQUIRES: the node has joined a run.
   void start(std::shared_ptr<const TrainingData> data);
-  /// Asks the workers to stop, without waiting. Their remaining updates are broadcast
-  /// when they exit.
+  /// Asks the workers to stop, without waiting. Their remaining updates are broadcast when they
+  /// exit.
   void stop();
   /// Stops and joins the workers immediately. Updates that were not broadcast yet are lost.
   void abort() {

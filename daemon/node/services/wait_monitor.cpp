@@ -165,7 +165,7 @@ void WaitMonitor::log_wait_if_due(Instant now) {
   const auto wait = status();
   if (!wait || wait->text.empty()) return;
 
-  // The node named by --join gets some time to respond, but its refusal is logged at once.
+  // The node named by --join is allowed some time to respond, but a refusal is logged immediately.
   const bool is_in_grace_period = is_joining() && context_.core->refused_by().empty() &&
                                   now - context_.started_at < context_.options.join_warning_delay;
   if (is_in_grace_period) return;
