@@ -70,7 +70,7 @@ bool LocalMember::try_inherit_job(const Job& job) {
           .or_else(options_.job);
 
   // Describe the job that these options give with the local rows. It must agree with `job`.
-  Job own = state_job(options, rows_);
+  Job own = define_job(options, rows_);
   own.reading_key = reading_key().value_or(own.reading_key);
   // Test rows only measure the model, and their node may return. So keep them in the job even if
   // this member has none.
@@ -106,7 +106,8 @@ void LocalMember::drop_inherited_job() {
 /// Rebuilds job() from the options and from `rows`, which is empty until the rows are loaded.
 void LocalMember::set_job(std::optional<RowIdentity> rows) {
   rows_ = std::move(rows);
-  job_ = options_.defines_job() ? state_job(options_.job, rows_) : require_job(options_.job, rows_);
+  job_ =
+      options_.defines_job() ? define_job(options_.job, rows_) : require_job(options_.job, rows_);
 }
 
 }  // namespace hogwild::sgd

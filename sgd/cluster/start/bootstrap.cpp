@@ -249,10 +249,10 @@ bool Bootstrap::has_expected_members(const Job& job) const {
 void Bootstrap::track_expected_members(RunOutbox& out) {
   // Drop an inherited job if a live member defines a different job.
   const Peers& peers = local_.peers();
-  const auto states_other_job = [&](const Peer& peer) {
+  const auto defines_other_job = [&](const Peer& peer) {
     return find_conflict(peer.heartbeat.job, local_.job()).has_value();
   };
-  if (!peers.filter(states_other_job).empty()) local_.drop_inherited_job();
+  if (!peers.filter(defines_other_job).empty()) local_.drop_inherited_job();
 
   // Find the defined job. There is nothing to track if there is a run to enter.
   const Job* job = local_.options().defines_job() ? &local_.job() : nullptr;
@@ -492,14 +492,14 @@ std::vector<PeerId> Bootstrap::list_job_donors(Instant now) const {
   // Prefer members in a run. Next come members whose command lines define a job: first those
   // without --join (which have no seeds), and then the others.
   const Peers& peers = local_.peers();
-  const auto list_stating = [&](bool has_seeds) {
+  const auto list_defining = [&](bool has_seeds) {
     return peers.filter([=](const Peer& peer) {
       return peer.heartbeat.defines_job() && peer.heartbeat.waiting->has_seeds == has_seeds;
     });
   };
   auto donors = peers.filter([&](const Peer& peer) { return is_joinable(peer.heartbeat, now); });
-  if (donors.empty()) donors = list_stating(/*has_seeds=*/false);
-  if (donors.empty()) donors = list_stating(/*has_seeds=*/true);
+  if (donors.empty()) donors = list_defining(/*has_seeds=*/false);
+  if (donors.empty()) donors = list_defining(/*has_seeds=*/true);
 
   // Equal reading keys mean that the rows have already been parsed with that member's options.
   for (const PeerId id : donors) {

@@ -152,7 +152,7 @@ static void code(Codec& codec, RowIdentity& rows) {
   code_setting(codec, rows.recipe);
 }
 
-Job state_job(const JobOptions& given, std::optional<RowIdentity> rows) {
+Job define_job(const JobOptions& given, std::optional<RowIdentity> rows) {
   Job job{.options = given.with_defaults(), .is_defined = true, .rows = std::move(rows)};
   job.reading_key = hash_chunk(encode(job.options.reading_options())) | 1U;
   return job;

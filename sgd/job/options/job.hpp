@@ -56,7 +56,7 @@ struct Job {
 };
 
 /// Returns the job defined by a node with the `given` options and these `rows`.
-[[nodiscard]] Job state_job(const JobOptions& given, std::optional<RowIdentity> rows);
+[[nodiscard]] Job define_job(const JobOptions& given, std::optional<RowIdentity> rows);
 /// Returns a joiner's requirements for a job, which consist of the options set by its user and the
 /// identity of its rows.
 [[nodiscard]] Job require_job(const JobOptions& given, std::optional<RowIdentity> rows);

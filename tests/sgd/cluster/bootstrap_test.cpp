@@ -39,7 +39,7 @@ struct NewMember {
   }
   /// Returns the heartbeat of a joiner with data that accepts this member's job.
   [[nodiscard]] Heartbeat accepting() const {
-    Heartbeat heartbeat = make_stating_heartbeat(local);
+    Heartbeat heartbeat = make_defining_heartbeat(local);
     heartbeat.job = {};
     return heartbeat;
   }
@@ -89,12 +89,12 @@ std::chrono::nanoseconds time_to_create_with(PeerId other, std::optional<Heartbe
 
 }  // namespace
 
-// tests/sim/traces/stating.txt shows which job the members choose.
+// tests/sim/traces/defining.txt shows which job the members choose.
 
 BOOST_AUTO_TEST_CASE(the_oldest_member_that_states_the_job_creates_the_run_first) {
   const NewMember twin;
-  BOOST_CHECK(time_to_create_with(kLater, make_stating_heartbeat(twin.local)) == 0s);
-  BOOST_CHECK(time_to_create_with(kEarlier, make_stating_heartbeat(twin.local)) ==
+  BOOST_CHECK(time_to_create_with(kLater, make_defining_heartbeat(twin.local)) == 0s);
+  BOOST_CHECK(time_to_create_with(kEarlier, make_defining_heartbeat(twin.local)) ==
               kMinCoordinatorTimeout);
   BOOST_CHECK(time_to_create_with(kEarlier, twin.accepting()) == 0s);
 }
@@ -102,7 +102,7 @@ BOOST_AUTO_TEST_CASE(the_oldest_member_that_states_the_job_creates_the_run_first
 BOOST_AUTO_TEST_CASE(a_joiner_never_creates_a_run) {
   NewMember joiner({.must_meet_peer = true});
   joiner.bootstrap.allow_start(joiner.now);
-  joiner.heartbeats[kLater] = make_stating_heartbeat(NewMember().local);
+  joiner.heartbeats[kLater] = make_defining_heartbeat(NewMember().local);
   BOOST_CHECK(joiner.create() == 1h);
   BOOST_TEST(joiner.awaited() == "peer to create the run");
 }

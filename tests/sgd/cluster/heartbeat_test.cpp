@@ -118,7 +118,7 @@ BOOST_AUTO_TEST_CASE(a_defined_job_round_trips_in_one_datagram_even_with_long_va
   sent.number = sent.sent_us = sent.echo_us = sent.running->updates = sent.progress =
       ByteReader::kMaxCounter;
   sent.job =
-      abridge(state_job(options, RowIdentity{Loss::kSquaredHinge, 1, 2, "0123456789abcdef", 3}));
+      abridge(define_job(options, RowIdentity{Loss::kSquaredHinge, 1, 2, "0123456789abcdef", 3}));
   const auto fragments = encode_heartbeat(sent);
   BOOST_TEST_REQUIRE(fragments.size() == 1U);
   BOOST_TEST(fragments[0].size() <= kMaxPayloadBytes);

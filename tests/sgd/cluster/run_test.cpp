@@ -255,7 +255,7 @@ BOOST_AUTO_TEST_CASE(no_run_starts_without_a_shard_whose_summary_is_unavailable_
     data.summary = std::make_shared<const DataSummary>(local);
     LocalMember twin(node.run.local().options(), kFaulty, 5, 1, node.now);
     twin.set_data(data);
-    node.repeated_heartbeat = make_stating_heartbeat(twin);
+    node.repeated_heartbeat = make_defining_heartbeat(twin);
     node.repeated_heartbeat->shard = ShardKey{forged.fingerprint, forged.columns.rows};
     node.run.on_data_loaded(std::move(data), node.now, node.out);
     BOOST_TEST((node.until([&] { return node.run.has_left(); }) < 40s));

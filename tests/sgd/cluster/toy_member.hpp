@@ -71,7 +71,7 @@ inline Snapshot make_toy_snapshot(RunId id, const RunSettings& settings = {},
 }
 
 /// Returns the heartbeat of a member without a run that defines and accepts the job of `local`.
-inline Heartbeat make_stating_heartbeat(const LocalMember& local) {
+inline Heartbeat make_defining_heartbeat(const LocalMember& local) {
   Heartbeat heartbeat = make_heartbeat(0);
   heartbeat.job = local.job();
   heartbeat.job_key = hash_job(local.job());

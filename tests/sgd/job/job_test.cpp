@@ -19,30 +19,30 @@ std::string conflicting_option(const Job& one, const Job& other) {
 }  // namespace
 
 BOOST_AUTO_TEST_CASE(a_default_is_the_same_job_whether_it_is_given_or_not) {
-  const Job job = state_job({}, kRows);
-  const Job given = state_job({.loss = Loss::kLogistic, .l1 = 0.0, .bias = true}, kRows);
+  const Job job = define_job({}, kRows);
+  const Job given = define_job({.loss = Loss::kLogistic, .l1 = 0.0, .bias = true}, kRows);
   BOOST_TEST(hash_job(job) == hash_job(given));
   BOOST_TEST(conflicting_option(job, given) == "none");
-  BOOST_TEST(conflicting_option(job, state_job({.bias = false}, kRows)) == "--bias");
-  BOOST_TEST(hash_job(job) != hash_job(state_job({.bias = false}, kRows)));
+  BOOST_TEST(conflicting_option(job, define_job({.bias = false}, kRows)) == "--bias");
+  BOOST_TEST(hash_job(job) != hash_job(define_job({.bias = false}, kRows)));
 }
 
 BOOST_AUTO_TEST_CASE(a_node_without_a_seed_accepts_any) {
-  const Job job = state_job({}, kRows);
-  const Job seeded = state_job({.seed = 1}, kRows);
+  const Job job = define_job({}, kRows);
+  const Job seeded = define_job({.seed = 1}, kRows);
   BOOST_TEST(conflicting_option(seeded, job) == "--seed");
   BOOST_TEST(conflicting_option(job, seeded) == "none");
 }
 
 BOOST_AUTO_TEST_CASE(a_node_that_is_loading_agrees_with_any_rows_but_not_with_other_options) {
-  const Job job = state_job({.epochs = 3}, kRows);
-  BOOST_TEST(conflicting_option(job, state_job({.epochs = 3}, std::nullopt)) == "none");
-  BOOST_TEST(find_conflict(state_job({}, std::nullopt), job).value().describe("on a") ==
+  const Job job = define_job({.epochs = 3}, kRows);
+  BOOST_TEST(conflicting_option(job, define_job({.epochs = 3}, std::nullopt)) == "none");
+  BOOST_TEST(find_conflict(define_job({}, std::nullopt), job).value().describe("on a") ==
              "--epochs is not set here and 3 on a");
 }
 
 BOOST_AUTO_TEST_CASE(a_joiner_requires_its_given_options_and_its_rows) {
-  const Job job = state_job({.l1 = 0.5, .epochs = 3}, kRows);
+  const Job job = define_job({.l1 = 0.5, .epochs = 3}, kRows);
   const auto conflict = [&](const JobOptions& given, const RowIdentity& rows) {
     return conflicting_option(require_job(given, rows), job);
   };
@@ -58,14 +58,14 @@ BOOST_AUTO_TEST_CASE(a_joiner_requires_its_given_options_and_its_rows) {
 BOOST_AUTO_TEST_CASE(an_abridged_job_is_short_and_compares_like_the_whole_one) {
   JobOptions options{.labels = std::vector<float>(), .table = {.label = std::string(5'000, 'y')}};
   for (int label = 0; label < 2'000; ++label) options.labels->push_back(static_cast<float>(label));
-  const Job job = state_job(options, kRows);
+  const Job job = define_job(options, kRows);
   const Job received = decode<Job>(encode(abridge(job))).value();
   BOOST_TEST(encode(received).size() < 300U);
   BOOST_TEST(hash_job(received) == hash_job(job));
   BOOST_TEST(conflicting_option(job, received) == "none");
-  BOOST_TEST(conflicting_option(state_job({}, kRows), received) == "--labels");
+  BOOST_TEST(conflicting_option(define_job({}, kRows), received) == "--labels");
   options.labels->back() += 1;
-  BOOST_TEST(conflicting_option(state_job(options, kRows), received) == "--labels");
+  BOOST_TEST(conflicting_option(define_job(options, kRows), received) == "--labels");
 }
 
 BOOST_AUTO_TEST_CASE(options_for_tables_must_fit_a_recipe_even_if_they_have_their_default_values) {
@@ -81,9 +81,9 @@ BOOST_AUTO_TEST_CASE(options_for_tables_must_fit_a_recipe_even_if_they_have_thei
 }
 
 BOOST_AUTO_TEST_CASE(only_options_for_reading_make_a_joiner_read_its_rows_again) {
-  const std::uint64_t key = state_job({}, kRows).reading_key;
-  BOOST_TEST(state_job({.epochs = 2, .expect = 3, .seed = 1}, std::nullopt).reading_key == key);
-  BOOST_TEST(state_job({.table = {.delimiter = ';'}}, kRows).reading_key != key);
+  const std::uint64_t key = define_job({}, kRows).reading_key;
+  BOOST_TEST(define_job({.epochs = 2, .expect = 3, .seed = 1}, std::nullopt).reading_key == key);
+  BOOST_TEST(define_job({.table = {.delimiter = ';'}}, kRows).reading_key != key);
 }
 
 BOOST_AUTO_TEST_SUITE_END()

@@ -33,11 +33,11 @@ bool has_given_settings(const sgd::RunSpec& spec, const SimNode& node) {
 
 /// Returns true if `node` defines a job, and `spec` is that job.
 bool is_defined_by(const sgd::RunSpec& spec, const SimNode& node) {
-  const sgd::RunSettings stated = sgd::resolve_settings(node.process.run.job);
+  const sgd::RunSettings defined = sgd::resolve_settings(node.process.run.job);
   // The plan fills in these settings, unless the user gave them.
-  sgd::RunSettings planned = stated;
-  if (stated.is_lambda_automatic) planned.lambda = spec.settings.lambda;
-  if (!stated.has_length()) planned.epochs = spec.settings.epochs;
+  sgd::RunSettings planned = defined;
+  if (defined.is_lambda_automatic) planned.lambda = spec.settings.lambda;
+  if (!defined.has_length()) planned.epochs = spec.settings.epochs;
   planned.positive = spec.settings.positive;
   planned.refinement = spec.settings.refinement;
   planned.is_loss_automatic = spec.settings.is_loss_automatic;
