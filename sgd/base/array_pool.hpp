@@ -10,7 +10,8 @@ namespace hogwild::sgd {
 
 /// A pool that recycles the memory of large Arrays. A loop that repeatedly creates and destroys
 /// arrays of the same sizes allocates memory only in its first iterations, and afterwards avoids
-/// waiting for the kernel to zero new pages.
+/// waiting for the kernel to zero new pages. The main benefit is a lower peak memory with several
+/// threads: without the pool, texts with 85 to 288 classes needed about 40 % more on two threads.
 ///
 /// Copies refer to the same pool, and the unused memory is freed when the last copy is destroyed.
 /// An Array may outlive the pool.

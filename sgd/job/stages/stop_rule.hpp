@@ -20,7 +20,7 @@ enum class StopReason : std::uint8_t {
   kInterrupted,  ///< A signal or a failure has ended the last process.
   kDataMissing,  ///< The run timed out waiting for a reader for some partition.
   kRequested,    ///< A user requested the stop.
-  kSumLimit,     ///< The gradient sums are full; see SharedSums::is_full().
+  kSumLimit,     ///< The gradient sums reached their limit; see SharedSums::is_full().
 };
 
 /// Returns the name of `reason` in logs and reports, such as "max_time".
