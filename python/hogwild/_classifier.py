@@ -222,8 +222,8 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
     def _warn_of_shifted_probabilities(self) -> None:
         if self._model.settings and self._model.settings.shifts_probabilities:
             warn(
-                "class_weight inflates the probabilities of the classes that it favours, "
-                "unless it makes up for downsampling"
+                "class_weight inflates the predicted probabilities of the upweighted classes, "
+                "unless the weights compensate for downsampling"
             )
 
     def _are_outputs_exclusive(self) -> bool:
