@@ -132,9 +132,10 @@ std::expected<KeyRing, std::string> parse_keys(std::string_view text) {
 
     auto secret = decode_key(line);
     if (!secret) {
-      return std::unexpected(fmt::format(
-          "line {}: expected a key from `hogwild keygen` (44 characters of base64), got {}", number,
-          line.size()));
+      return std::unexpected(
+          fmt::format("line {}: expected a key from `hogwild keygen` (44 characters of base64), "
+                      "but its length is {}",
+                      number, line.size()));
     }
     const ClusterKey key = derive_cluster_key(*secret);
     wipe(*secret);

@@ -175,7 +175,7 @@ constexpr OptionSpec kOptions[] = {
      member_target<&JobOptions::forget>()},
     {"force", {}, kLearning, {}, "off",
      "Update the --init model even if new rows contradict it. Without this option, the update is "
-     "refused if the model does far worse on the new rows than a constant prediction, or if the "
+     "refused if the model does far worse on the new rows than an untrained model, or if the "
      "new rows greatly enlarge a small class.",
      job_target<&JobOptions::is_forced>()},
     {"labels", "A,B[,...]", kLearning | kDataConvertCommand, {}, "from the training data",
@@ -267,7 +267,7 @@ constexpr OptionSpec kOptions[] = {
      "--join adopts the name of the node that it joins.",
      parsed_target<parse_name, &NodeOptions::cluster>()},
     {"key-file", kFileValue, kNodes, {}, "a private key that admits only your nodes on this machine",
-     "Key file from `hogwild keygen`, for several machines. The first key in the file is used to "
+     "Key from `hogwild keygen`; required between machines. The first key in the file is used to "
      "encrypt traffic, and any of the keys can be used to decrypt it. The file must not be "
      "readable by other users.",
      member_target<&NodeOptions::key_file>()},
@@ -312,7 +312,7 @@ constexpr OptionSpec kOptions[] = {
      "the run reproducible as long as the same nodes take part.",
      job_target<&JobOptions::broadcast_interval>(), ValueRange{0.0001, 3600}},
     {"rate", "U", kNodes, {}, "no limit",
-     "Limit each node to U rows per second. If a node without this option joins a run in which "
+     "Limit a node to U rows per second. If a node without this option joins a run in which "
      "every node is limited, it adopts the highest of those limits.",
      member_target<&NodeOptions::rate>(), ValueRange{0, 1e12, /*is_min_exclusive=*/true}},
     {"bandwidth", {"RATE", ValueKind::kBandwidth}, kNodes, {}, "no limit for TCP, and 1Gbit for UDP",

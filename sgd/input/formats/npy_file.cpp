@@ -220,9 +220,10 @@ Result<std::vector<std::string>> list_companions(const std::string& pattern,
   if (pattern.empty()) return std::vector<std::string>(matrices.size());
   std::vector<std::string> files = list_files(pattern);
   if (files.size() == matrices.size()) return files;
-  return file_error(pattern,
-                    fmt::format("found {} matching files; expected {}, one for each feature array",
-                                files.size(), matrices.size()));
+  return file_error(
+      pattern,
+      fmt::format("the number of matching files is {}; expected {}, one for each feature array",
+                  files.size(), matrices.size()));
 }
 
 /// Returns true if `path` is a whole file name: "-", a name that ends in .npy, or an existing file.
