@@ -52,9 +52,11 @@ struct DataSource {
   NpyPaths arrays{};  ///< the files of a NumPy source; `path` is the file of feature values
   // Parameters of `synth:` and `lyrl2004:` sources.
   DataSplit split = DataSplit::kTrain;
-  std::uint64_t rows = 0;  ///< `synth:` only; defaults to 200,000 (train) or 23,149 (test)
-  std::uint64_t seed = 1;  ///< `synth:` only
-  /// `lyrl2004:` only: the positive topic; if empty, all topics are used as labels
+  /// The number of rows that a `synth:` source generates. The default is 200,000 for the training
+  /// split and 23,149 for the test split.
+  std::uint64_t rows = 0;
+  std::uint64_t seed = 1;  ///< the random seed of a `synth:` source
+  /// The positive topic of a `lyrl2004:` source. If it is empty, all topics are used as labels.
   std::string topic{};
 
   /// Returns the canonical name: the path, or the full specification with all defaults filled in.
@@ -68,8 +70,9 @@ struct DataSource {
 /// Files are read as `format` if it is given. Otherwise, names that end in `.csv` or `.tsv`
 /// (optionally followed by a suffix such as `.gz` or `.zst`) are read as CSV, and JSON Lines is
 /// detected in the same way. If there are several files, the first determines the format. Row files
-/// are recognized by their magic number or by `.hwd`. All other files are svmlight text. Like every
-/// table, Parquet uses InputFormat::kTable. `default_split` applies if the argument has no `part=`.
+/// are recognized by their magic number or by `.hwd`. All other files are svmlight text. Parquet
+/// files, like all other tables, have the format InputFormat::kTable. `default_split` applies if
+/// the argument has no `part=`.
 [[nodiscard]] std::expected<DataSource, std::string> parse_data_source(
     std::string_view text, std::optional<InputFormat> format = {},
     DataSplit default_split = DataSplit::kTrain);

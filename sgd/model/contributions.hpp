@@ -13,8 +13,8 @@
 
 namespace hogwild::sgd {
 
-/// Checks that `model` supports contributions, which requires a recipe. Returns an error message if
-/// it does not.
+/// Returns an error message if contributions cannot be computed for `model` because it has no
+/// recipe.
 [[nodiscard]] std::expected<void, std::string> validate_contribution_support(
     const LinearModel& model);
 
@@ -64,8 +64,8 @@ class ModelTerms {
   std::vector<std::size_t> positions_;  ///< For each term with features, its index in `names_`.
   std::vector<double> constants_;       ///< The contributions of a row without features.
 
-  /// The mark of each feature that belongs to a column, followed by a single 0 that applies to all
-  /// other features; see assign_marks(). Empty if the model does not impute any values.
+  /// The mark of each feature that belongs to a column; see assign_marks(). The last element is 0
+  /// and applies to all other features. Empty if the model does not impute any values.
   std::vector<std::uint32_t> marks_;
   std::uint32_t usual_marks_ = 0;
 };

@@ -50,8 +50,8 @@ class Decomposition {
                                       std::size_t output) const {
     return level.multiplier * mean(side.level_slot(level.index), output) - mean(side.slot, output);
   }
-  /// Returns the score of the cell at `levels`, minus the table's mean and, in a pair, minus the
-  /// effects of both sides. REQUIRES: `table` is not hashed.
+  /// Returns the score of the cell at `levels` minus the table's mean. For a pair, the effects of
+  /// both sides are subtracted too. REQUIRES: `table` is not hashed.
   [[nodiscard]] double compute_rest(const CrossTable& table, const CellLevels& levels,
                                     std::size_t output) const;
   /// Returns the total effect reassigned from all crosses to `lane` of `column`, at the given

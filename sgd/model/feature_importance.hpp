@@ -15,12 +15,14 @@ namespace hogwild::sgd {
 /// The names and scales of a model's features, which are needed to explain its weights. The first
 /// three vectors are parallel to LinearModel::feature.
 struct FeatureInfo {
-  /// Empty without a recipe. Some hashed features have no name and no term.
+  /// A description of each feature. Empty if the model has no recipe. Some hashed features have no
+  /// name and no term.
   std::vector<FeatureDescription> features{};
-  /// The root mean square of each feature's values, taken about the mean if training centred them.
+  /// The root mean square of each feature's values, measured relative to the mean if the feature
+  /// was centred in training.
   std::vector<double> spread{};
   std::vector<double> frequency{};     ///< For a category, the fraction of rows that have it.
-  std::vector<std::string> classes{};  ///< The class names for labels 1, 2, …
+  std::vector<std::string> classes{};  ///< The class names. Element i is the name of label i + 1.
 };
 
 /// Builds a FeatureInfo from `model` and the `names` of its hashed features. The spreads and
@@ -44,13 +46,14 @@ struct FeatureInfo {
 
 /// The influence of one feature on one class, or of one whole CSV column on the predictions.
 struct FeatureImportance {
-  /// A column name, `higher COLUMN` (or lower, later, earlier), `COLUMN=VALUE`, `COLUMN:word` or a
-  /// word.
+  /// The display name. It is a column name, a word, `COLUMN=VALUE`, `COLUMN:word`, or a column name
+  /// preceded by "higher", "lower", "later" or "earlier".
   std::string name{};
   /// The favoured class, or "more" or "less" for regression. It is empty for a whole column.
   std::string label{};
-  /// For a feature, the magnitude of its weight times its spread. The spread of very frequent words
-  /// is capped, so that they do not outrank informative words. For a whole column, its ColumnShare.
+  /// The size of the influence. For a whole column, this is its ColumnShare. For a feature, it is
+  /// the absolute weight times the spread. The spread of very frequent words is capped, so that
+  /// they do not outrank informative words.
   double effect = 0.0;
 
   friend bool operator==(const FeatureImportance&, const FeatureImportance&) = default;

@@ -21,15 +21,17 @@ enum class TableFormat : std::uint8_t { kCsv, kTsv };
 
 /// The settings of predict_source().
 struct PredictionOptions {
-  /// If set, the output is a table. It contains the kept input columns, a column named `predicted_`
-  /// plus the name of the label column, and then any scores, probabilities and contributions. It
-  /// uses the decimal separator of the first input file.
+  /// The table format, if the output should be a table. The table contains the kept input columns,
+  /// the prediction, and then any scores, probabilities and contributions. The prediction column is
+  /// named after the label column, with the prefix `predicted_`. It uses the decimal separator of
+  /// the first input file.
   /// REQUIRES: can_predict_table(); the source is a table that keeps its records.
   std::optional<TableFormat> table{};
   bool is_converted = false;  ///< True if numeric rows are known to come from the model's recipe.
   ReadOptions reading{};
   PredictionFormat format = PredictionFormat::kLabels;
-  TopCount top{};  ///< REQUIRES: `format` is kProbabilities if this is set.
+  /// How many of the most likely labels to report. If it is set, `format` must be kProbabilities.
+  TopCount top{};
 };
 
 /// Predicts every row of `source` and passes exactly one result per row to `write`, in input order.

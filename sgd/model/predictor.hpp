@@ -39,7 +39,8 @@ struct PredictionStats {
   std::uint64_t rows = 0;            ///< Number of rows predicted.
   std::uint64_t labelled = 0;        ///< Number of rows that have a true label.
   std::uint64_t unknown_labels = 0;  ///< Occurrences of labels that were not seen in training.
-  MetricSums metrics{};              ///< Covers the labelled rows, or all rows if multilabel.
+  /// Metric sums over the labelled rows, or over all rows for a multilabel model.
+  MetricSums metrics{};
 
   /// Adds the statistics of additional rows that were predicted with the same model.
   void add(const PredictionStats& other, unsigned threads);
@@ -53,8 +54,8 @@ enum class PredictionFormat : std::uint8_t { kLabels, kScores, kProbabilities, k
 /// reported without ranking.
 using TopCount = std::optional<std::size_t>;
 
-/// Checks that `model` can predict probabilities, which requires the logistic loss. Returns an
-/// error message if it cannot.
+/// Returns an error message if `model` cannot predict probabilities. Only a model trained with the
+/// logistic loss can.
 [[nodiscard]] std::expected<void, std::string> validate_probability_support(
     const LinearModel& model);
 
@@ -66,8 +67,10 @@ struct RowPrediction {
   /// The predicted labels, as indices of LinearModel::labels: exactly one for classes, any number
   /// for a multilabel model, and none for regression.
   std::span<const std::uint32_t> labels;
-  std::span<const double> scores;         ///< One per output; for regression, the prediction.
-  std::span<const double> probabilities;  ///< One per label; empty unless requested and available.
+  /// The score of each output. For regression, this is the prediction.
+  std::span<const double> scores;
+  /// The probability of each label. Empty unless probabilities were requested and are available.
+  std::span<const double> probabilities;
   /// The result of ModelTerms::split(); empty unless the rows have RowBatch::term_entries.
   std::span<const double> contributions;
   /// If a TopCount was given, the most likely labels, best first. Ties keep the model's order. The
@@ -98,8 +101,9 @@ struct RowPrediction {
 /// a TopCount is given, only the labels in RowPrediction::top are listed. Any contributions follow
 /// as TERM:NUMBER, or as LABEL:TERM:NUMBER if the model has several outputs.
 ///
-/// Unknown features are ignored, apart from Decomposition::impute(). A row counts as correct if its
-/// set of labels equals the predicted set, so a row with an unknown label is always wrong.
+/// Unknown features are ignored, except that Decomposition::impute() may adjust the scores. A row
+/// counts as correct if its set of labels equals the predicted set, so a row with an unknown label
+/// is always wrong.
 ///
 /// Thread safety: all methods are const, and may be called concurrently.
 class Predictor {
@@ -145,7 +149,7 @@ class Predictor {
   FeatureIndex index_;                    ///< Maps a feature to its position in model_.feature.
   std::vector<std::string> label_names_;  ///< The text of each label of the model.
   LabelEncoding ascending_;               ///< The model's labels in ascending order.
-  std::optional<ModelTerms> terms_;       ///< Unset without a recipe.
+  std::optional<ModelTerms> terms_;  ///< Computes contributions. Unset if the model has no recipe.
   std::vector<std::string> contribution_names_;
 };
 

@@ -12,7 +12,7 @@ namespace hogwild::sgd {
 /// One data series of a chart: the contributions to one model output.
 struct ChartSeries {
   std::string label{};           ///< The class that the output favours. Empty for a regression.
-  std::vector<double> scores{};  ///< One per cell, in row-major order.
+  std::vector<double> scores{};  ///< The score of each cell, in row-major order.
 };
 
 /// A chart of the contribution of a column or a pair, as a function of the column values. A term
@@ -20,7 +20,7 @@ struct ChartSeries {
 /// contribution is their sum.
 struct TermChart {
   std::string term{};
-  std::vector<ChartAxis> axes{};  ///< One or two.
+  std::vector<ChartAxis> axes{};  ///< The chart's one or two axes.
   std::vector<ChartSeries> series{};
   /// Sorted indices of the cells of a pair that did not occur in training. Their scores are not
   /// supported by any data.

@@ -25,8 +25,9 @@ namespace hogwild::sgd {
 inline constexpr std::size_t kDateLanes = 1 + kCalendarParts.size();
 
 /// The maximum number of categories for which an unseen value is treated as the average category.
-/// In a column with more categories, most are rare. An unseen value resembles the rare categories
-/// more than the average row, so it keeps a weight of 0, towards which the penalty shrinks them.
+/// In a column with more categories, most are rare. An unseen value then resembles a rare category
+/// more than the average one. It therefore keeps a weight of 0, because the penalty shrinks the
+/// weights of rare categories towards 0.
 /// Test: test_a_new_value_among_many_rare_ones_counts_like_them.
 inline constexpr std::size_t kMaxAveragedCategories = 300;
 
@@ -38,7 +39,8 @@ inline constexpr std::size_t kMaxAveragedCategories = 300;
 /// A row's level on one side of a CrossTable.
 struct SideLevel {
   std::uint32_t index = 0;
-  /// The standardized value for a slope. Otherwise 1, or 0 if the row has no level.
+  /// The multiplier of the level: the standardized value for a slope, and 1 for any other level. It
+  /// is 0 if the row has no level.
   double multiplier = 0.0;
 };
 /// A row's levels on both sides of a CrossTable.
@@ -77,7 +79,7 @@ struct TableSide {
 struct CrossTable {
   CrossFeatures features{};        ///< The features of the whole cross.
   std::uint32_t width = 1;         ///< The number of levels of the whole second factor.
-  std::vector<TableSide> sides{};  ///< One or two.
+  std::vector<TableSide> sides{};  ///< The table's one or two sides.
   std::size_t slot = 0;            ///< The slot of the table's mean.
   std::size_t first_moment = 0;    ///< For a pair, its start offset in RowMoments::pairs.
 
@@ -105,7 +107,7 @@ struct FeatureOrigin {
 
   Kind kind = Kind::kHashed;
   std::uint8_t lane = 0;
-  std::uint32_t term = 0;   ///< Unknown for kHashed.
+  std::uint32_t term = 0;   ///< The feature's term. It is unknown for kHashed.
   std::uint32_t index = 0;  ///< The CrossValue::position of an indicator, or the cell of a cross.
 };
 
@@ -140,7 +142,8 @@ class TermLayout {
   const Recipe& recipe_;
   FeatureLayout features_;
   std::vector<CrossTable> tables_;
-  std::vector<std::size_t> first_slots_;  ///< The first slot of each term, then the slot count.
+  /// The first slot of each term, followed by the total number of slots.
+  std::vector<std::size_t> first_slots_;
   std::size_t pair_moments_ = 0;
 };
 
@@ -154,9 +157,9 @@ class DecodedRow {
 
   /// Starts the next row.
   void clear();
-  /// Adds a nonzero feature. Callers omit features that were not seen in training, so if a column
-  /// had no missing values in training, a missing number is indistinguishable from the column's
-  /// substitute.
+  /// Adds a nonzero feature. Callers omit features that were not seen in training. If a column had
+  /// no missing values in training, a missing number therefore looks the same as the column's
+  /// substitute value.
   void add(const FeatureOrigin& origin, double value) {
     TermValue& term = terms_[origin.term];
     switch (origin.kind) {

@@ -49,23 +49,26 @@ struct SourceOptions {
   /// True if each node reads only some segments. Large files are then split into several segments,
   /// and the recipe is never corrected, because it must be identical on all nodes.
   bool is_divided = false;
-  SharedRecipe recipe{};  ///< If null, a recipe is fitted on a sample of the input.
-  /// With a given recipe and no `extension`, only `csv` and `needs_labels` apply.
+  /// The recipe to apply. If it is null, a recipe is fitted on a sample of the input.
+  SharedRecipe recipe{};
+  /// The options for fitting a recipe. If a recipe is given and there is no `extension`, only `csv`
+  /// and `needs_labels` are used.
   RecipeOptions fitting{};
   TableUse use = TableUse::kTrain;  ///< The purpose of the rows. Never kFit.
   bool keeps_records = false;       ///< If true, RowBatch::kept is filled in.
   bool keeps_terms = false;         ///< If true, RowBatch::term_entries is filled in.
   bool finds_names = false;         ///< If true, SourceFindings::names is filled in.
-  unsigned threads = 1;             ///< For fitting.
-  /// Storage limits for svmlight weights, and for buffering a large pipe, which fitting must read
-  /// more than once.
+  unsigned threads = 1;             ///< The number of threads used for fitting.
+  /// Storage limits for svmlight weights and for buffering a large pipe. Pipes are buffered because
+  /// fitting reads the input more than once.
   StorageLimits storage{};
   ProgressMeter* progress = nullptr;  ///< Reports progress while a pipe is being copied.
   std::optional<std::span<const std::uint32_t>> model_features{};  ///< See ConversionOptions.
   /// A recipe that the caller has fitted on this input. It is used if `recipe` is null, and unlike
   /// `recipe` it does not require the input to have any particular keys.
   SharedRecipe fitted_recipe{};
-  Extension extension = Extension::kNone;  ///< For the training rows of an update.
+  /// Selects which undecided columns are assigned a kind when an update reads its training rows.
+  Extension extension = Extension::kNone;
   /// For the training rows of an update, the recipe used to compute RowBatch::rows_as_predicted.
   SharedRecipe initial_recipe{};
   std::vector<std::string> kept_columns{};  ///< The columns for `keeps_records`, or empty for all.
@@ -73,7 +76,7 @@ struct SourceOptions {
 
 /// Returns a Source that reads the CSV, Parquet, frame or text files that `path` expands to. The
 /// recipe is available in the source's findings immediately, and Source::confirm() widens its
-/// ranges to cover the training rows.
+/// ranges to include the training rows.
 /// Errors: unreadable or malformed input; a recipe for another format; any error from RecipeFitter.
 [[nodiscard]] Result<std::unique_ptr<Source>> open_table(const std::string& path,
                                                          InputFormat format, SourceOptions options);

@@ -19,8 +19,9 @@ struct Fold {
   std::uint32_t first_group = 0;
   std::uint32_t last_group = 0;
 
-  /// Returns fold number `index` out of `count`, which covers an equal part of the sorted `groups`.
-  /// `groups` may be just a sample, because the folds are ranges that together cover all group ids.
+  /// Returns fold number `index` out of `count`, which contains an equal fraction of the sorted
+  /// `groups`. Each fold is a range of group ids, and every id is in some fold, so `groups` may be
+  /// just a sample.
   /// REQUIRES: `groups` is empty, or has at least `count` elements.
   [[nodiscard]] static Fold create(unsigned index, unsigned count,
                                    std::span<const std::uint32_t> groups) {

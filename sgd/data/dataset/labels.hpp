@@ -84,7 +84,8 @@ struct LabelEncoding {
 /// The arrays that back a RowLabels object. Unused arrays are empty.
 struct LabelArrays {
   Array<float> targets{};
-  Array<std::uint64_t> starts{};  ///< Each row's offset in `positives`, then the end offset.
+  /// The offset of each row in `positives`, followed by the end offset.
+  Array<std::uint64_t> starts{};
   Array<std::uint32_t> positives{};
   Array<float> sample_weights{};
   Array<std::uint32_t> groups{};
@@ -150,7 +151,8 @@ class RowLabels {
   /// REQUIRES: mean > 0, and the rows have weights unless `mean` is 1.
   void set_mean_weight(double mean, double mean_square);
   [[nodiscard]] double mean_squared_weight() const { return mean_squared_weight_; }
-  /// Returns the mean sample weight, or 1 if the rows are unweighted. Training divides by it.
+  /// Returns the mean sample weight, or 1 if the rows are unweighted. Training divides each weight
+  /// by this mean.
   [[nodiscard]] double mean_weight() const { return mean_weight_; }
 
   /// Returns the target of each row, or an empty span if there are several outputs.
@@ -177,12 +179,13 @@ class RowLabels {
   }
   void measure_weights(unsigned threads);
 
-  /// Declared first, since the spans point into it.
+  /// Owns the arrays. It is declared first because the spans below point into these arrays.
   std::vector<std::shared_ptr<const void>> owners_;
   std::uint32_t output_count_ = 1;
   bool is_multilabel_ = false;
-  std::span<const float> target_;         ///< used with one output
-  std::span<const std::uint64_t> start_;  ///< used with several outputs, like positive_
+  std::span<const float> target_;  ///< Each row's target, if there is one output.
+  /// Each row's offset in positive_, if there are several outputs.
+  std::span<const std::uint64_t> start_;
   std::span<const std::uint32_t> positive_;
   std::vector<float> unseen_;
   std::span<const float> sample_weight_;
@@ -290,9 +293,9 @@ struct KeyLess {
 /// Returns an empty list for empty text, and nullopt for invalid text.
 [[nodiscard]] std::optional<std::vector<float>> parse_label_list(std::string_view text);
 
-/// Returns the index of the positive class, if exactly one of the two `names` is a word such as
-/// "yes", "true" or "positive", and otherwise nullopt. Returns 1 unless there are two names:
-/// numeric classes have no names, and the larger number is positive.
+/// Returns the index of the positive class if exactly one of the two `names` is a word such as
+/// "yes", "true" or "positive", and otherwise nullopt. If there are not exactly two names, returns
+/// 1, because numeric classes have no names and the larger number is the positive class.
 [[nodiscard]] std::optional<std::uint32_t> find_positive_by_name(
     std::span<const std::string> names);
 

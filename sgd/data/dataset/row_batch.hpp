@@ -49,25 +49,26 @@ class KeptValues;
 ///
 /// It is move-only. encode_rows() converts it to the form that is used for training.
 struct RowBatch {
-  std::string name{};                    ///< the path, "-" or synth:…, for messages
-  RowMatrix rows{};                      ///< feature j is svmlight id j + 1
-  RowVector<double> label{};             ///< first label of each row, or kNoLabel
-  RowVector<ExtraLabel> extra_labels{};  ///< sorted by row; empty unless multilabel
-  RowVector<float> weight{};             ///< sample weight per row; may be empty if all are 1
-  std::uint32_t feature_count = 0;       ///< the largest 1-based feature id
-  std::uint32_t array_columns = 0;       ///< column count if the source is an array, else 0
+  std::string name{};         ///< the input name to use in messages
+  RowMatrix rows{};           ///< the feature values; feature j is svmlight id j + 1
+  RowVector<double> label{};  ///< first label of each row, or kNoLabel
+  /// The labels after the first in each row, sorted by row. Empty unless the data is multilabel.
+  RowVector<ExtraLabel> extra_labels{};
+  RowVector<float> weight{};        ///< sample weight per row; may be empty if all are 1
+  std::uint32_t feature_count = 0;  ///< the largest 1-based feature id
+  std::uint32_t array_columns = 0;  ///< column count if the source is an array, else 0
   /// For each skipped input line, such as a comment, the index of the next row.
   RowVector<std::uint32_t> skipped_lines{};
   std::uint64_t lines_before = 0;  ///< number of lines between `first_byte` and this batch
   std::uint64_t first_byte = 0;    ///< byte offset of this batch's segment in a text file
   /// Input values that are copied to the prediction table. Null unless requested.
   std::shared_ptr<const KeptValues> kept{};
-  /// True if the input is valid even if this batch is its only one and has no rows.
+  /// True if it is not an error for the input to consist of a single empty batch.
   bool may_be_empty = false;
   /// The exposure of each row. Set only when a table with exposures is read for prediction.
   std::vector<double> exposure{};
-  /// The group id of each row, or empty if the rows have no groups. A group is never split when
-  /// test rows and validation rows are chosen.
+  /// The group id of each row, or empty if the rows have no groups. When test rows and validation
+  /// rows are chosen, all rows of a group end up in the same set.
   RowVector<std::uint32_t> group{};
   /// For each term of the recipe, the features it generated for each row. Null unless requested.
   std::shared_ptr<const std::vector<EntryLists>> term_entries{};
@@ -108,10 +109,11 @@ struct RowBatch {
   }
 };
 
-/// Consecutive batches of rows. Either all are sparse, or all are dense with features 0, 1, 2, ….
+/// A list of consecutive batches. The batches are either all sparse or all dense. Dense batches
+/// have the features 0, 1, 2, and so on.
 using Batches = std::vector<RowBatch>;
 
-/// Returns a hash of each row, covering its labels, nonzeros, sample weight and group.
+/// Returns a hash of each row, computed from its labels, nonzeros, sample weight and group.
 [[nodiscard]] RowVector<std::uint64_t> hash_rows(const RowBatch& batch);
 
 /// An order-sensitive, non-cryptographic hash of a sequence of rows. It is independent of the file

@@ -119,7 +119,7 @@ class RowMatrix {
   [[nodiscard]] std::span<float> all_values() { return value_.span(); }
 
  private:
-  Array<std::uint64_t> start_;  ///< empty in the dense layout
+  Array<std::uint64_t> start_;  ///< the row offsets; empty in the dense layout
   Array<std::uint32_t> feature_;
   Array<float> value_;
   std::size_t dense_nonzeros_ = 0;

@@ -18,9 +18,9 @@ namespace hogwild::sgd {
 class RowSelection {
  public:
   /// Selects the `split` of `batches`, which must outlive this object. `first_row` is the index of
-  /// their first row in the whole data set. Without a `holdout`, all rows are training rows. With a
-  /// `holdout`, the selection needs one bit per row. These bits are kept in the temporary files of
-  /// `store` if the data is far too large for memory.
+  /// the first row of `batches` in the whole data set. Without a `holdout`, all rows are training
+  /// rows. With a `holdout`, the selection needs one bit per row. These bits are kept in the
+  /// temporary files of `store` if the data is far too large for memory.
   explicit RowSelection(std::span<const RowBatch> batches, std::optional<Holdout> holdout = {},
                         DataSplit split = DataSplit::kTrain, std::uint64_t first_row = 0,
                         unsigned threads = 1, const RowStore& store = RowStore());
@@ -90,11 +90,13 @@ class RowSelection {
   /// A bitmap over the rows of all batches. A row's bit is set if the row is held out.
   struct HeldOutRows {
     Array<std::uint64_t> words{};
-    std::vector<std::size_t> first_word{0};  ///< Start of each batch in `words`, then the end.
+    /// The offset of each batch in `words`, followed by the end offset.
+    std::vector<std::size_t> first_word{0};
   };
   /// The selection mask for the rows of one batch.
   struct BatchMask {
-    const std::uint64_t* held_out;  ///< Null without a holdout.
+    /// The bitmap of held-out rows, or null if there is no holdout.
+    const std::uint64_t* held_out;
     bool selects_held_out;
 
     [[nodiscard]] bool contains(std::size_t row) const {
@@ -113,7 +115,8 @@ class RowSelection {
   [[nodiscard]] std::pair<std::size_t, std::size_t> find_row(std::uint64_t number) const;
 
   std::span<const RowBatch> batches_;
-  std::shared_ptr<const HeldOutRows> held_out_;  ///< Null without a holdout.
+  /// The bitmap of held-out rows, or null if there is no holdout.
+  std::shared_ptr<const HeldOutRows> held_out_;
   bool selects_held_out_ = false;
   /// The number of the first selected row of each batch, followed by the total count.
   std::vector<std::uint64_t> first_number_{0};

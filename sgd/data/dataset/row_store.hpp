@@ -34,11 +34,13 @@ struct StorageLimits {
   /// False if temporary files cannot be created or are backed by memory. In that case, rows are
   /// spilled only as a last resort.
   bool has_disk = true;
-  bool is_tmpfs = false;           ///< True if the files are backed by memory.
-  TempFileFactory create_file{};   ///< Required if `memory_bytes` can be exceeded.
-  std::string directory{};         ///< Directory of the temporary files, for messages.
-  DiskFullHandler on_disk_full{};  ///< If empty, a full disk throws std::system_error.
-  SpillHandler on_spill{};         ///< May be empty.
+  bool is_tmpfs = false;  ///< True if the files are backed by memory.
+  /// Creates the temporary files. It must be set if the rows can exceed `memory_bytes`.
+  TempFileFactory create_file{};
+  std::string directory{};  ///< Directory of the temporary files, for messages.
+  /// Called when the disk is full. If no handler is set, std::system_error is thrown instead.
+  DiskFullHandler on_disk_full{};
+  SpillHandler on_spill{};  ///< An optional callback for each allocation in a file.
   /// Returns true if other processes need the memory, so that rows should spill before they reach
   /// `memory_bytes`. May be empty, and may be called from any thread.
   std::function<bool()> is_memory_contended{};
@@ -54,7 +56,9 @@ enum class BlockKind : std::uint8_t {
   kRowIndex,  ///< Row offsets and row hashes.
   kLabels,
   kScratch,
-  kEncoded,  ///< Disk space is allocated as the block is filled; see StoredBlock::reserve().
+  /// Encoded rows. Their disk space is allocated as the block is filled; see
+  /// StoredBlock::reserve().
+  kEncoded,
 };
 
 class RowArena;
@@ -93,8 +97,9 @@ class StoredBlock : public std::enable_shared_from_this<StoredBlock> {
 
   [[nodiscard]] void* take_bytes(std::size_t bytes);
 
-  std::shared_ptr<void> owner_;      ///< Keeps `bytes_` allocated or mapped.
-  std::shared_ptr<RowArena> arena_;  ///< Null for a block on the heap.
+  std::shared_ptr<void> owner_;  ///< Keeps `bytes_` allocated or mapped.
+  /// The arena that the block came from, or null if the block is on the heap.
+  std::shared_ptr<RowArena> arena_;
   std::span<std::byte> bytes_;
   std::size_t taken_bytes_ = 0;
   int file_ = -1;
@@ -103,8 +108,8 @@ class StoredBlock : public std::enable_shared_from_this<StoredBlock> {
   std::atomic<std::uint64_t> disk_bytes_{0};  ///< Disk space reserved so far.
 };
 
-/// Allocates storage for rows and all other per-row data. Rows stay in memory until they exceed a
-/// limit, are expected to exceed it, or other processes need the memory. At that point the store
+/// Allocates storage for rows and all other per-row data. Rows stay in memory until their actual or
+/// expected size exceeds a limit, or until other processes need the memory. At that point the store
 /// *spills*: all later allocations use memory-mapped temporary files that no other process can
 /// modify. Blocks may outlive the store.
 ///

@@ -34,30 +34,32 @@ struct HashedNames {
 };
 
 /// A shared pointer to HashedNames, which avoids copying names that can be larger than the model
-/// itself. Never null.
+/// itself. The pointer is never null.
 using SharedNames = std::shared_ptr<const HashedNames>;
 
 /// Identifies the version of an input's files.
 struct InputVersion {
-  std::uint64_t hash = 0;  ///< The same for identical copies of the files.
+  std::uint64_t hash = 0;  ///< A version hash, which is the same for identical copies of the files.
   std::uint64_t changed_unix_ms = 0;
 };
 
 /// Information that a Source has collected about its input, other than the rows themselves.
 struct SourceFindings {
-  std::shared_ptr<const Recipe> recipe{};  ///< Null unless the input is a table or text.
+  /// The recipe used to convert the input. Null unless the input is a table or text.
+  std::shared_ptr<const Recipe> recipe{};
   HashedNames names{};
   std::vector<std::string> summary{};   ///< Text lines describing the columns found so far.
   std::vector<std::string> warnings{};  ///< Warnings about possible mistakes.
   /// Labels in the prediction input that were not seen in training, sorted.
   std::vector<std::string> unknown_classes{};
-  std::optional<InputVersion> version{};  ///< Set for Parquet and for divided inputs.
+  /// The version of the input files. Set only for Parquet input and for input divided among nodes.
+  std::optional<InputVersion> version{};
   /// Number of table records skipped because they have no label.
   std::uint64_t skipped_records = 0;
   /// Warnings about values that are far outside the range seen by the --init model.
   std::vector<std::string> suspicious_values{};
-  /// Used by ShardRounds to continue fitting. Set only if `recipe` is preliminary
-  /// (RecipeOptions::is_shard).
+  /// The fitter that ShardRounds uses to continue fitting the recipe. Set only if `recipe` is
+  /// preliminary (RecipeOptions::is_shard).
   std::shared_ptr<const RecipeFitter> fitter{};
 };
 
@@ -132,8 +134,8 @@ class Source {
                                             const RowStore& store, const ReadOptions& options);
 
 /// Streams all rows of `source` to `sink` in order, without storing them, and returns the result of
-/// Source::confirm(). Fails if there are no rows, except that a table read for prediction yields an
-/// empty batch instead. `name` identifies the input in that error.
+/// Source::confirm(). Fails if there are no rows; `name` identifies the input in that error. As an
+/// exception, an empty table that is read for prediction yields one empty batch.
 [[nodiscard]] Result<bool> stream_rows(Source& source, const std::string& name,
                                        const ReadOptions& options, const BatchSink& sink);
 

@@ -30,8 +30,9 @@
 
 namespace hogwild::sgd {
 
-/// Writes or reads the named fields of a model file, so that the fields are listed only once, as
-/// Codec does for messages. Both directions apply the same checks. The output is deterministic.
+/// Writes or reads the named fields of a model file. As with Codec, a single list of fields is used
+/// for both writing and reading. Both directions apply the same checks. The output is
+/// deterministic.
 ///
 /// Memory use while reading is proportional to the file size, regardless of what the header claims.
 /// The reader ignores unknown fields, and skips all fields after the first error.
@@ -132,7 +133,7 @@ class Archive {
   std::unique_ptr<Tree> tree_;  ///< The JSON header and the current position in it.
   std::string_view field_;      ///< The name of the last field.
   std::optional<std::string> error_;
-  /// Stored separately, to avoid growing one large buffer.
+  /// The arrays written so far. They are stored separately to avoid growing one large buffer.
   std::vector<std::string> written_arrays_;
   std::string_view arrays_;       ///< The arrays of the file that is being read.
   std::size_t copied_bytes_ = 0;  ///< The total size of the arrays that have been read or written.

@@ -40,8 +40,9 @@ inline constexpr std::string_view kWeightSuffix = ".weight";
 
 /// Expands `path` (a file, a directory or a glob pattern) into a sorted list of files.
 ///
-/// Includes subdirectories. Skips row-weight files, README and LICENSE files (if there are other
-/// files), and names that start with '.' or '_' unless `path` contains that character explicitly.
+/// Subdirectories are searched too. Row-weight files are skipped, and so are README and LICENSE
+/// files if there are other files. Names that start with '.' or '_' are skipped unless `path`
+/// contains that character explicitly.
 /// Never returns an empty list: if nothing matches, it returns `path` itself, so that opening it
 /// reports the error.
 [[nodiscard]] std::vector<std::string> list_files(const std::string& path);
@@ -57,8 +58,10 @@ struct FileStamp {
   std::string path;
   bool is_regular;
   std::uint64_t bytes;
-  std::uint64_t modified_ns;      ///< Only for comparison with another stamp.
-  std::uint64_t changed_unix_ms;  ///< Also advances if the file is replaced by an older one.
+  /// The modification time. Use it only for comparison with another stamp.
+  std::uint64_t modified_ns;
+  /// The time of the last change. It also advances if the file is replaced by an older one.
+  std::uint64_t changed_unix_ms;
 };
 
 /// Returns a FileStamp for `path`, where "-" means standard input. Does not open the file, but

@@ -30,7 +30,8 @@ struct TextSegment {
 [[nodiscard]] std::vector<TextSegment> list_text_segments(const std::vector<std::string>& files,
                                                           bool is_divided);
 
-/// Returns true if `bytes` starts with the magic number of gzip, bzip2, xz or zstd. Needs 4 bytes.
+/// Returns true if `bytes` starts with the magic number of gzip, bzip2, xz or zstd. The check needs
+/// at least 4 bytes.
 [[nodiscard]] bool looks_compressed(std::string_view bytes);
 
 /// Returns true if `path` is a regular file that is compressed with gzip, bzip2, xz or zstd.
@@ -46,9 +47,9 @@ struct TextSegment {
 /// Reads a file, a pipe or standard input as a sequence of chunks that consist of whole lines.
 ///
 /// It detects gzip, bzip2, xz and zstd from the first bytes and decompresses on the fly, holding
-/// only one chunk and one partial line in memory. Concatenated compressed members form one text,
-/// and zero padding may follow the last member, or any xz stream. The first chunk is normalized by
-/// TextBuffer::copy_of(). Chunk boundaries depend only on the text.
+/// only one chunk and one partial line in memory. Concatenated compressed members are read as a
+/// single text. Zero padding is allowed after the last member and after any xz stream. The first
+/// chunk is normalized by TextBuffer::copy_of(). Chunk boundaries depend only on the text.
 /// Thread safety: calls must not overlap.
 class LineReader {
  public:
@@ -111,9 +112,9 @@ class LineReader {
 
   InputFile input_;
   std::size_t chunk_bytes_ = kChunkBytes;
-  const Compression* compression_ = nullptr;  ///< null for plain text
-  Decompressor decompressor_;                 ///< empty between members
-  bool starts_file_ = true;                   ///< true if the next chunk starts the file
+  const Compression* compression_ = nullptr;  ///< The compression format, or null for plain text.
+  Decompressor decompressor_;  ///< Decompresses the current member. Empty between members.
+  bool starts_file_ = true;    ///< true if the next chunk starts the file
   bool at_end_ = false;
   std::string partial_line_;      ///< the start of the next chunk
   std::uint64_t text_bytes_ = 0;  ///< decompressed bytes read so far

@@ -12,7 +12,7 @@ namespace hogwild::sgd {
 enum class JobStage : std::uint8_t {
   kIdle,
   kExamining,    ///< Opens the input, and fits a recipe on a sample.
-  kDownloading,  ///< Progress is measured in bytes, here and in the next two stages.
+  kDownloading,  ///< Downloads the input. This stage and the next two measure progress in bytes.
   kLoading,
   kPredicting,
   kSummarizing,
@@ -36,7 +36,7 @@ struct StageProgress {
   std::uint64_t number = 0;  ///< Sequence number of the stage, since a job may repeat a stage.
   std::uint64_t pass = 0;    ///< The 1-based number of the exact pass, or 0 in other stages.
   std::uint64_t done = 0;
-  std::uint64_t total = 0;  ///< 0 if unknown.
+  std::uint64_t total = 0;  ///< The total amount of work, or 0 if it is unknown.
   std::uint64_t rows = 0;   ///< Number of rows parsed so far, in stages that read input.
 };
 

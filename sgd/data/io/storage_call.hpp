@@ -22,9 +22,9 @@ class StorageCall {
  public:
   /// A call that has not returned yet.
   struct Pending {
-    std::uint64_t id;  ///< Unique in this process.
+    std::uint64_t id;  ///< An id that is unique within this process.
     std::string file;
-    clockid_t cpu_clock;  ///< Advances while the call makes progress.
+    clockid_t cpu_clock;  ///< A CPU clock that advances while the call makes progress.
   };
 
   /// Registers an access to `file`. Progress is measured by the CPU time of the child process

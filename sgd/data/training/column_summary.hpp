@@ -69,10 +69,12 @@ struct ColumnSummary {
   double mean_weight = 1.0;  ///< The mean sample weight of the rows.
   double mean_squared_weight = 1.0;
   double max_norm = 0.0;  ///< The largest row norm observed.
-  /// Multiplying the rows by 2^scale_exponent makes typical row norms at most 1.
+  /// The exponent used to scale the rows. After multiplying by 2^scale_exponent, typical row norms
+  /// are at most 1.
   std::int32_t scale_exponent = 0;
-  std::vector<FeatureSize> features{};  ///< In training order: frequent features come first.
-  /// Parallel to the first elements of `features`. The remaining features are rare.
+  /// All features in training order, with the frequent features first.
+  std::vector<FeatureSize> features{};
+  /// Entry statistics for the first elements of `features`. The remaining features are rare.
   std::vector<EntryStats> entries{};
   /// Distributions of the frequent, non-constant features, sorted by index.
   std::vector<ColumnSketch> sketches{};

@@ -15,7 +15,8 @@ namespace hogwild::sgd {
 struct Encoding {
   /// Maps a feature's value x to (x − mean)·factor.
   struct Scale {
-    float mean = 0.0F;  ///< If nonzero, every row stores an entry for this feature.
+    /// The value to subtract. If it is nonzero, every row stores an entry for this feature.
+    float mean = 0.0F;
     float factor = 1.0F;
     friend bool operator==(const Scale&, const Scale&) = default;
   };

@@ -24,7 +24,7 @@ class FeatureIndex {
   /// A list of 0-based feature ids from the input data.
   using Features = std::span<const std::uint32_t>;
 
-  /// Returns the mapping in which features[i] has index i. REQUIRES: they are distinct.
+  /// Returns the mapping in which features[i] has index i. REQUIRES: the features are distinct.
   [[nodiscard]] static FeatureIndex from_features(Features features, unsigned threads = 1);
   /// Returns the same mapping as from_features(), optimized for callers that look up each feature
   /// only about once. It uses at most 32 bytes per feature instead of 144, but lookups may be
@@ -83,14 +83,16 @@ class FeatureIndex {
   /// Returns find_bitmap_slot() of each of `features`.
   [[nodiscard]] Array<std::uint32_t> find_bitmap_slots(Features features) const;
 
-  Array<std::uint32_t> features_;  ///< by index
+  Array<std::uint32_t> features_;  ///< The source feature for each index.
   /// The indexed features in ascending order. Empty unless a table over all ids would be too large.
   std::vector<std::uint32_t> ids_;
-  Array<BitmapWord> bitmap_;  ///< If not empty, this is used instead of searching ids_.
+  /// A bitmap of the ids. If it is not empty, it is used instead of searching ids_.
+  Array<BitmapWord> bitmap_;
   /// For each value of `id >> range_shift_`, the first position in ids_. Used to narrow the search.
   std::vector<std::uint32_t> range_starts_;
   int range_shift_ = 0;
-  /// The index of each feature. It is addressed by feature if ids_ is empty, else parallel to ids_.
+  /// The index of each feature. If ids_ is empty, this array is indexed by feature. Otherwise, it
+  /// is parallel to ids_.
   Array<std::uint32_t> indices_;
 };
 

@@ -29,7 +29,7 @@ struct FeatureTotal {
 struct FeatureTotals {
   /// Maps features to slots, in ascending order. May include features that do not occur.
   FeatureIndex slots{};
-  Array<FeatureTotal> totals{};  ///< Indexed by slot.
+  Array<FeatureTotal> totals{};  ///< The totals for each slot.
   double max_norm = 0.0;         ///< The largest row norm.
 };
 

@@ -45,7 +45,7 @@ class RowSampler {
   const RowSelection& rows_;
   std::uint64_t candidates_;
   std::uint64_t copied_rows_;
-  std::vector<CopiedRows> copies_;  ///< One per batch; empty if no rows are copied.
+  std::vector<CopiedRows> copies_;  ///< The copied rows of each batch. Empty if no rows are copied.
 };
 
 }  // namespace hogwild::sgd

@@ -53,8 +53,9 @@ struct RecordFormat {
   /// group, the positives, the feature indices and the values. Each element is one 32-bit word.
   static constexpr std::size_t kHeadWords = 4;
 
-  std::size_t dense_columns = 0;  ///< 0 for sparse rows.
-  bool has_positives = false;     ///< False if each row has one target instead.
+  std::size_t dense_columns = 0;  ///< The number of columns in a dense row, or 0 for sparse rows.
+  /// True if each row has a list of positive outputs, and false if it has a single target.
+  bool has_positives = false;
   bool has_weights = false;
   bool has_groups = false;
 
@@ -82,7 +83,7 @@ struct SortPlan {
 
 /// The result of a RowSorter.
 struct SortedRows {
-  RowMatrix matrix{};  ///< If it is dense, all values count as nonzeros.
+  RowMatrix matrix{};  ///< The sorted rows. In a dense matrix, all values count as nonzeros.
   LabelArrays labels{};
   Array<std::uint8_t> hash_cache{};  ///< See TrainingRows::cached_hash().
 };
@@ -98,14 +99,14 @@ class RowSorter {
    public:
     /// The destination for the entries of one row.
     struct Entries {
-      std::uint32_t* indices;  ///< Unused for dense rows.
+      std::uint32_t* indices;  ///< The feature indices; unused for dense rows.
       std::span<float> values;
     };
 
     RunWriter(RowSorter& sorter, std::size_t run)
         : sorter_(sorter), run_(run), sizes_(sorter.bucket_count_) {}
 
-    /// Counts a row that has `entries` entries. Its labels are at index `row` in `labels`.
+    /// Counts a row with the given number of `entries`. Its labels are at index `row` in `labels`.
     void count(std::uint64_t key, std::size_t entries, const RowLabels& labels, std::size_t row);
     /// Allocates space for the counted rows. Throws like RowStore::allocate().
     void allocate();
@@ -116,7 +117,7 @@ class RowSorter {
    private:
     RowSorter& sorter_;
     std::size_t run_;
-    std::vector<RowExtent> sizes_;         ///< Indexed by bucket.
+    std::vector<RowExtent> sizes_;         ///< The size of each bucket.
     std::vector<std::uint32_t*> cursors_;  ///< The next write position in each bucket.
   };
 
@@ -138,7 +139,7 @@ class RowSorter {
   /// A group of adjacent buckets whose records share a few large blocks. Freeing many small ranges
   /// instead would be slow on a disk, and would never release a whole huge page.
   struct Stripe {
-    std::vector<StripePart> parts;     ///< Indexed by run.
+    std::vector<StripePart> parts;     ///< One part for each run.
     std::uint64_t expected_bytes = 0;  ///< Estimated size of the parts not yet allocated.
     std::shared_ptr<StoredBlock> last_block{};
     std::size_t free_bytes = 0;  ///< Unused space in `last_block`.

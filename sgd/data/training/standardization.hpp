@@ -33,7 +33,7 @@ inline constexpr std::uint32_t kMaxSparseTableColumns = 4096;
 struct OutlierFeature {
   std::uint32_t index = 0;
   float ratio = 1.0F;       ///< The standard deviation divided by the unit.
-  float extreme = 0.0F;     ///< In the units of the input.
+  float extreme = 0.0F;     ///< The most extreme value, in the units of the input.
   float gap = 0.0F;         ///< See ColumnScale::gap.
   bool is_blurred = false;  ///< True if the spread is close to the limit of float precision.
 

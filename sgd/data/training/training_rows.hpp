@@ -132,8 +132,9 @@ class TrainingRows {
   /// Returns the target of each row, or an empty span if there are several outputs.
   [[nodiscard]] std::span<const float> targets() const { return labels_->targets(); }
 
-  /// Returns the sums computed by evaluating the --init model on these rows' input, or null. They
-  /// are stored with the rows, because a node that takes over a segment must also report its sums.
+  /// Returns the sums from evaluating the --init model on the input that these rows came from, or
+  /// null. The sums are stored with the rows, because a node that takes over a segment must also
+  /// report the sums for that segment.
   [[nodiscard]] const TrainingSums* initial_sums() const { return initial_sums_.get(); }
   void set_initial_sums(std::shared_ptr<const TrainingSums> sums) {
     initial_sums_ = std::move(sums);
@@ -145,8 +146,8 @@ class TrainingRows {
  private:
   struct Segments;
 
-  std::shared_ptr<const RowMatrix> rows_;  ///< null if the rows are lazy
-  std::shared_ptr<Segments> lazy_;         ///< null unless the rows are lazy
+  std::shared_ptr<const RowMatrix> rows_;  ///< the entries; null if the rows are lazy
+  std::shared_ptr<Segments> lazy_;         ///< the segments; null unless the rows are lazy
   std::shared_ptr<const RowLabels> labels_;
   std::shared_ptr<const TrainingSums> initial_sums_;
   std::uint64_t row_count_;

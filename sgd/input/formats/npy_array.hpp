@@ -58,12 +58,13 @@ class NpyArray {
   Converters converters_{};
   std::size_t element_bytes_ = 0;
   bool is_native_float_ = false;  ///< true if the elements need no conversion
-  /// false for a single column, where C and Fortran order are identical
+  /// True if the array is stored column by column. Always false for a single column, because the
+  /// two orders are then identical.
   bool is_fortran_order_ = false;
 
   std::uint64_t next_row_ = 0;
   std::vector<char> buffer_;
-  // In Fortran order, buffer_ holds these rows, column by column.
+  // For an array in Fortran order, the range of rows that buffer_ currently holds.
   std::uint64_t band_first_ = 0;
   std::uint64_t band_rows_ = 0;
 };

@@ -11,8 +11,8 @@ namespace hogwild::sgd {
 /// The NumPy files (`.npy`) of one data set. Each path may also be a pipe, "-" or a glob pattern.
 /// The files matched by the patterns are paired up in name order.
 struct NpyPaths {
-  std::string values{};   ///< an array of shape (rows, columns)
-  std::string labels{};   ///< an array of shape (rows,) or (rows, 1); may be empty
+  std::string values{};   ///< the feature values, with shape (rows, columns)
+  std::string labels{};   ///< the labels, with shape (rows,) or (rows, 1); may be empty
   std::string weights{};  ///< the sample weights, with the shape of the labels; may be empty
 };
 
@@ -25,7 +25,7 @@ struct NpyPaths {
 ///
 /// Elements may be booleans, integers or floats of up to 64 bits in either byte order, and are
 /// converted to 32-bit floats. Files are read sequentially, a few batches at a time, unless an
-/// array is in Fortran order. If `is_divided` is true, they are split into segments; see
+/// array is in Fortran order. If `is_divided` is true, the files are split into segments; see
 /// choose_segment_bytes().
 /// Errors: an unreadable, truncated or malformed file; a wrong shape or element type; a value that
 /// is not finite.

@@ -1,8 +1,8 @@
 #pragma once
 
 // A row file (`.hwd`) holds rows in binary form and in their original order, so that they need not
-// be parsed again. `hogwild data convert` and the Python package write it, and nodes send it to
-// joiners. docs/reference/formats.md specifies the layout.
+// be parsed again. `hogwild data convert` and the Python package write row files, and nodes send
+// them to joiners. docs/reference/formats.md specifies the layout.
 
 #include <array>
 #include <cstddef>
@@ -26,15 +26,16 @@ struct RowFileHeader {
 
   std::array<char, 8> magic{};
   std::uint32_t version = kVersion;
-  /// If 0, all checksums are 0. This lets a program without the xxHash library write row files.
+  /// Nonzero if the file has checksums. Otherwise, all checksum fields are 0, which lets a program
+  /// without the xxHash library write row files.
   std::uint16_t has_checksums = 1;
   std::uint8_t has_weights = 0;
   std::uint8_t has_groups = 0;
-  /// 0 if the rows have the original ids and values from the input. Otherwise, identifies a run's
-  /// encoded rows, which one node has sent to another. The features of encoded rows need not be
+  /// Identifies the encoded rows of a run when one node sends them to another. It is 0 if the rows
+  /// have the original ids and values from the input. The features of encoded rows need not be
   /// sorted.
   std::uint64_t encoded_id = 0;
-  std::uint32_t dense_columns = 0;  ///< 0 for sparse rows.
+  std::uint32_t dense_columns = 0;  ///< The number of columns in a dense row, or 0 for sparse rows.
   std::uint32_t blocks = 0;
   std::uint32_t names = 0;       ///< The number of features (and of terms) in HashedNames.
   std::uint32_t name_bytes = 0;  ///< The size of HashedNames::joined.
@@ -83,7 +84,7 @@ class RowFileImage {
     std::uint32_t group;
   };
 
-  /// Divides `rows` rows with `entries` values in total into blocks, and returns their sizes.
+  /// Divides the given numbers of `rows` and `entries` into blocks, and returns the block sizes.
   [[nodiscard]] std::vector<RowBlockSize> divide_into_blocks(std::uint64_t rows,
                                                              std::uint64_t entries) const;
   /// Builds the head of the file, and computes the first row and the offset of each block.

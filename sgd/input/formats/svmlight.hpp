@@ -20,7 +20,7 @@
 
 namespace hogwild::sgd {
 
-/// A hint that is appended to errors about a row whose first token may be meant as LABEL:WEIGHT.
+/// A hint that is appended to errors about a row whose first token looks like LABEL:WEIGHT.
 inline constexpr const char* kWeightHint =
     "; if you meant LABEL:WEIGHT, put the weights in DATA.weight instead";
 

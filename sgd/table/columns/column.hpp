@@ -101,7 +101,8 @@ struct Column {
 
   // ── Observed ranges, which continued training widens without changing the feature set ──
 
-  /// Records the observed `stats`. `is_complete` is true if they cover all training rows.
+  /// Records the observed `stats`. `is_complete` is true if they were computed from all training
+  /// rows.
   void record(const ColumnStats& stats, bool is_complete);
   /// Returns the range stored by record(), in the form that nodes exchange.
   [[nodiscard]] std::optional<ObservedRange> find_range() const;
@@ -132,8 +133,7 @@ struct Column {
   void describe_features(const ColumnFeatures& first, std::span<FeatureDescription> features) const;
   /// Returns the name of each category or calendar value; see CrossValue::position.
   [[nodiscard]] std::vector<std::string> list_levels() const;
-  /// Returns the extra lines that a weight table must include so that scores can be reproduced from
-  /// it.
+  /// Returns the extra lines that a reader of the weight table needs to reproduce the scores.
   [[nodiscard]] std::vector<ScoreLine> list_score_lines(const ColumnFeatures& first) const;
   /// Returns one chart per CrossValue lane, in lane order. The charts add up to the column's
   /// contribution to the score. A column with a scale() is evaluated at the sorted `numbers`.
@@ -149,7 +149,8 @@ struct Column {
   [[nodiscard]] std::string format_invalid(std::string_view text) const;
   /// Formats a result of parse() for a message, with about the precision of a float.
   [[nodiscard]] std::string format_number(double number) const;
-  /// Formats a result of parse() for the name of a feature: with all digits, or to the second.
+  /// Formats a result of parse() for the name of a feature. Numbers keep all their digits, and
+  /// times are exact to the second.
   [[nodiscard]] std::string format_exactly(double number) const;
   /// Returns a valid value for an example request, or "" if any number or text is valid.
   [[nodiscard]] std::string format_example() const;

@@ -31,9 +31,10 @@ namespace hogwild::sgd {
 /// For kTest and kPredict, a curve is extrapolated a limited distance beyond its range; see
 /// NumericColumn.
 enum class TableUse : std::uint8_t {
-  kFit,         ///< Training rows on which the recipe is being fitted.
-  kTrain,       ///< All training rows, for an existing recipe whose ranges are then widened.
-  kTrainShare,  ///< Some training rows, for a recipe that must not change, as with --split.
+  kFit,  ///< Training rows on which the recipe is being fitted.
+  /// All training rows, converted with an existing recipe. Its ranges are widened afterwards.
+  kTrain,
+  kTrainShare,  ///< Part of the training rows (as with --split). The recipe must not change.
   kTest,        ///< Rows on which a model is evaluated.
   kPredict,     ///< Rows to predict. Every record produces a row, even an empty record.
 };
@@ -46,7 +47,8 @@ enum class TableUse : std::uint8_t {
 /// Thread safety: not thread-safe.
 class ColumnInput {
  public:
-  /// Returns the file and position of a row's value in the current column. The count is left at 0.
+  /// Returns the file and position of a row's value in the current column. The `count` field of the
+  /// result is 0.
   using Locator = std::function<Occurrences(std::size_t row)>;
 
   /// Creates an input that accumulates into `stats`, which must outlive it and be sized for all

@@ -36,7 +36,7 @@ struct ColumnTraits {
   /// True if the column can have a curve, or one level per distinct number.
   bool is_quantity = false;
   bool has_numbers = false;  ///< True if the values are used to detect a file's decimal separator.
-  /// True if the recipe lists the values, so shards must exchange them.
+  /// True if the recipe lists the column's values, in which case shards must exchange those values.
   bool lists_values = false;
   bool reads_lists = false;   ///< True if its values may be lists.
   bool is_weight = false;     ///< True if it multiplies the sample weight of a row.
@@ -54,7 +54,7 @@ struct ColumnTraits {
 /// A column's unhashed feature counts, excluding the two features of a NumberScale.
 struct FeatureCounts {
   std::uint32_t calendar = 0;
-  std::uint32_t listed = 0;  ///< Categories, basis functions or embedding dimensions.
+  std::uint32_t listed = 0;  ///< The number of categories, basis functions or embedding dimensions.
 };
 
 /// Index of a column's first feature of each type; see FeatureLayout.
@@ -99,7 +99,7 @@ struct ScoreLine {
     double value;
   };
 
-  std::string suffix{};  ///< Appended to the column name.
+  std::string suffix{};  ///< A suffix to append to the column name.
   std::vector<Part> parts{};
 };
 
@@ -108,8 +108,8 @@ enum class AxisKind : std::uint8_t {
   kCategories,  ///< Unordered levels.
   kSteps,       ///< Ordered levels, such as weekdays or bins.
   kNumbers,     ///< Points on a continuous scale.
-  kDates,       ///< Points on a continuous scale, in days since 1970.
-  kTimes,       ///< Points on a continuous scale, in days since midnight.
+  kDates,       ///< Dates on a continuous scale, measured in days since 1970.
+  kTimes,       ///< Times of day on a continuous scale, measured as a fraction of a day.
 };
 
 /// One value on an axis. The default is the missing value.
@@ -129,14 +129,15 @@ struct ChartAxis {
 
 /// A column's features and CrossValue at one level of a chart.
 struct ColumnPoint {
-  std::vector<ScoreLine::Part> features{};  ///< The indicator or the standardized number is first.
+  /// The features at this level, starting with the indicator or the standardized number.
+  std::vector<ScoreLine::Part> features{};
   CrossValue value{};
 };
 
 /// Describes the chart of one lane of a column. compute_term_charts() applies a model to it.
 struct ChartPlan {
   ChartAxis axis{};
-  std::vector<ColumnPoint> points{};  ///< Parallel to ChartAxis::levels.
+  std::vector<ColumnPoint> points{};  ///< One point for each of ChartAxis::levels.
 };
 
 /// The range of numbers or dates observed in one column of some training rows. For a categorical
@@ -186,9 +187,9 @@ struct EncoderSetup {
   bool is_crossed;         ///< If true, the encoder calls FeatureBlock::add_cross_values().
   bool collects_numbers;   ///< If true, ColumnEncoder::observe() collects numbers.
   const TermWeights& term_weights;
-  /// For prediction only: the sorted features that have a weight in the model, and the sorted
-  /// features that occurred in training but have no weight. If these are set, novel values are
-  /// reported.
+  /// Two sorted lists of features that are used only for prediction. The first holds the features
+  /// that have a weight in the model. The second holds the features that occurred in training but
+  /// have no weight. If the lists are set, novel values are reported.
   std::optional<std::span<const std::uint32_t>> weighted_features;
   std::span<const std::uint32_t> unweighted_features;
 

@@ -12,8 +12,8 @@
 
 namespace hogwild::sgd {
 
-/// A column of dates, with or without times, or of times of day. It has the features of a
-/// NumberScale in days, and indicators for the hour, the weekday and the month.
+/// A column of dates, timestamps or times of day. It produces the features of a NumberScale,
+/// measured in days, and indicators for the hour, the weekday and the month.
 /// See Column for the documentation of the methods.
 struct DateColumn {
   static constexpr ColumnTraits kTraits{.name = "date", .can_cross = true};
@@ -24,12 +24,14 @@ struct DateColumn {
   bool is_order_guessed = false;
   unsigned first_year = kDefaultFirstYear;  ///< The earliest year that a two-digit year can denote.
   bool is_time_of_day = false;
-  std::optional<TimeZone> zone{};  ///< Unset if the values have no offset from UTC.
+  /// The column's time zone. Unset if the values have no UTC offset.
+  std::optional<TimeZone> zone{};
   /// The calendar values that all dates shared when the recipe was fitted, such as hour 0. Their
   /// indicators would be constant, so they are omitted. All other calendar values keep their
   /// features, so that continued training can learn weights for them.
   std::uint64_t calendar_baseline = 0;
-  /// Bit i is set if a training date had the calendar value i. Valid if `scale` has a range.
+  /// A bit mask in which bit i is set if a training date had the calendar value i. It is valid only
+  /// if `scale` has a range.
   std::uint64_t calendar = 0;
 
   /// Converts `time` to days in the local time of `zone`. Returns nullopt if `time` has a different

@@ -21,11 +21,12 @@ namespace hogwild::sgd {
 struct EmbeddingColumn {
   static constexpr ColumnTraits kTraits{.name = "embedding", .reads_lists = true};
 
-  std::uint32_t length = 0;  ///< 1 to kMaxEmbeddingLength.
-  // One element per dimension, after fit().
+  std::uint32_t length = 0;  ///< The number of dimensions, from 1 to kMaxEmbeddingLength.
+  // The mean and the divisor of each dimension, set by fit().
   std::vector<double> means{};
   std::vector<double> divisors{};
-  bool is_centred = true;  ///< False for a model without an intercept, which ignores `means`.
+  /// True if `means` is subtracted from the values. False for a model without an intercept.
+  bool is_centred = true;
 
   [[nodiscard]] std::unique_ptr<ColumnEncoder> make_encoder(const EncoderSetup& setup) const;
   void fit(const ColumnSample& sample, std::uint64_t documents);

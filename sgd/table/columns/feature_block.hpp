@@ -27,7 +27,9 @@ struct CrossValue {
   /// The value in the column's unit, or an index into Column::list_levels(). NaN if the value is
   /// missing or not listed.
   double position = std::numeric_limits<double>::quiet_NaN();
-  float multiplier = 0.0F;      ///< The standardized number; 1 for a category; 0 for no feature.
+  /// The feature value: the standardized number, or 1 for a category. It is 0 if there is no
+  /// feature.
+  float multiplier = 0.0F;
   std::string_view unlisted{};  ///< The category, if it is not listed in the recipe.
 };
 
@@ -96,12 +98,12 @@ class FeatureBlock {
   void start_batch(std::span<double> labels);
   /// Converts the batch's lanes to sparse rows, and stores the rows for take_rows().
   void finish_batch();
-  /// Appends one list per row of the batch to `lists`, with the features that were added since the
-  /// previous call or start_batch(), in any order.
+  /// Appends one list per row of the batch to `lists`. Each list holds the features added since the
+  /// previous call or since start_batch(), in no particular order.
   void copy_new_entries(EntryLists& lists);
 
-  /// Adds a lane for unhashed features. Lanes are sorted by `order`, with ties in insertion order,
-  /// and the features in each row must be ascending in that sequence.
+  /// Adds a lane for unhashed features. Lanes are sorted by `order`, and ties keep their insertion
+  /// order. Each row's features must be ascending when its lanes are read in this order.
   [[nodiscard]] std::span<FeatureEntry> add_lane(std::uint32_t order);
   /// Adds a lane for hash buckets.
   [[nodiscard]] std::span<FeatureEntry> add_hashed_lane();

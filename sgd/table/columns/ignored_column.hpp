@@ -13,7 +13,8 @@ struct IgnoredColumn {
   static constexpr ColumnTraits kTraits{.name = "ignored",
                                         .presence = ColumnTraits::Presence::kNever};
 
-  /// True if the column is ignored only because it was empty. Values in later inputs are reported.
+  /// True if the column is ignored only because it was empty. If a later input has values in this
+  /// column, they are reported to the user.
   bool is_empty = false;
   /// The smallest value hashes, sorted. Only set if the column is ignored because all of its values
   /// were unique. A run with --init uses the hashes to detect whether the values recur.

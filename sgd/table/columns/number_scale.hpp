@@ -17,8 +17,9 @@ namespace hogwild::sgd {
 /// float. The scale used in the objective comes from fit_standardization(), as for every other
 /// format.
 struct NumberScale {
-  double mean = 0.0;        ///< Subtracted from each value; 0 if most values are 0.
-  double deviation = 0.0;   ///< 0 if the column was constant; see divisor().
+  double mean = 0.0;  ///< The mean to subtract from each value, or 0 if most values are 0.
+  /// The standard deviation, or 0 if the column was constant; see divisor().
+  double deviation = 0.0;
   bool is_lenient = false;  ///< If true, unparsable values count as missing instead of as errors.
   /// True if the training data also had values of other types. If false, such values are errors.
   bool has_mixed_types = false;
@@ -49,17 +50,17 @@ struct NumberScale {
   [[nodiscard]] bool is_far_off(const NumberStats& numbers, double centre) const;
   /// Sets the mean to `centre`, and the deviation from `numbers`.
   void fit(const NumberStats& numbers, double centre);
-  /// Records the range and the irregular values in `stats`. `is_complete` is true if `stats` covers
-  /// all rows.
+  /// Records the range and the irregular values in `stats`. `is_complete` is true if `stats` was
+  /// computed from all rows.
   void record(const ColumnStats& stats, bool is_complete);
   void archive(Archive& archive);
 
   /// Phrases that describe a column's expected values in error messages.
   struct Expectation {
     std::string column;  ///< The column name.
-    std::string kind;    ///< Such as "numeric".
-    std::string type;    ///< A result of describe_value_type().
-    std::string value;   ///< Such as "a number".
+    std::string kind;    ///< The column kind, such as "numeric".
+    std::string type;    ///< The expected type, from describe_value_type().
+    std::string value;   ///< A phrase for a valid value, such as "a number".
 
     /// Returns the message for a `text` that is not a valid value.
     [[nodiscard]] std::string format_invalid(std::string_view text) const;
@@ -85,11 +86,11 @@ struct NumberScale {
 /// range's width.
 inline constexpr double kFarRangeWidths = 3.0;
 /// Clamping is reported if it moves a number by this fraction of the training range's width. The
-/// prediction then omits the same fraction of the total trend seen in training.
+/// prediction then changes by the same fraction of the trend over the whole training range.
 inline constexpr double kReportedClampWidths = 0.1;
 
-/// Counts the `numbers` of `input` that lie outside `range` in `counter`, and returns true if there
-/// are any. Counts nothing if the range has zero width.
+/// Increments `counter` for each of the `numbers` of `input` that lies outside `range`. Returns
+/// true if there is any such number. Counts nothing if the range has zero width.
 bool count_outside(std::span<const double> numbers, NumberRange range,
                    Occurrences UnexpectedValues::*counter, ColumnInput& input);
 

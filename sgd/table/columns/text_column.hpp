@@ -22,10 +22,10 @@ using DocumentFrequencies = std::vector<std::pair<std::uint32_t, std::uint32_t>>
 /// markup, from dominating a long text. Each text's values are then divided by their Euclidean
 /// norm.
 ///
-/// Where training texts have rare words, new texts have unseen words, and this difference must not
-/// affect the values of the other words. Terms with df < 5 are therefore excluded from the norm.
-/// Repeated rows and hash collisions make rare terms look common, so the squared norm also has a
-/// lower bound of half the column's average.
+/// A word that is rare in the training texts is comparable to an unseen word in a new text, so both
+/// must have the same effect on the values of the other words. Terms with df < 5 are therefore
+/// excluded from the norm. Repeated rows and hash collisions make rare terms look common, so the
+/// squared norm also has a lower bound of half the column's average.
 ///
 /// A term that is not in the sample is kept, because it may occur in other training rows: later in
 /// the file, on another node, or in a run with --init. It has no effect unless the model has a

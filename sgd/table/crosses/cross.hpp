@@ -65,7 +65,7 @@ void archive_crosses(Archive& archive, std::vector<Cross>& crosses,
 struct CrossFeatures {
   std::uint32_t term = 0;   ///< See FeatureDescription::term.
   std::uint32_t first = 0;  ///< The feature index of cell 0.
-  std::uint32_t count = 0;  ///< Cross::count_listed_cells().
+  std::uint32_t count = 0;  ///< The number of listed cells; see Cross::count_listed_cells().
 };
 
 /// Computes and names the features of one cross.

@@ -19,7 +19,7 @@ enum class FactorView : std::uint8_t {
   kWhole,
   kBins,    ///< `COLUMN@N`: up to N bins with similar row counts, followed by "missing".
   kValues,  ///< `COLUMN@values`: each distinct number in the sample, followed by "missing".
-  // One entry of kCalendarParts.
+  // Each of the following views selects one entry of kCalendarParts.
   kHour,
   kWeekday,
   kMonth,
@@ -38,11 +38,11 @@ struct Factor {
   /// The level of a value that the recipe does not list.
   static constexpr std::uint32_t kNoLevel = ~std::uint32_t{0};
 
-  std::size_t column = 0;  ///< An index of Recipe::columns.
+  std::size_t column = 0;  ///< An index into Recipe::columns.
   FactorView view = FactorView::kWhole;
-  unsigned max_bins = 0;  ///< For kBins, 2 to kMaxBins.
-  /// Sorted numbers in the column's unit: the values for kValues, or the bin edges for kBins. Bin i
-  /// + 1 starts at edge i, and the first and last bins are unbounded.
+  unsigned max_bins = 0;  ///< The maximum number of bins for kBins, from 2 to kMaxBins.
+  /// Sorted numbers in the column's unit: the values for kValues, or the bin edges for kBins. Edge
+  /// i is the lower bound of bin i + 1. The first and last bins are unbounded.
   std::vector<double> points{};
 
   /// Parses `COLUMN` or `COLUMN@VIEW`, where COLUMN is among `names`. The result has no points.
@@ -53,7 +53,8 @@ struct Factor {
   /// Returns the column kinds that support this view, or nullopt if `source` already supports it.
   [[nodiscard]] std::optional<std::string_view> find_expected_kinds(const Column& source) const;
 
-  /// Sets the points from a `sample` of the column, whose NumberUses must cover the view.
+  /// Sets the points from a `sample` of the column. The sample must include the summaries that this
+  /// view needs; see NumberUses.
   void fit(const ColumnSample& sample);
 
   /// Returns true if the levels are defined by `points`, rather than by the column's own features.

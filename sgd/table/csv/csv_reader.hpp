@@ -32,7 +32,7 @@ inline constexpr std::array<std::string_view, 3> kQuotingNames{"standard", "back
 
 /// The syntax of one CSV file.
 struct CsvDialect {
-  char delimiter = ',';  ///< Never a quote, CR or LF.
+  char delimiter = ',';  ///< The field delimiter. It is never a quote, CR or LF.
   Quoting quoting = Quoting::kStandard;
   /// True if too few quoted fields were seen to detect `quoting` reliably.
   bool is_quoting_uncertain = false;
@@ -113,8 +113,9 @@ class CsvReader {
 [[nodiscard]] char detect_delimiter(std::string_view head, char preferred = '\0');
 
 /// Guesses the quoting style from `head`, which holds some records of a CSV file. `is_whole` is
-/// true if the file ends there. Chooses standard quoting, unless it fails or the quotes are clearly
-/// stray, and another style fits.
+/// true if the file ends there. Standard quoting is the default. Another style is chosen only if
+/// that style fits the text, and standard quoting either fails or encounters quotes that are
+/// clearly stray.
 [[nodiscard]] CsvDialect detect_quoting(std::string_view head, char delimiter, bool is_whole);
 
 /// Appends `field` to `out` as CSV. It is quoted if it contains a quote, a line break, `delimiter`,

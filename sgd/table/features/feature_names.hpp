@@ -22,10 +22,10 @@ namespace hogwild::sgd {
 
 /// The sizes of the strings in a model, including JSON and CSV escapes.
 struct NameSizes {
-  std::uint64_t feature_bytes = 0;   ///< The names of all features.
+  std::uint64_t feature_bytes = 0;   ///< The total size of the feature names.
   std::uint64_t hashed_bytes = 0;    ///< The size of the HashedNames.
-  std::uint64_t class_bytes = 0;     ///< The names of the classes.
-  std::uint64_t category_bytes = 0;  ///< The categories that the recipe lists.
+  std::uint64_t class_bytes = 0;     ///< The total size of the class names.
+  std::uint64_t category_bytes = 0;  ///< The total size of the recipe's categories.
   std::uint64_t category_count = 0;
 };
 
@@ -65,8 +65,10 @@ class FeatureNames {
   void prefetch_votes(std::size_t position, std::size_t size, const auto& get_bucket) const;
 
   std::uint32_t first_hashed_;
-  std::vector<std::atomic<bool>> is_decided_;  ///< One per hash bucket.
-  std::vector<std::uint32_t> vote_numbers_;    ///< Per bucket: 1 + its index in votes_, or 0.
+  /// For each hash bucket, true if its name has been decided.
+  std::vector<std::atomic<bool>> is_decided_;
+  /// For each bucket, its index in votes_ plus 1, or 0 if the bucket has no votes.
+  std::vector<std::uint32_t> vote_numbers_;
   std::vector<MajorityVote> votes_;
 };
 

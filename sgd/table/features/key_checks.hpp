@@ -12,7 +12,7 @@
 
 namespace hogwild::sgd {
 
-/// The key that holds the text in a row for a model that was trained on lines of text.
+/// The JSON key that holds a row's text, if the model was trained on lines of text.
 inline constexpr std::string_view kTextKey = "text";
 
 /// Returns the keys that a model with `recipe` uses as inputs.

@@ -19,8 +19,8 @@ struct ConversionOptions {
   /// If true, no features are produced. Instead, ConvertedChunk::values receives the data used to
   /// fit a recipe.
   bool is_sample = false;
-  /// Only for a sample: selects the columns that collect ColumnValues::numbers. Either empty or
-  /// parallel to Recipe::columns.
+  /// Selects the columns that collect ColumnValues::numbers when a sample is converted. It is
+  /// either empty or parallel to Recipe::columns.
   std::vector<NumberUses> number_uses{};
   /// If true, no features are produced, and ConvertedChunk::positions is filled in.
   bool lists_positions = false;

@@ -31,7 +31,8 @@ struct ConvertedChunk {
   RowBatch rows{};
   TableStats stats{};
   NameVotes names{};
-  std::vector<ColumnValues> values{};  ///< For a sample, parallel to Recipe::columns.
+  /// The values collected from each of Recipe::columns. Only filled in for a sample.
+  std::vector<ColumnValues> values{};
   /// The CrossValue::position values, indexed by column, lane and row.
   std::vector<std::vector<std::vector<double>>> positions{};
   std::vector<JsonKey> json_keys{};  ///< See BatchReader::json_keys().
@@ -71,7 +72,8 @@ class RowConverter {
   ConversionOptions options_;
   FeatureLayout layout_;
   TermWeights term_weights_;
-  std::vector<std::unique_ptr<ColumnEncoder>> encoders_;  ///< Per column; null if it is not read.
+  /// The encoder for each column, or null if the column is not read.
+  std::vector<std::unique_ptr<ColumnEncoder>> encoders_;
   std::vector<CrossEncoder> cross_encoders_;
   ClassIndices classes_;
 };

@@ -19,12 +19,12 @@ namespace hogwild::sgd {
 struct SampledValue {
   std::string_view text{};
   char decimal_separator = '.';  ///< The decimal separator of the value's file.
-  std::uint64_t line = 0;        ///< 0 if the line is unknown.
+  std::uint64_t line = 0;        ///< The line number, or 0 if it is unknown.
 };
 
 /// An example value to show in a message. It is never sent to other nodes.
 struct Example {
-  std::string text{};  ///< Empty if there is none.
+  std::string text{};  ///< The value's text, or empty if there is no example.
   std::uint64_t line = 0;
 };
 
@@ -44,9 +44,11 @@ struct NumberProfile {
   bool is_ascending = true;
   std::uint64_t adjacent_pairs = 0;
   std::uint64_t pairs_rising_by_one = 0;
-  NumberRange range = kEmptyRange;  ///< Only kept while `is_ascending` and `are_integers`.
-  /// If only one distinct value has `unit`, and it accounts for most valid values, this is its
-  /// hash. Such a value is probably a name, such as 4G, rather than a quantity.
+  /// The range of the values. It is only updated while `is_ascending` and `are_integers` are true.
+  NumberRange range = kEmptyRange;
+  /// The hash of the only distinct value that has `unit`. Set only if there is exactly one such
+  /// value, and it accounts for most valid values. Such a value is probably a name, such as 4G,
+  /// rather than a quantity.
   std::optional<std::uint64_t> sole_value_with_unit{};
   Example first_invalid{};
 };
@@ -58,7 +60,7 @@ struct DateProfile {
   double zoned = 0.0;  ///< The valid values that have an offset.
   /// The zone shared by all values with an offset, or "" if their zones differ.
   std::optional<std::string> zone{};
-  NumberRange range = kEmptyRange;             ///< In days.
+  NumberRange range = kEmptyRange;             ///< The range of the dates, in days.
   bool are_all_first_of_month = true;          ///< True if each date is the first of its month.
   std::array<std::uint64_t, 2> short_years{};  ///< Bit i is set if the two-digit year i occurs.
   Example first_invalid{};
@@ -86,31 +88,35 @@ struct TypeCounts {
 /// table's *parts*, such as its shards, therefore produces the profile of the whole table,
 /// regardless of how the rows were divided.
 struct ColumnProfile {
-  /// With fewer values, patterns such as "no value repeats" arise by chance.
+  /// The minimum number of values needed to trust a pattern. With fewer values, patterns such as
+  /// "no value repeats" arise by chance.
   static constexpr std::uint64_t kMinValuesForPatterns = 20;
   /// Values that average more words than this are treated as text, unless there are few distinct
   /// values.
   static constexpr std::uint64_t kMaxCategoryWords = 3;
 
   std::array<TypeCounts, kWriterTypes> types{};
-  NestingProfile nesting{};  ///< Lists and objects, which the other fields exclude.
+  /// Statistics of the lists and objects. The other fields do not count these values.
+  NestingProfile nesting{};
   double rows = 0.0;         ///< The number of rows that the profile represents.
   double filled_rows = 0.0;  ///< The number of these rows that have a value.
   std::uint64_t values = 0;  ///< The number of non-missing sampled values.
   MissingSpellings missing{};
   DistinctValues distinct{};
   NumberProfile numbers{};
-  /// Indexed by DateOrder. kMonthFirst is only tried on request.
+  /// The date statistics for each DateOrder. kMonthFirst is only tried on request.
   std::array<DateProfile, 4> dates{};
   bool do_orders_differ = false;  ///< True if reading the day first changes some date.
-  /// The number of rows in parts whose dots or decimal comma suggest day-first dates.
+  /// The total number of rows in the parts that probably use day-first dates, judging by their dot
+  /// separators or their decimal comma.
   double rows_hinting_day_first = 0.0;
   WordProfile words{};
   Example first{};
   Example first_ambiguous_date{};
 
-  /// Returns the profile of `values`, which are in input order and represent `rows` rows. Empty
-  /// values may be omitted. `order` is an additional DateOrder to try.
+  /// Returns the profile of `values`, which must be in input order. `rows` is the number of rows
+  /// that the values represent. Empty values may be omitted. `order` is an additional DateOrder to
+  /// try.
   [[nodiscard]] static ColumnProfile from_values(std::span<const SampledValue> values, double rows,
                                                  std::optional<DateOrder> order = std::nullopt);
 

@@ -25,7 +25,8 @@ struct DistinctValues {
   };
 
   std::uint64_t count_in_parts = 0;  ///< Sum of the parts' distinct value counts.
-  std::vector<Entry> smallest{};     ///< Sorted by hash. A part may withhold its hashes.
+  /// The values with the smallest hashes, sorted by hash. A part may choose not to send its hashes.
+  std::vector<Entry> smallest{};
 
   /// Returns the synopsis of one part, given the hash of each occurrence.
   [[nodiscard]] static DistinctValues from_hashes(const std::vector<std::uint64_t>& hashes);

@@ -26,7 +26,8 @@ enum class NoteTopic {
 
 /// The result of fit_column().
 struct FittedColumn {
-  Column column{};     ///< The name, kind and value format are set, but not the statistics.
+  /// The column with its name, kind and value format. Its statistics are not set yet.
+  Column column{};
   std::string note{};  ///< Explains a guess that the user may want to override, or is empty.
   NoteTopic topic = NoteTopic::kOther;
   /// True if the decision depended on how often values repeat, or might depend on it with more
@@ -54,8 +55,8 @@ struct FittedColumn {
 [[nodiscard]] std::expected<FittedColumn, std::string> fit_column(
     std::string name, const ColumnProfile& profile, const DeclaredColumn* declared = nullptr);
 
-/// Returns the notes of `columns`. If three or more notes share a topic, only the first is kept,
-/// and is followed by the names of the other columns.
+/// Returns the notes of `columns`. If three or more notes share a topic, only the first note is
+/// kept, followed by the names of the other columns.
 [[nodiscard]] std::vector<std::string> list_column_notes(std::span<const FittedColumn> columns);
 
 }  // namespace hogwild::sgd

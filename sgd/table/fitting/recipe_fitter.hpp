@@ -60,16 +60,17 @@ class RecipeFitter {
 
   /// Returns a recipe that can be used without confirm(), for nodes that each read only some of the
   /// rows. Unless the sample was complete, the recipe tolerates invalid values and keeps constant
-  /// columns. Its ranges cover only the sample, so they must be widened later.
+  /// columns. Its ranges are computed from the sample alone, so they must be widened later.
   [[nodiscard]] Recipe make_provisional_recipe() const;
 
-  // ── The three rounds of a shard. REQUIRES: confirm() has returned true. ──
+  // ── The three rounds in which shards agree on a recipe. REQUIRES: confirm() has returned true.
+  // ──
 
   /// Returns this shard's answer for round 1.
   [[nodiscard]] ShardStatistics share_profile() const;
   /// Returns a fitter whose kinds and classes come from the merged statistics of `all` shards. If
-  /// these include a sample summary, its make_provisional_recipe() is the common recipe.
-  /// Fails like fit().
+  /// the statistics include a sample summary, calling make_provisional_recipe() on the result
+  /// returns the common recipe. Fails like fit().
   [[nodiscard]] Result<RecipeFitter> adopt(const ShardStatistics& all) const;
   /// Returns this shard's summary of `sample` for round 2. `common` comes from adopt().
   [[nodiscard]] Result<SampleSummary> share_sample(const RecipeFitter& common,
@@ -110,7 +111,8 @@ class RecipeFitter {
   std::string name_;
   bool is_shard_;
   TableProfile profile_;
-  std::vector<FittedColumn> decisions_;  ///< Parallel to Recipe::columns, without the parameters.
+  /// The decision for each of Recipe::columns. It does not include the fitted parameters.
+  std::vector<FittedColumn> decisions_;
   /// For each column whose kind was revised, values that may be missing from the sample.
   std::map<std::string, std::vector<std::string>> misfit_values_;
   /// Previous decisions, by column name.
@@ -121,7 +123,7 @@ class RecipeFitter {
   std::vector<ColumnSample> column_summaries_;
   bool is_sample_complete_ = false;
   bool is_sample_spread_ = true;
-  /// The number of leading rows that the cross search sampled from. Unset if it covered the whole
+  /// The number of leading rows that the cross search sampled from. Unset if it sampled the whole
   /// input.
   std::optional<std::uint64_t> searched_prefix_rows_;
   bool may_memorize_neighbours_ = false;  ///< See ChosenCrosses.

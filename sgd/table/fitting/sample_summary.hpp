@@ -14,8 +14,10 @@ namespace hogwild::sgd {
 
 /// Statistics of a sample whose column kinds are known, used to fit the column parameters.
 struct SampleSummary {
-  TableStats stats{};  ///< Only the numeric statistics and the presence of misfits are serialized.
-  std::vector<ColumnSample> columns{};  ///< Parallel to Recipe::columns.
+  /// The sample's statistics. Only the numeric statistics and the presence of misfits are
+  /// serialized.
+  TableStats stats{};
+  std::vector<ColumnSample> columns{};  ///< One summary for each of Recipe::columns.
   std::uint64_t documents = 0;          ///< The number of rows that are not held out.
   DocumentFrequencies frequencies{};
   bool is_complete = false;  ///< True if `stats` includes the misfits from all rows.

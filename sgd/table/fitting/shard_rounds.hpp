@@ -16,7 +16,8 @@ struct CommonRecipe {
   SharedRecipe recipe;
   std::vector<std::string> summary;   ///< See RecipeFitter::summary().
   std::vector<std::string> warnings;  ///< See RecipeFitter::warnings().
-  SharedShardStatistics answer;  ///< Contains the recipe hash, used to check that all shards agree.
+  /// The shard's answer. It contains the recipe hash, which is used to check that all shards agree.
+  SharedShardStatistics answer;
 };
 
 /// Computes one shard's answers in the three rounds of shard_statistics.hpp. It does no I/O.

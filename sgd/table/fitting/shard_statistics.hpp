@@ -22,7 +22,8 @@
 
 namespace hogwild::sgd {
 
-/// Table statistics: for one shard in an answer, or merged across all shards in a request.
+/// The table statistics exchanged in a round. An answer holds the statistics of one shard, and a
+/// request holds the merged statistics of all shards.
 struct ShardStatistics {
   TableProfile profile{};
   std::optional<SampleSummary> sample{};
@@ -33,8 +34,9 @@ struct ShardStatistics {
 /// Statistics shared by several messages. Null if the rows need no recipe, or already have one.
 using SharedShardStatistics = std::shared_ptr<const ShardStatistics>;
 
-/// Returns the next round's request, given the `answers` to `request`, which is null in round 1.
-/// Returns null after round 3, or an error message if the shards are incompatible.
+/// Computes the next round's request from the `answers` to the current `request`. In round 1,
+/// `request` is null. Returns null after round 3, or an error message if the shards are
+/// incompatible.
 /// REQUIRES: `answers` is not empty, and contains no null.
 [[nodiscard]] std::expected<SharedShardStatistics, std::string> plan_next_round(
     const SharedShardStatistics& request, std::span<const SharedShardStatistics> answers);

@@ -17,7 +17,8 @@ namespace hogwild::sgd {
 struct TableProfile {
   /// Hash of the RecipeOptions that must be identical on all shards.
   std::uint64_t options_hash = 0;
-  // See Recipe. These fields come from the first file, but a decimal comma in any shard is adopted.
+  // The table's syntax; see Recipe. These fields come from the first file, except that a decimal
+  // comma is used if any shard has one.
   char delimiter = ',';
   char decimal_separator = '.';
   bool has_header = true;
@@ -25,7 +26,7 @@ struct TableProfile {
   std::uint64_t label_position = 0;
 
   std::vector<std::string> names{};      ///< All named columns except the label.
-  std::vector<ColumnProfile> columns{};  ///< Parallel to `names`.
+  std::vector<ColumnProfile> columns{};  ///< The profile of each column in `names`.
   std::vector<std::string> unnamed{};    ///< The numbers of the unnamed columns; not encoded.
   std::vector<std::string> notes{};      ///< Notes about omitted nested fields; not encoded.
   bool has_optional_columns = false;     ///< True for JSON, where other rows may have other keys.

@@ -3,7 +3,8 @@
 // A model's first training file may contain too little information to infer a column's kind. The
 // column may be empty, or have a different value in each row, like the shop id in a file that
 // covers one day. Such a column is ignored but remains undecided, and each run with --init
-// reconsiders it. An ignored column has no weights that would need converting.
+// reconsiders it. Changing its kind later is safe, because an ignored column has no weights to
+// convert.
 
 #include <string>
 #include <vector>

@@ -52,7 +52,7 @@ struct JsonField {
   /// An index into JsonRows::keys. The key's name is empty outside objects.
   std::uint32_t key = 0;
   Type type = Type::kNull;
-  // A range of JsonRows::texts.
+  // The position of the value's text in JsonRows::texts.
   std::size_t begin = 0;
   std::size_t end = 0;
 };
@@ -63,7 +63,7 @@ struct JsonRow {
 
   Shape shape = Shape::kObject;
   std::uint64_t line = 0;  ///< The line number, or the 1-based row number in a request.
-  // A range of JsonRows::fields.
+  // The range of this row's fields in JsonRows::fields.
   std::size_t begin = 0;
   std::size_t end = 0;
 };
@@ -72,7 +72,7 @@ struct JsonRow {
 struct JsonRows {
   std::vector<JsonRow> rows{};
   std::vector<JsonField> fields{};
-  std::vector<JsonKey> keys{};  ///< In the order of their first appearance.
+  std::vector<JsonKey> keys{};  ///< The distinct keys, in order of first appearance.
   std::string texts{};
 
   [[nodiscard]] std::span<const JsonField> list_fields(const JsonRow& row) const {
@@ -96,7 +96,8 @@ struct JsonRows {
 
 /// The content of a list.
 struct JsonList {
-  /// The strings, numbers and booleans at any depth, without the keys of objects. A null is empty.
+  /// The strings, numbers and booleans at any depth, without the keys of objects. A null is stored
+  /// as an empty string.
   std::vector<std::string> values{};
   bool is_nested = false;  ///< True if the list holds a list or an object.
 };

@@ -50,7 +50,8 @@ class PythonProcess : public std::enable_shared_from_this<PythonProcess> {
 
    private:
     friend PythonProcess;
-    /// The last frame is kEnd, or an error with a file name, a zero byte and the reason.
+    /// The type of a frame. The last frame of a response is either kEnd or an error. An error's
+    /// payload is a file name, a zero byte and the reason.
     enum class FrameType : std::uint64_t { kData, kEnd, kInvalid, kUnreadable, kInaccessible };
 
     explicit Response(const PythonProcess& process) : process_(process.shared_from_this()) {}

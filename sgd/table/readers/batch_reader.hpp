@@ -25,7 +25,8 @@ class BatchReader {
   [[nodiscard]] virtual bool read(std::span<const std::size_t> fields, RecordBatch& batch) = 0;
   /// Returns the error that stopped reading, or success.
   [[nodiscard]] virtual Result<void> status() const { return {}; }
-  /// Returns the location of `field` in record `row` of the last batch. The count is left at 0.
+  /// Returns the location of `field` in record `row` of the last batch. The `count` field of the
+  /// result is 0.
   [[nodiscard]] virtual Occurrences locate(std::size_t row, std::size_t field) const = 0;
   /// Returns the keys of all records for JSON input, or an empty span for other formats.
   [[nodiscard]] virtual std::span<const JsonKey> json_keys() const { return {}; }

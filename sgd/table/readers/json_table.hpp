@@ -54,7 +54,7 @@ class JsonKeys {
 /// row has duplicate keys, the last value wins, as in Python and jq.
 class JsonBatchReader final : public BatchReader {
  public:
-  /// Parses `chunk`, which has JSON Lines. file() has a field for each key of the chunk.
+  /// Parses the JSON Lines in `chunk`. file() has a field for each key of the chunk.
   explicit JsonBatchReader(const TableChunk& chunk);
   /// Reads the `rows` of a request into the fields of `file`, and ignores all other keys.
   JsonBatchReader(JsonRows rows, TableFile file);
@@ -71,7 +71,7 @@ class JsonBatchReader final : public BatchReader {
 
   JsonRows rows_;
   TableFile file_;
-  TableFile path_;  ///< Contains only the partition columns from the file's path.
+  TableFile path_;  ///< Describes the partition columns, which come from the file's path.
   bool is_request_ = false;
   bool has_true_lines_ = true;
   Result<void> status_;

@@ -38,8 +38,10 @@ struct TableFile {
   bool has_header = false;            ///< True if the file contains column names.
   std::size_t header_bytes = 0;       ///< The length of the text before the first record.
   std::vector<std::string> header{};  ///< The header's fields as they are written.
-  std::vector<std::string> names{};   ///< One per column: unique, or empty if it has no name.
-  std::unordered_map<std::string, std::size_t> fields{};  ///< The inverse of `names`.
+  /// The unique name of each column, or an empty string for an unnamed column.
+  std::vector<std::string> names{};
+  /// Maps each name to its index in `names`.
+  std::unordered_map<std::string, std::size_t> fields{};
   std::set<std::string> nested_names{};  ///< The `names` that are fields of objects, such as a.b.
   bool has_bare_quotes = false;      ///< True if unquoted fields contain quotes, as in `5" pipe`.
   bool has_labeled_lines = false;    ///< Text only: true if the first lines have a label.
@@ -60,7 +62,7 @@ struct TableFile {
 struct TableHints {
   InputFormat format = InputFormat::kTable;
   CsvOptions csv{};
-  const Recipe* recipe = nullptr;  ///< Null while the recipe is being fitted.
+  const Recipe* recipe = nullptr;  ///< The recipe, or null while it is being fitted.
 };
 
 /// Detects the syntax and the column names of the file `name` from `head`, its first lines.
@@ -77,8 +79,9 @@ struct TableHints {
 [[nodiscard]] TableFile describe_binary_table(std::string name, const ArrowBatch& first,
                                               const TableHints& hints);
 
-/// Adds a column for each directory `NAME=VALUE` in the name of `file`, as Hive and Spark write
-/// them, unless the file has a column of that name.
+/// Adds a column for each `NAME=VALUE` directory in the path of `file`. Hive and Spark write
+/// partitioned tables this way. A directory is skipped if the file already has a column of that
+/// name.
 void add_partition_columns(TableFile& file);
 
 /// Detects the quoting style of `file` from `text`, which holds the first records that contain a
@@ -92,7 +95,8 @@ struct TableChunk {
   std::size_t header_bytes = 0;  ///< The length of the text to skip, at the start of a file.
   std::uint64_t first_line = 1;  ///< The line on which `text` starts.
   std::uint64_t line_count = 0;
-  bool has_true_lines = true;  ///< False if first_line is relative to the middle of the file.
+  /// True if `first_line` is counted from the start of the file, and not from the middle.
+  bool has_true_lines = true;
 };
 
 /// Returns all of `text` as one chunk, as if it were the file `name`. Fails like inspect_table().
@@ -110,8 +114,8 @@ void detect_decimal_separator(std::span<const TableChunk> chunks, const TableHin
 
 /// Iterates over the records in a textual TableChunk. Each record has exactly one field per column.
 ///
-/// It skips repetitions of the header, as in concatenated files. It also skips blank lines, unless
-/// a blank line is a valid record: in text, and in a table with one column.
+/// It skips repetitions of the header, as in concatenated files. It also skips blank lines, except
+/// in plain text and in single-column tables, where a blank line is a valid record.
 /// Thread safety: not thread-safe.
 class RecordCursor {
  public:

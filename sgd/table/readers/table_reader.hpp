@@ -28,7 +28,7 @@ namespace hogwild::sgd {
 
 /// Some or all of a table's records, used to fit a recipe.
 struct TableSample {
-  /// In input order, beginning with the first chunk of the input.
+  /// The sampled chunks in input order, beginning with the first chunk of the input.
   std::vector<TableChunk> chunks{};
   bool is_complete = false;  ///< True if the chunks hold all records.
   bool is_spread = true;     ///< False if any file was sampled only at its start.

@@ -92,15 +92,16 @@ class TableFileReader {
 /// Resource limits for sample_table().
 struct SampleLimits {
   unsigned threads = 1;
-  /// The default takes about 3 CPU seconds with zstd, or 10 with gzip.
+  /// The maximum number of bytes to decompress. The default takes about 3 CPU seconds with zstd, or
+  /// 10 with gzip.
   std::uint64_t max_decompressed_bytes = std::uint64_t{2} << 30U;
 };
 
 /// Reads a sample that depends only on the files. A small input is read completely. For a larger
 /// input, about 8 MiB is read from 64 evenly spaced offsets, including the start and the end. A
-/// compressed file is read until it ends or uses up its part of `limits`. In the latter case, the
-/// sample may not be evenly spread. Fails if a sampled file is unreadable, or if there is no text
-/// at all.
+/// compressed file is read until it ends or until its portion of the byte limit is used up. If the
+/// limit is reached, the sample may not be evenly spread. Fails if a sampled file is unreadable, or
+/// if there is no text at all.
 /// REQUIRES: all files of `input` are regular files.
 [[nodiscard]] Result<TableSample> sample_table(const TableInput& input, const TableHints& hints,
                                                const SampleLimits& limits = {});

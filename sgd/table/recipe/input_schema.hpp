@@ -13,10 +13,12 @@ namespace hogwild::sgd {
 /// Describes how an input identifies its features: by names or words, by position in an array, or
 /// by sparse ids. The first field that is set determines which of these applies.
 struct InputSchema {
-  std::optional<InputFormat> format{};  ///< Set for CSV and text, which a Recipe converts.
-  std::uint32_t array_columns = 0;      ///< The width of an array, or 0.
-  std::uint32_t feature_count = 0;      ///< The highest one-based id, or 0 if it is unknown.
-  /// Used with `nonzeros` to detect sparse rows that are really a dense table.
+  /// The input format. Set only for CSV and text, which are converted by a Recipe.
+  std::optional<InputFormat> format{};
+  std::uint32_t array_columns = 0;  ///< The width of an array, or 0.
+  std::uint32_t feature_count = 0;  ///< The highest one-based id, or 0 if it is unknown.
+  /// The number of rows. It is used with `nonzeros` to detect sparse rows that are really a dense
+  /// table.
   std::uint64_t rows = 0;
   std::uint64_t nonzeros = 0;
 

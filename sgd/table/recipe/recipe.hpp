@@ -49,7 +49,7 @@ struct DeclaredColumn {
   ColumnKind kind = ColumnKind::kIgnored;
   std::optional<DateOrder> date_order{};
   std::optional<unsigned> first_year{};
-  std::optional<std::string> zone{};  ///< A name for TimeZone::load().
+  std::optional<std::string> zone{};  ///< A time zone name; see TimeZone::load().
 
   /// Returns true if `column` agrees with this declaration, or if an update could still make it
   /// agree.
@@ -63,7 +63,8 @@ struct CsvOptions {
   char delimiter = '\0';
   std::optional<Quoting> quoting{};
   char decimal_separator = '\0';  ///< '.' or ','
-  /// If unset, the same as in the training data, or true if there is none.
+  /// Whether the file has a header. The default is the same as for the training data, or true if
+  /// there is no training data.
   std::optional<bool> has_header{};
 };
 
@@ -73,15 +74,18 @@ struct RecipeOptions {
   unsigned hash_bits = 18;  ///< Words are hashed into 2^hash_bits features.
   unsigned ngrams = 1;      ///< The maximum number of consecutive words in a term.
   CsvOptions csv{};
-  std::string label_column{};  ///< Tables only. If empty, the column "label" is used if it exists.
-  bool needs_labels = false;   ///< If true, rows without a label are left out.
-  LabelKind label_kind = LabelKind::kClasses;  ///< Class names turn kGuess into kClasses.
-  bool has_intercept = true;                   ///< If false, numbers are not centred.
-  std::vector<std::string> classes{};     ///< All class names, sorted; if empty, they are inferred.
-  std::vector<DeclaredColumn> columns{};  ///< Overrides inferred kinds.
-  std::vector<std::string> crosses{};     ///< See Cross::parse().
-  bool has_splines = false;               ///< If true, numeric columns get knots.
-  /// Selects the test rows, whose words are excluded from fitting.
+  /// The name of a table's label column. If empty, the column "label" is used if it exists.
+  std::string label_column{};
+  bool needs_labels = false;  ///< If true, rows without a label are left out.
+  /// How to interpret the labels. kGuess is treated as kClasses if the labels are names.
+  LabelKind label_kind = LabelKind::kClasses;
+  bool has_intercept = true;           ///< If false, numbers are not centred.
+  std::vector<std::string> classes{};  ///< All class names, sorted; if empty, they are inferred.
+  /// The user's column declarations, which override the inferred kinds.
+  std::vector<DeclaredColumn> columns{};
+  std::vector<std::string> crosses{};  ///< The requested crosses; see Cross::parse().
+  bool has_splines = false;            ///< If true, numeric columns get knots.
+  /// Selects the test rows. Words in these rows are not used for fitting.
   std::optional<Holdout> holdout{};
   bool has_char_ngrams = false;    ///< See CharacterTokenizer.
   bool has_auto_features = false;  ///< If true, search_crosses() adds to `crosses`.
@@ -107,8 +111,8 @@ struct RecipeOptions {
 /// sorted and numbered from 1.
 struct Recipe {
   InputFormat format = InputFormat::kText;
-  unsigned hash_bits = 18;   ///< 1 to 24.
-  unsigned ngrams = 1;       ///< 1 to 5; the maximum number of words in a term.
+  unsigned hash_bits = 18;   ///< The number of bits in a hash bucket index, from 1 to 24.
+  unsigned ngrams = 1;       ///< The maximum number of words in a term, from 1 to 5.
   bool has_splines = false;  ///< True if numeric columns get knots where their values allow it.
   /// True if texts are also split into character n-grams; see CharacterTokenizer.
   bool has_char_ngrams = false;
@@ -116,17 +120,19 @@ struct Recipe {
   // The syntax of the training data, used as the default if a later file is ambiguous.
   char delimiter = ',';
   char decimal_separator = '.';
-  bool has_header = true;            ///< If false, the columns are named 1, 2, ….
-  std::optional<Quoting> quoting{};  ///< Set if the user specified it. Overrides detection.
+  bool has_header = true;  ///< If false, the columns are named 1, 2, ….
+  /// The quoting style, if the user specified one. It overrides automatic detection.
+  std::optional<Quoting> quoting{};
 
-  std::string label_column{};          ///< Tables only; empty if there was none.
-  std::size_t label_position = 0;      ///< How many of `columns` came before the label column.
-  std::string label_unit{};            ///< A suffix that regression targets may have.
-  std::vector<std::string> classes{};  ///< The names of the labels 1, 2, …; empty if numeric.
-  /// The sorted labels, such as "NA", that mean "no label" because numeric columns use them for
-  /// missing values.
+  std::string label_column{};      ///< The name of a table's label column, if it had one.
+  std::size_t label_position = 0;  ///< How many of `columns` came before the label column.
+  std::string label_unit{};        ///< A suffix that regression targets may have.
+  /// The class names. Element i is the name of label i + 1. Empty if the labels are numeric.
+  std::vector<std::string> classes{};
+  /// A sorted list of strings, such as "NA", that are treated as a missing label. They are the
+  /// strings that the numeric columns use for missing values.
   std::vector<std::string> missing_labels{};
-  /// All columns except the label. Lines of text have one TextColumn without a name.
+  /// All columns except the label. Plain text input has a single unnamed TextColumn.
   std::vector<Column> columns{};
   std::vector<Cross> crosses{};
 
@@ -159,8 +165,8 @@ using SharedRecipe = std::shared_ptr<const Recipe>;
 struct FeatureLayout {
   explicit FeatureLayout(const Recipe& recipe);
 
-  std::vector<ColumnFeatures> columns;  ///< Parallel to Recipe::columns.
-  std::vector<CrossFeatures> crosses;   ///< Parallel to Recipe::crosses.
+  std::vector<ColumnFeatures> columns;  ///< The features of each of Recipe::columns.
+  std::vector<CrossFeatures> crosses;   ///< The features of each of Recipe::crosses.
   std::uint32_t first_cell = 0;         ///< The first feature index after the columns' features.
   std::uint32_t first_hashed = 0;       ///< The feature index of hash bucket 0.
 };
@@ -195,20 +201,21 @@ struct ColumnRange {
 [[nodiscard]] std::vector<ColumnRange> list_ranges(const Recipe& recipe);
 /// Widens the ranges in `recipe` to include `ranges`. Columns without a range are left unchanged.
 void widen_ranges(const std::vector<ColumnRange>& ranges, Recipe& recipe);
-/// Widens the ranges in `recipe` likewise to include the training rows that `stats` describes.
+/// Widens the ranges in `recipe` to include the values of the training rows summarized in `stats`.
 void widen_ranges(const TableStats& stats, Recipe& recipe);
 /// Returns a copy of `recipe` with Column::forget_range() applied, or null if `recipe` is null.
 [[nodiscard]] SharedRecipe copy_without_ranges(const SharedRecipe& recipe);
 /// Returns a copy of `recipe` with Column::forget_values() applied.
 [[nodiscard]] Recipe copy_without_values(Recipe recipe);
-/// Maps `features` from their ids in the recipe `from` to their ids in `to`, which may use columns
-/// that `from` ignores. The order of the ids is preserved.
+/// Maps `features` from their ids in the recipe `from` to their ids in the recipe `to`. The new
+/// recipe may use columns that `from` ignores. The order of the ids is preserved.
 [[nodiscard]] std::vector<std::uint32_t> translate_features(std::vector<std::uint32_t> features,
                                                             const Recipe& from, const Recipe& to);
-/// Returns the columns of `recipe` that have a NumberScale, which produce the first features. The
-/// result is empty if `recipe` is null.
+/// Returns the columns of `recipe` that have a NumberScale. These columns produce the first
+/// features. The result is empty if `recipe` is null.
 [[nodiscard]] std::vector<const Column*> list_number_columns(const SharedRecipe& recipe);
-/// Returns the names of the labels 1, 2, …; none if `recipe` is null or the labels are numeric.
+/// Returns the class names, where element i is the name of label i + 1. The result is empty if
+/// `recipe` is null or the labels are numeric.
 [[nodiscard]] std::vector<std::string> list_class_names(const SharedRecipe& recipe);
 
 }  // namespace hogwild::sgd

@@ -64,8 +64,8 @@ class AdditiveModel {
     /// For a curve, each row's fractional position between its knot and the next. Missing values
     /// have their own segment after the last knot.
     std::vector<float> fractions{};
-    std::vector<double> weights{};    ///< (outputs, cells)
-    std::vector<double> penalties{};  ///< For each output.
+    std::vector<double> weights{};    ///< The weights, with shape (outputs, cells).
+    std::vector<double> penalties{};  ///< The penalty for each output.
   };
   /// The component of a numeric column that is orthogonal to the earlier columns, scaled to unit
   /// norm.
@@ -96,11 +96,12 @@ class AdditiveModel {
   // Fixed after construction.
   const SearchSample& sample_;
   Loss loss_;
-  /// The regression target, ±1 for two classes, or the output index for more.
+  /// The target of each row. It is the label for regression, ±1 for two classes, and the output
+  /// index for more than two classes.
   std::vector<double> targets_;
   double observations_ = 0.0;
   double min_dispersion_ = 0.0;
-  // The fit.
+  // The fitted state.
   std::vector<Term> terms_;
   std::vector<Direction> directions_;
   std::vector<Output> outputs_;

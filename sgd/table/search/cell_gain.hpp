@@ -18,8 +18,8 @@ namespace hogwild::sgd {
 /// Estimates how much a new term with one weight per cell would improve an AdditiveModel on unseen
 /// rows.
 ///
-/// Let the units of a cell have the gradients g_u and the curvatures h_u, with the sums G and H.
-/// Without unit u, a Newton step with the penalty p gives the cell the weight
+/// Let g_u and h_u be the gradient and curvature of unit u, and let G and H be their sums over a
+/// cell. Without unit u, a Newton step with the penalty p gives the cell the weight
 /// w_u = −(G − g_u)/(H − h_u + p), and unit u then gains −g_u·w_u − h_u·w_u²/2. If each h_u is
 /// approximated by the mean, the sum of these leave-one-out gains needs only one histogram.
 /// A *unit* is an independent observation, usually one row; see SearchSample.
@@ -33,8 +33,9 @@ class GainEstimator {
   /// Tries a few penalties and returns the best gain, in units of the loss.
   /// Takes O((rows + cells)·outputs) time.
   [[nodiscard]] double estimate_gain(const Cells& cells) const;
-  /// Returns a z-score for how much better the gradients within each cell agree than they would
-  /// with random signs. Unlike the gain, the z-score stays small if a few outliers share a cell.
+  /// Returns a z-score that measures how strongly the gradients within each cell agree, compared
+  /// with gradients that have random signs. Unlike the gain, the z-score stays small if a few
+  /// outliers share a cell.
   [[nodiscard]] double measure_significance(const Cells& cells) const;
 
  private:

@@ -10,10 +10,10 @@
 //
 // The only output is the list of crosses. The learner later fits their weights on all rows.
 //
-// The learner could also fit the initial model. However, each node searches independently and all
-// nodes must arrive at the same list, whereas the learner's rounding depends on the threads and the
-// processor. This code uses only basic IEEE 754 operations, in a fixed order. It can also add one
-// term at a time.
+// The initial model is not fitted with the learner, because the learner's rounding depends on the
+// threads and the processor. Each node searches independently, and all nodes must arrive at the
+// same list. This code therefore uses only basic IEEE 754 operations, in a fixed order. It can also
+// add one term at a time.
 
 #include <span>
 #include <vector>

@@ -16,7 +16,8 @@ namespace hogwild::sgd {
 /// Single-row units come first, and the rows of every other unit are adjacent.
 struct SearchSample {
   std::vector<double> labels{};
-  std::vector<double> sample_weights{};  ///< Positive; the mean is 1 unless `has_frequencies`.
+  /// The positive sample weight of each row. The mean is 1 unless `has_frequencies` is true.
+  std::vector<double> sample_weights{};
   /// True if the sample weights are frequency weights, which count units.
   bool has_frequencies = false;
   /// The CrossValue::position values, indexed by recipe column, lane and row. Some columns have no
@@ -44,9 +45,10 @@ struct SearchInput {
 /// Draws up to 50,000 random rows, converted with `recipe` and `options`. Skips held-out rows,
 /// unlabeled rows and rows with a sample weight of 0.
 ///
-/// The rows are normally drawn from the input's sample. They are drawn from the first few million
-/// rows of the input instead if the sample is not spread over the files, or if it has gaps and
-/// `holdout` needs row numbers. The result does not depend on the number of threads or segments.
+/// The rows are normally drawn from the input's sample. In two cases, they are drawn from the first
+/// few million rows of the input instead: if the sample is not spread over the files, or if
+/// `holdout` needs row numbers and the sample has gaps. The result does not depend on the number of
+/// threads or segments.
 /// Errors: any error from TableReader::read() or RowConverter::convert().
 [[nodiscard]] Result<SearchSample> draw_search_sample(const SearchInput& input, Recipe recipe,
                                                       ConversionOptions options,

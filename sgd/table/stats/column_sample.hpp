@@ -25,9 +25,9 @@ inline constexpr unsigned kMaxBins = 256;
 
 /// Specifies which summaries of a numeric column are needed. A shard reveals only these summaries.
 struct NumberUses {
-  bool has_knots = false;   ///< For ColumnSample::quantiles.
-  bool has_bins = false;    ///< For ColumnSample::histogram.
-  bool has_values = false;  ///< For ColumnSample::frequent_values.
+  bool has_knots = false;   ///< True if ColumnSample::quantiles is needed.
+  bool has_bins = false;    ///< True if ColumnSample::histogram is needed.
+  bool has_values = false;  ///< True if ColumnSample::frequent_values is needed.
 
   [[nodiscard]] bool has_any() const { return has_knots || has_bins || has_values; }
 };
@@ -61,7 +61,7 @@ struct ColumnValues {
   CategoryCounter categories{};
   std::vector<std::uint32_t> terms{};      ///< The hash buckets of all texts, with repeats.
   std::vector<std::uint32_t> term_ends{};  ///< The end offset of each row in `terms`.
-  std::vector<NumberStats> dimensions{};   ///< For each position in an embedding.
+  std::vector<NumberStats> dimensions{};   ///< Statistics for each dimension of an embedding.
 };
 
 /// Sample statistics used, together with NumberStats, to fit a column's parameters. They are small,
@@ -70,12 +70,13 @@ struct ColumnSample {
   /// Candidate knots for a curve, each weighted by the number of nearby rows. Empty without
   /// --splines.
   ValueSketch quantiles{};
-  std::vector<CategoryCount> categories{};  ///< Up to kMaxCategories, by ascending key.
+  /// Up to kMaxCategories categories with their row counts, sorted by key.
+  std::vector<CategoryCount> categories{};
   double terms = 0.0;  ///< The number of distinct terms per text, summed over all texts.
   /// Up to kMaxBins ascending bins, each given by its lowest number and its number of rows.
   ValueSketch histogram{};
   ValueSketch frequent_values{};  ///< Up to kMaxCategories sorted numbers, with their row counts.
-  std::vector<NumberStats> dimensions{};  ///< For each position in an embedding.
+  std::vector<NumberStats> dimensions{};  ///< Statistics for each dimension of an embedding.
 
   /// Returns the statistics of the `chunks` of one column, except for its terms.
   [[nodiscard]] static ColumnSample from_values(std::span<const ColumnValues* const> chunks,

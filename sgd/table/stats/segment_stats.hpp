@@ -54,7 +54,8 @@ class SegmentStats {
   };
   using Runs = std::map<std::size_t, Run>;  ///< Keyed by first segment.
 
-  /// Merges the directly following runs into the run at `position`, unless that run must wait.
+  /// Merges the directly following runs into the run at `position`, unless that run is still
+  /// waiting for earlier segments.
   void extend(Runs::iterator position) {
     auto& [first, run] = *position;
     if (first != 0 && !expects_gaps_) return;

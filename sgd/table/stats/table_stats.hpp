@@ -1,8 +1,9 @@
 #pragma once
 
-// sgd/table/stats/ holds the statistics that columns collect about their values. TableStats covers
-// every converted row, and is used for corrections and warnings. ColumnSample covers only the
-// sample, and is used to fit a column's parameters. Both can be merged across chunks and shards.
+// sgd/table/stats/ holds the statistics that columns collect about their values. TableStats is
+// computed from every converted row, and is used for corrections and warnings. ColumnSample is
+// computed from the sample only, and is used to fit a column's parameters. Both can be merged
+// across chunks and shards.
 
 #include <algorithm>
 #include <cmath>
@@ -27,9 +28,10 @@ class Codec;
 struct Occurrences {
   std::uint64_t count = 0;
   std::string value{};
-  std::string file{};  ///< Empty if the values are on other nodes.
+  /// The file of the first occurrence. Empty if the values are on other nodes.
+  std::string file{};
   TextPosition position{};
-  /// False if the line number is unknown, or relative to the middle of a file.
+  /// True if the line number is known and is counted from the start of the file.
   bool has_true_line = false;
   /// True if messages should name the file, because the input has several.
   bool is_file_named = false;
@@ -56,7 +58,7 @@ struct NumberRange {
   [[nodiscard]] double width() const { return max - min; }
   /// Returns this range with `margin` added on both sides.
   [[nodiscard]] NumberRange widen(double margin) const { return {min - margin, max + margin}; }
-  /// Returns true if `number` lies outside. NaN does not.
+  /// Returns true if `number` lies outside this range. Returns false for NaN.
   [[nodiscard]] bool excludes(double number) const { return number < min || number > max; }
   /// Returns the nearest number in this range. NaN stays NaN.
   [[nodiscard]] double clamp(double number) const { return std::clamp(number, min, max); }
@@ -116,17 +118,21 @@ struct UnexpectedValues {
   Occurrences other_type{};
   std::uint64_t misfits = 0;  ///< The number of values counted in `invalid` or `other_type`.
   std::vector<std::string> examples{};  ///< The first few misfits. Only collected while fitting.
-  MissingSpellings missing{};           ///< Only while fitting.
-  /// In prediction: numbers and dates far outside the training range, and new categories.
+  MissingSpellings missing{};  ///< The spellings of missing values. Only collected while fitting.
+  /// New categories, and numbers or dates far outside the training range. Only counted during
+  /// prediction.
   Occurrences novel{};
-  /// In prediction: values that were clamped significantly, because a curve or date trend does not
-  /// extend that far. This includes the novel values of such a column.
+  /// Values that were clamped significantly during prediction, because a curve or date trend does
+  /// not extend that far. They include the novel values of such a column.
   Occurrences clamped{};
-  /// The novel values that may be mistakes, but whose predictions look harmless after clamping.
+  /// Novel values that may be mistakes. After clamping, the predictions for these values look
+  /// normal.
   Occurrences clamped_outliers{};
-  /// In prediction: missing numbers or dates in a column that had none in training.
+  /// Missing numbers or dates in a column that had none in training. Only counted during
+  /// prediction.
   Occurrences novel_missing{};
-  /// Local times whose UTC offset differs from the column's fixed offset, if it has no named zone.
+  /// Local times whose UTC offset differs from the column's fixed offset. Only counted if the
+  /// column has no named time zone.
   Occurrences other_offset{};
 
   /// Returns the values that are novel or clamped.
@@ -155,13 +161,18 @@ using LabelOccurrences = std::map<std::string, Occurrences, KeyLess>;
 
 /// Holds the statistics that a RowConverter has gathered from some or all records of a table.
 struct TableStats {
-  std::uint64_t rows = 0;                                ///< The number of rows produced.
-  std::vector<NumberStats> numbers{};                    ///< Parallel to Recipe::columns, or empty.
-  std::vector<std::uint64_t> unlisted{};                 ///< Parallel to `numbers`.
-  std::map<std::size_t, UnexpectedValues> unexpected{};  ///< By index in Recipe::columns.
-  Occurrences joined{};                                  ///< See RecordBatch::joined_rows.
-  Occurrences unlabeled{};                               ///< Records without a label.
-  /// While fitting classes, all distinct labels. Otherwise, the labels that are not in the recipe.
+  std::uint64_t rows = 0;  ///< The number of rows produced.
+  /// The numeric statistics for each of Recipe::columns. May be empty.
+  std::vector<NumberStats> numbers{};
+  /// The number of hashed categories in each column, parallel to `numbers`.
+  std::vector<std::uint64_t> unlisted{};
+  /// The unexpected values of each column, keyed by its index in Recipe::columns.
+  std::map<std::size_t, UnexpectedValues> unexpected{};
+  /// Records that stray quotes may have merged; see RecordBatch::joined_rows.
+  Occurrences joined{};
+  Occurrences unlabeled{};  ///< Records without a label.
+  /// The label counts. While the classes are being fitted, all distinct labels are counted.
+  /// Otherwise, only labels that are not in the recipe are counted.
   LabelOccurrences labels{};
   NumberStats targets{};         ///< Statistics of the numeric labels.
   Occurrences extreme_target{};  ///< The target with the largest magnitude.
@@ -181,7 +192,7 @@ void merge_labels(const LabelOccurrences& later, LabelOccurrences& labels);
 [[nodiscard]] std::string describe_values(const std::string& name, const Occurrences& values,
                                           std::uint64_t rows, std::string_view problem);
 
-/// Returns "a, b, c", abbreviated after 20 names.
+/// Formats `names` as a comma-separated list, truncated after 20 names.
 [[nodiscard]] std::string format_name_list(std::span<const std::string> names);
 
 }  // namespace hogwild::sgd

@@ -60,7 +60,7 @@ class ArrowBatch {
     WriterType writer_type = WriterType::kUntyped;
     bool is_nested = false;
     std::size_t offset = 0;
-    std::string_view validity{};  ///< Empty if no value is missing.
+    std::string_view validity{};  ///< The validity bitmap. Empty if no value is missing.
     std::string_view offsets{};
     std::string_view values{};
 

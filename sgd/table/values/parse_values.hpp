@@ -51,12 +51,14 @@ inline constexpr unsigned kMaxFirstYear = 9900;
 
 /// A date, a time of day, or both, as written in the input.
 struct WrittenTime {
-  double seconds = 0.0;  ///< Since 1970-01-01: in UTC if there is an offset, else as written.
+  /// Seconds since 1970-01-01. The time is in UTC if there is an offset, and otherwise as written.
+  double seconds = 0.0;
   bool has_date = false;
   std::optional<int> offset_seconds{};  ///< The UTC offset, positive if ahead of UTC.
-  std::string_view zone_name{};         ///< Such as America/Denver. It is a view of the text.
+  /// The time zone name, such as America/Denver. It points into the parsed text.
+  std::string_view zone_name{};
 
-  /// Returns the days since 1970-01-01 on a clock that is `offset` seconds ahead of UTC.
+  /// Returns the number of days since 1970-01-01 on a clock that is `offset` seconds ahead of UTC.
   [[nodiscard]] double to_days(double offset) const;
   /// Returns the name of the zone, or else the offset as "-05:00". REQUIRES: there is an offset.
   [[nodiscard]] std::string format_zone() const;
@@ -69,8 +71,8 @@ struct WrittenTime {
 ///
 /// A time (14:30, 2:30 PM, 14:30:15.250+02:00) may follow a space or a T, or stand alone. A missing
 /// day means the first of the month. A two-digit year is mapped to the 100 years starting at
-/// `first_year`. `order` resolves any ambiguity that a month name or a four-digit year does not. A
-/// zone name may follow the offset, as in 14:30+02:00[Europe/Rome] (RFC 9557).
+/// `first_year`. `order` is used if neither a month name nor a four-digit year makes the date
+/// unambiguous. A zone name may follow the offset, as in 14:30+02:00[Europe/Rome] (RFC 9557).
 [[nodiscard]] std::optional<WrittenTime> parse_time(std::string_view text, DateOrder order,
                                                     unsigned first_year = kDefaultFirstYear);
 /// Returns the result of parse_time() as days since 1970-01-01, in UTC if it has a zone.
@@ -114,7 +116,8 @@ struct CalendarPart {
   unsigned first;
   unsigned count;
 };
-/// The hours from 0, the weekdays from Monday, and the months from January.
+/// The ranges for hours (starting at 0), weekdays (starting on Monday) and months (starting in
+/// January).
 inline constexpr std::array<CalendarPart, 3> kCalendarParts{{{0, 24}, {24, 7}, {31, 12}}};
 /// The total number of calendar values.
 inline constexpr unsigned kCalendarValues = 43;

@@ -45,23 +45,30 @@ struct ValueArray {
     kIntegers,
     kFloats,
     kDoubles,
-    kDurations,   ///< In seconds, as are the following types.
-    kDates,       ///< Since 1970-01-01.
-    kTimestamps,  ///< Since 1970-01-01: in UTC if there is a zone, and else on the local clock.
+    kDurations,  ///< Durations in seconds. The following types are also in seconds.
+    kDates,      ///< Dates, in seconds since 1970-01-01.
+    /// Seconds since 1970-01-01, in UTC if there is a zone and otherwise in local time.
+    kTimestamps,
     kTimesOfDay,
   };
 
   Type type = Type::kStrings;
   WriterType writer_type = WriterType::kUntyped;
-  std::vector<std::string_view> strings{};  ///< For kStrings: trimmed, and empty if missing.
-  std::vector<double> numbers{};            ///< For all other types: NaN if missing.
-  std::vector<std::int64_t> integers{};     ///< For kIntegers: `numbers` without rounding.
-  std::string_view zone{};                  ///< For kTimestamps: a name, an offset, or empty.
+  /// The trimmed values of a kStrings array. A missing value is an empty string.
+  std::vector<std::string_view> strings{};
+  /// The values of any other type of array. A missing value is NaN.
+  std::vector<double> numbers{};
+  /// The exact values of a kIntegers array, which may be rounded in `numbers`.
+  std::vector<std::int64_t> integers{};
+  /// The time zone of a kTimestamps array, as a name or an offset. May be empty.
+  std::string_view zone{};
   bool has_infinity = false;
-  Type element_type = Type::kFloats;  ///< For kLists: kIntegers (64 bits), kFloats or kDoubles.
+  /// The element type of a kLists array: kIntegers (64 bits), kFloats or kDoubles.
+  Type element_type = Type::kFloats;
   /// Sorted indices of the rows that contain a list, either as kLists or as JSON text.
   std::vector<std::uint32_t> list_rows{};
-  std::vector<std::uint32_t> object_rows{};  ///< Likewise for JSON objects, whose string is empty.
+  /// Sorted indices of the rows that contain a JSON object. The string for such a row is empty.
+  std::vector<std::uint32_t> object_rows{};
   /// Set this before reading if the values will be copied to the output. Strings are then not
   /// trimmed.
   bool is_verbatim = false;

@@ -100,9 +100,12 @@ class Tokenizer {
 
   unsigned ngrams_;
   bool keeps_digits_;
-  std::string words_;                ///< Each word ends in a space, so an n-gram is a substring.
-  std::vector<const char*> starts_;  ///< The start of each word in words_, and then the end.
-  std::vector<std::string_view> paired_characters_;  ///< Views of the text.
+  /// The words of the text. Each word is followed by a space, so that every n-gram is a substring.
+  std::string words_;
+  /// The start of each word in words_, followed by the end of the last word.
+  std::vector<const char*> starts_;
+  /// The single characters from scripts without spaces, as views into the text.
+  std::vector<std::string_view> paired_characters_;
 };
 
 /// Splits UTF-8 text into lower-case character n-grams of length 3 and 4.
@@ -136,7 +139,8 @@ class CharacterTokenizer {
   [[nodiscard]] bool take_word(std::string_view& text);
 
   std::string word_;
-  std::vector<const char*> starts_;  ///< The start of each character of word_, and then the end.
+  /// The start of each character of word_, followed by the end of the word.
+  std::vector<const char*> starts_;
 };
 
 }  // namespace hogwild::sgd
