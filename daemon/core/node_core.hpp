@@ -53,7 +53,7 @@ struct NodeCoreOptions {
   /// This node's identity. Its `meta` must be the result of encode_meta().
   membership::Profile self;
   std::string cluster = "hogwild";  ///< The cluster name. Other clusters' messages are refused.
-  KeyRing keys;                     ///< If empty, messages are not encrypted.
+  KeyRing keys;                     ///< The cluster keys. If empty, messages are not encrypted.
   /// True if join_and_adopt_name() may replace `cluster`.
   bool adopts_cluster_name = false;
   sgd::RunOptions run;
@@ -233,7 +233,7 @@ class NodeCore {
 
   /// Assigns rows to `workers`, and appends their updates to the outbox when they are due. Updates
   /// are delayed while `has_backlog` is true or congestion control does not allow sending. Returns
-  /// the time of the next required call. The caller must also call this after every input.
+  /// the time at which this function must be called next. It must also be called after every input.
   [[nodiscard]] Instant drive_workers(sgd::WorkerChannel& workers, bool has_backlog, Instant now);
   /// Returns true if congestion control allows this node to broadcast new model updates now.
   [[nodiscard]] bool can_send(Instant now);
@@ -269,8 +269,9 @@ class NodeCore {
   [[nodiscard]] const SecureChannel& channel() const { return channel_; }
   /// Returns up to 16 nodes that have refused this node in the last minute, oldest first.
   [[nodiscard]] const std::vector<RefusalEvent>& refused_by() const { return refused_by_; }
-  /// Returns the actual address of a live process that advertises the same address as this node, if
-  /// such a process has been seen. The two processes cannot accept each other as members.
+  /// Returns the actual address of another live process that advertises this node's address, or
+  /// nullopt if no such process has been seen. The two processes cannot accept each other as
+  /// members.
   [[nodiscard]] const std::optional<Endpoint>& address_rival() const { return address_rival_; }
   /// Returns the run's UDP traffic statistics for each peer, keyed by short id.
   [[nodiscard]] const std::map<std::uint64_t, PeerTraffic>& peer_traffic() const { return peers_; }
@@ -298,7 +299,7 @@ class NodeCore {
   /// Requests a seed's member list if any initial member of the run is still unknown to this node.
   void meet_initial_members(Instant now);
   /// Appends one datagram to NodeOutbox::bytes. `recipient` is a short id, or 0 for any process.
-  /// The result has no destination yet, and its size is 0 if encryption failed.
+  /// The caller must set the destination of the result. Its size is 0 if encryption failed.
   [[nodiscard]] OutgoingDatagrams encode_datagram(Channel channel, std::uint64_t recipient,
                                                   std::span<const std::byte> payload);
   /// Appends broadcast datagrams to NodeOutbox::bytes, in as few batches as their sizes allow.

@@ -91,7 +91,8 @@ class Node {
   Coroutine run_to_end();
   void shut_down();
 
-  std::optional<DirectoryLock> state_lock_;  ///< Must outlive the threads in context_.
+  /// The lock on the --state directory. It must outlive the threads in context_.
+  std::optional<DirectoryLock> state_lock_;
   NodeContext context_;
   // Components
   NodeServices services_;
@@ -104,7 +105,7 @@ class Node {
   // Event loop
   Coroutine end_ = run_to_end();
   boost::asio::steady_timer timer_{context_.io};
-  std::optional<Instant> timer_deadline_;    ///< Empty while timer_ is not armed.
+  std::optional<Instant> timer_deadline_;    ///< When timer_ expires; empty if it is not armed.
   std::chrono::nanoseconds suspended_time_;  ///< Total host suspend time at the last check.
   OutboxHandler handle_events_ = make_event_handler(services_, *backend_);
   NodeOutbox spare_outbox_;  ///< Swapped with the outbox while draining, to reuse its memory.

@@ -10,8 +10,9 @@ namespace hogwild::sgd {
 
 /// A pool that recycles the memory of large Arrays. A loop that repeatedly creates and destroys
 /// arrays of the same sizes allocates memory only in its first iterations, and afterwards avoids
-/// waiting for the kernel to zero new pages. The main benefit is a lower peak memory with several
-/// threads: without the pool, texts with 85 to 288 classes needed about 40 % more on two threads.
+/// waiting for the kernel to zero new pages. The main benefit is lower peak memory use with several
+/// threads. Without the pool, training on text data with 85 to 288 classes needed about 40 % more
+/// memory on two threads.
 ///
 /// Copies refer to the same pool, and the unused memory is freed when the last copy is destroyed.
 /// An Array may outlive the pool.
@@ -29,7 +30,7 @@ class ArrayPool {
   }
   /// Frees the memory that is not in use.
   void release() const;
-  /// Returns the number of arrays so far that required a new allocation.
+  /// Returns how many calls to take() have had to allocate new memory.
   [[nodiscard]] std::size_t allocation_count() const;
 
  private:

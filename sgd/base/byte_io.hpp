@@ -18,7 +18,7 @@ using Bytes = std::vector<std::byte>;
 /// The buffer must outlive the writer.
 class ByteWriter {
  public:
-  /// Creates a writer that appends to `out`, which must outlive it.
+  /// Creates a writer that appends to `out`. The buffer must outlive the writer.
   explicit ByteWriter(Bytes& out) : out_(out) {}
 
   /// Appends one byte.
@@ -66,7 +66,7 @@ class ByteWriter {
 /// reads return zero and ok() stays false, so a decoder can read every field and check once.
 class ByteReader {
  public:
-  /// Creates a reader at the start of `in`, which must outlive it.
+  /// Creates a reader positioned at the start of `in`. The input must outlive the reader.
   explicit ByteReader(std::span<const std::byte> in) : in_(in) {}
   /// Creates a reader over the concatenation of `chunks`, which must outlive the reader.
   explicit ByteReader(std::span<const Bytes> chunks);
@@ -115,7 +115,8 @@ class ByteReader {
   /// Fills `out`. If too few bytes remain, leaves it unchanged and makes ok() false.
   void read(std::span<std::byte> out);
   /// Reads `count` elements into a new vector or string. If the input is too short, returns an
-  /// empty one and makes ok() false before allocating, so a forged count cannot exhaust memory.
+  /// empty container and makes ok() false. The length is checked before allocating, so a forged
+  /// count cannot exhaust memory.
   template <typename Values>
   [[nodiscard]] Values raw(std::uint64_t count) {
     constexpr std::size_t kWidth = sizeof(typename Values::value_type);

@@ -24,9 +24,9 @@ class Codec {
   /// input.
   static constexpr std::uint64_t kAnySize = ByteReader::kMaxCounter;
 
-  /// Creates a Codec that writes records without modifying them. `writer` must outlive it.
+  /// Creates a Codec that writes records without modifying them. `writer` must outlive the Codec.
   explicit Codec(ByteWriter& writer) : writer_(&writer) {}
-  /// Creates a Codec that reads records. `reader` must outlive it.
+  /// Creates a Codec that reads records. `reader` must outlive the Codec.
   explicit Codec(ByteReader& reader) : reader_(&reader) {}
 
   /// Returns true if this Codec deserializes, and false if it serializes.
@@ -185,9 +185,9 @@ template <typename Record>
   return bytes;
 }
 
-/// Deserializes a record with its `code()` function from untrusted `bytes`, which are one buffer or
-/// a list of chunks. Returns nullopt unless the bytes are exactly one valid record. `context` is
-/// passed on to that function.
+/// Deserializes a record with its `code()` function from untrusted `bytes`, which may be a single
+/// buffer or a list of chunks. `context` is passed on to `code()`. Returns nullopt unless the bytes
+/// contain exactly one valid record.
 template <typename Record, typename Input = std::span<const std::byte>>
 [[nodiscard]] std::optional<Record> decode(const Input& bytes, const auto&... context) {
   ByteReader reader(bytes);

@@ -58,7 +58,7 @@ inline constexpr std::array<bool, 256> kEndsToken = [] {
 /// A run of up to eight decimal digits, as parsed by read_digits().
 struct DigitRun {
   std::uint32_t value = 0;  ///< the digits as an integer; undefined if count is 0
-  std::uint32_t count = 0;  ///< 0 to 8; if 8, more digits may follow
+  std::uint32_t count = 0;  ///< the number of digits, 0 to 8; if 8, more may follow
 };
 
 /// Parses up to eight leading digits of `text` without branching, in about 25 instructions.

@@ -41,9 +41,9 @@ struct DataError {
   enum class Cause { kOther, kMissingLabel, kSvmlightSyntax, kNoRows, kUnreadable, kInaccessible };
 
   std::string file{};
-  std::uint64_t line = 0;    ///< 1-based; 0 if the error concerns the whole file
+  std::uint64_t line = 0;    ///< 1-based line number; 0 if the error concerns the whole file
   std::uint64_t column = 0;  ///< 1-based byte offset within the line
-  std::string reason{};      ///< human-readable: what was found and what was expected
+  std::string reason{};      ///< a description of what was found and what was expected
   Cause cause = Cause::kOther;
 
   /// Returns "FILE:LINE:COLUMN: reason", or "FILE: reason" if the error concerns the whole file.

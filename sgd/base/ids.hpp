@@ -10,7 +10,8 @@
 
 namespace hogwild::sgd {
 
-/// A point in time on the monotonic clock. Protocol code receives it as a parameter.
+/// A point in time on the monotonic clock. Protocol code takes the time as a parameter instead of
+/// reading the clock.
 using Instant = std::chrono::steady_clock::time_point;
 
 /// Returns `to - from` in seconds. The result is negative if `to` is earlier.

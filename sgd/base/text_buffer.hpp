@@ -24,8 +24,8 @@ inline constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
 class TextBuffer {
  public:
   TextBuffer() { resize(0); }
-  /// Returns a copy of `bytes` without a leading byte order mark. If the text contains no LF, apart
-  /// from a final one, it is assumed to use CR line endings, and each CR is replaced by LF.
+  /// Returns a copy of `bytes` without a leading byte order mark. If the text contains no LF other
+  /// than a final one, it is assumed to use CR line endings, and each CR is replaced by LF.
   [[nodiscard]] static TextBuffer copy_of(std::string_view bytes);
 
   [[nodiscard]] std::string_view view() const { return {data_.get(), size_}; }
@@ -63,8 +63,8 @@ class TextBuffer {
 [[nodiscard]] std::uint64_t count_newlines(std::string_view text);
 
 /// Returns `text` in double quotes for an error message, truncated at a character boundary to at
-/// most `max_length` bytes. Control characters and invalid UTF-8 are escaped as \xNN, and so are
-/// all bytes above 127 if `escape_non_ascii` is set.
+/// most `max_length` bytes. Control characters and invalid UTF-8 are escaped as \xNN. If
+/// `escape_non_ascii` is set, all bytes above 127 are escaped too.
 [[nodiscard]] std::string quote_value(std::string_view text, bool escape_non_ascii = false,
                                       std::size_t max_length = 32);
 

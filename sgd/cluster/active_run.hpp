@@ -21,7 +21,7 @@ namespace hogwild::sgd {
 /// A snapshot of a run that is cheap to take, because its large parts are shared, not copied.
 struct SharedSnapshot {
   std::shared_ptr<const RunSpec> spec;
-  StateSnapshot state;  ///< Excludes the gradient sums, which are stored in `sums`.
+  StateSnapshot state;  ///< The run's state, except for the gradient sums, which are in `sums`.
   std::shared_ptr<const SumsSnapshot> sums;
 
   /// Serializes this object as a Snapshot. Takes O(cells) time, and may be called on any thread.
@@ -77,7 +77,7 @@ class ActiveRun {
   [[nodiscard]] std::optional<ModelState> try_copy_model();
   /// Copies the run for a checkpoint.
   [[nodiscard]] std::optional<SharedSnapshot> try_copy_checkpoint(Instant now);
-  /// Copies the run, to be sent to another member as a snapshot.
+  /// Takes a snapshot of the run to send to another member.
   [[nodiscard]] std::optional<SharedSnapshot> try_copy_snapshot(Instant now);
 
   // ── Queries ──

@@ -91,8 +91,8 @@ class Run {
   /// replies and resulting events to `out`.
   void on_datagram(PeerId from, std::span<const std::byte> payload, Instant now, RunOutbox& out);
   /// Handles the `head` of a TCP request (a TransferRequest) from member `from`. Returns the
-  /// RpcStream that carries the request body and the response, or an expired pointer if the request
-  /// is refused.
+  /// RpcStream that carries the request body and the response. Returns an expired pointer if the
+  /// request is refused.
   [[nodiscard]] std::weak_ptr<RpcStream> on_request(PeerId from, std::span<const std::byte> head,
                                                     Instant now);
   /// Returns the object that downloads and serves row files. REQUIRES: joined().
@@ -103,8 +103,8 @@ class Run {
   /// Returns the time at which on_tick() must be called next. Any input may make it earlier.
   [[nodiscard]] Instant next_deadline() const;
   /// Feeds rows to the `workers`, and publishes their updates as fast as `link` allows. Returns the
-  /// time of the next required call. Also call it after every input, and whenever the workers wake
-  /// the caller.
+  /// time at which this function must be called next. Also call it after every input, and whenever
+  /// the workers wake the caller.
   /// REQUIRES: is_training().
   [[nodiscard]] Instant drive_workers(WorkerChannel& workers, const LinkState& link, Instant now,
                                       RunOutbox& out);
@@ -140,8 +140,8 @@ class Run {
   /// Returns true if this member is waiting for a call to allow_start().
   [[nodiscard]] bool needs_seed() const { return !run_ && bootstrap_.needs_seed(); }
   /// Allows a member that was started with --join to accept a job and create a run for it. Call it
-  /// when one of the --join addresses is known to belong to a member, or when all of them resolve
-  /// only to this member.
+  /// once a --join address is known to belong to a cluster member, or if all --join addresses
+  /// resolve only to this member.
   void allow_start(Instant now) {
     bootstrap_.allow_start(now);
     on_input(now);

@@ -16,7 +16,8 @@ namespace hogwild::sgd {
 struct RunStatus {
   Instant waiting_since{};           ///< When the reason in Run::wait() last changed.
   bool has_background_work = false;  ///< True while other threads train, evaluate or decode.
-  /// The member that commits the rounds, or the elected member of an asynchronous run; 0 if none.
+  /// The current coordinator, or 0 if there is none. In a synchronous run, this is the member that
+  /// commits the rounds.
   PeerId coordinator = 0;
   /// True if the rounds are stalled because they have no coordinator.
   bool lacks_coordinator = false;

@@ -50,8 +50,8 @@ inline constexpr std::int64_t kMaxSumDelta = std::int64_t{1} << 24;
 inline constexpr std::int64_t kMaxScalarDelta = std::int64_t{1} << 50;
 /// The maximum value of a delta entry for the update counter. A run has at most 2⁴⁷ updates.
 inline constexpr std::int64_t kMaxUpdatesDelta = std::int64_t{1} << 24;
-/// Returns the maximum magnitude that one delta may add to `cell`, the index of one integer of the
-/// replicated state. `layout` determines whether that is a counter, an intercept or a gradient sum.
+/// Returns the maximum magnitude that one delta may add to `cell`. The limit depends on whether
+/// `layout` defines the cell as a counter, an intercept or a gradient sum.
 [[nodiscard]] constexpr std::int64_t max_delta_magnitude(const SumsLayout& layout,
                                                          std::uint32_t cell) {
   if (cell == SumsLayout::kUpdatesCell) return kMaxUpdatesDelta;
@@ -80,9 +80,9 @@ std::size_t encode_delta(const DeltaHeader& header, std::span<const CellDelta> e
 [[nodiscard]] std::expected<DeltaHeader, Rejection> decode_delta_header(
     std::span<const std::byte> datagram);
 
-/// Decodes and validates a whole delta (a datagram of additions to the replicated state). `layout`
-/// determines which cell numbers and values are valid. Replaces the contents of `entries` with the
-/// additions, and returns the header. After an error, the contents of `entries` are unspecified.
+/// Decodes and validates a whole delta. `layout` determines which cell numbers and values are
+/// valid. Replaces the contents of `entries` with the additions, and returns the header. After an
+/// error, the contents of `entries` are unspecified.
 [[nodiscard]] std::expected<DeltaHeader, Rejection> decode_delta(
     std::span<const std::byte> datagram, const SumsLayout& layout, std::vector<CellDelta>& entries);
 

@@ -69,7 +69,8 @@ class DeltaLog {
   std::size_t bytes_ = 0;
   std::pmr::unsynchronized_pool_resource pool_;
   DatagramMap datagrams_{&pool_};
-  std::pmr::deque<Key> by_age_{&pool_};  ///< oldest first; may hold keys of discarded datagrams
+  /// The keys in insertion order, oldest first. May include the keys of discarded datagrams.
+  std::pmr::deque<Key> by_age_{&pool_};
 };
 
 }  // namespace hogwild::sgd

@@ -55,7 +55,8 @@ class NackTimer {
   void stop();
 
  private:
-  /// An unanswered NACK. It covers the gaps between the previous NACK's `last_seq` and its own.
+  /// An unanswered NACK. It requests the missing deltas after the previous NACK's `last_seq`, up to
+  /// its own `last_seq`.
   struct PendingNack {
     std::uint64_t last_seq = 0;
     std::uint64_t resume_after = 0;   ///< the next retry starts after this number
@@ -77,8 +78,8 @@ class NackTimer {
   void start_reorder_timer(const RepairDelays& delays, Instant now);
   void update_next_deadline();
 
-  std::vector<PendingNack> pending_;  ///< sorted by `last_seq`
-  /// Identifies the most recent NACK whose gap shrank, and when it did.
+  std::vector<PendingNack> pending_;  ///< the unanswered NACKs, sorted by `last_seq`
+  /// Identifies the NACK whose gap shrank most recently, and records when that happened.
   struct LastProgress {
     std::uint64_t last_seq = 0;
     Instant at{};

@@ -44,12 +44,12 @@ class BlockCounts {
   /// Returns true if any member has trained on block `position` in `epoch`, or if that epoch has
   /// been evicted.
   [[nodiscard]] bool is_trained(std::uint64_t epoch, std::uint64_t position) const;
-  /// Returns true if block `position` is a leftover of `epoch`, meaning that no member it was
-  /// assigned to has trained on it. The result no longer changes once all members have passed the
-  /// epoch.
+  /// Returns true if block `position` is a leftover of `epoch`, meaning that its assigned member
+  /// has not trained on it. The result no longer changes once all members have passed the epoch.
   /// REQUIRES: has_epoch(epoch).
   [[nodiscard]] bool is_leftover(std::uint64_t epoch, std::uint64_t position) const;
-  /// Returns true if the counts of `epoch` are stored, that is, it has begun and is not evicted.
+  /// Returns true if the counts of `epoch` are stored. They are stored from the start of the epoch
+  /// until it is evicted.
   [[nodiscard]] bool has_epoch(std::uint64_t epoch) const {
     return epoch >= first_ && epoch < end_epoch();
   }
@@ -64,11 +64,11 @@ class BlockCounts {
   /// Returns the progress in the newest epoch, or the start of the next epoch if the newest one is
   /// complete.
   [[nodiscard]] Progress progress() const;
-  /// Closes all epochs before `epoch`, which means that no more training on them is expected, and
-  /// drops the counts of all but the last 8 closed epochs.
+  /// Closes all epochs before `epoch`, so no more training on them is expected. Keeps the counts of
+  /// only the last 8 closed epochs.
   void close_before(std::uint64_t epoch);
   /// Records that all members have reached `epoch`. Closes the earlier epochs that are complete or
-  /// more than 32 epochs old, which means that no more training on them is expected.
+  /// more than 32 epochs old. No more training is expected on a closed epoch.
   void advance_to(std::uint64_t epoch);
   /// Overrides the number of closed epochs with the value from the run's final record, so that all
   /// members report the same statistics.
@@ -109,13 +109,14 @@ class BlockCounts {
   [[nodiscard]] Epoch& find_or_add_epoch(std::uint64_t epoch);
   void evict_oldest_epoch();
 
-  std::uint64_t blocks_ = 0;  ///< per epoch; 0 if counting is disabled
+  std::uint64_t blocks_ = 0;  ///< the number of blocks per epoch; 0 if counting is disabled
   std::uint64_t closed_ = 0;  ///< the first epoch that is not closed
   std::uint64_t first_ = 0;   ///< the epoch of epochs_.front()
   std::deque<Epoch> epochs_;
   std::uint64_t evicted_missed_ = 0;
   std::uint64_t evicted_repeated_ = 0;
-  std::uint64_t evicted_visits_ = 0;  ///< includes visits that were reported after the eviction
+  /// The number of visits in evicted epochs, including visits reported after the eviction.
+  std::uint64_t evicted_visits_ = 0;
 };
 
 }  // namespace hogwild::sgd

@@ -6,7 +6,7 @@
 // on exactly once, although members differ in speed, join and fail. The unit of work is a block of
 // 64 to 256 consecutive rows of the shuffled training set.
 //
-//   BlockSampler      the default, where all members have all rows and cover for slow members
+//   BlockSampler      the default, where all members have all rows and can take over work
 //   PartitionSampler  for --split and --shard, where each member reads only its own partitions
 //   BlockCounts       how often the cluster has trained on each block in recent epochs
 //
@@ -71,9 +71,9 @@ class BlockSampler {
   /// REQUIRES: `rows` were returned by next() in this order, and have not been reported as
   /// finished.
   void requeue(std::span<const RowRange> rows);
-  /// Returns the epoch of the fastest member if this member lags behind the start of that epoch by
-  /// more than `max_lag_blocks` blocks of rows and by more than an eighth of its share of an epoch.
-  /// Otherwise returns nullopt.
+  /// Returns the epoch of the fastest member if this member has fallen too far behind, and nullopt
+  /// otherwise. The lag is measured to the start of that epoch. It is too large if it exceeds both
+  /// `max_lag_blocks` blocks and an eighth of this member's share of an epoch.
   [[nodiscard]] std::optional<std::uint64_t> epoch_to_skip_to(double max_lag_blocks) const;
   /// Jumps ahead to `epoch`, abandoning the rest of this member's partitions in earlier epochs.
   /// REQUIRES: `epoch` is later than the epoch that is being sampled.
@@ -112,8 +112,8 @@ class BlockSampler {
 
   /// Returns the number of blocks (runs of 64 to 256 consecutive rows) per epoch.
   [[nodiscard]] std::uint64_t block_count() const { return block_count_; }
-  /// Returns the block size for a data set of `rows` rows: 64, 128 or 256. It is the largest size
-  /// that gives at least 512 blocks, if there is one.
+  /// Returns the block size for a data set of `rows` rows: 64, 128 or 256. The result is the
+  /// largest size that yields at least 512 blocks, or 64 if no size does.
   [[nodiscard]] static std::uint32_t rows_per_block(std::uint64_t rows);
   /// Returns the number of blocks in a data set of `rows` rows. The last block may be partial.
   [[nodiscard]] static std::uint64_t count_blocks(std::uint64_t rows);
@@ -151,7 +151,7 @@ class BlockSampler {
   std::uint64_t order_key_ = 0;           ///< seeds permute_index() in epoch_
   std::uint64_t leftover_epoch_ = 0;      ///< the first epoch with unclaimed leftovers
   std::deque<Block> queued_;              ///< requeued and leftover blocks; served first
-  std::deque<Block> taken_;               ///< returned by next(), but not yet reported
+  std::deque<Block> taken_;               ///< blocks returned by next(), but not yet reported
 };
 
 }  // namespace hogwild::sgd

@@ -29,13 +29,14 @@ inline void code(Codec& codec, ShardKey& shard) {
 }
 
 /// A fixed set of training rows that one member works on at a time: a shard, a segment, or a range
-/// of rows that all members have. The members that have these rows are its *readers*.
+/// of rows that all members have. The members that have these rows are the partition's *readers*.
 struct Partition {
   std::uint64_t first_row = 0;  ///< The position of the first row in each reader's TrainingRows.
-  std::uint64_t rows = 0;       ///< May be 0 for a segment.
+  std::uint64_t rows = 0;       ///< The number of rows, which may be 0 for a segment.
   /// The shard that a reader must hold. If unset, every member with training rows is a reader.
   std::optional<ShardKey> shard{};
-  /// For a segment, its size in bytes, which is known before its row count. Otherwise 0.
+  /// The size in bytes if this partition is a segment, and 0 otherwise. A segment's size is known
+  /// before its row count.
   std::uint64_t bytes = 0;
 
   // The position and number of a segment's held-out rows within each reader's test rows.

@@ -37,10 +37,11 @@ using MemberKeys = std::set<std::uint64_t>;
 /// Chooses the rows that this member trains on when the data is divided among members (--split or
 /// --shard). In that case, it is used instead of BlockSampler.
 ///
-/// Reading another member's rows is expensive or impossible, so fast members do not cover for slow
-/// ones. Each partition has one owner, which is computed from the set of its readers alone. A
-/// member trains on the blocks of its partitions that BlockCounts does not show as trained, and the
-/// next epoch begins when all blocks are trained. A failure or a join therefore needs no messages.
+/// Reading another member's rows is expensive or impossible, so fast members do not take over work
+/// from slow members. Each partition has one owner, and the choice of owner depends only on the set
+/// of readers. A member trains on the blocks of its partitions that BlockCounts does not show as
+/// trained, and the next epoch begins when all blocks are trained. A failure or a join therefore
+/// needs no messages.
 ///
 /// Shards may differ in size and content. If each shard were trained at its own pace, every epoch
 /// would end with rows from only the largest or slowest shard, and the model would be biased
@@ -52,22 +53,23 @@ class PartitionSampler {
   /// If the cluster finishes no block for this long, idle members train on all missing blocks. This
   /// keeps the run going when a worker hangs, or when members have different member lists.
   static constexpr std::chrono::seconds kStallTimeout{30};
-  /// The time added to kStallTimeout per row of the largest partition, if the data are text. A
+  /// For text input, the time added to kStallTimeout for each row of the largest partition. A
   /// worker may read 32 partitions, at about 200,000 rows per second, before it reports any work.
   static constexpr std::chrono::microseconds kReadTimePerRow{160};
   /// The amount of page cache needed to stream one segment from disk. The kernel reads ahead in
   /// each of the segment's arrays, usually by up to a megabyte.
   static constexpr double kStreamBytes = 4 << 20;
 
-  /// Creates a sampler for the member with the unique key `self`, which holds `shard`, if any.
-  /// `is_shuffled` is true if each partition is a random sample of the rows. `seed` determines the
-  /// sampling order.
+  /// Creates a sampler for the member with the unique key `self`. `shard` is that member's shard,
+  /// if it has one. `is_shuffled` is true if each partition is a random sample of the rows. `seed`
+  /// determines the sampling order.
   /// REQUIRES: at least one partition has rows.
   PartitionSampler(std::span<const Partition> partitions, std::optional<ShardKey> shard,
                    bool is_shuffled, std::uint64_t seed, std::uint64_t self);
 
-  /// Limits how far this member may run ahead: the finished fraction of its own rows may not exceed
-  /// the fraction of the epoch that the cluster will have finished after `rows` more rows.
+  /// Limits how far this member may run ahead of the cluster. The fraction of its own rows that it
+  /// has finished may not exceed the cluster's progress through the epoch, plus a margin of `rows`
+  /// rows.
   /// REQUIRES: this member can read only one partition.
   void limit_lead(double rows);
   /// Sets the memory available for rows to `memory_bytes`. `total_bytes` is the total size of the
@@ -149,11 +151,11 @@ class PartitionSampler {
   std::optional<BlockCounts::Progress> progress_;
   Instant progress_at_{};
   std::size_t queued_blocks_ = 0;        ///< the candidate blocks in cursors_ and requeued_
-  std::vector<Cursor> cursors_;          ///< a heap
+  std::vector<Cursor> cursors_;          ///< a min-heap, ordered by position
   std::uint64_t rotation_ = 0;           ///< the block offset at which each cursor starts
   std::vector<std::uint64_t> requeued_;  ///< requeued blocks; served first, in LIFO order
-  std::vector<bool> is_taken_;           ///< per block: whether next() returned it in this epoch
-  std::deque<TakenBlock> taken_;         ///< returned by next(), but not yet finished
+  std::vector<bool> is_taken_;           ///< true for each block that next() returned in this epoch
+  std::deque<TakenBlock> taken_;         ///< blocks returned by next(), but not yet finished
   std::uint64_t trained_rows_ = 0;       ///< trained rows that do not yet complete a block
 };
 

@@ -41,9 +41,9 @@ class LocalTrainer {
                CancelCheck is_interrupted = {}, ClockReader read_clock = {},
                ProgressMeter* meter = nullptr);
 
-  /// Trains until the next evaluation is due or a limit is reached. Blocks until then. An
-  /// evaluation is due after each epoch. For small data sets, which are trained for hundreds of
-  /// epochs, an evaluation is due only after epochs 1, 2, 3, 4, 5, 10, 20, 50, 100 and so on.
+  /// Trains, blocking the caller, until the next evaluation is due or a limit is reached. An
+  /// evaluation is normally due after each epoch. Small data sets are trained for hundreds of
+  /// epochs, so they are evaluated only after epochs 1, 2, 3, 4, 5, 10, 20, 50, 100 and so on.
   /// REQUIRES: no earlier call has reported is_done.
   LocalProgress train_to_next_evaluation();
   /// Returns a copy of the accumulated gradient sums, from which rule() computes the weights.
@@ -74,17 +74,18 @@ class LocalTrainer {
   UpdateRule rule_;
   const RunSpec& spec_;
   const RunSettings& settings_ = spec_.settings;
-  CancelCheck is_interrupted_;  ///< May be empty.
+  CancelCheck is_interrupted_;  ///< Polled to detect an interrupt. May be empty.
   std::uint64_t max_updates_;
   BlockSampler sampler_;
-  std::optional<SharedSums> sums_;  ///< Reset by release(), as are `pending_` and `pool_`.
+  /// The gradient sums. release() resets this field, `pending_` and `pool_`.
+  std::optional<SharedSums> sums_;
   std::optional<PendingDelta> pending_;
   RowQueue queue_;
   WorkerControl control_;
   std::uint64_t pushed_updates_ = 0;
   std::optional<WorkerPool> pool_;
   ClockReader read_clock_;
-  ProgressMeter* meter_;  ///< May be null.
+  ProgressMeter* meter_;  ///< Receives progress updates. May be null.
   Instant started_at_ = read_clock_ ? read_clock_() : Instant();
 };
 

@@ -50,17 +50,20 @@ class TrainingObserver {
 
 /// The machine resources that train() may use.
 struct TrainingResources {
-  unsigned threads = 1;  ///< SGD may use fewer; see choose_worker_count().
+  /// The maximum number of threads. SGD may use fewer; see choose_worker_count().
+  unsigned threads = 1;
   InstructionSet instructions = best_instruction_set();
   WorkerSetup set_up_worker{};
-  std::uint64_t memory_bytes = UINT64_MAX;  ///< The refinement is skipped if it needs more.
-  ClockReader read_clock{};                 ///< Used for --max-time and history timestamps.
+  /// The available memory. The refinement is skipped if it needs more than this.
+  std::uint64_t memory_bytes = UINT64_MAX;
+  ClockReader read_clock{};  ///< Used for --max-time and history timestamps.
   ProgressMeter* progress = nullptr;
 };
 
 /// The result of train().
 struct TrainedModel {
-  ModelState state{};  ///< to_linear_model() converts it to the units of the input.
+  /// The trained model. to_linear_model() converts it to the units of the input.
+  ModelState state{};
   /// The job's update rule, kept because recomputing it takes O(features) time.
   UpdateRule rule{};
   EvaluationReport evaluation{};        ///< The final evaluation; see derive_outcome().
@@ -69,9 +72,9 @@ struct TrainedModel {
   StopReason stop_reason = StopReason::kEpochs;
 };
 
-/// Trains the job `spec`, which comes from plan_job(), on its encoded `rows`. Blocks until training
-/// ends. If the gradients overflow, or if training is interrupted before the first update, no model
-/// is produced and only the progress is returned.
+/// Trains a model on the encoded `rows`, as specified by `spec` (the result of plan_job()). Blocks
+/// until training ends. If the gradients overflow, or if training is interrupted before the first
+/// update, no model is produced and only the progress is returned.
 [[nodiscard]] std::expected<TrainedModel, LocalProgress> train(const RunSpec& spec,
                                                                const JobRows& rows,
                                                                const TrainingResources& resources,

@@ -12,9 +12,10 @@
 
 namespace hogwild::sgd {
 
-/// Returns the number of worker threads to use for `rows`, from 1 to `max_workers`, on one of the
-/// `nodes` nodes that train the run `spec`. Fewer than `max_workers` are used if additional workers
-/// would have too little work to speed up training, or would make the model worse.
+/// Returns how many worker threads a node should use to train on `rows`, from 1 to `max_workers`.
+/// `nodes` is the number of nodes that train the run `spec`. Fewer than `max_workers` are used if
+/// additional workers would have too little work to speed up training, or would make the model
+/// worse.
 [[nodiscard]] unsigned choose_worker_count(const TrainingRows& rows, const RunSpec& spec,
                                            std::size_t nodes, unsigned max_workers);
 
@@ -39,7 +40,8 @@ class WorkerPool {
   WorkerPool(const WorkerPool&) = delete;
   WorkerPool& operator=(const WorkerPool&) = delete;
 
-  /// Starts one thread per worker. A worker exits when its queue is closed and empty, or stopped.
+  /// Starts one thread per worker. A worker exits when its queue is stopped, or is closed and
+  /// empty.
   /// REQUIRES: join() has been called since the previous start().
   void start();
   /// Asks the workers to exit after their current batch of rows. Does not wait.

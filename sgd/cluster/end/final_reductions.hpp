@@ -8,8 +8,8 @@
 
 namespace hogwild::sgd {
 
-/// Runs the reductions for this member's final evaluation, and decides when to abort a reduction
-/// without a total:
+/// Runs the reductions for this member's final evaluation. It also decides when to abort an
+/// unfinished reduction:
 ///
 /// * --max-time aborts a refinement pass. Other reductions still evaluate the current model.
 /// * A signal has the same effect, but limits the other reductions to kInterruptedReduceTimeout.
@@ -24,23 +24,23 @@ class FinalReductions {
   FinalReductions(LocalMember& local, RunState& state, const Coverage& coverage, Election& election,
                   ReduceCollector& collector);
 
-  /// Starts a reduction, which ends with a ContinueEvaluation command.
+  /// Starts a reduction. The result is delivered in a ContinueEvaluation command.
   /// REQUIRES: no reduction is under way.
   void start(ReduceRequest request, Instant now);
   /// Advances the current reduction, if any. Returns a wait if some partition has no working
   /// reader.
   [[nodiscard]] std::optional<Wait> on_tick(Instant now, RunOutbox& out);
-  /// Ends the current reduction, if any, without a total.
+  /// Aborts the current reduction, if any, without producing a total.
   void abandon(RunOutbox& out);
 
-  /// Makes the current and all later reductions abort without a total instead of waiting.
+  /// Makes the current reduction and all later reductions abort whenever they would have to wait.
   void stop_waiting() { may_wait_ = false; }
   [[nodiscard]] bool may_wait() const { return may_wait_; }
   /// Interrupts the refinement at the user's request. Heartbeats forward the request to the member
   /// that leads the refinement.
   void cancel(Instant now);
   [[nodiscard]] bool is_cancelled() const { return cancelled_at_.has_value(); }
-  /// Returns the last pass that this member has started as a coordinator, or 0.
+  /// Returns the number of the last pass that this member started as coordinator, or 0 if none.
   [[nodiscard]] std::uint64_t led_pass() const { return led_pass_; }
   /// Returns true if --max-time has ended the refinement.
   [[nodiscard]] bool has_run_out_of_time() const { return has_run_out_of_time_; }
@@ -70,7 +70,8 @@ class FinalReductions {
   std::optional<CurrentReduction> reduction_;
   bool may_wait_ = true;
   std::uint64_t led_pass_ = 0;
-  /// For each member that ranked first while this member was leading, its led_pass() at that time.
+  /// The led_pass() of each rival coordinator when this member first saw that rival. A rival is a
+  /// member that ranks first while this member is leading the refinement.
   std::map<PeerId, std::uint64_t> rival_passes_;
   std::optional<Instant> first_started_at_;  ///< When start() was first called.
   std::optional<Instant> cancelled_at_;

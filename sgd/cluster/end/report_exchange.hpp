@@ -10,7 +10,7 @@ namespace hogwild::sgd {
 
 /// Synchronizes the run's results between members: the learning curve, the solver's saved pass and
 /// the final record. Heartbeats carry only the most recent points of the curve and the record's id.
-/// If a heartbeat shows that this member is missing more than that, it downloads a RunReport.
+/// If this member is missing any other results that a peer has, it downloads a RunReport.
 ///
 /// Invariant: once this member has a final record, only a better record can change its results.
 class ReportExchange {
@@ -40,8 +40,10 @@ class ReportExchange {
   RunState& state_;
   StopRules& stop_rules_;
   Termination& termination_;
-  bool needs_report_ = false;  ///< True if a peer has more history, or a final record to adopt.
-  bool needs_full_report_ = false;  ///< True once a brief report has referred to an unknown model.
+  /// True if a peer has a longer history, or a final record that this member should adopt.
+  bool needs_report_ = false;
+  /// True if a full report is needed, because a brief report referred to an unknown model.
+  bool needs_full_report_ = false;
 };
 
 }  // namespace hogwild::sgd

@@ -5,8 +5,7 @@
 //
 // * Termination agrees on the final state, and decides when this member may exit.
 // * FinalReductions decides how long the reductions of the final evaluation may take.
-// * ReportExchange fetches the results that other members have, and merges them into the local
-// state.
+// * ReportExchange fetches other members' results, and merges them into the local state.
 // * decide_departure() decides when a member may finish leaving, and whether it is the last member.
 
 #include <cstdint>
@@ -55,17 +54,18 @@ class Termination {
   /// while a snapshot is being downloaded.
   /// REQUIRES: the state is kStopped, and there is a final record.
   std::optional<Wait> await_final_state(bool is_fetching, Instant now, RunOutbox& out);
-  /// Enters kDone when all live members have confirmed, or that wait times out.
-  /// REQUIRES: kConfirmed.
+  /// Enters kDone once all live members have confirmed the result, or after a timeout.
+  /// REQUIRES: the state is kConfirmed.
   std::optional<Wait> await_confirmations(Instant now, RunOutbox& out);
-  /// Returns a Wait for the members that still need the result, if any. REQUIRES: kDone.
+  /// Returns a Wait for the members that still need the result, if any.
+  /// REQUIRES: the state is kDone.
   [[nodiscard]] std::optional<Wait> find_wait_to_exit(Instant now) const;
 
   /// Adopts the ending section of a `heartbeat` from this run. REQUIRES: the section is present.
   void on_heartbeat(const Heartbeat& heartbeat, Instant now, RunOutbox& out);
-  /// Handles the result of the final evaluation. `report` has the metrics that the caller computed,
-  /// and `outcome` has the evaluated state and its history row. Creates the final record, adopts
-  /// it, and adds the resulting events to `out`.
+  /// Handles the result of the final evaluation. `report` contains the metrics that the caller
+  /// computed, and `outcome` contains the evaluated state and its history row. Creates the final
+  /// record, adopts it, and adds the resulting events to `out`.
   void on_evaluated(const EvaluationReport& report, Evaluator::Outcome outcome, Instant now,
                     RunOutbox& out);
   /// Adopts `record` as the run's agreed outcome, unless the current record takes precedence or the

@@ -51,7 +51,8 @@ class HeartbeatSender {
 };
 
 /// Returns the coordinator's heartbeat period. The coordinator must send several heartbeats per
-/// coordinator timeout, because some may be lost. Six per minimum timeout are always enough.
+/// coordinator timeout, because some may be lost. It is always enough to send six heartbeats per
+/// kMinCoordinatorTimeout.
 [[nodiscard]] inline std::chrono::nanoseconds coordinator_period(const Timeouts& timeouts) {
   return std::max<std::chrono::nanoseconds>(kMinCoordinatorTimeout / 6,
                                             timeouts.coordinator_heartbeat_interval());

@@ -71,13 +71,13 @@ class TickSchedule {
 /// A member's state machine. It stores the current state and the data that transitions depend on:
 /// the run to join, the stop order and the final record. Other protocol components decide when to
 /// make a transition. Each transition asserts that it starts from a valid state and that the
-/// invariants of the new state hold, and adds the resulting commands and notices to `out`.
+/// invariants of the new state hold. It adds any resulting commands and notices to `out`.
 ///
 /// Thread safety: network thread only.
 class Lifecycle {
  public:
   enum class State : std::uint8_t {
-    kWaiting,    ///< Not in a run. Waiting for its data, other members or their run.
+    kWaiting,    ///< Not in a run. Waiting for data, for other members or for a run to join.
     kJoining,    ///< Not in a run yet. Fetching, creating or restoring a snapshot of target_run().
     kFollowing,  ///< Holds the run's state and applies deltas, but has no workers.
     kTraining,   ///< The workers are training.
@@ -90,7 +90,7 @@ class Lifecycle {
     kStaying,
     kLeaving,  ///< Handing over its last deltas, and checking whether another member is staying.
     kGone,     ///< Has left. Another member holds the model, or there is no model to keep.
-    kLastOut,  ///< Has left, and no other member is staying, so it finishes the run alone.
+    kLastOut,  ///< Was the last member to leave, and therefore finishes the run alone.
   };
 
   /// Creates a lifecycle in state kWaiting. `ticks` must outlive this object.

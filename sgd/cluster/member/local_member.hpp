@@ -29,11 +29,10 @@ namespace hogwild::sgd {
 
 /// A node's configuration for Run, taken from its command line.
 struct RunOptions {
-  /// The job options that the user specified. This node refuses to join a run with different
-  /// values.
+  /// The job options that the user specified. This node refuses to join a run whose options
+  /// conflict with them.
   JobOptions job{};
-  /// True if the node has seeds (--join). It then does not create a run until it has contacted a
-  /// seed.
+  /// True if the node has seeds (--join). Such a node must contact a seed before it creates a run.
   bool must_meet_peer = false;
   bool is_trainer = true;  ///< False if this member only replicates the state.
   /// True if the user specified training data for this member, even if the data turns out to be
@@ -42,15 +41,15 @@ struct RunOptions {
   double rate_limit = 0;  ///< The maximum number of updates per second, or 0 if not specified.
   /// Capacity of the log that keeps deltas for retransmission.
   std::size_t delta_log_bytes = std::size_t{64} << 20U;
-  /// The number of origins without a live owner that are kept active; see Replica. The deltas of an
-  /// active origin can still be retransmitted, so this value should exceed the number of members
-  /// that may be unreachable at the same time.
+  /// The maximum number of origins that are kept active after their process has ended; see Replica.
+  /// Only the deltas of active origins can be retransmitted, so this value should exceed the number
+  /// of members that may be unreachable at the same time.
   std::size_t max_ended_origins = 512;
   std::string name{};          ///< This member's name.
   std::uint64_t name_key = 0;  ///< Hash of this member's name, used to assign rows to it.
   /// The maximum number of bytes that one call may copy, encode or decode on the network thread.
-  /// The default takes a few milliseconds. Larger states are copied in slices, and are encoded or
-  /// decoded in a RunJob.
+  /// Processing the default amount takes a few milliseconds. Larger states are copied in slices,
+  /// and are encoded or decoded in a RunJob.
   std::size_t max_inline_bytes = std::size_t{1} << 20U;
   /// How long this member waits without progress before it gives up (--join-timeout).
   std::optional<std::chrono::nanoseconds> join_timeout{};
@@ -61,8 +60,8 @@ struct RunOptions {
 
   /// Returns true if this member is configured to train on its own rows.
   [[nodiscard]] bool brings_rows() const { return is_trainer && names_training_data; }
-  /// Returns true if this member's options define a job, so that it may create a run. Any other
-  /// member is a *joiner*, whose options are only checked against the job.
+  /// Returns true if this member's options define a job, so that it may create a run. A member that
+  /// does not define a job is a *joiner*. A joiner's options are only checked against the job.
   [[nodiscard]] bool defines_job() const {
     return brings_rows() && (!must_meet_peer || job.expect);
   }
@@ -91,7 +90,7 @@ class LocalMember {
 
   [[nodiscard]] PeerId id() const { return id_; }
   [[nodiscard]] std::uint64_t start_time() const { return start_time_; }
-  /// Returns true if member `id`, described by `peer`, started before this member.
+  /// Returns true if this member started later than member `id`, which `peer` describes.
   [[nodiscard]] bool is_younger_than(PeerId id, const Peer& peer) const {
     return std::pair(peer.start_time, id) < std::pair(start_time_, id_);
   }
@@ -100,7 +99,8 @@ class LocalMember {
   [[nodiscard]] const std::shared_ptr<const LocalData>& data() const { return data_; }
   /// Returns true if this member has training rows, and is allowed to train on them.
   [[nodiscard]] bool will_train() const { return options_.is_trainer && data_ && data_->has_train; }
-  /// Replaces the description of the loaded data. The first call completes settings() and job().
+  /// Replaces the description of the loaded data. The first call also fills in the parts of
+  /// settings() and job() that depend on the data.
   void set_data(LocalData data);
   /// Adds `command` to `out`. The caller of Run responds to the command by supplying new data.
   /// REQUIRES: !awaits_data().
@@ -121,7 +121,7 @@ class LocalMember {
   /// Returns the number of calls to note_progress().
   [[nodiscard]] std::uint64_t progress() const { return progress_; }
   /// Returns the shard of the member `id`, if it has one.
-  /// REQUIRES: `id` is a live peer, or is this member and its data are loaded.
+  /// REQUIRES: `id` is a live peer or this member. If it is this member, the data must be loaded.
   [[nodiscard]] std::optional<ShardKey> find_shard(PeerId id) const {
     assert(id == id_ ? data_ != nullptr : peers_.contains(id));
     return id == id_ ? data_->shard : peers_.find(id)->heartbeat.shard;

@@ -25,8 +25,8 @@ struct MemberView {
   std::uint64_t start_time = 0;
   /// Hash of the member's name, used to assign rows to it in synchronous runs and with --split.
   std::uint64_t name_key = 0;
-  /// True if the member was declared dead only because it stopped responding, so it may just be cut
-  /// off by a network partition.
+  /// True if the member was declared dead only because it stopped responding. It may still be
+  /// running on the other side of a network partition.
   bool is_lost = false;
   /// True if the member has left the cluster, or has been removed from it.
   bool has_left = false;
@@ -41,8 +41,8 @@ struct Peer {
   std::string name;
   Instant joined_at{};  ///< When this member first learned of the peer.
   bool has_heartbeat = false;
-  /// The newest heartbeat, without its history rows and version vector. It has no sections until
-  /// `has_heartbeat` is true.
+  /// The peer's newest heartbeat, without the history rows and the version vector. The optional
+  /// sections are absent until `has_heartbeat` is true.
   Heartbeat heartbeat;
   /// The deltas that the peer is known to have, collected from heartbeats and acks.
   std::map<OriginId, VersionVectorEntry> version_vector;
@@ -70,10 +70,9 @@ struct Peer {
   void acknowledge(OriginId origin, std::uint64_t seq);
 };
 
-/// The maximum number of ack peers. A member's ack peers are the few peers whose acknowledgements
-/// it uses for flow control and congestion control, which keeps the cost independent of the cluster
-/// size. The value was chosen by hand: more ack peers represent the cluster better, but send more
-/// acks.
+/// The maximum number of ack peers. A member uses only the acknowledgements of its ack peers for
+/// flow control and congestion control, so the cost does not depend on the cluster size. The value
+/// was chosen by hand. A larger value would sample the cluster better, but would require more acks.
 inline constexpr std::size_t kMaxAckPeers = 8;
 
 /// The table of other live members and their newest heartbeats. It also remembers members that
@@ -183,8 +182,8 @@ class Peers {
                                        const std::vector<PeerId>& donors) const;
 
   /// Chooses a random member of `candidates` to send a request to, or returns 0 if the list is
-  /// empty. It prefers peers whose last request did not fail, and among them peers with a recent
-  /// heartbeat.
+  /// empty. Peers whose last request did not fail are preferred. Among those, peers with a recent
+  /// heartbeat are preferred.
   [[nodiscard]] PeerId choose_source(std::vector<PeerId> candidates, std::mt19937_64& random) const;
   /// Records the success or failure of a TCP request to `from`. After a failure, the next attempt
   /// to join that peer's run is delayed by a quarter of the time that requests have been failing.
@@ -209,7 +208,7 @@ class Peers {
   std::vector<MemberView> gone_;
   std::map<ShardKey, std::string> shard_holders_;
   RunId run_ = 0;
-  std::vector<PeerId> initial_members_;  ///< Sorted.
+  std::vector<PeerId> initial_members_;  ///< The run's initial members, sorted by id.
   RejectionCounts rejections_{};
 };
 

@@ -25,7 +25,8 @@ class StallDetector {
   [[nodiscard]] Instant last_tick_at() const { return last_tick_at_; }
 
   // ── Missing updates ──
-  /// Records the run's update count, and whether training `is_paused` because rows have no reader.
+  /// Records the run's update count. `is_paused` is true if training is paused because some rows
+  /// have no reader.
   void note_training(std::uint64_t updates, bool is_paused, Instant now);
   /// Resets is_paused() at the start of a tick.
   void clear_pause() { is_paused_ = false; }
@@ -36,9 +37,11 @@ class StallDetector {
 
   // ── Waits ──
   /// Restarts --join-timeout if `heartbeat` shows progress compared with the previous heartbeat
-  /// from `peer`. Returns true if the progress is a new refinement pass, which implies `run` != 0.
+  /// from `peer`. Returns true if the peer has reached a new refinement pass, which can happen only
+  /// if `run` != 0.
   bool note_heartbeat(const Peer& peer, const Heartbeat& heartbeat, RunId run, Instant now);
-  /// Records the `wait` of this tick, and adds a DataMissing notice to `out` when one is due.
+  /// Records what this member is waiting for in this tick, and adds a DataMissing notice to `out`
+  /// when one is due.
   void record_wait(std::optional<Wait> wait, RunId run, Instant now, RunOutbox& out);
   /// Returns true if the recorded wait has timed out. Otherwise schedules a tick for its deadline.
   [[nodiscard]] bool check_timeout(RunId run, Instant now);

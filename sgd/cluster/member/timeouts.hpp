@@ -22,11 +22,11 @@ inline constexpr std::chrono::milliseconds kMinHeartbeatInterval{100};
 /// The heartbeat interval grows by this much per member, so that a member sends at most 100
 /// heartbeats per second.
 inline constexpr std::chrono::milliseconds kHeartbeatIntervalPerMember{10};
-/// The heartbeat interval before a run exists. It can be long, because changes are sent early and
-/// regular heartbeats only repeat them.
+/// The heartbeat interval before a run exists. It can be long, because every change triggers an
+/// early heartbeat.
 inline constexpr std::chrono::seconds kIdleHeartbeatInterval{1};
 /// The heartbeat interval during kWarmUpTime. It is short because heartbeats acknowledge deltas,
-/// which raises the send rate.
+/// and frequent acknowledgements let the send rate increase faster.
 inline constexpr std::chrono::milliseconds kWarmUpHeartbeatInterval{10};
 /// The period after entering a run during which congestion control is still ramping up.
 inline constexpr std::chrono::seconds kWarmUpTime{1};
@@ -37,9 +37,10 @@ inline constexpr std::chrono::milliseconds kEndingHeartbeatInterval{20};
 inline constexpr std::chrono::microseconds kFastHeartbeatIntervalPerPair{100};
 /// The minimum time between two sweeps of heartbeats, so that simultaneous changes share a sweep.
 inline constexpr std::chrono::milliseconds kMinSweepInterval{5};
-/// The maximum age of a recent heartbeat. Losing 20 in a row indicates a broken link. Extended.
+/// A heartbeat counts as recent for this long. Losing 20 heartbeats in a row indicates a broken
+/// link. Extended.
 inline constexpr std::chrono::seconds kHeartbeatFreshness{2};
-/// The time between ticks of a member without workers, which only has long timers to check.
+/// The time between ticks when a member has no workers, and therefore no short timers to check.
 inline constexpr std::chrono::milliseconds kIdleTickInterval{100};
 /// The minimum time between two ticks, per other member. A tick iterates over all members, so
 /// ticking on every message would have quadratic cost.
@@ -60,20 +61,22 @@ inline constexpr std::chrono::minutes kTaskTimeout{10};
 
 // ── Entering a run ──
 
-/// How long to wait for the first heartbeat from a live member, which may be in a run. Extended.
+/// How long to wait for the first heartbeat from a live member, in case that member is already in a
+/// run. Extended.
 inline constexpr std::chrono::seconds kMaxSilenceWait{10};
-/// How long a member with a checkpoint waits for its seeds, which may have a newer state or job.
+/// How long a member with a checkpoint waits for its seeds, in case they have a newer state or a
+/// different job.
 inline constexpr std::chrono::seconds kMaxSeedWait{2};
 /// The time within which all fragments of a member's first heartbeat are expected to arrive.
 inline constexpr std::chrono::milliseconds kHeartbeatFragmentWait{200};
-/// A joiner waits this long before it requests a snapshot, so that its kJoining heartbeat arrives
-/// first and the other members keep the later deltas.
+/// How long a joiner waits before it requests a snapshot. The delay lets its kJoining heartbeat
+/// arrive first, so that the other members keep the deltas published after the snapshot.
 inline constexpr std::chrono::milliseconds kSnapshotRequestDelay{10};
 /// How long a new run waits for missing initial members, and keeps all deltas for them. Extended.
 inline constexpr std::chrono::seconds kInitialMemberTimeout{10};
 /// The default of --join-timeout. It allows for a reboot, or for a new pod on another machine.
 inline constexpr std::chrono::minutes kDefaultJoinTimeout{10};
-/// Delay before warning about missing data, because a member with data may be about to join.
+/// How long to wait before warning about missing data, in case a member with data is about to join.
 inline constexpr std::chrono::seconds kMissingDataWarningDelay{5};
 
 // ── Training ──
@@ -81,12 +84,12 @@ inline constexpr std::chrono::seconds kMissingDataWarningDelay{5};
 /// The broadcast interval grows by this much per member, so that a member sends at most 4,000
 /// timer-driven batches of deltas per second.
 inline constexpr std::chrono::microseconds kBroadcastIntervalPerMember{250};
-/// Upper bound on the time between asynchronous deltas, which grows with the age of the run. This
-/// limits the work lost in a crash.
+/// Upper bound on the time between asynchronous deltas. That time grows as the run goes on, and the
+/// bound limits the work lost in a crash.
 inline constexpr std::chrono::duration<double> kMaxBatchingTime{1};
-/// A run that receives no updates for this long is considered to be waiting, and a member that
-/// makes no progress on a reduction or transfer for this long is replaced. Dead members are
-/// detected sooner. Extended.
+/// The time without progress that counts as a stall. A run that receives no updates for this long
+/// is reported as waiting. A member that stalls during a reduction or transfer is replaced. Dead
+/// members are detected sooner. Extended.
 inline constexpr std::chrono::seconds kStallDelay{30};
 /// The time between refills of the workers' queue with --rate. It is too short to be noticeable.
 inline constexpr std::chrono::milliseconds kRateLimitedFeedInterval{20};
@@ -110,8 +113,8 @@ inline constexpr std::chrono::seconds kFirstRoundTimeout{10};
 /// A coordinator is considered slow if its queueing delay exceeds this value, which equals several
 /// rounds of the default length.
 inline constexpr std::chrono::milliseconds kMaxCoordinatorDelay{100};
-/// A slow coordinator hands over after this time, so that it delays the run about as much as an
-/// unresponsive coordinator would.
+/// How long a coordinator may be slow before it hands over to another member. With this value, a
+/// slow coordinator delays the run about as much as an unresponsive one.
 inline constexpr std::chrono::milliseconds kSlowCoordinatorTimeout = kMinCoordinatorTimeout;
 /// Rounds count as stalled after this time without a coordinator. A normal takeover is faster.
 inline constexpr std::chrono::seconds kStalledRoundsDelay{1};
@@ -122,9 +125,10 @@ inline constexpr std::chrono::seconds kStalledRoundsDelay{1};
 /// not help.
 inline constexpr std::chrono::milliseconds kMinSnapshotBackoff{500};
 inline constexpr std::chrono::seconds kMaxSnapshotBackoff{30};
-/// How long to wait for a snapshot that loses no work before one member accepts a loss. Extended.
+/// How long to wait for a snapshot that can be installed without losing deltas. After that, the
+/// member with fewer updates accepts the loss. Extended.
 inline constexpr std::chrono::seconds kLosslessMergeTimeout{4};
-/// A resumed member keeps all deltas for this time, because other members may restart later.
+/// How long a member keeps all deltas after resuming a run, in case other members restart later.
 inline constexpr std::chrono::minutes kRestartRetention{10};
 
 // ── Transfers ──
@@ -147,14 +151,14 @@ inline constexpr std::chrono::seconds kMinReduceStragglerWait{1};
 /// scheduler time slices and several CPU quota periods.
 inline constexpr std::chrono::milliseconds kMinPaceWindow{250};
 /// The time allowed for a reduction to evaluate the model after the user interrupts the refinement.
-/// Together with kLeaveTimeout, it fits within the 10 s that `docker stop` allows.
+/// This timeout plus kLeaveTimeout is less than the 10 s grace period of `docker stop`.
 inline constexpr std::chrono::seconds kInterruptedReduceTimeout{3};
 /// How long to wait for the other members to confirm the final state, which may require them to
 /// download a snapshot. Extended.
 inline constexpr std::chrono::seconds kMaxConfirmationWait{15};
-/// The initial timeout for downloading the result from a silent donor, after which another donor is
-/// tried. The timeout doubles on each retry, to allow for slow links. Two donors can stall before
-/// the other members stop waiting for this member.
+/// How long a donor may be silent before the result is requested from another donor. The timeout
+/// doubles on each retry, to allow for slow links. It is short enough that this member can recover
+/// from two stalled donors within kMaxConfirmationWait.
 inline constexpr std::chrono::seconds kMinReportPatience = kMaxConfirmationWait / 4;
 /// How long a confirmed member waits for a member that has not joined the run yet. A short run may
 /// end before that member has learned of it. Extended.
@@ -162,21 +166,21 @@ inline constexpr std::chrono::seconds kMaxJoinWait{2};
 /// How long a finished member waits for members that still need the result but are making no
 /// progress. Extended.
 inline constexpr std::chrono::seconds kMaxExitWait{5};
-/// How long to wait for the other members of a resumed run to restart, since they may have a
-/// result.
+/// How long to wait for the other members of a resumed run to restart, in case one of them already
+/// has the result.
 inline constexpr std::chrono::seconds kMaxRestartWait{10};
-/// How long a leaving member waits for the others to receive its deltas. This allows for a change
-/// of coordinator, and leaves most of the 10 s that `docker stop` allows. Extended.
+/// How long a leaving member waits for the others to receive its deltas. This is long enough for a
+/// change of coordinator, but well within the 10 s grace period of `docker stop`. Extended.
 inline constexpr std::chrono::seconds kLeaveTimeout{3};
 
 /// Computes the intervals and timeouts of a run from the cluster's size and its measured delays.
 ///
-/// Fixed timers break an overloaded cluster: late messages look lost, so members repeat them,
-/// replace their coordinator and fetch snapshots, which adds to the load. Here every timer has a
-/// minimum for small, healthy clusters, and grows with two inputs:
+/// Fixed timers fail in an overloaded cluster. Late messages appear to be lost, so members resend
+/// them, replace their coordinator and fetch snapshots, all of which adds to the load. Every timer
+/// therefore has a minimum for small, healthy clusters, and grows with two inputs:
 ///
 /// * The number of members. Heartbeats and deltas are sent to every member, so their intervals grow
-///   linearly, which bounds the number of messages that each member sends and receives per second.
+///   linearly. This bounds the number of messages that each member sends and receives per second.
 /// * The queueing delay: how much longer round trips take than they do at best. It is high when
 ///   links, receive buffers or CPUs are overloaded, but not when members are merely far apart.
 ///
@@ -203,8 +207,8 @@ class Timeouts {
   /// Returns the time between two heartbeats to the same member.
   [[nodiscard]] Duration heartbeat_interval() const;
   /// Returns heartbeat_interval() without the adjustment for delays. Coordinators use this
-  /// interval. Otherwise, a coordinator that was alone in measuring long delays would send
-  /// heartbeats less often, and the other members would replace it.
+  /// interval. Otherwise, if only the coordinator measured long delays, it would send heartbeats
+  /// less often than the other members expect, and they would replace it.
   [[nodiscard]] Duration coordinator_heartbeat_interval() const;
   /// Returns the time between two heartbeats at the start and the end of a run, when members wait
   /// for each other's state. `minimum` applies to small, healthy clusters.
@@ -219,9 +223,9 @@ class Timeouts {
   /// Returns how long this member waits before taking over a task from an inactive coordinator. The
   /// timeout is multiplied by the number of members that rank ahead of this member.
   [[nodiscard]] Duration coordinator_timeout() const;
-  /// Returns `timeout` plus the amount by which coordinator_timeout() exceeds its minimum, which
-  /// lengthens it in a large or overloaded cluster. Use it for every wait that spans several
-  /// heartbeats.
+  /// Returns `timeout`, lengthened for a large or overloaded cluster. The extra time is the amount
+  /// by which coordinator_timeout() exceeds its minimum. Use this function for every wait that
+  /// spans several heartbeats.
   [[nodiscard]] Duration extended(Duration timeout) const {
     return timeout + (coordinator_timeout() - kMinCoordinatorTimeout);
   }

@@ -17,13 +17,14 @@ namespace hogwild::sgd {
 
 /// Describes what a member is waiting for, and from whom.
 struct Wait {
-  /// The HTTP API reports these values as http::WaitReason, which has the same order.
+  /// Why the member is waiting. The HTTP API reports it as http::WaitReason, whose values are in
+  /// the same order.
   enum class Reason : std::uint8_t {
     kOwnData,       ///< This member is loading its data.
-    kCluster,       ///< This member has --join, but has not reached any of those nodes.
+    kCluster,       ///< This member has not reached any of its --join addresses.
     kJob,           ///< No member defines a job, or members define conflicting jobs.
     kMoreNodes,     ///< Fewer than --expect members are present.
-    kPeers,         ///< Other members have not done their part yet.
+    kPeers,         ///< Other members have not completed the current step yet.
     kTransfer,      ///< The run's state or rows have not arrived yet.
     kTrainingRows,  ///< No member has the training rows.
   };

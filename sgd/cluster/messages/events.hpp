@@ -44,8 +44,9 @@ struct LoadRows {
 struct ReadSegments {
   std::vector<std::uint32_t> segments;  ///< Ascending positions in LocalData::segment_bytes.
 };
-/// Compute the DataSummary for exactly these `segments`, or compute the local shard's DataSummary
-/// and its response to `request`; see shard_statistics.hpp. Then call Run::on_data_loaded().
+/// Compute statistics of the local data, then call Run::on_data_loaded(). For a shard, compute its
+/// DataSummary and its response to `request`; see shard_statistics.hpp. Otherwise compute the
+/// DataSummary of exactly these `segments`.
 struct ComputeStatistics {
   std::vector<std::uint32_t> segments;  ///< Ascending positions in LocalData::segment_bytes.
   std::shared_ptr<const ShardStatistics> request{};
@@ -67,9 +68,12 @@ struct Evaluate {
 };
 /// Continue the final evaluation with the result of Run::start_reduction().
 struct ContinueEvaluation {
-  std::shared_ptr<std::optional<ReduceAnswer>> total;  ///< Never null. The caller may move from it.
+  /// The result of the reduction. The pointer is never null, and the caller may move from the
+  /// value.
+  std::shared_ptr<std::optional<ReduceAnswer>> total;
 };
-/// Call `compute` with the local rows on another thread. Then call `on_done`, even if it failed.
+/// Call `compute` with the local rows on another thread. Then call `on_done`, even if `compute`
+/// failed.
 struct ComputeReduction {
   std::function<void(const JobRows&, const PassResources&)> compute;
   std::function<void(Instant now)> on_done;
@@ -78,7 +82,7 @@ struct ComputeReduction {
 struct ExportModel {};
 /// Leave the cluster, because this node's options or data conflict with the run.
 struct LeaveRefused {
-  std::string reason;  ///< May quote class names, which are user data.
+  std::string reason;  ///< The explanation. It may contain user data, such as class names.
 };
 /// Leave the cluster, because the workers computed a value that is too large.
 struct LeaveOverflowed {};
@@ -104,7 +108,7 @@ struct RunEntered {
 };
 /// No live member has training rows.
 struct DataMissing {
-  RunId run;  ///< 0 if there is no run yet.
+  RunId run;  ///< The current run, or 0 if there is none yet.
 };
 /// The evaluation history has a new row, or was replaced.
 struct HistoryChanged {};
@@ -117,15 +121,15 @@ struct StopOrdered {
 struct StateConfirmed {
   PeerId coordinator;
 };
-/// Retransmission by `source` failed, so this member fetches a snapshot.
+/// `source` failed to retransmit missing deltas, so this member is fetching a snapshot instead.
 struct FellBehind {
   PeerId source;
 };
-/// An object from `source` could not be decoded, or could not be encoded if `source` is this
-/// member.
+/// An object received from `source` could not be decoded. If `source` is this member, the object
+/// could not be encoded.
 struct InvalidObject {
   PeerId source;
-  const char* kind;  ///< For example "snapshot".
+  const char* kind;  ///< The kind of object, such as "snapshot".
 };
 /// A synchronous round was committed.
 struct RoundCommitted {

@@ -121,8 +121,9 @@ struct EndingSection {
   std::uint64_t refinement_pass = 0;     ///< See RefinementProgress::last_pass().
   std::uint64_t saved_pass = 0;          ///< See RefinementProgress::saved_pass().
   std::uint64_t led_pass = 0;            ///< See FinalReductions::led_pass().
-  std::uint64_t confirmed_members = 0;   ///< In kDone, Confirmation::confirmed. Otherwise 0.
-  std::uint64_t final_record_id = 0;     ///< FinalRecord::id(), or 0 without a final record.
+  /// The number of members that hold the final state (Confirmation::confirmed). 0 before kDone.
+  std::uint64_t confirmed_members = 0;
+  std::uint64_t final_record_id = 0;  ///< The id of the sender's final record, or 0 if it has none.
 };
 
 /// The UDP message that a member periodically sends to every other member to report its protocol
@@ -134,15 +135,15 @@ struct Heartbeat {
   /// same number.
   std::uint64_t number = 0;
   std::uint64_t sent_us = 0;  ///< The sender's clock, as returned by to_timestamp().
-  /// The latest `sent_us` from the receiver, plus the time since the sender received it. The
-  /// receiver subtracts this value from its clock to compute the round-trip time. 0 if the sender
-  /// has not yet received a heartbeat from the receiver.
+  /// An echo of the receiver's latest `sent_us`, plus the time since that heartbeat arrived. The
+  /// receiver subtracts this value from its clock to compute the round-trip time. It is 0 if the
+  /// sender has not yet received a heartbeat from the receiver.
   std::uint64_t echo_us = 0;
   std::uint64_t progress = 0;  ///< See LocalMember::progress().
   Phase phase = Phase::kNoRun;
   RunId run = 0;  ///< The run that the sender is in or is joining; 0 in kNoRun.
-  /// RunState::job_key(). Before kTraining, the hash of the job that the sender has accepted, or 0
-  /// if there is none.
+  /// Identifies the sender's job; see RunState::job_key(). Before kTraining, it is the hash of the
+  /// job that the sender has accepted, or 0 if there is none.
   std::uint64_t job_key = 0;
   /// Job::reading_key of the sender's run, or of `job` if the sender is not in a run.
   std::uint64_t reading_key = 0;
@@ -152,8 +153,8 @@ struct Heartbeat {
   RowState rows = RowState::kNone;
   std::optional<ShardKey> shard{};  ///< The partition that only the sender can read, if any.
   bool is_summing = false;  ///< True while the sender is computing its share of a reduction.
-  /// True if the sender's receive queue recently overflowed, in which case packet loss should not
-  /// be blamed on the network link.
+  /// True if the sender's receive queue recently overflowed. Packet loss then does not indicate a
+  /// problem with the network link.
   bool is_overloaded = false;
   bool has_test = false;  ///< True if the sender has test rows to evaluate the model on.
   /// True if the sender is creating, evaluating or finalizing the run, or is waiting to take over
@@ -163,10 +164,12 @@ struct Heartbeat {
   bool is_leaving = false;             ///< True if the sender is about to leave the cluster.
   bool knows_receiver_leaves = false;  ///< True if the sender has seen the receiver's `is_leaving`.
 
-  std::optional<WaitingSection> waiting{};  ///< Present if and only if phase < kTraining.
-  std::optional<RunningSection> running{};  ///< Present if and only if phase >= kTraining.
-  /// Present in kStopped and later, and in kTraining while the workers are stopping after a stop
-  /// order.
+  /// The sender's startup state. Present if and only if phase < kTraining.
+  std::optional<WaitingSection> waiting{};
+  /// The sender's training state. Present if and only if phase >= kTraining.
+  std::optional<RunningSection> running{};
+  /// The sender's progress in ending the run. It is present in kStopped and later phases, and in
+  /// kTraining while the workers are stopping after a stop order.
   std::optional<EndingSection> ending{};
 
   /// Returns true if `run` and the optional sections are consistent with `phase`.

@@ -56,7 +56,8 @@ struct RunOutbox;
 /// The completion callback of a RunJob. The caller of Run must invoke it on the network thread.
 using JobCompletion = std::move_only_function<void(Instant now, RunOutbox& out)>;
 /// Work that takes too long for the network thread, such as decoding a large snapshot. The caller
-/// of Run runs it on any other thread, and then calls the function that it returns.
+/// of Run executes the job on another thread, and then calls the returned JobCompletion on the
+/// network thread.
 using RunJob = std::move_only_function<JobCompletion()>;
 
 /// The output of a call to Run, which does no I/O itself. The caller sends the messages, stores the

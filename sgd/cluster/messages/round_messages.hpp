@@ -21,8 +21,8 @@ struct RosterEntry {
   friend bool operator==(const RosterEntry&, const RosterEntry&) = default;
 };
 
-/// The coordinator's message that ends a synchronous round. It lists, for each member, the deltas
-/// that make up the state from which all members train next.
+/// The coordinator's message that ends a synchronous round. It lists the deltas to apply from each
+/// member. All members start the next round from the resulting state.
 ///
 /// Commits can be merged: a member that applies two commits, in either order, ends up with every
 /// delta that either commit includes. Two simultaneous coordinators are therefore harmless, and
@@ -72,8 +72,9 @@ struct RoundMessage {
   RunId run = 0;
   std::uint8_t fragment_count = 0;  ///< The number of fragments of the commit; 0 for a report.
   std::uint8_t fragment_index = 0;
-  RoundCommit commit{};  ///< Contains only this fragment's slice of the roster. Unused in a report.
-  RoundReport report{};  ///< Used only if fragment_count is 0.
+  /// The commit, with only this fragment's slice of the roster. Unused in a report.
+  RoundCommit commit{};
+  RoundReport report{};  ///< The report. Used only if fragment_count is 0.
 };
 
 /// Reassembles a RoundCommit from its datagrams. It buffers the fragments of one commit at a time.

@@ -14,9 +14,9 @@ namespace hogwild::sgd {
 /// The maximum chunk size used to transfer a Body.
 inline constexpr std::size_t kMaxChunkBytes = 256U << 10U;
 
-/// A function that supplies the content of a request or response, which does not have to be in
-/// memory. It returns some bytes starting at `offset`, or an empty span at the end of the content.
-/// The bytes remain valid until the next call.
+/// A function that supplies the content of a request or response piece by piece, so that the whole
+/// content does not have to be in memory. It returns some bytes starting at `offset`, or an empty
+/// span at the end of the content. The bytes remain valid until the next call.
 using Body = std::function<std::span<const std::byte>(std::uint64_t offset)>;
 
 /// Returns a Body that consists of `first`, followed by `shared` if it is not null.
@@ -33,7 +33,8 @@ using Body = std::function<std::span<const std::byte>(std::uint64_t offset)>;
 class RpcStream {
  public:
   using Instant = std::chrono::steady_clock::time_point;
-  /// The capacity used for a body that is buffered entirely in memory. A longer body stalls.
+  /// The capacity used for a body that is buffered entirely in memory. The transfer of a longer
+  /// body would stall.
   static constexpr std::uint64_t kMaxCapacity = std::uint64_t{1} << 36U;
 
   /// `wake_protocol` is called when a chunk has arrived, and on close().
@@ -56,8 +57,8 @@ class RpcStream {
   [[nodiscard]] bool has_arrived() const { return has_arrived_; }
   /// Returns true once the response has been transferred, or the connection has failed.
   [[nodiscard]] bool is_closed() const { return is_closed_; }
-  /// Returns when a chunk was last transferred, or when set_capacity() last found the sender
-  /// blocked by a full buffer.
+  /// Returns the time of the last activity. A transferred chunk counts as activity, and so does a
+  /// call to set_capacity() while the buffer is full.
   [[nodiscard]] Instant active_at() const { return active_at_; }
 
   // ── For the transport ──
@@ -89,7 +90,8 @@ class RpcStream {
 /// A TCP request or response, as passed to the transport.
 struct RpcMessage {
   Bytes head{};  ///< A short header, which is sent immediately. Never empty in a response.
-  std::weak_ptr<RpcStream> rpc_stream{};  ///< Carries the bodies. Membership messages have none.
+  /// The stream for the request and response bodies. Membership messages do not use one.
+  std::weak_ptr<RpcStream> rpc_stream{};
 };
 
 }  // namespace hogwild::sgd

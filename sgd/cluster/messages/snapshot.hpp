@@ -28,8 +28,8 @@ struct ShardResult {
 /// The agreed outcome of a run. It identifies the final state and holds the metrics of the final
 /// model. The coordinator creates it, and every member obtains it before it exports the model.
 struct FinalRecord {
-  // The two highest bits of id() mark skipped steps. The lower id wins a tie, so the record of a
-  // coordinator that gave up on a step cannot displace a refined model.
+  // The two highest bits of id() mark skipped steps. The lower id wins a tie, so a record with
+  // skipped steps cannot replace the record of a refined model.
   static constexpr std::uint64_t kUncheckedBit = std::uint64_t{1} << 63U;
   static constexpr std::uint64_t kUnrefinedBit = std::uint64_t{1} << 62U;
 
@@ -44,7 +44,8 @@ struct FinalRecord {
   std::vector<HistoryPoint> history{};
   /// The number of epochs whose counts of missed and repeated rows are final.
   std::uint64_t closed_epochs = 0;
-  std::vector<ShardResult> shards{};  ///< Empty unless the run uses --shard.
+  /// The contribution of each shard. Empty unless the run uses --shard.
+  std::vector<ShardResult> shards{};
 
   /// Returns the number of training rows in the missing shards.
   [[nodiscard]] std::uint64_t rows_missing() const;
@@ -63,9 +64,9 @@ struct PartitionSet {
   std::vector<std::uint32_t> indices;  ///< Positions in the list of all partitions, ascending.
 };
 
-/// Describes the model that a reduction applies to, which determines the shape of requests and
-/// answers. Both pointers are null before a run exists, when the only reduction kinds are kReading
-/// and kStatistics.
+/// Describes the model that a reduction applies to. The model determines the shape of requests and
+/// answers. Before a run exists, both pointers are null, and only kReading and kStatistics
+/// reductions are possible.
 struct ReduceFormat {
   std::shared_ptr<const RunSpec> spec{};
   std::shared_ptr<const UpdateRule> rule{};
@@ -107,12 +108,12 @@ struct PartialSum {
   float elapsed_s = 0;  ///< The time from decoding the task to completing the total.
 };
 
-/// A named member that has entered a run, and the last known state of its process; see
-/// RunParticipants.
+/// The name and last known state of a member that has entered a run; see RunParticipants.
 struct RunMember {
   PeerId id = 0;
   std::string name{};
-  std::uint64_t confirmed_record = 0;  ///< The FinalRecord::id() that it has confirmed, or 0.
+  /// The id of the final record that the member has confirmed, or 0 if there is none.
+  std::uint64_t confirmed_record = 0;
 };
 /// The maximum number of member names recorded for a run.
 inline constexpr std::size_t kMaxRunMembers = 4096;
@@ -162,8 +163,8 @@ void code(Codec& codec, Snapshot& snapshot);
 void code(Codec& codec, RunReport& report, const RunSpec& spec,
           const std::shared_ptr<const Solution>& known = nullptr);
 /// Encodes or decodes all fields of `result` except its number, depending on the direction of
-/// `codec`. Decoding fails if it does not match the run that `spec` describes. The model `known`,
-/// which both ends have, is left out.
+/// `codec`. Decoding fails if it does not match the run that `spec` describes. The model `known` is
+/// not sent, because both ends already have it.
 void code(Codec& codec, EvaluationReport& result, const RunSpec& spec,
           const std::shared_ptr<const Solution>& known = nullptr);
 /// Encodes or decodes `shares`. The receiver must check that it can read the first share.
@@ -177,7 +178,8 @@ void code(Codec& codec, ReduceTask& task, const ReduceFormat& format);
 /// Encodes or decodes `answer`, which must have the shape that `request` asks for.
 void code(Codec& codec, ReduceAnswer& answer, const ReduceRequest& request,
           const ReduceFormat& format);
-/// Encodes or decodes `sum`. The receiver must check that it requested the covered partitions.
+/// Encodes or decodes `sum`. The receiver must check that it requested all partitions in
+/// `sum.covered`.
 void code(Codec& codec, PartialSum& sum, const ReduceRequest& request, const ReduceFormat& format);
 
 }  // namespace hogwild::sgd

@@ -12,9 +12,9 @@
 // one member are its *share*, and the shares are arranged in a tree. A *task* consists of the
 // request and the shares of one subtree, and is sent as a single TCP request. The receiver sums its
 // own share, forwards the remaining shares to its children, and responds with the total and the
-// list of partitions covered. Only the coordinator handles failures, by requesting the missing
-// partitions again. Each tree is used for only one reduction, so unlike in an all-reduce, members
-// have no state to recover.
+// list of partitions included in it. Only the coordinator handles failures, by requesting the
+// missing partitions again. Each tree is used for only one reduction, so unlike in an all-reduce,
+// members have no state to recover.
 // Source: treeAggregate in Apache Spark.
 //
 // If a member fails or is overdue, its partitions are reassigned to other readers. The member still
@@ -67,7 +67,7 @@ class ReduceCollector {
                                                     RunOutbox& out);
 
   [[nodiscard]] const std::vector<Partition>& partitions() const { return owners_.partitions(); }
-  /// Returns true if this member was so slow that its own rows have been reassigned.
+  /// Returns true if this member's own rows have been reassigned because it was too slow.
   [[nodiscard]] bool has_relieved_itself() const { return owners_.is_relieved(local_.id()); }
   /// Returns true if the current reduction depends on a member whose connections keep failing.
   [[nodiscard]] bool has_broken_link() const;
@@ -77,7 +77,8 @@ class ReduceCollector {
   [[nodiscard]] bool lacks_reader() const;
   /// Returns the members whose answers are missing, which may include this member.
   [[nodiscard]] std::vector<PeerId> list_awaited_members() const;
-  /// Returns the awaited members that are failing or stalled and that no other reader can replace.
+  /// Returns the failing or stalled members that the reduction must wait for, because no other
+  /// reader can replace them.
   [[nodiscard]] std::vector<PeerId> list_failing_members() const;
   /// Returns the longest time that any member has been failing, even if it has reported progress.
   [[nodiscard]] std::chrono::nanoseconds failing_time() const;
@@ -108,11 +109,12 @@ class ReduceCollector {
   ReduceFormat format_;
   ReduceOwners owners_;
   PaceMonitor pace_{local_.id()};
-  std::shared_ptr<Reduction> reduction_;  ///< Null between two reductions.
-  /// Test requests that check whether a failed or overdue member has recovered. They may outlive
-  /// the reduction.
+  std::shared_ptr<Reduction> reduction_;  ///< The current reduction, or null if there is none.
+  /// Trial requests, used to check whether a failed or overdue member has recovered. A trial may
+  /// outlive its reduction.
   std::map<PeerId, Branch> trials_;
-  std::set<PeerId> unreached_;  ///< Members that have failed to answer another parent in the tree.
+  /// Members that failed to answer a task that another member forwarded to them.
+  std::set<PeerId> unreached_;
 };
 
 }  // namespace hogwild::sgd

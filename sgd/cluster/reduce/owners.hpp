@@ -18,7 +18,8 @@ namespace hogwild::sgd {
 /// Thread safety: network thread only.
 class ReduceOwners {
  public:
-  /// Assigns `partitions` for collecting statistics before a run. `local` must outlive this object.
+  /// Assigns owners to `partitions`, for collecting statistics before a run exists. `local` must
+  /// outlive this object.
   ReduceOwners(const LocalMember& local, std::vector<Partition> partitions)
       : local_(&local), partitions_(std::move(partitions)) {}
   /// Assigns the partitions of the run `spec`.
@@ -27,11 +28,12 @@ class ReduceOwners {
   /// Sets the live members that have rows. Call it first on each tick.
   void set_readers(const std::vector<PeerId>& readers);
   void set_suspect(PeerId member, bool is_suspect);
-  /// Records that `member` has parsed `partitions`. Before a run, this also makes it their owner.
+  /// Records that `member` has parsed `partitions`. Before a run exists, `member` also becomes the
+  /// owner of those partitions.
   void note_loaded(PeerId member, const PartitionSet& partitions);
-  /// Permanently reassigns the partitions of `member` to the other readers. Returns false instead
-  /// if that would leave more than half of the readers idle, which could happen if random noise
-  /// slows down each reader in turn.
+  /// Permanently reassigns the partitions of `member` to the other readers. Returns false, and
+  /// changes nothing, if that would leave more than half of the readers idle. Without this limit,
+  /// random delays could exclude one reader after another.
   [[nodiscard]] bool try_relieve(PeerId member);
 
   [[nodiscard]] const std::vector<Partition>& partitions() const { return partitions_; }
@@ -43,8 +45,8 @@ class ReduceOwners {
   [[nodiscard]] std::map<PeerId, PartitionSet> find_lost_shares() const;
   /// Returns the fraction of all rows assigned to each owner.
   [[nodiscard]] std::map<PeerId, double> compute_loads() const;
-  /// Returns the estimated number of seconds that the other readers would need to read the
-  /// partitions of `members`, or nullopt if they cannot take them over.
+  /// Estimates how many seconds the other readers would need to read the partitions of `members`.
+  /// Returns nullopt if the partitions cannot be reassigned.
   [[nodiscard]] std::optional<double> estimate_move_s(const std::set<PeerId>& members) const;
 
  private:
@@ -55,14 +57,17 @@ class ReduceOwners {
   const LocalMember* local_;
   std::vector<Partition> partitions_;
   bool has_run_ = false;
-  double reading_s_per_byte_ = 0;          ///< The cost of a member's first access to a segment.
-  std::optional<std::size_t> max_owners_;  ///< Set if all members train on all rows.
+  double reading_s_per_byte_ = 0;  ///< The cost of a member's first access to a segment.
+  /// The maximum number of members that own partitions. Set only if all members train on all rows.
+  std::optional<std::size_t> max_owners_;
   std::vector<PeerId> initial_members_;
   std::vector<PeerId> given_readers_;  ///< The last argument of set_readers().
-  std::vector<PeerId> readers_;  ///< This member, and then the others in the order of succession.
+  /// The readers: this member first, then the others in order of succession.
+  std::vector<PeerId> readers_;
   std::set<PeerId> suspects_;
   std::set<PeerId> relieved_;
-  std::vector<PeerId> owners_ = std::vector<PeerId>(partitions_.size());  ///< divide(suspects_)
+  /// The owner of each partition, as computed by divide(suspects_).
+  std::vector<PeerId> owners_ = std::vector<PeerId>(partitions_.size());
   /// The (member, partition) pairs for which the member has parsed the partition.
   std::set<std::pair<PeerId, std::uint32_t>> loaded_;
 };

@@ -23,8 +23,8 @@ class PaceMonitor {
   /// `root` is the member that collects the reductions.
   explicit PaceMonitor(PeerId root) : root_(root) {}
 
-  /// Records the `times` of one reduction. If this completes a window, returns each slow member
-  /// with the number of seconds of delay that it has caused since it was last on time.
+  /// Records the `times` of one reduction. If this completes a window, returns the slow members.
+  /// Each is mapped to the delay, in seconds, that it has caused since it was last on time.
   [[nodiscard]] std::map<PeerId, double> add(std::span<const ShareTime> times, const Loads& loads);
 
  private:
@@ -41,8 +41,8 @@ class PaceMonitor {
   std::map<PeerId, Lateness> late_;
 };
 
-/// Returns max(1, load of `member` / mean load). A member that takes this many times as long as the
-/// others is not slow, because its rows would take as long elsewhere.
+/// Returns max(1, load of `member` / mean load). A member may take longer than the others by this
+/// factor without counting as slow, because any other member would need as long for the same rows.
 [[nodiscard]] double compute_overload(const PaceMonitor::Loads& loads, PeerId member);
 
 }  // namespace hogwild::sgd

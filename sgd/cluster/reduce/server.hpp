@@ -17,7 +17,8 @@ namespace hogwild::sgd {
 /// Thread safety: network thread only.
 class ReduceServer {
  public:
-  /// Creates a server for the statistics before a run. `local` must outlive it.
+  /// Creates a server that computes only data statistics until enter_run() is called. `local` must
+  /// outlive the server.
   explicit ReduceServer(LocalMember& local) : local_(local) {}
   /// Drops all tasks, and starts serving the reductions of a run. The arguments must remain valid
   /// until the next call.
@@ -26,7 +27,8 @@ class ReduceServer {
   /// Accepts `rpc_stream`, which carries the next task from `parent`. The stream is dropped if this
   /// member cannot answer the task.
   void accept(PeerId parent, std::shared_ptr<RpcStream> rpc_stream, Instant now);
-  /// Queues the sum over this member's `partitions` for `parent`, which may be this member.
+  /// Queues the computation of the sum over `partitions`. `parent` is the member that requested the
+  /// sum, and may be this member.
   [[nodiscard]] std::shared_ptr<OwnAnswer> start_computation(
       PeerId parent, PartitionSet partitions, std::shared_ptr<const ReduceRequest> request);
   /// Drops any task and computation that `parent` has requested.
@@ -50,7 +52,8 @@ class ReduceServer {
   void read_segments(Computation& work, RunOutbox& out);
 
   LocalMember& local_;
-  RunState* state_ = nullptr;  ///< Null before the first run, like `coverage_`.
+  /// The state of the current run. This pointer and `coverage_` are null before the first run.
+  RunState* state_ = nullptr;
   const Coverage* coverage_ = nullptr;
   ReduceFormat format_;
   std::map<PeerId, std::shared_ptr<Task>> tasks_;  ///< Tasks, keyed by parent.

@@ -13,16 +13,20 @@ namespace hogwild::sgd {
 /// The sum over this member's own share.
 struct OwnAnswer {
   bool is_done = false;
-  std::optional<ReduceAnswer> answer;  ///< Absent after a failure. Read it only if `is_done`.
+  /// The sum, or nullopt if the computation failed. Valid only if `is_done` is true.
+  std::optional<ReduceAnswer> answer;
 };
 
 /// One term of a TreeSum: this member's own share, or the subtree of a child.
 struct Branch {
   Subtree shares;
   Instant started_at;
-  std::shared_ptr<OwnAnswer> own{};         ///< Set for this member's share.
-  std::shared_ptr<RpcStream> rpc_stream{};  ///< Set for a child.
-  /// Time spent waiting for the answer, excluding any time in which this member held it back.
+  /// The local result, if this branch is this member's own share.
+  std::shared_ptr<OwnAnswer> own{};
+  /// The connection to the child, if this branch is a child's subtree.
+  std::shared_ptr<RpcStream> rpc_stream{};
+  /// Time spent waiting for the answer, excluding any time when this member's receive buffer was
+  /// full.
   double waited_s = 0;
   /// The time up to which `waited_s` has been counted. Set only while `waited_s` is growing.
   std::optional<Instant> waits_since = started_at;
@@ -33,7 +37,7 @@ struct Branch {
   [[nodiscard]] bool is_answered() const {
     return own ? own->is_done && own->answer : rpc_stream->has_arrived();
   }
-  /// Returns true if the answer has at least begun to arrive.
+  /// Returns true if all or part of the answer has arrived.
   [[nodiscard]] bool is_computed() const {
     return is_answered() || (rpc_stream && rpc_stream->buffered_bytes() > 0);
   }
@@ -82,7 +86,8 @@ class TreeSum {
   std::vector<BranchResult> on_tick(Instant now, RunOutbox& out);
 
   [[nodiscard]] const std::shared_ptr<const ReduceRequest>& request() const;
-  /// Returns the branches whose answers are not yet being added.
+  /// Returns the pending branches, excluding any whose answers are already being added to the
+  /// total.
   [[nodiscard]] const std::vector<Branch>& branches() const { return branches_; }
   /// Returns true if on_tick() has reported all branches as finished.
   [[nodiscard]] bool is_idle() const { return branches_.empty() && adding_ == 0; }

@@ -61,7 +61,8 @@ class Bootstrap {
   [[nodiscard]] bool has_lost_members() const {
     return met_job_ && !has_expected_members(*met_job_);
   }
-  /// Returns true if this member is collecting statistics for a new run, and the readers respond.
+  /// Returns true if this member is collecting statistics for a new run and the readers are
+  /// responding.
   [[nodiscard]] bool has_coordinator_task() const { return statistics_.is_collecting(); }
   /// Handles the departure of member `id`, whose last known state is `peer`.
   void on_member_departed(PeerId id, const Peer& peer);
@@ -72,15 +73,15 @@ class Bootstrap {
   }
 
   // ── Joining the run of another member ──
-  /// Returns the members that can send the job definition, which this member needs in order to read
-  /// its rows. Returns an empty list if the definition is not needed now.
+  /// Returns the members that can send the job definition. This member needs the definition before
+  /// it can read its rows. Returns an empty list if the definition is not needed now.
   [[nodiscard]] std::vector<PeerId> list_job_donors(Instant now) const;
   /// Returns true if this member should try to join the run that `peer` announces. That run must
   /// take precedence over both the previous target and this member's `current` run. `current` is
   /// null if this member is not in a run.
   [[nodiscard]] bool should_join(const Peer& peer, const RunState* current, Instant now) const;
-  /// Checks that the run described by `spec` and `state`, which comes from a donor or the
-  /// checkpoint, matches this member's job.
+  /// Checks that the run described by `spec` and `state` matches this member's job. The run comes
+  /// either from a donor or from the checkpoint.
   [[nodiscard]] std::expected<void, std::string> validate_run(const RunSpec& spec,
                                                               const StateSnapshot& state) const;
   /// Records that this member is incompatible with `run`, for the given `reason`.
@@ -92,8 +93,8 @@ class Bootstrap {
   void set_checkpoint(Snapshot checkpoint);
   /// Returns true if there is a checkpoint and this member intends to resume it.
   [[nodiscard]] bool will_resume() const;
-  /// Checks the checkpoint against this member's job, once the data is loaded. If the checkpoint
-  /// belongs to a different job, it is dropped if its run has finished. Otherwise an error message
+  /// Checks the checkpoint against this member's job, once the data is loaded. A checkpoint of a
+  /// different job is dropped if its run has finished. If that run is unfinished, an error message
   /// for the user is returned.
   [[nodiscard]] std::expected<void, std::string> validate_checkpoint();
   /// Returns true if `peer` is training the same job as the checkpoint, but is missing some of the
@@ -117,8 +118,8 @@ class Bootstrap {
   [[nodiscard]] Step resume_unless_replaced() const;
   /// Returns a Wait for the members whose run this member may still enter, if any.
   [[nodiscard]] std::optional<Wait> find_wait_for_run() const;
-  /// Returns a Wait for the first heartbeats of new members, which may have a run or a different
-  /// job.
+  /// Returns a Wait until the first heartbeat of each new member arrives, because a new member may
+  /// already be in a run or define a different job.
   [[nodiscard]] std::optional<Wait> find_wait_for_newcomers(Instant now) const;
   /// Returns the peers that may count towards --expect, whether or not they are ready.
   [[nodiscard]] std::vector<PeerId> list_candidates(const RunSettings& settings) const;

@@ -27,8 +27,8 @@ namespace hogwild::sgd {
 [[nodiscard]] std::expected<void, std::string> validate_test_data(std::uint64_t fingerprint,
                                                                   const RunSpec& spec);
 
-/// Checks that the rows that `local` has downloaded, if any, are encoded for the run whose
-/// hash_encoding() is `encoding_key`. REQUIRES: local.data() is set.
+/// Checks that any rows downloaded by `local` use the run's encoding. `encoding_key` is the run's
+/// hash_encoding(). REQUIRES: local.data() is set.
 [[nodiscard]] std::expected<void, std::string> validate_downloaded_rows(const LocalMember& local,
                                                                         std::uint64_t encoding_key);
 

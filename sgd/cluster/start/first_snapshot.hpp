@@ -13,14 +13,14 @@ namespace hogwild::sgd {
 struct RunPlan {
   RunId id = 0;
   RunSettings settings;
-  std::vector<PeerId> initial_members;  ///< Sorted.
+  std::vector<PeerId> initial_members;  ///< The members that the run starts with, sorted by id.
   std::shared_ptr<const LocalData> data;
   /// The statistics of all parts of the data.
   std::vector<std::shared_ptr<const DataSummary>> summaries{};
   std::uint64_t creator_start_time = 0;  ///< See RunSpec::creator_start_time.
   Job job{};
   std::vector<RunMember> members{};  ///< All members that have accepted the job.
-  /// The partitions, which record the member that parsed each segment.
+  /// The partitions of the data. For a segment, the entry records which member parsed it.
   std::vector<Partition> partitions{};
   std::uint64_t reading_time_ms = 0;  ///< See RunSpec::reading_time_ms.
 };
@@ -30,8 +30,8 @@ struct RunPlan {
 /// impossible. Takes O(cells) time, and may be called on any thread.
 [[nodiscard]] std::expected<Snapshot, std::string> build_first_snapshot(const RunPlan& plan);
 
-/// Returns the shards in `plan` that cannot be combined with the local shard. Returns none if the
-/// local shard is itself unusable. Any thread may call it.
+/// Returns the shards in `plan` that cannot be combined with the local shard. Returns an empty list
+/// if the local shard is itself unusable. May be called on any thread.
 [[nodiscard]] std::vector<ShardKey> find_unfit_shards(const RunPlan& plan);
 
 }  // namespace hogwild::sgd

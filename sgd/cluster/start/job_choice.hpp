@@ -9,7 +9,7 @@ namespace hogwild::sgd {
 
 /// The reason why this member cannot take part in the cluster's job.
 struct Refusal {
-  std::string reason;  ///< May quote class names, which are user data.
+  std::string reason;  ///< The explanation. It may contain user data, such as class names.
 };
 
 /// The job of the next run, or the reason why this member cannot accept one.

@@ -19,9 +19,9 @@ namespace hogwild::sgd {
 /// training rows:
 ///
 /// * With --split, each reader parses some segments of the input, and answers with their summary.
-/// * With --shard, each reader answers with the summary of its shard. Tables and texts take several
-///   rounds, because the readers must first agree on one recipe: a column may look like numbers in
-///   one shard, and like categories in another.
+/// * With --shard, each reader answers with the summary of its shard. Tables and text data take
+///   several rounds, because the readers must first agree on one recipe. For example, a column may
+///   look numeric in one shard and categorical in another.
 /// * Otherwise the creator has read all rows itself, and sends no request.
 ///
 /// Thread safety: network thread only.
@@ -34,8 +34,8 @@ class StatisticsExchange {
   StatisticsExchange(LocalMember& local, ReduceCollector& collector)
       : local_(local), collector_(collector) {}
 
-  /// Sends any requests that are due to the `readers`, and processes their answers. Returns nullopt
-  /// once the statistics are complete. Call it on every tick while this member is the creator.
+  /// Sends any pending requests to the `readers`, and processes their answers. Returns nullopt once
+  /// the statistics are complete. Call it on every tick while this member is the creator.
   [[nodiscard]] std::optional<Obstacle> step(const std::vector<PeerId>& readers, Instant now,
                                              RunOutbox& out);
   /// Adds the statistics, the partitions and the reading time to `plan`.

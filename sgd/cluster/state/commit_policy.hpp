@@ -19,7 +19,7 @@ class CommitPolicy {
   virtual void save(StateSnapshot& snapshot) const = 0;
   /// Continues from `snapshot`, which has just replaced the local state.
   virtual void on_snapshot_installed(const StateSnapshot& snapshot, Instant now) = 0;
-  /// Applies all received deltas, because this member ends the run alone.
+  /// Applies all received deltas. Called when this member ends the run alone.
   virtual void apply_all_deltas() = 0;
 
   /// Returns true if the deltas of `origin` up to `seq` have been applied, or never will be because

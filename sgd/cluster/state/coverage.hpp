@@ -18,9 +18,9 @@ class Coverage {
   Coverage(const LocalMember& local, const RunState& state) : local_(local), state_(state) {}
 
   // ── This member's rows ──
-  /// Returns true if the local rows use the run's feature order. If the rows are read in parts,
-  /// that order comes from merged statistics, so members encode their rows only after they have
-  /// joined.
+  /// Returns true if the local rows use the run's feature order. If the rows are divided among
+  /// members, that order depends on the merged statistics. Members then encode their rows only
+  /// after joining the run.
   [[nodiscard]] bool has_encoded_rows() const;
   /// Returns true if this member is a reader.
   [[nodiscard]] bool can_train() const { return local_.will_train() && has_encoded_rows(); }
@@ -30,11 +30,12 @@ class Coverage {
   [[nodiscard]] bool awaits_download() const;
 
   // ── Other trainers ──
-  /// Returns true during kInitialMemberTimeout, while late initial members are still expected.
+  /// Returns true while late initial members are still expected. This period lasts for
+  /// kInitialMemberTimeout.
   [[nodiscard]] bool is_waiting_for_initial_members(Instant now) const;
   /// Returns true if `peer` is training in this run, or is an initial member that is still
-  /// expected. Without the second case, the creator of a short run would finish before the others
-  /// begin.
+  /// expected. Expected members are included so that the creator of a short run does not finish
+  /// before the others begin.
   [[nodiscard]] bool is_trainer(PeerId id, const Peer& peer, Instant now) const;
 
   // ── Partitions ──

@@ -82,7 +82,8 @@ class CoordinatorRanking {
   /// Returns the number of members that rank ahead of this member, or 0 if this member is the
   /// coordinator.
   [[nodiscard]] int members_ahead() const { return members_ahead_; }
-  /// Returns true unless the coordinator has test or training rows and this member does not.
+  /// Returns true if this member has every kind of data (training rows, test rows) that the
+  /// coordinator has.
   [[nodiscard]] bool has_equal_data() const {
     return local_.is_missing_test <= coordinator_.is_missing_test &&
            local_.is_missing_train <= coordinator_.is_missing_train;
@@ -107,7 +108,7 @@ class TakeoverTimer {
   /// For the coordinator, it returns true immediately. For a member with n members ahead of it in
   /// `ranking`, it returns true once those members have been inactive for n × `timeout`. Their
   /// activity can postpone the takeover by at most n × kTaskTimeout. Set `is_capable` to false if
-  /// this member would produce a worse result; it then always waits for the maximum time.
+  /// this member would produce a worse result. In that case, it always waits for the maximum time.
   [[nodiscard]] bool try_take_task(const CoordinatorRanking& ranking, bool is_capable,
                                    std::chrono::nanoseconds timeout, Instant now) {
     // A gap between calls means that a new task is due, or that this process was suspended.

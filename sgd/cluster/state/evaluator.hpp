@@ -31,9 +31,9 @@ class Evaluator {
   Evaluator(const RunSpec& spec, Instant now);
 
   /// Returns true if a state with `updates` updates should be evaluated now. Evaluations are due
-  /// after each --loss-interval and at fixed epochs (0.1, 0.2, 0.5, 1, 2, …), or after every epoch
-  /// if the test loss can stop the run. Returns false while an evaluation is in progress, or if the
-  /// history has no capacity for the row.
+  /// after each --loss-interval and at fixed epochs (0.1, 0.2, 0.5, 1, 2, …). If the test loss can
+  /// stop the run, an evaluation is also due after every epoch. Returns false while an evaluation
+  /// is in progress, or if the history has no room for another row.
   [[nodiscard]] bool is_due(std::uint64_t updates, Instant now) const;
   /// Schedules the next evaluation relative to an evaluation at `updates` and `now`. Any
   /// evaluations that were due earlier are skipped.
@@ -65,14 +65,14 @@ class Evaluator {
     bool is_superseded;  ///< True if the history changed during the evaluation.
   };
   /// Completes the evaluation in progress, and combines `report` with the training loss since the
-  /// last history row. Returns nothing if `report` belongs to a different request.
+  /// last history row. Returns nullopt if `report` belongs to a different request.
   [[nodiscard]] std::optional<Outcome> complete(const EvaluationReport& report);
 
   /// Returns the run's evaluations so far, oldest first.
   [[nodiscard]] const std::vector<HistoryPoint>& history() const { return history_; }
   /// Appends `point` to the history, and adds a HistoryChanged notice to `out`. `scalars` are the
-  /// state's counters (SumsSnapshot::scalars) at that point, from which the next point's training
-  /// loss is measured. Returns false if the history is full.
+  /// state's counters (SumsSnapshot::scalars) at that point. They are the baseline for the next
+  /// point's training loss. Returns false if the history is full.
   bool append(HistoryPoint point, std::vector<std::int64_t> scalars, RunOutbox& out);
   /// Removes the refined model's point from the history, if present, because the run will be
   /// finalized again.
@@ -92,7 +92,8 @@ class Evaluator {
   };
 
   const RunSpec& spec_;
-  double next_milestone_ = 0;  ///< In epochs; see next_milestone_epoch().
+  /// The next epoch that triggers an evaluation; see next_milestone_epoch().
+  double next_milestone_ = 0;
   Instant next_at_{};
   std::uint64_t next_updates_ = 0;
   /// The last request number. It starts at the run id, so that a late report from another run does

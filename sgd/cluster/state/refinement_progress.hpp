@@ -9,9 +9,10 @@ namespace hogwild::sgd {
 /// One member's view of the progress of the refinement.
 ///
 /// The *saved request* is the latest ReduceRequest that the solver can resume from. It is part of
-/// the run's state: it is stored in checkpoints and snapshots, a new coordinator continues from it,
-/// and its weights are the current model. A line search also tries poor weights, so a request is
-/// saved only when the next request shows that the solver accepted its weights.
+/// the run's state, and is stored in checkpoints and snapshots. A new coordinator continues from
+/// this request, and the request's weights are the current model. A line search also tries poor
+/// weights, so a request is saved only when the next request shows that the solver accepted its
+/// weights.
 class RefinementProgress {
  public:
   /// A member that falls this many passes behind another member fetches that member's saved
@@ -46,7 +47,7 @@ class RefinementProgress {
   /// Returns the saved request, or null before the solver's first step.
   [[nodiscard]] const std::shared_ptr<const ReduceRequest>& saved() const { return saved_; }
   [[nodiscard]] std::uint64_t saved_pass() const { return saved_ ? saved_->passes() : 0; }
-  /// Returns the last pass that this member has worked on, or 0.
+  /// Returns the number of the last pass that this member has worked on, or 0 if there is none.
   [[nodiscard]] std::uint64_t last_pass() const { return last_ ? last_->passes() : 0; }
   /// Returns the model that the final record will most likely contain, or null if there is none
   /// yet.

@@ -28,12 +28,15 @@ struct PreparedRun {
   std::shared_ptr<const RunSpec> spec;
   std::shared_ptr<const UpdateRule> rule;
   std::unique_ptr<Replica> replica;
-  StateSnapshot state;  ///< `state.replica` was moved into `replica`, except for its scalars.
+  /// The rest of the snapshot. `state.replica` has been moved into `replica`, except for its
+  /// scalars.
+  StateSnapshot state;
   std::uint64_t encoding_key = 0;  ///< See hash_encoding().
 };
 
 /// Builds the replica and the update rule of `snapshot`. The replica publishes as `origin`, and
-/// logs up to `delta_log_bytes`. Takes O(cells) time; any thread may call it.
+/// keeps up to `delta_log_bytes` bytes of deltas in its log. Takes O(cells) time; any thread may
+/// call it.
 /// REQUIRES: the sizes in `snapshot` match its spec, which decode() checks.
 [[nodiscard]] PreparedRun prepare_run(Snapshot snapshot, OriginId origin,
                                       std::size_t delta_log_bytes);
@@ -68,8 +71,7 @@ class RunState {
   /// Returns the estimated memory needed to lead the refinement.
   [[nodiscard]] std::uint64_t refinement_bytes() const { return refinement_bytes_; }
   [[nodiscard]] const std::optional<ResumeInfo>& resumed() const { return resumed_; }
-  /// Returns the memory pool used by the solver, and by all passes and their messages on this
-  /// member.
+  /// Returns the memory pool for the vectors used by the solver, the passes and their messages.
   [[nodiscard]] const ArrayPool& pass_vectors() const { return pass_vectors_; }
   [[nodiscard]] ReduceFormat reduce_format() const { return {spec_, rule_, pass_vectors_}; }
 

@@ -22,16 +22,16 @@ class AntiEntropy {
       : local_(local), state_(state), coverage_(coverage), commits_(commits) {}
 
   // ── Deltas ──
-  /// Records which deltas exist according to a heartbeat, so that missing deltas can be requested.
+  /// Records the deltas that a heartbeat announces, so that any missing deltas can be requested.
   /// Adds a one-time warning to `out` if the sender has the same deltas but a different state.
   void on_heartbeat(PeerId from, const RunningSection& heartbeat, Instant now, RunOutbox& out);
-  /// Adds the deltas that `nack` requests to `out`, addressed to `from`, if they are still in the
-  /// log and within the rate limit for that member.
+  /// Handles a `nack` from member `from` by adding the requested deltas to `out`. A delta is
+  /// skipped if it is no longer in the log, or if it would exceed the rate limit for that member.
   void on_nack(PeerId from, const Nack& nack, Instant now, RunOutbox& out);
   /// Records an acknowledgement of this member's deltas, or handles a request for an
   /// acknowledgement. If the requested deltas have arrived, adds the Ack to `out`.
   void on_ack(PeerId from, const Ack& ack, Instant now, RunOutbox& out);
-  /// Adds to `out` the Ack that the member publishing as `origin` has requested, if all requested
+  /// Adds an Ack to `out` if the publisher of `origin` has requested one and all of the requested
   /// deltas have arrived.
   void send_requested_ack(OriginId origin, RunOutbox& out);
   /// Adds retransmission requests (Nacks) to `out` for the missing deltas whose timers have

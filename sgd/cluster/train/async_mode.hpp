@@ -55,9 +55,9 @@ class ImmediateCommits final : public CommitPolicy {
 /// have received its update. Rows in flight make the model stale, and can cause the run to
 /// overshoot its update limit.
 ///
-/// Invariant: unless this member is cut off by a network partition, it never releases rows that
-/// would bring the number in flight above max_rows_in_flight(), even if messages are delayed or
-/// lost.
+/// Invariant: this member never releases rows that would bring the number in flight above
+/// max_rows_in_flight(), even if messages are delayed or lost. The only exception is when the
+/// member is cut off by a network partition.
 /// Thread safety: network thread only.
 class AsyncMode final : public TrainingMode {
  public:
@@ -138,7 +138,7 @@ class AsyncMode final : public TrainingMode {
   SendWindow window_{local_, state_, coverage_};
   Instant next_publish_at_{};
   Instant published_at_{};
-  Instant next_feed_at_ = Instant::max();  ///< Set if the last feed was rate-limited.
+  Instant next_feed_at_ = Instant::max();  ///< When to retry the last feed, if it was rate-limited.
   std::uint64_t fed_rows_ = 0;             ///< The number of rows given to the workers.
   std::uint64_t queued_blocks_ = 0;        ///< The number of blocks in the workers' queue.
   std::size_t trainer_count_ = 1;          ///< The number of trainers at the last unblocked feed.

@@ -32,7 +32,8 @@ struct RoundInputs {
   /// True if the run is stopping, so rounds only commit outstanding deltas.
   bool is_stopping = false;
   bool is_final = false;  ///< True if the state is final, so no further deltas may be committed.
-  /// True if this member, when it is the coordinator, must not end a round.
+  /// True while a reproducible run is being evaluated. If this member is the coordinator, it must
+  /// not end a round during that time.
   bool is_paused = false;
   /// The number of trainers that the first round waits for; at least 1.
   std::size_t initial_members = 1;
@@ -112,9 +113,8 @@ class Rounds {
   /// implausibly large. Messages of other runs are ignored. Adds replies, relayed reports, commits
   /// and events to `out`.
   bool on_datagram(PeerId from, std::span<const std::byte> payload, Instant now, RunOutbox& out);
-  /// Handles a new delta from the publisher `origin`. The delta may complete a member's
-  /// contribution to the round, or a commit that was waiting for it. Adds any resulting commit and
-  /// events to `out`.
+  /// Handles a new delta from the publisher `origin`. It may be the last missing delta of a
+  /// member's contribution or of a pending commit. Adds any resulting commit and events to `out`.
   void on_delta(OriginId origin, Instant now, RunOutbox& out);
   /// Runs the timers for round deadlines, keep-alives, repeated reports and coordinator takeover.
   /// Adds the resulting commits, reports and events to `out`.
@@ -134,8 +134,8 @@ class Rounds {
   [[nodiscard]] bool is_member() const { return commit_.find(replica_.self()) != nullptr; }
   /// Returns true if the rounds are stalled, because there has been no coordinator for a second.
   [[nodiscard]] bool lacks_coordinator(Instant now) const;
-  /// Returns the member that sent the newest commit or relayed report, and therefore has the deltas
-  /// listed in that message. Returns 0 if this member created the newest commit.
+  /// Returns the member that sent the newest commit or relayed report. That member has all deltas
+  /// listed in the message. Returns 0 if this member created the newest commit.
   [[nodiscard]] PeerId source() const { return coordinator_.source; }
   /// Returns the training time for the current round.
   [[nodiscard]] Duration round_time() const;
@@ -166,7 +166,7 @@ class Rounds {
   };
   /// This member's view of the coordinator.
   struct CoordinatorState {
-    PeerId id = 0;         ///< 0 if there is no coordinator.
+    PeerId id = 0;         ///< The coordinator's id, or 0 if there is no coordinator.
     Instant changed_at{};  ///< When `id` last changed, to another member or to 0.
     std::string reason{};
     Instant last_commit_at{};
@@ -183,7 +183,7 @@ class Rounds {
     Instant deltas_received_at{};
     /// The moving average of the time from a round's deadline to its last contribution.
     Duration message_delay{};
-    /// When most other members became much faster than this member, if they still are.
+    /// When this member became much slower than most others, or nullopt if it is not slow.
     std::optional<Instant> slow_since{};
   };
 

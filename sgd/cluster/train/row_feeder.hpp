@@ -40,15 +40,16 @@ class RowFeeder {
   [[nodiscard]] std::vector<PeerId> trainers(Instant now) const;
   /// Returns true if this member is one of trainers().
   [[nodiscard]] bool is_trainer(Instant now) const;
-  /// Returns true until this member has heard from all initial members, because it would otherwise
-  /// divide the rows differently from them. The wait is limited to Timeouts::coordinator_timeout().
+  /// Returns true until this member has heard from all initial members. If it started training
+  /// before then, it would divide the rows differently from the other members. The wait is limited
+  /// to Timeouts::coordinator_timeout().
   [[nodiscard]] bool is_waiting_to_meet_members(Instant now);
   /// Returns true if this member must pause training because its replica is far behind. The pause
   /// starts when another trainer is more than `max_in_flight` updates ahead, and ends when no
   /// trainer is ahead.
   [[nodiscard]] bool must_catch_up(std::uint64_t max_in_flight);
-  /// Returns the fraction of all updates that this member must contribute, if that fraction is
-  /// fixed regardless of speed because no other member can read its rows.
+  /// Returns the fraction of all updates that this member must contribute, or nullopt if it has no
+  /// shard. The fraction does not depend on speed, because no other member can read the shard.
   [[nodiscard]] std::optional<double> fixed_share() const;
   /// Returns how far one shard may run ahead of the others, in cluster-wide updates. Returns
   /// nullopt unless the run has several shards.
@@ -56,8 +57,8 @@ class RowFeeder {
   /// Divides the rows among the current trainers. Returns true if blocks that were taken but not
   /// trained on may now belong to another member.
   bool update_partition(Instant now);
-  /// Returns the later epoch that the other members have reached, if this member should abandon the
-  /// rest of its partition and skip ahead to that epoch.
+  /// Returns the epoch that this member should skip to in order to catch up with the other members,
+  /// or nullopt if it should finish its current partition.
   [[nodiscard]] std::optional<std::uint64_t> epoch_to_skip_to() const;
   /// Continues with this member's partition of `epoch`.
   void skip_to(std::uint64_t epoch) { block_sampler_.skip_to(epoch); }
@@ -68,15 +69,16 @@ class RowFeeder {
   void return_blocks(const std::vector<RowRange>& blocks);
   /// Returns the maximum number of rows in one of this member's blocks.
   [[nodiscard]] std::uint32_t block_rows() const;
-  /// Returns the maximum number of unreported rows that each of `trainers` members may have trained
-  /// on, chosen so that late updates overshoot the run's limit by less than 5 %. The result is at
-  /// least one block of rows, and is infinite if the run has no update limit.
+  /// Returns how many rows a member may train on before reporting them, given the number of
+  /// `trainers`. The value is chosen so that late updates overshoot the run's limit by less than
+  /// 5 %. The result is at least one block of rows, and is infinite if the run has no update limit.
   [[nodiscard]] double max_overshoot(std::size_t trainers) const;
 
   // ── The rate limit (--rate) ──
   /// Returns this member's rate limit in rows per second, if any. A late joiner without --rate
-  /// inherits the highest limit among the other trainers, because it would otherwise rush through a
-  /// run that was deliberately slowed down. The limit is not part of the job or of a checkpoint.
+  /// inherits the highest limit among the other trainers. Otherwise, it would train at full speed
+  /// in a run that was deliberately slowed down. The limit is not part of the job or of a
+  /// checkpoint.
   [[nodiscard]] std::optional<double> rate_limit() const;
   /// Refills the token bucket. It holds at most `max_rows` plus kMaxQueuedTime's worth of rows.
   void refill_tokens(std::uint64_t max_rows, Instant now);
@@ -93,7 +95,7 @@ class RowFeeder {
   }
   /// Adds the workers' `entries` to the broadcasts in `out`, together with the row blocks that they
   /// complete. The last `waiting_blocks` blocks from next_block() have not been trained on yet.
-  /// Returns the number of rows that the entries cover.
+  /// Returns the number of rows whose updates are in the entries.
   /// REQUIRES: `entries` is not empty, and is sorted by cell.
   std::uint64_t publish(std::vector<CellDelta> entries, std::uint64_t waiting_blocks,
                         RunOutbox& out);
@@ -136,9 +138,10 @@ class RowFeeder {
   const CommitPolicy& commits_;
   bool is_late_joiner_;
   BlockSampler block_sampler_;
-  std::optional<PartitionSampler> partition_sampler_;  ///< Replaces block_sampler_ if set.
-  bool is_catching_up_ = false;                        ///< See must_catch_up().
-  bool has_met_members_ = false;                       ///< See is_waiting_to_meet_members().
+  /// The sampler for --split and --shard. If set, it is used instead of block_sampler_.
+  std::optional<PartitionSampler> partition_sampler_;
+  bool is_catching_up_ = false;   ///< See must_catch_up().
+  bool has_met_members_ = false;  ///< See is_waiting_to_meet_members().
   RateMeter rate_;
   RateMeter cluster_rate_;  ///< Rate of all applied updates, over the same window as `rate_`.
   Instant started_at_{};

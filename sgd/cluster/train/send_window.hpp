@@ -35,9 +35,10 @@ class SendWindow {
   std::uint64_t update(Instant now);
   /// Returns true if all deltas were acknowledged at the last update().
   [[nodiscard]] bool is_empty() const { return unacknowledged_.empty(); }
-  /// Asks the ack peers to acknowledge the latest delta, by adding requests to `out`, if at least
-  /// `min_rows` rows have been published since the last request. If `is_blocked` is true, meaning
-  /// that the workers are waiting, `min_rows` is ignored and unanswered requests are retried.
+  /// Asks the ack peers to acknowledge the latest delta, by adding requests to `out`. Does nothing
+  /// unless at least `min_rows` rows have been published since the last request. If `is_blocked` is
+  /// true, meaning that the workers are waiting, `min_rows` is ignored and unanswered requests are
+  /// retried.
   void request_acks(std::uint64_t min_rows, bool is_blocked, Instant now, RunOutbox& out);
 
  private:
@@ -53,7 +54,7 @@ class SendWindow {
   const RunState& state_;
   const Coverage& coverage_;
   OriginId origin_ = 0;                 ///< The origin of the deltas in unacknowledged_.
-  std::deque<Batch> unacknowledged_;    ///< Oldest first.
+  std::deque<Batch> unacknowledged_;    ///< The unacknowledged batches, oldest first.
   std::uint64_t rows_ = 0;              ///< Total number of rows in unacknowledged_.
   std::uint64_t unrequested_rows_ = 0;  ///< Number of rows published since the last ack request.
   Instant requested_at_{};

@@ -35,8 +35,8 @@ class StopRules {
   /// REQUIRES: `from` is a live member.
   [[nodiscard]] bool on_heartbeat(PeerId from, const RunningSection& heartbeat, Instant now,
                                   RunOutbox& out);
-  /// Appends the entries of another member's `rows` that the local evaluation history does not have
-  /// yet, and adds HistoryChanged notices to `out`. `first` is the index of rows[0] in the history.
+  /// Appends any new entries in `rows`, which come from another member, to the local evaluation
+  /// history. Adds HistoryChanged notices to `out`. `first` is the index of rows[0] in the history.
   /// REQUIRES: the local history has at least `first` rows.
   void copy_rows(std::uint64_t first, const std::vector<HistoryPoint>& rows, Instant now,
                  RunOutbox& out);

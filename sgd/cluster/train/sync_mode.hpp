@@ -101,7 +101,7 @@ class SyncMode final : public TrainingMode {
   void dispatch(RunOutbox& round_outbox, Instant now, RunOutbox& out);
   void on_round_committed(Instant now, RunOutbox& out);
 
-  /// The round that the workers are training in.
+  /// The round that the workers are currently working on.
   struct ActiveRound {
     std::uint64_t round = 0;
     std::uint64_t rows = 0;  ///< The size of the batch.

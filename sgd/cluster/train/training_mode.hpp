@@ -65,8 +65,8 @@ class TrainingMode {
   virtual void on_tick(Instant now, RunOutbox& out) = 0;
 
   // ── Workers ──
-  /// Feeds rows to the workers and publishes their updates, if either is due. Returns when it must
-  /// be called again if no other input arrives.
+  /// Feeds rows to the workers and publishes their updates, if either is due. Returns the time at
+  /// which this function must be called again if no other input arrives.
   virtual Instant drive(WorkerChannel& workers, const LinkState& link, Instant now,
                         RunOutbox& out) = 0;
   /// Publishes the last updates of workers that have exited.

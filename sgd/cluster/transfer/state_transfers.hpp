@@ -20,8 +20,8 @@ struct SnapshotCounters {
 
 /// A deferred encoding of a snapshot or a run report.
 struct Encoder {
-  std::function<Bytes()> encode;  ///< May be called on any thread.
-  std::size_t model_bytes = 0;    ///< Size of the model in the object, or 0 if it has none.
+  std::function<Bytes()> encode;  ///< Encodes the object. May be called on any thread.
+  std::size_t model_bytes = 0;    ///< Size of the model to be encoded, or 0 if there is no model.
 };
 
 /// Returns the model size in bytes for `spec`, at 32 bits per weight.

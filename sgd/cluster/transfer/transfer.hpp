@@ -75,7 +75,8 @@ class Donor {
 struct FetchTarget {
   TransferRequest request;
   std::vector<PeerId> donors;
-  /// True if all members may need the object at the same time, and relay it to each other.
+  /// True if all members may need the object at the same time, in which case they relay it to each
+  /// other.
   bool is_for_all = false;
 };
 
