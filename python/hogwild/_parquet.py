@@ -438,8 +438,8 @@ def _describe_column_problem(name: str, files: list[File]) -> str | None:
     if not lacking:
         return None
     return (
-        f'column "{name}" is not in {len(lacking)} of {len(files)} files, such as {lacking[0]}; '
-        "its values count as missing there"
+        f'column "{name}" is absent from {len(lacking)} of {len(files)} files (for example, {lacking[0]}); '
+        "its values count as missing in those files"
     )
 
 

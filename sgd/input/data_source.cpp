@@ -239,8 +239,8 @@ std::string explain_error(const DataError& error, const DataSource& source) {
   const bool fails_at_start = error.line == 1 && error.cause == DataError::Cause::kSvmlightSyntax;
   if (!fails_at_start) return error.message();
   return error.message() +
-         "; for a table, add --from csv (without a header, also --header=false --label NUMBER); "
-         "for lines of text, add --from text";
+         ". If the file is a table, add --from csv (and --header=false --label NUMBER if it has no "
+         "header). If it is plain text, add --from text";
 }
 
 }  // namespace hogwild::sgd

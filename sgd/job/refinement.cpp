@@ -264,7 +264,7 @@ std::string describe_convergence(const RunSpec& spec, const Solution& solution) 
   return fmt::format("{}; lambda {:.3g} {}", line, spec.final_lambda(&solution),
                      was_chosen ? "was chosen from the data"
                                 : "is a default, because the rows are too few or too similar to "
-                                  "choose it from the data; use --lambda to set it");
+                                  "tune lambda; use --lambda to set it");
 }
 
 }  // namespace hogwild::sgd

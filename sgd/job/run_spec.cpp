@@ -211,7 +211,7 @@ std::expected<void, std::string> validate_run_spec(const RunSpec& spec) {
   }
   if (spec.settings.divides_rows() && spec.block_count() > BlockCounts::kMaxBlocksPerEpoch) {
     return std::unexpected(std::to_string(spec.constants.rows) +
-                           " rows are too many to divide; the limit is 17 billion");
+                           " rows are too many to divide among the nodes; the limit is 17 billion");
   }
 
   const LabelEncoding& labels = spec.constants.labels;

@@ -384,9 +384,9 @@ std::expected<void, std::string> validate_declared_labels(const LabelSummary& la
   for (const ClassCount& count : labels.classes) {
     const auto label = static_cast<float>(count.label);
     if (declared.empty() || std::ranges::binary_search(declared, label)) continue;
-    return std::unexpected(
-        fmt::format("label {}; expected one of {}, the labels of --labels or of the --init model",
-                    format_label(label), format_label_list(declared)));
+    return std::unexpected(fmt::format(
+        "the label {}; expected one of {} (the classes from --labels or the --init model)",
+        format_label(label), format_label_list(declared)));
   }
   return {};
 }

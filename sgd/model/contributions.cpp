@@ -13,8 +13,9 @@ namespace hogwild::sgd {
 std::expected<void, std::string> validate_contribution_support(const LinearModel& model) {
   if (model.recipe) return {};
   return std::unexpected(
-      "contributions require a model trained on a table or on text; in this model, each feature "
-      "contributes its value times its weight, and you can list the weights with hogwild export");
+      "contributions require a model trained on a table or on text. In this model, each feature "
+      "simply contributes its value times its weight. You can list the weights with hogwild "
+      "export");
 }
 
 ModelTerms::ModelTerms(const LinearModel& model, const FeatureIndex& index)

@@ -43,8 +43,8 @@ WriteResult write_liblinear(const LinearModel& model, const ByteSink& write) {
   const std::size_t outputs = model.output_count();
   if (model.feature_count > kMaxNumbers / outputs) {
     return std::unexpected(fmt::format(
-        "feature ids up to {}{} need more than {} weights in LIBLINEAR's text format, which also "
-        "stores zeros; export a weight table (.csv) instead",
+        "the model is too large for LIBLINEAR's text format: feature ids up to {}{} need more than "
+        "{} weights, including zeros; export a weight table (.csv) instead",
         model.feature_count, outputs > 1 ? fmt::format(" and {} labels", outputs) : "",
         kMaxNumbers));
   }

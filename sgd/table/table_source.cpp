@@ -475,8 +475,8 @@ class TableSource final : public Source {
 
     for (const auto& [name, files] : files_without_key_) {
       if (!keys_.has_column(name)) continue;  // That was reported above.
-      add_warnings("", {fmt::format("column \"{}\" is not in {} of {} files, such as {}; its "
-                                    "values count as missing there",
+      add_warnings("", {fmt::format("column \"{}\" is absent from {} of {} files (for example, "
+                                    "{}); its values count as missing in those files",
                                     name, files.size(), input_.files.size(), *files.begin())});
     }
 
@@ -523,8 +523,8 @@ class TableSource final : public Source {
     const Occurrences& unlabeled = stats.unlabeled;
     const bool is_unlabeled_table = !needs_labels && unlabeled.count == stats.rows;
     if (unlabeled.count == 0 || is_unlabeled_table) return;
-    add_warnings(place, {fmt::format("rows without a label{}: {}, the first is in {}",
-                                     needs_labels ? " are left out" : "", unlabeled.count,
+    add_warnings(place, {fmt::format("some rows have no label{} ({} in total, the first in {})",
+                                     needs_labels ? " and are left out" : "", unlabeled.count,
                                      unlabeled.format_place())});
   }
 

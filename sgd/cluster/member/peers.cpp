@@ -110,8 +110,8 @@ Wait Peers::wait_for_transfer(const std::string& object, const std::vector<PeerI
   std::vector<PeerId> failing = donors;
   std::erase_if(failing, [this](PeerId id) { return !live_.at(id).failing_since; });
   if (failing.empty()) return {Wait::Reason::kTransfer, object + " from " + format_names(donors)};
-  return {Wait::Reason::kTransfer,
-          object + " from " + format_names(failing) + "; TCP requests to the gossip port fail"};
+  return {Wait::Reason::kTransfer, object + " from " + format_names(failing) +
+                                       "; TCP requests to the gossip port are failing"};
 }
 
 std::string Peers::find_shard_holder(const ShardKey& shard) const {

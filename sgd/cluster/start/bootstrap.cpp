@@ -44,7 +44,7 @@ std::optional<Wait> find_wait_for_heartbeats(const Peers& peers) {
   if (silent.empty()) return std::nullopt;
   return Wait{Wait::Reason::kPeers,
               "a heartbeat from " + peers.format_names(silent) +
-                  ", which needs UDP to reach this node's address (see --advertise)"};
+                  "; check that this node's address is reachable over UDP (see --advertise)"};
 }
 
 }  // namespace
@@ -148,7 +148,8 @@ Wait Bootstrap::explain_missing_job(const Wait& wait_for_job) const {
       local_.peers().filter([this](const Peer& peer) { return has_rejected(peer.heartbeat.run); });
   if (!finished.empty()) {
     wait.text += "; the finished run of " + local_.peers().format_names(finished) +
-                 " has other settings or rows, or this node already took part in it";
+                 " cannot be joined, because it used different settings or rows, or this node "
+                 "already took part in it";
   }
   return wait;
 }

@@ -30,9 +30,9 @@ std::expected<void, std::string> validate_compatibility(const LocalMember& local
   const auto shard = local.data()->shard;
   if (!shard || std::ranges::binary_search(spec.constants.shards, *shard)) return {};
   return std::unexpected(
-      "the run began without this shard, and cannot accept new rows; "
-      "if files were added or changed, give --train a pattern that matches only the original "
-      "files; for a new run, remove any checkpoints, and set --expect to the number of shards");
+      "the run began without this shard, and cannot accept new rows. If files were added or "
+      "changed, give --train a pattern that matches only the original files. To start a new run, "
+      "remove any checkpoints and set --expect to the number of shards");
 }
 
 std::expected<void, std::string> validate_downloaded_rows(const LocalMember& local,

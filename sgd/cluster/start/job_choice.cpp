@@ -89,7 +89,7 @@ JobChoice find_common_job(const std::vector<DefinedJob>& definitions, const Loca
 Wait wait_for_definition(const LocalMember& local) {
   const auto names_data = [](const Peer& peer) { return peer.heartbeat.rows != RowState::kNone; };
   if (!local.options().brings_rows() && local.peers().filter(names_data).empty()) {
-    return {Wait::Reason::kTrainingRows, "a node with training data, see --train"};
+    return {Wait::Reason::kTrainingRows, "a node with training data (see --train)"};
   }
   return {Wait::Reason::kJob,
           "a node to define the job; start a node with --train, and either add --expect or omit "

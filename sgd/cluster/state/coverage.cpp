@@ -78,7 +78,7 @@ std::optional<Wait> Coverage::find_wait_for_rows() const {
     return rows == RowState::kLoading || (rows == RowState::kEncoding && peers_.is_in_run(peer));
   });
   if (loading.empty()) {
-    return Wait{Wait::Reason::kTrainingRows, "a node with training data, see --train"};
+    return Wait{Wait::Reason::kTrainingRows, "a node with training data (see --train)"};
   }
   return Wait{Wait::Reason::kPeers, peers_.format_names(loading) + " to load its data"};
 }

@@ -103,10 +103,10 @@ bool may_be_rate(float label) { return label > 0.0F && label < 1.0F; }
 /// Returns the error message for labels that are rates, such as `example`, instead of classes.
 std::string describe_rate_labels(float example) {
   return fmt::format(
-      "the labels look like rates, such as {}, and each distinct rate would become a class; use "
-      "--loss squared to predict numbers, or write each row twice: once with label 1, weighted by "
-      "the number of successes (or the rate), and once with label 0, weighted by the number of "
-      "failures (or 1 - rate); pass the weights with --columns NAME=weight or in a weight file",
+      "the labels look like rates, such as {}, and each distinct rate would become a class. Use "
+      "--loss squared to predict numbers. To predict probabilities instead, write each row twice, "
+      "with labels 1 and 0. Weight the two copies by the numbers of successes and failures (or by "
+      "rate and 1 - rate). Pass the weights with --columns NAME=weight or in a weight file",
       format_label(example));
 }
 
@@ -314,7 +314,7 @@ bool look_like_targets(const std::map<double, std::uint64_t>& counts) {
 std::expected<void, std::string> validate_class_count(std::uint64_t labels, std::uint64_t rows) {
   if (!has_too_many_classes(labels, rows)) return {};
   return std::unexpected(
-      fmt::format("{} different labels in {} rows, which is too many for classification; use "
+      fmt::format("found {} different labels in {} rows, which is too many for classification; use "
                   "--loss squared to predict numbers",
                   labels, rows));
 }
@@ -373,12 +373,12 @@ Result<void> validate_single_labels(const RowBatch& batch, const std::string& ex
   if (!batch.extra_labels.empty() && batch.extra_labels.front().row < unlabeled_row) {
     const auto [extra_row, second] = batch.extra_labels.front();
     return batch.row_error(extra_row,
-                           fmt::format("several labels ({},{}); expected {}",
+                           fmt::format("the row has several labels ({},{}); expected {}",
                                        format_label(static_cast<float>(batch.label[extra_row])),
                                        format_label(second), expected));
   }
   if (unlabeled != batch.label.end()) {
-    auto failure = batch.row_error(unlabeled_row, "no label; expected " + expected);
+    auto failure = batch.row_error(unlabeled_row, "the row has no label; expected " + expected);
     failure.error().cause = DataError::Cause::kMissingLabel;
     return failure;
   }

@@ -84,8 +84,8 @@ bool starts_like_json_array(std::string_view text) {
 
 std::optional<std::string> describe_foreign_format(std::string_view text) {
   if (starts_like_json_array(text)) {
-    return "the file is a single JSON array; expected one object on each line, so convert it: "
-           "jq -c '.[]' OLD.json >NEW.jsonl";
+    return "the file is a single JSON array; expected one object on each line. Convert it with: jq "
+           "-c '.[]' OLD.json >NEW.jsonl";
   }
   if (starts_like_json_object(text)) {
     return "the file looks like JSON Lines; add --from jsonl";

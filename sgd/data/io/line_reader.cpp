@@ -214,8 +214,7 @@ std::string describe_unsupported_format(std::string_view prefix) {
   }
   if (has(kLz4Magic)) return "the file is compressed with lz4; decompress it: lz4 -d FILE";
   if (has(kParquetMagic)) {
-    return "the file is Parquet, which cannot be piped, compressed again, or mixed with other "
-           "formats";
+    return "a Parquet file cannot be piped, compressed again, or mixed with other formats";
   }
   if (has("ustar\0"sv, kTarMagicOffset) || has("ustar  \0"sv, kTarMagicOffset)) {
     return "the file is a tar archive; extract it: tar -xf FILE";

@@ -141,7 +141,7 @@ class SvmlightSource final : public Source {
     const bool ends_file = index + 1 == segments_.size() || segments_[index + 1].first == 0;
     if (!ends_file || cursor->row == cursor->sample_weights->size()) return {};
     return file_error(segment.file + std::string(kWeightSuffix),
-                      fmt::format("{} weights for {} rows; expected one per row",
+                      fmt::format("found {} weights for {} rows; expected one per row",
                                   cursor->sample_weights->size(), cursor->row));
   }
 

@@ -36,8 +36,8 @@ std::string diagnose_length(const RunSpec& spec, const EvaluationReport& result,
     }
     if (last.test_loss > (1 + kLossTolerance) * best->test_loss) {
       return fmt::format(
-          "the test loss was lowest after epoch {:.4g} and rose again: fewer --epochs{} may give a "
-          "better model",
+          "the test loss was lowest after epoch {:.4g} and then increased; fewer --epochs{} may "
+          "give a better model",
           spec.to_epochs(best->updates),
           spec.settings.is_lambda_automatic ? "" : " or a larger --lambda");
     }
@@ -52,7 +52,7 @@ std::string diagnose_length(const RunSpec& spec, const EvaluationReport& result,
   if (is_in_first_epoch) return {};
   const double min_fall = std::max(kLossTolerance * previous.train_loss, kMinTrainingLossFall);
   if (has_reached_limit && previous.train_loss - last.train_loss > min_fall) {
-    return "the training loss is still decreasing: more --epochs may give a better model";
+    return "the training loss is still decreasing; more --epochs may give a better model";
   }
   return {};
 }
@@ -104,19 +104,19 @@ std::string suggest_for_log_loss(const RunSettings& settings) {
 /// Returns the warning for a `solution` whose passes have not converged.
 std::string describe_early_end(const RunSettings& settings, const Solution& solution) {
   if (solution.is_lambda_at_bound) {
-    return "the search for lambda ended at the limit of its range, so a better model may exist: "
-           "set --lambda";
+    return "the search for lambda ended at the limit of its range; setting --lambda yourself may "
+           "give a better model";
   }
 
   const std::string warning = "the exact passes stopped before reaching the optimum";
-  if (!settings.is_lambda_automatic) return warning + ": a larger --lambda needs fewer passes";
-  if (settings.l1 > 0) return warning + ": a larger --l1 needs fewer passes";
+  if (!settings.is_lambda_automatic) return warning + "; a larger --lambda would need fewer passes";
+  if (settings.l1 > 0) return warning + "; a larger --l1 would need fewer passes";
   return warning + ", so a better model may exist";
 }
 
 /// Returns the remedy for a run that --max-time has cut short.
 std::string suggest_more_time(const RunSpec& spec) {
-  std::string remedy = "--max-time cut training short: more time may give a better model";
+  std::string remedy = "--max-time cut training short; more time may give a better model";
   if (spec.validation_share() > 0) {
     remedy += fmt::format(", partly because {:.0f}% of the rows were set aside for choosing lambda",
                           100 * spec.validation_share());
@@ -151,7 +151,7 @@ std::string suggest_smaller_model(const RunSpec& spec) {
 
 std::string describe_memory_shortage(const RunSpec& spec) {
   return fmt::format(
-      "the model is too large for the exact passes: there is not enough free memory for {}; add "
+      "the model is too large for the exact passes: there is not enough free memory for {}. Add "
       "memory, train with --solver sgd, or {}",
       describe_model_size(spec), suggest_smaller_model(spec));
 }
@@ -192,8 +192,8 @@ std::optional<std::string> advise(const RunSpec& spec, const EvaluationReport& r
                                  reason == StopReason::kMaxTime || reason == StopReason::kSumLimit;
 
   if (spec.has_test_rows() && metrics.rows == 0) {
-    add("the test metrics are missing, because the test rows were not available at the end of the "
-        "run, or all have weight 0: use hogwild predict to evaluate the model");
+    add("the test metrics are missing, because the test rows either were unavailable at the end of "
+        "the run or all have weight 0. Use hogwild predict to evaluate the model");
   } else if (spec.settings.min_loss > 0 && has_reached_limit && !history.empty() &&
              !meets_min_loss(spec.settings, history.back())) {
     add(fmt::format("--min-loss {} was not reached within the limit of {:.4g} epochs",
@@ -212,8 +212,8 @@ std::optional<std::string> advise(const RunSpec& spec, const EvaluationReport& r
                                     : diagnose_length(spec, result, history, has_reached_limit);
   if (reason == StopReason::kSumLimit && !result.solution) {
     remedy =
-        "SGD ended early, because its gradient sums reached their limit: a smaller penalty allows "
-        "more updates, and --solver auto refines the model on all rows";
+        "SGD ended early, because its gradient sums reached their limit. Use a smaller penalty to "
+        "allow more updates, or --solver auto to refine the model on all rows";
   }
   if (const auto warning = describe_poor_metrics(metrics)) {
     add(*warning);
@@ -239,7 +239,7 @@ std::optional<std::string> suggest_min_count(const RunSpec& spec) {
   const std::uint64_t rare = spec.constants.single_row_features;
   if (2 * rare < features || rare == features) return std::nullopt;
   return fmt::format(
-      "{}% of the features occur in one row; use --min-count 2 to drop them and save time",
+      "{}% of the features occur in only one row; use --min-count 2 to drop them and save time",
       100 * rare / features);
 }
 

@@ -20,7 +20,7 @@ namespace hogwild::sgd {
 /// The advice for a model that diverged.
 inline constexpr std::string_view kDivergedWarning =
     "training diverged: the model fits the training rows far worse than an untrained model, so do "
-    "not use it; try more --epochs, fewer nodes, or clipping extreme values in the data";
+    "not use it. Increase --epochs, use fewer nodes, or clip extreme values in the data";
 
 /// Describes the dimensions that determine the memory usage of the model of `spec`, such as "35505
 /// features for each of 1311 classes".

@@ -85,7 +85,7 @@ std::string name_sources(std::span<const ColumnShare> columns,
   for (const std::uint32_t feature : features | std::views::take(kMaxNames)) {
     names.push_back(fmt::format("feature {}", feature + 1));
   }
-  return names.empty() ? "" : fmt::format(", mainly by {}", fmt::join(names, " and "));
+  return names.empty() ? "" : fmt::format(", mainly from {}", fmt::join(names, " and "));
 }
 
 /// Returns Metrics::relative_error() on the test rows, or else on the training rows.
@@ -128,16 +128,14 @@ std::optional<std::string> describe_leak(const RunSpec& spec, const LinearModel&
 
   // Classes that are easy to separate also fit their training rows perfectly.
   const char* const first_step =
-      has_test_rows
-          ? ""
-          : "first try the model on unseen rows (--test); if it does equally well on them, ";
+      has_test_rows ? "" : "Evaluate the model on unseen rows (--test) to rule out overfitting. ";
   return fmt::format(
-      "the labels are predicted almost perfectly{}; {}check for a leak, and leave out any input "
-      "that is unknown at prediction time{}{}",
+      "the labels are predicted almost perfectly{}. {}Check whether an input leaks the label, and "
+      "leave out any input that is unknown at prediction time{}{}",
       name_sources(model.column_shares, features), first_step,
       model.column_shares.empty() ? "" : " (--columns 'NAME=ignored')",
-      may_have_groups ? "; if several rows describe the same subject, mark the column that "
-                        "identifies it with --columns 'NAME=group'"
+      may_have_groups ? ". If several rows describe the same subject, mark the subject's id column "
+                        "with --columns 'NAME=group'"
                       : "");
 }
 

@@ -123,9 +123,9 @@ std::vector<std::string> describe_held_out_outliers(const RowSelection& training
     for (const auto [batch, row, id, value] : found) {
       if (unreported.erase(id) == 0) continue;
       const std::string reason = fmt::format(
-          "the held-out value {} of column {} is far outside the range of the training rows; it "
-          "can distort the test result, and it widens the range that the model accepts without a "
-          "warning; if it is a mistake, leave the field empty",
+          "the held-out value {} of column {} is far outside the range of the training rows. This "
+          "can distort the test result and suppress later warnings about out-of-range values. If "
+          "the value is a mistake, leave the field empty",
           format_source_value(*columns[id], value), quote_value(columns[id]->name));
       warnings.push_back(batch->row_error(row, reason).error().message());
     }
@@ -155,11 +155,12 @@ std::string describe_outliers(std::span<const OutlierFeature> outliers,
     if (outlier.is_blurred) {
       blurred.push_back(name);
     } else if (outlier.ratio >= kMinReportedRatio) {
-      findings.push_back(
-          fmt::format("a few values of feature {} dwarf the rest, such as {}", name, value));
+      findings.push_back(fmt::format(
+          "feature {} has a few values that are much larger than the rest (for example, {})", name,
+          value));
       if (code_advice.empty() && may_be_integer_code(column, value)) {
         code_advice = fmt::format(
-            "; if the numbers are ids or codes, use --columns '{}=categorical'", column.name);
+            ". If the numbers are ids or codes, use --columns '{}=categorical'", column.name);
       }
     } else if (may_be_placeholder(value, outlier.gap)) {
       findings.push_back(
@@ -173,15 +174,15 @@ std::string describe_outliers(std::span<const OutlierFeature> outliers,
   if (!findings.empty()) {
     warnings.push_back(
         format_name_list(findings) +
-        "; such values are used unchanged, which can distort the model; if they are mistakes or "
+        ". Such values are used unchanged and can distort the model. If they are mistakes or "
         "placeholders for missing values, remove them (in a table, leave the fields empty)" +
         code_advice);
   }
   if (!blurred.empty()) {
-    warnings.push_back(
-        fmt::format("the values of feature {} agree in about their first six digits, so single "
-                    "precision blurs their differences; subtract a typical value from them",
-                    format_name_list(blurred)));
+    warnings.push_back(fmt::format(
+        "the values of feature {} are identical in roughly their first six digits, so their "
+        "differences are lost in single precision; subtract a typical value from the feature",
+        format_name_list(blurred)));
   }
   return fmt::format("{}", fmt::join(warnings, "; "));
 }

@@ -262,11 +262,11 @@ bool is_skewed_update(const RunSpec& spec) {
 std::string describe_refused_update(const RunSpec& spec) {
   if (is_skewed_update(spec)) {
     return "the update was refused, because the new rows are concentrated in a class that was rare "
-           "or absent, which can make the model forget the other classes: train a new model on the "
-           "earlier and the new rows together; use --force to update anyway";
+           "or absent. Training on them could make the model forget the other classes. Train a new "
+           "model on the earlier and the new rows together, or use --force to update anyway";
   }
-  return "the update was refused, because the new rows contradict the existing model: check their "
-         "units and labels, and mix rows of a new class with rows of the other classes; use "
+  return "the update was refused, because the new rows contradict the existing model. Check their "
+         "units and labels. If they add a new class, mix them with rows of the other classes. Use "
          "--force to train on them anyway";
 }
 

@@ -367,9 +367,9 @@ std::vector<std::string> DateColumn::describe_invalid(const std::string& name,
   // A column with a fixed offset such as +01:00 shifts the hours of, for example, summer times.
   if (const Occurrences& other = values.other_offset; other.count > 0) {
     notes.push_back(
-        fmt::format("column \"{0}\": {1} of {2} times are converted to the offset {3}, {4}; to use "
-                    "local time all year round, train a new model with --columns '{0}=date@ZONE' "
-                    "and a zone such as Europe/Rome",
+        fmt::format("column \"{0}\": {1} of {2} times are converted to the offset {3}, {4}. To use "
+                    "local time all year round, train a new model with --columns '{0}=date@ZONE', "
+                    "where ZONE is a name such as Europe/Rome",
                     name, other.count, stats.rows, zone->name, other.format_example()));
   }
 

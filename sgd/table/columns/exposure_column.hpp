@@ -18,8 +18,8 @@ struct ExposureColumn {
                                         .is_weight = true,
                                         .needs_counts = true,
                                         .if_absent =
-                                            "which is the exposure column; add it, with the value "
-                                            "1 to get counts per unit of exposure"};
+                                            "which is the exposure column; add it, and set it to 1 "
+                                            "if you want counts per unit of exposure"};
 
   [[nodiscard]] static std::unique_ptr<ColumnEncoder> make_encoder(const EncoderSetup& setup);
 

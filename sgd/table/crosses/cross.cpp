@@ -57,7 +57,7 @@ std::expected<void, std::string> Cross::validate(std::span<const Column> columns
     const Column& column = columns[factor.column];
     if (const auto kinds = factor.find_expected_kinds(column)) {
       return std::unexpected(fmt::format(
-          "--cross {}: column \"{}\" is {}; expected {}; use --columns to change its kind",
+          "--cross {}: column \"{}\" is {}; expected {}. Use --columns to change the column's kind",
           format(columns), column.name, column.traits().name, *kinds));
     }
   }

@@ -257,7 +257,7 @@ bool CsvReader::read_quoted(std::size_t opening) {
   const std::size_t closing = find_closing_quote(text_, opening, dialect_.quoting);
   if (closing == kNotFound) {
     status_ = error_at({}, position_at(opening),
-                       "unterminated quoted field; expected a closing quote, or --quoting none");
+                       "unterminated quoted field; add a closing quote, or use --quoting none");
     return false;
   }
 
@@ -271,8 +271,8 @@ bool CsvReader::read_quoted(std::size_t opening) {
     return true;
   }
   status_ = error_at({}, position_at(at_),
-                     "text after the closing quote; expected a delimiter or the end of the line, "
-                     "or --quoting none or backslash");
+                     "text after the closing quote; expected a delimiter or the end of the line. "
+                     "Try --quoting none or --quoting backslash");
   return false;
 }
 

@@ -141,8 +141,8 @@ LabelReader::KnownLabel LabelReader::look_up(std::string_view text, std::size_t 
   known.occurrences = &stats_.labels[std::string(text)];
   if (!is_training(options_.use)) return known;
   input.fail(row, fmt::format("found the label {}; expected one of {} (the classes from the "
-                              "recipe, the --init model or the --split sample); to allow more, "
-                              "list all classes in --labels when you first train or fit",
+                              "recipe, the --init model or the --split sample). To allow more "
+                              "classes, list all classes in --labels when you first train or fit",
                               quote_value(text), format_name_list(names)));
   return known;
 }

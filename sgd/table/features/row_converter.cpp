@@ -168,7 +168,7 @@ class RowConverter::Conversion {
     }
 
     return fmt::format(
-        "which the model was trained with; the header has {}; add the column (it may be empty), or "
+        "which the model was trained with; the header has {}. Add the column (it may be empty), or "
         "train a new model with --columns '{}=ignored'",
         names, name);
   }
@@ -273,8 +273,8 @@ class RowConverter::Conversion {
       if (nested->empty()) continue;
       input_.fail(nested->front(),
                   fmt::format(R"(the label "{}" is a list of several values, or an object; )"
-                              "expected one class or number; for several tags, repeat the row for "
-                              "each tag, and predict with --top",
+                              "expected one class or number. To train on several tags, repeat the "
+                              "row for each tag, and predict with --top",
                               recipe_.label_column));
     }
     labels.read(batch_, input_, rows_, out_.rows.label);

@@ -127,8 +127,8 @@ std::optional<std::string> describe_separated_tags(std::span<const std::string> 
   if (kMaxTagsPerMovingTag * moving_tags < std::ssize(roles)) return std::nullopt;
 
   return fmt::format(
-      "the {} classes look like lists of {} tags, such as {}, but each list counts as one class; "
-      "to predict several labels per row, repeat the row for each tag, and predict with --top",
+      "the {} classes look like lists of {} tags, such as {}, but each list counts as one class. "
+      "To predict several labels per row, repeat the row for each tag, and predict with --top",
       classes.size(), roles.size(), quote_value(lists.front()));
 }
 
@@ -142,10 +142,10 @@ std::vector<std::string> describe_invalid_values(const Recipe& recipe, const Tab
   }
 
   if (stats.joined.count > 0) {
-    notes.push_back(
-        fmt::format("quoted fields whose lines look like rows: {}, the first is in {}; use "
-                    "--quoting none if they are rows, or else --quoting standard",
-                    stats.joined.count, stats.joined.format_place()));
+    notes.push_back(fmt::format(
+        "some quoted fields contain lines that look like rows ({} in total, the first in {}). Use "
+        "--quoting none if these lines are rows, or --quoting standard if they are not",
+        stats.joined.count, stats.joined.format_place()));
   }
 
   std::vector<std::string> hashed;
@@ -157,9 +157,9 @@ std::vector<std::string> describe_invalid_values(const Recipe& recipe, const Tab
   }
   if (!hashed.empty()) {
     notes.push_back(
-        fmt::format("some categories are hashed, and may share a weight: {}; a model stores up to "
-                    "{} categories per column, sampled from its initial training data; increase "
-                    "--hash to reduce collisions",
+        fmt::format("some categories are hashed, and may share a weight: {}. A model stores only "
+                    "up to {} categories per column, sampled from its initial training data. "
+                    "Increase --hash to reduce collisions",
                     format_name_list(hashed), kMaxCategories));
   }
   return notes;

@@ -226,9 +226,8 @@ class ColumnFitter {
   [[nodiscard]] std::string describe_numeric_strings() const {
     if (profile_.values < kMinValuesForAdvice || do_values_repeat()) return {};
     return fmt::format(
-        "has strings{}, which are read as categories, but rarely "
-        "repeat; if they are numbers, convert the column to a "
-        "numeric type",
+        "has strings{}, which are read as categories even though they rarely repeat; if they are "
+        "numbers, convert the column to a numeric type",
         format_such_as(profile_.first));
   }
 
@@ -347,8 +346,8 @@ class ColumnFitter {
   [[nodiscard]] FittedColumn infer_codes() const {
     if (are_all_distinct()) return ignore_as_ids("categorical");
     return make_result(CategoricalColumn(),
-                       "has codes with leading zeros; use " + format_option("numeric") +
-                           " to read them as numbers",
+                       "has codes with leading zeros, so they are read as categories; use " +
+                           format_option("numeric") + " to read them as numbers",
                        NoteTopic::kLeadingZeros);
   }
 
@@ -529,8 +528,8 @@ class ColumnFitter {
     return fmt::format(
         "{}: {}{:.0f} of {:.0f} values are {}; use {} to treat the others as missing",
         are_dates ? "has values that are not dates" : "is not numeric",
-        first.text.empty() ? "" : fmt::format("{} has {}, ", place, quote_value(first.text)), valid,
-        profile_.filled_rows, are_dates ? "dates" : "numbers",
+        first.text.empty() ? "" : fmt::format("{} has {}, but ", place, quote_value(first.text)),
+        valid, profile_.filled_rows, are_dates ? "dates" : "numbers",
         format_option(are_dates ? "date" : "numeric"));
   }
 

@@ -204,10 +204,10 @@ Result<void> RecipeFitter::decide_columns() {
   }
 
   if (is_shard_ && options_.has_auto_features) {
-    return file_error(
-        name_,
-        "--auto-features needs a sample of all rows, which --shard keeps private; run hogwild "
-        "train --auto-features on one shard, and pass the options that it prints to all nodes");
+    return file_error(name_,
+                      "--auto-features cannot be used with --shard, because it needs a sample of "
+                      "the rows from all nodes. Run hogwild train --auto-features on one shard, "
+                      "and pass the options that it prints to all nodes");
   }
 
   recipe_.quoting = options_.csv.quoting;
@@ -464,7 +464,8 @@ std::vector<std::string> RecipeFitter::summary() const {
   }
 
   if (!profile_.unnamed.empty()) {
-    notes.push_back("ignored columns without a name: " + format_name_list(profile_.unnamed));
+    notes.push_back("these columns have no name and are ignored: " +
+                    format_name_list(profile_.unnamed));
   }
   if (recipe_.decimal_separator == ',') notes.emplace_back("numbers have a decimal comma");
   return notes;
@@ -487,15 +488,15 @@ std::vector<std::string> RecipeFitter::warnings() const {
   if (!is_sample_spread_) {
     notes.emplace_back(
         "the features were fitted on a sample of the first rows, because the compressed files are "
-        "too long to read twice; if the rows are sorted, decompress the files, or divide the rows "
+        "too long to read twice. If the rows are sorted, decompress the files, or divide the rows "
         "among 64 files or more");
   }
 
   if (may_memorize_neighbours_) {
     notes.emplace_back(
-        "neighbouring rows are similar, as in a time series, so --auto-features may memorize them, "
-        "and a random test split would not reveal this; add a column that divides the rows into "
-        "about 50 consecutive blocks, and declare it with --columns 'block=group' (see "
+        "neighbouring rows are similar, as in a time series, so --auto-features may overfit. A "
+        "random test split would not reveal this. Add a column that divides the rows into about 50 "
+        "consecutive blocks, and declare it with --columns 'block=group' (see "
         "docs/how-to/better-model.md#rows-in-time-order)");
   }
 

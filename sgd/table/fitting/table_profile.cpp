@@ -289,7 +289,7 @@ Result<std::string> find_label(const TableFile& file, const RecipeOptions& optio
   // The label column is absent. Choose the most helpful message.
   if (!file.has_header) {
     return error_at(file.name, {},
-                    fmt::format("the table has no header; expected --label last, or --label with a "
+                    fmt::format("the table has no header; use --label last, or --label with a "
                                 "column number from 1 to {}",
                                 file.width()));
   }
@@ -306,7 +306,7 @@ Result<void> validate_declarations(const TableFile& file, const RecipeOptions& o
     if (declared.zone && !TimeZone::load(*declared.zone)) {
       return file_error(name,
                         fmt::format("--columns: unknown time zone {}; expected UTC, an offset, or "
-                                    "a name such as Europe/Rome, which needs the package tzdata",
+                                    "a name such as Europe/Rome (names require the tzdata package)",
                                     quote_value(*declared.zone)));
     }
 
@@ -363,10 +363,10 @@ Result<void> validate_table_header(const TableChunk& first_chunk, const SampledT
 
   const bool is_header_assumed = !options.csv.has_header.has_value();
   if (is_header_assumed && table.is_header_data(columns, options)) {
-    return error_at(file.name, {},
-                    "the first line looks like data, not like column names; if the table has no "
-                    "header, use --header=false with --label last or --label NUMBER, and "
-                    "otherwise --header=true");
+    return error_at(
+        file.name, {},
+        "the first line looks like data, not like column names. If the table has no header, use "
+        "--header=false with --label last or --label NUMBER. Otherwise, use --header=true");
   }
   return {};
 }

@@ -35,7 +35,7 @@ InputVersion take_version_fields(std::string_view& frame) {
 std::unexpected<DataError> python_start_error(const std::string& name, int error) {
   auto failure =
       file_error(name, fmt::format("Parquet needs python3, which cannot be started: {}; install "
-                                   "Python, and then: python3 -m pip install 'pyarrow>=18'",
+                                   "Python, and then run: python3 -m pip install 'pyarrow>=18'",
                                    std::generic_category().message(error)));
 
   // Other errors, such as running out of memory, may be transient.

@@ -87,10 +87,11 @@ Result<std::vector<std::string>> name_by_position(std::size_t width, const Recip
 
   // If there is one extra field, it is the label, in the same position as in training.
   if (width != names.size() + 1 || recipe->label_position >= width) {
-    return error_at(file, {},
-                    fmt::format("{} fields; without a header, expected the {} columns of the "
-                                "training data in the same order, with or without the label",
-                                width, names.size()));
+    return error_at(
+        file, {},
+        fmt::format("found {} fields; a table without a header must have the {} columns of the "
+                    "training data in the same order, with or without the label",
+                    width, names.size()));
   }
   names.insert(names.begin() + static_cast<std::ptrdiff_t>(recipe->label_position),
                recipe->label_column);
@@ -503,10 +504,11 @@ bool RecordCursor::next_csv_record() {
     // values.
     if (file_.dialect.is_also_valid_unquoted && reader_.has_quoted_field() &&
         encloses_rows(reader_.record(), reader_.fields(), file_.dialect.delimiter)) {
-      status_ = error_at(file_.name, reader_.position(0),
-                         fmt::format("a quoted field joins {} lines that look like rows; use "
-                                     "--quoting none if they are rows, or else --quoting standard",
-                                     count_newlines(reader_.record()) + 1));
+      status_ =
+          error_at(file_.name, reader_.position(0),
+                   fmt::format("a quoted field joins {} lines that look like rows; use --quoting "
+                               "none if they are rows, or --quoting standard if they are not",
+                               count_newlines(reader_.record()) + 1));
       return false;
     }
 

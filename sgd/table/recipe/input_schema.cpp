@@ -49,7 +49,7 @@ std::expected<void, std::string> validate_input(const InputSchema& trained,
     advice = fmt::format("use that format (--from {0}, or ?from={0} over HTTP)",
                          enum_name(kInputFormatNames, *trained.format));
     if (!given.format && given.array_columns == 0) {
-      advice += "; for a file from hogwild data convert, add its --recipe";
+      advice += ". If the file was written by hogwild data convert, pass its recipe with --recipe";
     }
   } else if (given.format) {
     advice =

@@ -77,7 +77,7 @@ def test_a_model_trained_on_converted_text_predicts_plain_text(swarm):
         assert read_model(node.out / "model.bin")["recipe"] == read_model(recipe)["recipe"]
     other = swarm.directory / "other"
     hogwild("data", "convert", "--from", "text", "--ngrams", 2, "--model", other, train, "-")
-    swarm.launch("wrong", "--train", rows, "--recipe", other, "--join", node.gossip).await_log("has other settings")
+    swarm.launch("wrong", "--train", rows, "--recipe", other, "--join", node.gossip).await_log("different settings")
 
 
 def test_words_that_occur_in_every_text_do_not_reduce_the_accuracy(swarm):

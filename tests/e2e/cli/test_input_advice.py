@@ -26,7 +26,7 @@ def run_conversion(swarm, message):
 
 def test_a_table_without_a_header_trains_with_the_advised_options(swarm):
     path = swarm.write("train.txt", "0\t1\t5\t68fd1e64\n1\t2\t\t80e26c9b\n" * 30)
-    advice = re.search(r"add (.*) \(without a header, also (.*) NUMBER\)", refuse(path))
+    advice = re.search(r"add (.*) \(and (.*) NUMBER if it has no header\)", refuse(path))
     assert measure_accuracy(path, *advice[1].split(), *advice[2].split(), 1) == 1
 
 

@@ -222,7 +222,7 @@ def test_misspelled_keys_are_noticed(swarm, model):
 
     swarm.write("new-2.jsonl", to_lines([{"key": 1, "text": "birds"}]))
     warnings = hogwild("predict", model, swarm.directory / "new-*", "--keep", "id").stderr
-    assert 'column "id" is not in 1 of 2 files' in warnings
+    assert 'column "id" is absent from 1 of 2 files' in warnings
 
 
 def test_a_directory_gives_its_value_to_the_rows_without_that_key(swarm, model):

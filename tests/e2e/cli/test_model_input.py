@@ -75,7 +75,7 @@ def test_input_that_fits_has_a_note_only_if_it_cannot_be_checked(trained, given,
 
 def test_the_model_of_a_table_reads_sparse_rows_only_with_its_recipe():
     for output in use_in_every_command("3.csv", "3.svm", exit_code=3):
-        assert "add its --recipe" in output
+        assert "pass its recipe with --recipe" in output
     hogwild("data", "convert", "--model=recipe", "3.csv", "converted.svm")
     hogwild("train", "3.csv", "--recipe=recipe", "--test=converted.svm", "--model=model")
     hogwild("predict", "model", "converted.svm", "--recipe=recipe")

@@ -151,7 +151,7 @@ def test_a_nested_field_can_be_the_label_or_be_kept_but_is_a_feature_only_if_nam
 def test_structs_that_differ_between_files_give_one_warning():
     for day in range(5):
         write(f"days/{day}.parquet", {"v": VECTORS, "meta": [{f"key{day}": 1}] * 300, "label": LABELS})
-    assert sum("is not in" in warning for warning in trained("days")["train"]["data_warnings"]) == 1
+    assert sum("is absent from" in warning for warning in trained("days")["train"]["data_warnings"]) == 1
 
 
 def test_a_nested_field_cannot_have_the_name_of_another_column():
@@ -192,7 +192,7 @@ def test_days_may_differ_in_the_order_the_types_and_the_set_of_their_columns():
     error = hogwild("train", "days", code=3).stderr
     assert '"shop" has strings or categories in days/3.parquet, but numbers in days/1.parquet' in error
     output = hogwild("train", "days", "--columns", "shop=categorical", "--weights-csv", "weights.csv").stdout
-    assert 'column "new" is not in 2 of 4 files, such as days/1.parquet' in output
+    assert 'column "new" is absent from 2 of 4 files (for example, days/1.parquet)' in output
     assert "categorical columns: shop, new" in output
     assert pathlib.Path("weights.csv").read_text().count("shop=") == 10
 

@@ -417,7 +417,7 @@ def test_a_later_file_with_renamed_columns_is_not_read_as_rows(swarm, tables):
 def test_lines_that_two_quotes_may_have_joined_are_named(tables):
     tables.train(tables.write_lines("t.csv", "text,label", *(f"{text},{label}" for label, text in tables.reviews(100))))
     new = tables.write_lines("new.csv", "text,id", "great,a", '",b', '",c', "awful,d")
-    assert "lines look like rows: 1, the first is in line 3" in tables.predict(new).stderr
+    assert "look like rows (1 in total, the first in line 3)" in tables.predict(new).stderr
     assert len(tables.predict(new, "--quoting", "none").stdout.splitlines()) == 4
 
 

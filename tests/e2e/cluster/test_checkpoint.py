@@ -63,7 +63,7 @@ def test_a_node_that_resumes_without_data_reports_that_it_waits_for_data(swarm):
     first.signal(SIGTERM)
     first.end()
     start_with_state(swarm, "a").await_status(
-        lambda s: s["run"]["id"] and s["node"]["waiting_for"] == "a node with training data, see --train",
+        lambda s: s["run"]["id"] and s["node"]["waiting_for"] == "a node with training data (see --train)",
         "the node reports that it waits for data",
     )
 

@@ -100,7 +100,7 @@ def test_a_warm_start_preserves_the_loss_on_unscaled_data(swarm, name):
 def test_a_value_that_dwarfs_its_column_is_reported(swarm, value, is_reported):
     rows = swarm.write("rows.svm", "".join(f"{i % 2} 1:{i % 7} 4:{i % 5}\n" for i in range(300)) + f"1 4:{value}\n")
     stderr = run("train", rows, *SGD, "--epochs", 1).stderr
-    assert ("a few values of feature 4 dwarf" in stderr) == is_reported, stderr
+    assert ("feature 4 has a few values that are much larger" in stderr) == is_reported, stderr
 
 
 @pytest.mark.extended(except_for=["logistic-iris", "logistic-scales", "logistic-census", "logistic-rare class"])

@@ -103,8 +103,8 @@ def test_train_and_nodes_warn_of_columns_that_leak_the_label(swarm, kinds, leaks
     node = swarm.launch("alone", "--train", *job)
     node.assert_ends()
     for warnings in node.log, " ".join(trained(*job)["train"]["data_warnings"]):
-        assert set(re.findall("x|status|reason", re.search("perfectly, mainly by (.*?);", warnings)[1])) == leaks
-        assert re.search("--test.*check for a leak", warnings)
+        assert set(re.findall("x|status|reason", re.search(r"perfectly, mainly from (.*?)\. ", warnings)[1])) == leaks
+        assert re.search("--test.*Check whether an input leaks", warnings)
 
 
 def write_days(swarm, name, days, padding):

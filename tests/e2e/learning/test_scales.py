@@ -109,7 +109,7 @@ def test_zeros_among_years_are_a_placeholder_unless_the_column_is_sparse(swarm, 
 def test_a_column_that_floats_blur_is_reported(swarm):
     seconds = np.random.default_rng(3).uniform(0, 300, 400)
     sources = write_formats(swarm, 1.8e9 + seconds[:, None], seconds)
-    warnings = ["single precision blurs" in hogwild("train", *source).stderr for source in sources]
+    warnings = ["lost in single precision" in hogwild("train", *source).stderr for source in sources]
     assert warnings == [False, True, True, True]  # A table subtracts the mean before it rounds.
 
 

@@ -6,7 +6,7 @@ import pytest
 
 from support import hogwild, trained
 
-ADVICE = "train a new model on the earlier and the new rows together"
+ADVICE = "Train a new model on the earlier and the new rows together"
 CLASSES = list(range(10))
 OTHERS = CLASSES[1:]
 

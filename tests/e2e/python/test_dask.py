@@ -296,7 +296,7 @@ def test_only_the_columns_in_use_are_read(nodes, dd):
 
 @engines
 def test_warnings_reach_the_client(nodes, table, recwarn):
-    with pytest.warns(HogwildWarning, match='mainly by (column )?"outcome";'):
+    with pytest.warns(HogwildWarning, match=r'mainly from (column )?"outcome"\. '):
         model = fit(table.assign(outcome=table["status"]))
     model.predict(table.partitions[0].assign(outcome="new")).compute()
     expected = 'such as "new" (on the worker tcp:'

@@ -192,7 +192,7 @@ def test_a_column_keeps_its_type_although_the_sample_misses_its_values(column):
     ],
 )
 def test_fit_warns_of_a_column_that_leaks_the_label(estimator, table, y):
-    with pytest.warns(HogwildWarning, match='mainly by (column )?"copy";'):
+    with pytest.warns(HogwildWarning, match=r'mainly from (column )?"copy"\. '):
         estimator.fit(table, y)
 
 

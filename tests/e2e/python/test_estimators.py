@@ -359,7 +359,7 @@ def test_join_without_waiting_nodes_warns_and_then_gives_up(monkeypatch):
 def test_a_warning_of_the_program_becomes_a_python_warning():
     X = ROWS.copy()
     X[0, 3] = 1e9
-    with pytest.warns(HogwildWarning, match="^a few values of the column with index 3 dwarf"):
+    with pytest.warns(HogwildWarning, match="^the column with index 3 has a few values that are much larger"):
         HogwildClassifier().fit(X, LABELS)
 
 

@@ -163,7 +163,7 @@ def test_a_model_of_a_matrix_keeps_its_classes(classes):
 
 
 def test_the_program_keeps_the_class_names_when_it_continues_a_model():
-    with pytest.warns(UserWarning, match="mainly by the column with index 0"):
+    with pytest.warns(UserWarning, match="mainly from the column with index 0"):
         HogwildClassifier().fit(MATRIX, np.where(MATRIX[:, 0] > 0, "spam", "ham")).save("m.bin")
     write_svmlight(1 + (MATRIX[:, 0] > 0))
     hogwild("train", "rows.svm", "--init=m.bin", "--model=n.bin")
@@ -216,7 +216,7 @@ def test_changed_coefficients_are_used_and_saved(rows):
 
 
 def test_files_that_do_not_fit_are_refused():
-    with pytest.warns(UserWarning, match="mainly by the column with index 0"):
+    with pytest.warns(UserWarning, match="mainly from the column with index 0"):
         regressor = HogwildRegressor().fit(MATRIX, MATRIX[:, 0])
     regressor.save("m.bin")
     with pytest.raises(ValueError, match="the model predicts numbers; use HogwildRegressor.load"):

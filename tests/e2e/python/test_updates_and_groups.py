@@ -32,7 +32,7 @@ def test_many_samples_of_a_small_class_are_refused_unless_forced():
     y = np.repeat([1, 2, 0], [30, 30, 85])
     X = np.random.default_rng(1).normal(2 * np.eye(3)[y])
     model = HogwildClassifier().partial_fit(X[:65], y[:65])
-    with pytest.raises(ValueError, match="new rows together; use force=True"):
+    with pytest.raises(ValueError, match="new rows together, or use force=True"):
         model.partial_fit(X[65:], y[65:])
     model.partial_fit(X[65:], y[65:], force=True)
 

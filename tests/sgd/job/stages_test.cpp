@@ -197,7 +197,7 @@ BOOST_AUTO_TEST_CASE(lost_test_rows_change_only_the_advice) {
   spec.constants.test_fingerprint = 7;
   const EvaluationReport result = finalize({.train = &set.rows});
   BOOST_TEST(derive_outcome(spec, result, {}).name() == "complete");
-  BOOST_TEST(advise(spec, result, {}, StopReason::kEpochs).value().contains("were not available"));
+  BOOST_TEST(advise(spec, result, {}, StopReason::kEpochs).value().contains("were unavailable"));
 }
 
 BOOST_AUTO_TEST_CASE(a_stop_rule_that_has_lost_its_test_rows_is_a_skipped_step) {

@@ -66,10 +66,10 @@ BOOST_AUTO_TEST_CASE(quotes_may_be_escaped_by_a_backslash_or_be_ordinary_text) {
 BOOST_AUTO_TEST_CASE(errors_report_line_and_column) {
   const std::pair<std::string_view, std::string_view> cases[] = {
       {"a\n\n\"b\nc",
-       ":3:1: unterminated quoted field; expected a closing quote, or --quoting none"},
+       ":3:1: unterminated quoted field; add a closing quote, or use --quoting none"},
       {"\"x\ny\"z",
-       ":2:3: text after the closing quote; expected a delimiter or the end of the line, or "
-       "--quoting none or backslash"},
+       ":2:3: text after the closing quote; expected a delimiter or the end of the line. "
+       "Try --quoting none or --quoting backslash"},
   };
   for (const auto& [text, failure] : cases) BOOST_TEST(read_all(text).failure == failure);
 }

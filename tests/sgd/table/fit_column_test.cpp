@@ -40,9 +40,10 @@ ValueMaker words_then_numbers(int invalid, int distinct) {
 BOOST_AUTO_TEST_CASE(column_of_99_percent_numbers_is_numeric) {
   BOOST_TEST(infer_kind(words_then_numbers(2, 5)) == "numeric");
   BOOST_TEST(infer_kind(words_then_numbers(3, 5)) == "categorical");
-  BOOST_TEST(infer(words_then_numbers(3, 5)).note ==
-             "column \"c\" is not numeric: line 2 has \"many\", 197 of 200 values are numbers; use "
-             "--columns 'c=numeric' to treat the others as missing");
+  BOOST_TEST(
+      infer(words_then_numbers(3, 5)).note ==
+      "column \"c\" is not numeric: line 2 has \"many\", but 197 of 200 values are numbers; use "
+      "--columns 'c=numeric' to treat the others as missing");
 }
 
 BOOST_AUTO_TEST_CASE(ninety_percent_are_enough_if_the_numbers_hardly_repeat) {

@@ -69,7 +69,7 @@ BOOST_AUTO_TEST_CASE(large_table_is_read_again_only_if_it_contradicts_its_sample
   BOOST_TEST(words.passes == 2);
   check_entries(words.dataset, 3, {{find_feature(words.recipe, "code", "3"), 1.0}});
   BOOST_TEST(words.notes.back() ==
-             "column \"code\" is not numeric: line 1055 has \"other\", 1100 of 1500 values are "
+             "column \"code\" is not numeric: line 1055 has \"other\", but 1100 of 1500 values are "
              "numbers; use --columns 'code=numeric' to treat the others as missing");
 
   const LoadedTable filled = load_without("label", {"kind", "code"});
@@ -140,8 +140,9 @@ BOOST_AUTO_TEST_CASE(later_file_without_a_header_may_omit_the_label) {
   for (const std::string_view text : {"4,yes,10\n", "4,10\n"}) {
     check_entries(valid(convert_text(recipe, text)).rows, 0, {{0, 2.0}, {1, -1.0}});
   }
-  BOOST_TEST(error_message(convert_text(recipe, "4\n"))
-                 .starts_with("f:1:1: 1 fields; without a header, expected the 2 columns"));
+  BOOST_TEST(
+      error_message(convert_text(recipe, "4\n"))
+          .starts_with("f:1:1: found 1 fields; a table without a header must have the 2 columns"));
 }
 
 BOOST_AUTO_TEST_CASE(columns_with_the_same_name_stay_separate) {
@@ -154,7 +155,8 @@ BOOST_AUTO_TEST_CASE(training_leaves_out_rows_without_a_label_and_says_so) {
   const LoadedTable table = fit_csv("a,label\n1,0\n2,\n,\n3,NA\n4,1\n", {.needs_labels = true});
   BOOST_TEST((table.dataset.label == RowVector<double>{0, 1}));
   BOOST_TEST(table.notes.back() ==
-             temp_path("f") + ": rows without a label are left out: 2, the first is in line 3");
+             temp_path("f") +
+                 ": some rows have no label and are left out (2 in total, the first in line 3)");
 }
 
 BOOST_AUTO_TEST_CASE(unknown_class_is_an_error_in_training_with_a_given_recipe) {
