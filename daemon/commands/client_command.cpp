@@ -35,8 +35,8 @@ CommandError to_command_error(const ClientOptions& options, const http::ClientRe
   std::string text = options.nodes[0].text() + ": " + http::describe_error_response(response);
   if (response.status == 401) {
     text += options.http_token_file.empty()
-                ? "; add --http-token-file FILE (for the path, see event=token_generated in the "
-                  "node's log)"
+                ? "; add --http-token-file FILE (the node logs the file's path as "
+                  "event=token_generated)"
                 : fmt::format("; --http-token-file {} must contain the node's token",
                               options.http_token_file.string());
   }
@@ -121,8 +121,8 @@ std::expected<std::string, CommandError> request_stop_or_leave(const NodeClient&
   if (!response || options.format == OutputFormat::kJson) return response;
 
   if (!is_stop) return options.nodes[0].text() + " is leaving its cluster and will exit";
-  return "the run is stopping; its nodes will save the model, and then exit unless they are set to "
-         "serve it";
+  return "the run is stopping; the nodes will save the model and then exit, unless they were "
+         "started with --on-finish serve";
 }
 
 /// The states of a node, from the least to the most likely target of a command without an address.

@@ -37,8 +37,8 @@ std::expected<void, std::string> validate_svmlight_weights(const sgd::Batches& b
   const bool has_weights = std::ranges::any_of(batches, &sgd::RowBatch::has_weights);
   if (has_weights || sgd::RowSelection(batches).has_groups()) {
     return std::unexpected(
-        fmt::format("the rows have {}, which the svmlight format cannot store; convert them to a "
-                    "row file (.hwd)",
+        fmt::format("the rows have {}, which the svmlight format cannot store; convert the data to "
+                    "a row file (.hwd) instead",
                     has_weights ? "weights" : "groups"));
   }
 

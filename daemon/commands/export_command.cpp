@@ -19,8 +19,8 @@ sgd::WriteResult export_to(OutputFile& file, const sgd::LinearModel& model, unsi
   if (file.path().extension() == ".csv") {
     if (const std::size_t unnamed = sgd::count_unnamed_features(model); unnamed > 0) {
       report_data_warning(fmt::format(
-          "{} of {} features have no name, so the table cannot reproduce the predictions; words, "
-          "unlisted categories and very large crosses are stored only as hashes",
+          "{} of {} features have no name, so the table cannot reproduce the predictions. The "
+          "model stores words, unlisted categories and very large crosses only as hashes",
           unnamed, model.feature.size()));
     }
     return file.commit(sgd::to_weights_csv(model, sgd::make_feature_info(model), threads));

@@ -105,7 +105,7 @@ http::Summary summarize_model(const sgd::LinearModel& model, const http::ModelSu
     std::string text = fmt::format("\"{}\"", http::to_printable(*interface.positive_class));
     if (model.threshold) text += fmt::format(", if its probability exceeds {}", *model.threshold);
     if (model.is_positive_guessed)
-      text += ", which was guessed; to use --threshold, also pass --positive";
+      text += " (guessed); if you use --threshold, you must also pass --positive";
     summary.push_back({"positive", text});
   }
   summary.push_back({"input", describe_expected_input(model, interface)});
@@ -120,8 +120,8 @@ http::Summary summarize_model(const sgd::LinearModel& model, const http::ModelSu
   summary.push_back({"weights", fmt::format("{} nonzero; digest {}", model.nonzero_weights(),
                                             *interface.digest)});
   summary.push_back({"state", model.has_training_state()
-                                  ? "kept for --init; it can reveal training rows, so run hogwild "
-                                    "export before you share the model"
+                                  ? "kept for --init. The state can reveal training rows, so run "
+                                    "hogwild export before you share the model"
                                   : "none; --init would have to guess what the earlier rows were"});
   return summary;
 }

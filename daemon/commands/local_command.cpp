@@ -718,7 +718,7 @@ class LocalCluster {
   /// Prints that `node` has exited without a result, in place of a terminal's live line.
   static void print_early_exit(const NodeProcess& node) {
     if (terminal_width(STDOUT_FILENO)) redraw_line(stdout);
-    print_to(stdout, "{} ended without a result, exit code {}\n", node.name, *node.exit_code);
+    print_to(stdout, "{} ended without a result (exit code {})\n", node.name, *node.exit_code);
   }
 
   /// Makes the remaining nodes leave, and kills them after a timeout or a second Ctrl-C. Returns
@@ -731,7 +731,9 @@ class LocalCluster {
       print_to(stdout, "\n{}: leaving the run to the nodes that you have added\n",
                describe_termination(signal));
     } else if (signal != 0) {
-      print_to(stdout, "\n{}: stopping the nodes; an unfinished run saves the model so far\n",
+      print_to(stdout,
+               "\n{}: stopping the nodes; if the run is unfinished, the model trained so far will "
+               "be saved\n",
                describe_termination(signal));
     }
 

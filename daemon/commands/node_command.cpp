@@ -109,7 +109,8 @@ class TerminalView {
 
     if (is_failure(exit_code) || !last_status_.run.id || directory_.empty()) return;
     print_prose(stdout,
-                last_status_.node.name + " left before the run was over; any other nodes continue");
+                last_status_.node.name +
+                    " left before the run was over; the run continues if other nodes remain");
     print_to(stdout, "files     {}\n", directory_.string());
   }
 
@@ -145,7 +146,8 @@ class TerminalView {
 
     const bool is_address_default = !started.sources.contains("gossip");
     if (!started.advertise->is_loopback()) {
-      if (!started.key_file.empty()) print_to(stdout, "On another machine, copy the key first.\n");
+      if (!started.key_file.empty())
+        print_to(stdout, "To add a node on another machine, copy the key file there first.\n");
     } else if (is_address_default && started.wants_user_key()) {
       print_prose(stdout, "To add other machines, start all nodes with the same --key-file.");
     }
@@ -153,12 +155,9 @@ class TerminalView {
     // The first node of a cluster is expected at the default port, so warn if it is elsewhere.
     const bool has_moved_port = is_address_default && started.gossip.port != kDefaultGossipPort;
     if (!has_moved_port) return;
-    print_prose(
-        stdout,
-        fmt::format(
-            "Port {} is in use, perhaps by a node from an earlier run; --join localhost would join "
-            "that node",
-            kDefaultGossipPort));
+    print_prose(stdout, fmt::format("Port {} is in use, perhaps by a node from an earlier run. If "
+                                    "so, --join localhost would join that node instead of this one",
+                                    kDefaultGossipPort));
   }
 
   std::stop_source stop_;
@@ -184,8 +183,8 @@ std::expected<KeyRing, std::string> load_cluster_keys(const NodeOptions& options
     log.warning(
         "key_missing",
         {{"reason",
-          "there is no private directory to store a key in, so any user of this machine can join, "
-          "read the data and stop the run"},
+          "there is no private directory to store a key in. Without a key, any user of this "
+          "machine can join, read the data and stop the run"},
          {"hint", "set HOME to a directory that you own, or give all nodes the same --key-file"}});
   }
   return KeyRing();

@@ -313,7 +313,8 @@ DataResult<void> validate_prediction_output(const PredictOptions& options,
   const bool is_named_as_table = find_table_format(options.output).has_value();
   if (options.binary_scores && (is_named_as_table || is_terminal(options.output))) {
     return data_failure(kUsage,
-                        "--binary-scores: expected an --output such as scores.out, or a pipe");
+                        "--binary-scores cannot be written to a terminal or a table; use a pipe, "
+                        "or set --output to a file such as scores.out");
   }
   if (!is_named_as_table || writes_table) return {};
 

@@ -92,7 +92,7 @@ class Interruption {
 
     request(128 + signal);
     if (interrupt == InterruptKind::kFirst) {
-      write_notice("\nFinishing with the model so far; press Ctrl-C again to abort\n");
+      write_notice("\nStopping early and keeping the current model; press Ctrl-C again to abort\n");
     }
   }
 
@@ -254,12 +254,10 @@ void print_start(const TrainJob& job) {
                     job.data.count_unknown_test_labels()));
   }
   if (const auto& initial = job.spec.initial) {
-    print_prose(
-        stdout,
-        fmt::format(
-            "training starts from {}, which has {} nonzero weights and is weighted as {:.0f} rows",
-            job.learn.init.string(), initial->model.nonzero_weights(),
-            initial->weigh(job.spec.constants.total_weight())));
+    print_prose(stdout, fmt::format("training starts from {}, which has {} nonzero weights and "
+                                    "counts as much as {:.0f} training rows",
+                                    job.learn.init.string(), initial->model.nonzero_weights(),
+                                    initial->weigh(job.spec.constants.total_weight())));
   }
   std::fflush(stdout);
 }
@@ -447,9 +445,10 @@ StageResult cross_validate(TrainJob& job) {
   const std::uint64_t rows_or_groups = groups.empty() ? job.spec.constants.rows : groups.size();
   if (rows_or_groups < fold_count) {
     return data_failure(
-        kBadData, fmt::format("{0}: {1} {2} for --cv {3}; expected at least as many {2} as folds",
-                              job.learn.train, rows_or_groups, groups.empty() ? "rows" : "groups",
-                              fold_count));
+        kBadData,
+        fmt::format("{0}: {1} {2} are too few for --cv {3}; expected at least as many {2} as folds",
+                    job.learn.train, rows_or_groups, groups.empty() ? "rows" : "groups",
+                    fold_count));
   }
 
   std::vector<sgd::EvaluationReport> results;
@@ -555,7 +554,7 @@ void report_train_shortfall(const TrainJob& job, const sgd::Outcome& outcome,
     report_error("train", describe_refusal(job), exit_code);
   } else if (outcome.is_incomplete()) {
     const std::string saved = model_path.empty()
-                                  ? "the model was not saved, see --model"
+                                  ? "the model was not saved; use --model FILE to save it"
                                   : model_path + " contains the model trained so far";
     report_error("train", http::format_outcome(outcome.name(), outcome.reason()) + "; " + saved,
                  exit_code);

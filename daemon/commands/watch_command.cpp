@@ -79,7 +79,8 @@ std::string format_live_line(const http::NodeStatus& status,
       status.node.wait_reason != http::WaitReason::kFile) {
     return format_progress(*progress);
   }
-  if (status.node.waiting_for) return status.node.name + " waits for " + *status.node.waiting_for;
+  if (status.node.waiting_for)
+    return status.node.name + " is waiting for " + *status.node.waiting_for;
 
   const http::TrainingInfo& training = status.training;
   std::string text = to_display(status.node.state);
@@ -345,11 +346,9 @@ class RunWatcher {
     const double watched_s = Seconds(Clock::now() - started_).count();
     if (ago < watched_s + 1) return;
 
-    print_prose(
-        stdout,
-        fmt::format("This run ended {} ago; its nodes serve the result until you run hogwild leave "
-                    "HOST:PORT\n\n",
-                    http::format_elapsed(ago)));
+    print_prose(stdout, fmt::format("This run ended {} ago; its nodes will keep serving the result "
+                                    "until you run hogwild leave HOST:PORT\n\n",
+                                    http::format_elapsed(ago)));
   }
 
   /// Decodes `event` by its `type`, and passes it to its handler.

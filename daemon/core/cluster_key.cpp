@@ -88,8 +88,8 @@ std::expected<KeyText, std::string> read_private_file(const std::filesystem::pat
   // This is like ssh's check of private keys, but allows group reads for mounted secrets.
   if (S_ISREG(status.st_mode) && (status.st_mode & (S_IROTH | S_IWOTH | S_IWGRP)) != 0) {
     return std::unexpected(
-        fmt::format("mode {:04o} lets others read or change the cluster's key, expected 0600 (or "
-                    "0640); run chmod 600 {}",
+        fmt::format("mode {:04o} lets other users read or change the cluster's key; run chmod 600 "
+                    "{} (0640 is also accepted)",
                     static_cast<unsigned>(status.st_mode & 07777U), path.string()));
   }
 
@@ -176,7 +176,7 @@ KeyText generate_key_file() {
   wipe(std::as_writable_bytes(std::span(secret)));
 
   const std::string comment = fmt::format(
-      "# hogwild cluster key {}: the first key of a file encrypts, all of them decrypt\n",
+      "# hogwild cluster key {}: the first key in this file encrypts, and any key can decrypt\n",
       format_key_id(parse_keys(text).value().front().id));
   text.insert(0, comment);
   text += '\n';

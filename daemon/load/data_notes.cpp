@@ -38,8 +38,8 @@ std::optional<std::string> describe_task(const sgd::RunSpec& spec, bool is_loss_
   // them.
   const bool is_table = spec.recipe && spec.recipe->format == sgd::InputFormat::kTable;
   return fmt::format(
-      "the labels are many different numbers, so this is a regression with the squared loss; "
-      "use --loss poisson {}, or --loss logistic for classes",
+      "the labels are many different numbers, so this is a regression with the squared loss. You "
+      "can also use --loss poisson {}, or --loss logistic for classes",
       is_table ? "--splines for counts, prices and amounts" : "for counts");
 }
 
@@ -121,10 +121,10 @@ std::vector<DataNote> list_notes_on_run(const sgd::RunSpec& spec, const sgd::Tab
   }
 
   if (spec.initial && !spec.initial->model.state) {
-    notes.push_back(
-        {.text = "the --init model has no summary of its training rows, because it was exported or "
-                 "trained without refinement; those rows are assumed to resemble the new rows",
-         .is_warning = true});
+    notes.push_back({.text = "the --init model has no summary of its training rows, so they are "
+                             "assumed to resemble the new rows. This happens if the model was "
+                             "exported, or trained without refinement",
+                     .is_warning = true});
   }
   return notes;
 }

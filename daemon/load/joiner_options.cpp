@@ -34,8 +34,9 @@ DataResult<LearnOptions> adopt_reading_options(const sgd::JobOptions& job, Learn
 
   const sgd::Job with_job_recipe{.options = {.table = {.recipe = job.table.recipe}}};
   if (const auto conflict = sgd::find_conflict(given_by_user, with_job_recipe)) {
-    return data_failure(kRefused,
-                        fmt::format("the job uses a different {0}; omit {0}", conflict->option));
+    return data_failure(
+        kRefused, fmt::format("the job uses a different {0}; omit {0} to use the job's setting",
+                              conflict->option));
   }
   own.job.table.recipe = job.table.recipe;
   return own;

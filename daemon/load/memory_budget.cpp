@@ -68,8 +68,9 @@ void refuse_excess_rows(const sgd::StorageLimits& limits, double stored_bytes,
                       limits.describe_full_directory()));
     }
     if (progress != nullptr) {
-      progress->post_note("if the remaining rows are like the first ones, they will not fit into " +
-                          limits.describe_full_directory());
+      progress->post_note(
+          "if the remaining rows are as large as the first ones, the data will not fit into " +
+          limits.describe_full_directory());
     }
   }
 
@@ -85,8 +86,8 @@ void refuse_excess_rows(const sgd::StorageLimits& limits, double stored_bytes,
   }
   if (expected_bytes > mappable_bytes && progress != nullptr) {
     progress->post_note(
-        "if the remaining rows are like the first ones, the kernel will run out of memory to map "
-        "them; add memory, or divide the rows among machines with --split");
+        "if the remaining rows are as large as the first ones, the kernel will not have enough "
+        "memory to map the data; add memory, or divide the rows among machines with --split");
   }
 }
 
@@ -99,7 +100,8 @@ sgd::StorageLimits find_storage_limits(sgd::ProgressMeter* progress,
     if (file >= 0) return file;
     throw std::system_error(
         errno, std::generic_category(),
-        "cannot spill rows that do not fit into memory to " + directory.string() + "; set TMPDIR");
+        "the rows do not fit in memory, and a temporary file cannot be created in " +
+            directory.string() + "; set TMPDIR");
   };
 
   // A file on a tmpfs takes memory too, so its size is limited.

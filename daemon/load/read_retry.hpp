@@ -93,7 +93,7 @@ class ReadStallDetector {
     /// Returns the error that names the file.
     [[nodiscard]] sgd::DataError to_error() const {
       return {.file = file,
-              .reason = "the read makes no progress",
+              .reason = "the read has stalled",
               .cause = sgd::DataError::Cause::kUnreadable};
     }
   };

@@ -57,7 +57,7 @@ const char* describe_exception(const std::exception& error) {
   }
   if (is_thread_shortage(error)) {
     return "cannot start a thread; raise the limit on processes (ulimit -u or pids.max) or on "
-           "virtual memory (ulimit -v or -d), or lower the stack size (ulimit -s)";
+           "virtual memory (ulimit -v or -d). A smaller stack size (ulimit -s) may also help";
   }
   return error.what();
 }

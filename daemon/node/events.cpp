@@ -391,8 +391,9 @@ class EventHandler {
                         {"updates", replica.updates},
                         {"seed", spec.settings.seed}});
     if (context_.run_status().lacks_memory) {
-      context_.log.warning("memory_low", {{"reason", sgd::describe_memory_shortage(spec)},
-                                          {"hint", "only one node needs to have enough memory"}});
+      context_.log.warning("memory_low",
+                           {{"reason", sgd::describe_memory_shortage(spec)},
+                            {"hint", "the run can proceed as long as one node has enough memory"}});
     }
   }
 
@@ -428,14 +429,13 @@ class EventHandler {
     }
 
     if (notice.run == 0) {  // No run exists yet.
-      context_.log.warning(
-          "data_missing",
-          {{"reason", "no node has training data"},
-           {"hint", "start a node that has the data, using --train, --join and --expect"}});
+      context_.log.warning("data_missing",
+                           {{"reason", "no node has training data"},
+                            {"hint", "start another node with --train DATA, --join and --expect"}});
     } else {
       context_.log.warning("data_missing",
                            {{"reason", "no node has the data for run " + sgd::hex(notice.run)},
-                            {"hint", "start a node that has the data, using --train and --join"}});
+                            {"hint", "start another node with --train DATA and --join"}});
     }
   }
 

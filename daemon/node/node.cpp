@@ -230,9 +230,10 @@ void Node::log_start() {
     context_.log.event(LogLevel::kEvaluations, "token_generated",
                        {{"file", backend_->generated_token_file().string()}});
   } else if (context_.options.http_token_file.empty()) {
-    context_.log.warning("http_read_only",
-                         {{"reason", "there is no private directory to store a token in"},
-                          {"hint", "use --http-token-file FILE to allow stop and leave"}});
+    context_.log.warning(
+        "http_read_only",
+        {{"reason", "there is no private directory to store a token in"},
+         {"hint", "use --http-token-file FILE to enable the stop and leave commands"}});
   }
   for (const std::string& notice : context_.options.notices) {
     context_.log.event(LogLevel::kEvaluations, "notice", {{"text", notice}});

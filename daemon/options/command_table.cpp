@@ -52,7 +52,7 @@ constexpr OptionSpec kClientArguments[] = {
 constexpr OptionSpec kLeaveArguments[] = {
     positional("HOST:PORT",
                "HTTP address or port of the node [7421]. If the run has not finished, the node "
-               "exits with code 143, and the last node to leave saves the model trained so far.",
+               "exits with code 143. The last node to leave saves the model trained so far.",
                {add_node})};
 constexpr OptionSpec kWatchArguments[] = {positional(
     "HOST:PORT...",
@@ -71,7 +71,7 @@ constexpr OptionSpec kLocalArguments[] = {
 constexpr Shorthand kTrainShorthands[] = {
     {"train", "DATA", "A CSV, Parquet or svmlight file or directory"}};
 constexpr Shorthand kNodeShorthands[] = {
-    {"train", "DATA", "Training data; optional for a node that joins"}};
+    {"train", "DATA", "Training data; optional when joining a cluster"}};
 constexpr Shorthand kLocalShorthands[] = {
     {"train", "DATA", "A CSV, Parquet or svmlight file [generated data]"}};
 constexpr Shorthand kPredictShorthands[] = {{"model", "MODEL", "The model file"},
@@ -130,7 +130,7 @@ constexpr CommandSpec kCommands[] = {
      "hogwild info my.model\n"
      "hogwild info my.model --json\n"},
     {kExportCommand, make_options<ExportOptions>, "export",
-     "Export a model for distribution, or its weights", kExportArguments,
+     "Export a model for sharing, or export its weights", kExportArguments,
      "hogwild export my.model public.model  # without its training state\n"
      "hogwild export my.model my.liblinear\n"
      "hogwild export my.model weights.csv\n"

@@ -407,8 +407,9 @@ inline ParseResult<sgd::InstructionSet> parse_instructions(const OptionSpec&,
   const auto instructions = sgd::parse_instruction_set(text);
   if (!instructions) return std::unexpected("expected auto, portable or avx2");
   if (sgd::is_available(*instructions)) return *instructions;
-  return std::unexpected("this CPU does not support it; the best supported set is " +
-                         std::string(to_string(sgd::best_instruction_set())));
+  return std::unexpected(
+      "this CPU does not support this instruction set; the best supported set is " +
+      std::string(to_string(sgd::best_instruction_set())));
 }
 
 /// Validates the name of a node or a cluster.
@@ -436,8 +437,9 @@ inline ParseResult<HostPort> parse_peer_address(const OptionSpec&, std::string_v
   const http::UrlParts url(text);
   if (!url.is_http()) return http::parse_destination(add_default_host(text), kDefaultGossipPort);
   if (!url.is_tls()) return http::parse_destination(url.authority, kDefaultHttpPort);
-  return std::unexpected("for a node with HTTPS, use its gossip address; hogwild members https://" +
-                         std::string(url.authority) + " lists it");
+  return std::unexpected(
+      "to join a node that uses HTTPS, pass its gossip address; hogwild members https://" +
+      std::string(url.authority) + " shows that address");
 }
 
 /// Validates a host name without a port, for --http-host.

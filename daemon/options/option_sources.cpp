@@ -157,8 +157,8 @@ struct OptionCollector {
     }
 
     if (const auto meant = find_intended_name(name, names)) {
-      errors.add("{}: unknown, did you mean {}{}?", source, source.starts_with('-') ? "--" : "",
-                 *meant);
+      errors.add("{}: unknown option; did you mean {}{}?", source,
+                 source.starts_with('-') ? "--" : "", *meant);
     } else {
       errors.add("{}: {} hogwild {}", source,
                  find_option(name) ? "not an option of" : "unknown option for", command.name);

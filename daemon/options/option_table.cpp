@@ -51,10 +51,12 @@ constexpr auto kLossHelp = [] {
 constexpr OptionSpec kOptions[] = {
     // Data.
     {"train", kDataValue, kLearning, {}, "none",
-     "Training data. Accepts a file (CSV or Parquet with --label, svmlight or .hwd, optionally "
-     "compressed), Parquet at `s3://BUCKET/PATH`, several files (`'part-*.gz'` or a directory), "
-     "`-` for standard input, NumPy arrays (`X.npy,y.npy[,weights.npy]`), "
-     "`synth:rcv1[?n=ROWS&seed=S&part=P]` or `lyrl2004:DIR[?topic=T&part=P]` (RCV1-v2).",
+     "Training data. This is usually a CSV, Parquet, svmlight or .hwd file, which may be "
+     "compressed. For CSV and Parquet, use --label to name the column to predict. To read several "
+     "files, pass a directory or a pattern such as `'part-*.gz'`. You can also pass `-` for "
+     "standard input, `s3://BUCKET/PATH` for Parquet files in a bucket, or "
+     "`X.npy,y.npy[,weights.npy]` for NumPy arrays. `synth:rcv1[?n=ROWS&seed=S&part=P]` generates "
+     "data, and `lyrl2004:DIR[?topic=T&part=P]` reads the RCV1-v2 corpus.",
      member_target<&LearnOptions::train>(), {}, kTrainCommand},
     {"test", kDataValue, kLearning, {}, "none",
      "Test data, or a percentage to hold out, such as 10%. Test rows are used to measure loss and "
@@ -73,13 +75,15 @@ constexpr OptionSpec kOptions[] = {
      job_target<&TableOptions::label>()},
     {"columns", "NAME=KIND", kRecipeFitting, {}, "inferred from the values",
      "Set column types, as in id=ignored,a=text. KIND is numeric, date, categorical, text, "
-     "embedding (lists of numbers), ignored, weight (the sample weight of each row), exposure "
-     "(for --loss poisson, the time or size over which each count was observed), or group (such "
-     "as a patient id). Rows of the same group are kept together by --test N%, by --cv and when "
-     "lambda is chosen. For dates, date:dmy:1930 also sets the field order (mdy, dmy or ymd) and, "
-     "optionally, the earliest year that a two-digit year can represent. date@Europe/Rome sets "
-     "the time zone used for hours and weekdays. Column names may contain commas. A nested field, "
-     "such as meta.site, is used as a feature only if you list it here.",
+     "embedding, ignored, weight, exposure or group. An embedding column contains lists of "
+     "numbers. A weight column contains the sample weight of each row. An exposure column, for "
+     "--loss poisson, contains the time or size over which each count was observed. A group "
+     "column, such as a patient id, identifies related rows. These rows stay together when the "
+     "data is split for --test N%, for --cv or to choose lambda. For dates, date:dmy:1930 also "
+     "sets the field order (mdy, dmy or ymd) and, optionally, the earliest year that a two-digit "
+     "year can represent. date@Europe/Rome sets the time zone used for hours and weekdays. Column "
+     "names may contain commas. A nested field, such as meta.site, is used as a feature only if "
+     "you list it here.",
      columns_target()},
     {"auto-features", {}, kRecipeFitting, {}, "off",
      "Add splines, crosses and n-grams automatically. This option turns on --splines, "
@@ -90,8 +94,8 @@ constexpr OptionSpec kOptions[] = {
     {"cross", "A:B", kRecipeFitting, {}, "none",
      "Add the product of two columns as features. Each column may be numeric, a date or "
      "categorical. A@8 divides a numeric or date column into 8 bins, and A@values learns a "
-     "separate weight for each distinct number. Both forms also work without B. A@hour, A@weekday "
-     "and A@month extract parts of a date.",
+     "separate weight for each distinct number. You can also use either form on its own, without "
+     "a second column. A@hour, A@weekday and A@month extract parts of a date.",
      parsed_job_target<parse_cross, &TableOptions::crosses>()},
     {"splines", {}, kRecipeFitting, {}, "off",
      "Learn a curve for each numeric column. The model fits a piecewise linear function instead "
@@ -99,8 +103,8 @@ constexpr OptionSpec kOptions[] = {
      member_target<&TableOptions::has_splines>()},
     {"recipe", {"MODEL", ValueKind::kFile}, kRecipeFitting | kPredictCommand, {}, "none",
      "Reuse this model's feature extraction for CSV or text. If the training data has already "
-     "been converted, the recipe is stored in the new model, which can then predict from CSV or "
-     "text. To use such a model on converted data, you must pass this option again.",
+     "been converted, the recipe is stored in the new model, so that the model accepts CSV or "
+     "text input. To use such a model on converted data, you must pass this option again.",
      member_target<&LearnOptions::recipe, &InputOptions::recipe>()},
     {"hash", "BITS", kRecipeFitting, "18", {},
      "Hash words into 2^BITS features. Categories that the recipe does not list and very large "
@@ -114,7 +118,8 @@ constexpr OptionSpec kOptions[] = {
      "Also use character 3-grams and 4-grams as features. They help the model to match words that "
      "share a stem or contain a typo, and they include punctuation.",
      member_target<&TableOptions::has_char_ngrams>()},
-    {"delimiter", "C", kRecipeFitting | kPredictCommand, {}, "detected per file: , or ; or | or tab",
+    {"delimiter", "C", kRecipeFitting | kPredictCommand, {},
+     "detected per file: , or ; or | or tab",
      "CSV field delimiter: a single character, or tab.",
      parsed_job_target<parse_delimiter, &TableOptions::delimiter>()},
     {"decimal", "C", kRecipeFitting | kPredictCommand, {}, "detected per file",
@@ -154,8 +159,8 @@ constexpr OptionSpec kOptions[] = {
     {"min-count", "N", kLearning, {}, "1",
      "Drop features that occur in fewer than N training rows. With millions of features, a value "
      "of 2 often halves the model size and saves a lot of time, but on small data sets it reduces "
-     "accuracy. With --init, the features of the initial model are kept, but occurrences are "
-     "counted only in the new rows, so omit this option for small updates.",
+     "accuracy. With --init, the features of the initial model are always kept. Other features "
+     "are counted only in the new rows, so omit this option for small updates.",
      job_target<&JobOptions::min_count>(), ValueRange{1, 1e9}},
     {"class-weight", "L=W", kLearning, {}, "1 for each class",
      "Class weights: balanced, or a list such as no=1,yes=5. The loss of rows with label L is "
@@ -175,19 +180,20 @@ constexpr OptionSpec kOptions[] = {
      member_target<&JobOptions::forget>()},
     {"force", {}, kLearning, {}, "off",
      "Update the --init model even if new rows contradict it. Without this option, the update is "
-     "refused if the model does far worse on the new rows than an untrained model, or if the "
-     "new rows greatly enlarge a small class.",
+     "refused if the model does far worse on the new rows than an untrained model. It is also "
+     "refused if the new rows make a small class many times larger.",
      job_target<&JobOptions::is_forced>()},
     {"labels", "A,B[,...]", kLearning | kDataConvertCommand, {}, "from the training data",
      "Allowed labels. Set this if later data may contain labels that do not occur in the training "
      "data. A label that is not in the list causes an error.",
      {set_labels}},
     {"positive", "CLASS", kLearning | kPredictCommand | kExportCommand | kServeCommand, {},
-     "as in the model; for a new model, the larger number, yes, true or positive, or else the clearly rarer class",
+     "the model's positive class. A new model uses the larger number, or the class named yes, "
+     "true or positive. Failing that, it uses the class that is clearly rarer",
      "Positive class for binary classification. Scores, --threshold, precision and recall all "
-     "refer to this class, which is stored in the model. --threshold requires this option if the "
-     "positive class would otherwise have to be guessed. You can also choose either class after "
-     "training.",
+     "refer to this class, which is stored in the model. If the positive class cannot be inferred "
+     "from the labels, --threshold requires this option. You can also change the positive class "
+     "after training.",
      job_target<&JobOptions::positive, &ModelOptions::positive>()},
     {"cv", "K", kTrainCommand, {}, "off",
      "Estimate model quality by K-fold cross-validation. The whole job runs K times before the "
@@ -216,7 +222,9 @@ constexpr OptionSpec kOptions[] = {
      job_target<&JobOptions::seed>()},
     // Stopping.
     {"epochs", "E", kLearning,
-     {}, "depends on the data size; no limit with --updates, or with --solver sgd --max-time",
+     {},
+     "depends on the data size. There is no limit if you use --updates, or if you use --max-time "
+     "with --solver sgd",
      "Stop SGD after E passes over the data. Passes are counted for the whole cluster, not for "
      "each node.",
      job_target<&JobOptions::epochs>(), ValueRange{0, 1e6, /*is_min_exclusive=*/true}},
@@ -225,15 +233,15 @@ constexpr OptionSpec kOptions[] = {
      job_target<&JobOptions::updates>(), ValueRange{1, kNoUpperBound}},
     {"max-time", kTimeValue, kLearning, {}, "no limit",
      "Stop after this time, such as 60s. The time is measured from the start of training, and the "
-     "model trained so far becomes the result. With --solver auto, this is only an upper limit, "
-     "and it includes the exact passes.",
+     "model trained so far becomes the result. With --solver auto, training may finish earlier, "
+     "and the limit includes the exact passes.",
      parsed_job_target<parse_seconds, &JobOptions::max_time_s>(), ValueRange{0.001, kSecondsPerYear}},
     {"min-loss", "X", kLearning, {}, "off",
      "Stop SGD when the test loss falls to X. For regression, X is the RMSE. Requires --test. If "
      "the loss never reaches X, SGD stops after --epochs, or after the default number of epochs.",
      job_target<&JobOptions::min_loss>(), ValueRange{0, 1e6}},
     // Cluster.
-    {"name", "NAME", kNodeCommand, {}, "the host name, plus -PORT unless the port is 7420",
+    {"name", "NAME", kNodeCommand, {}, "the host name, followed by -PORT if the port is not 7420",
      "Name of this node. The name must be unique within the cluster.",
      parsed_target<parse_name, &NodeOptions::name>()},
     {"gossip", "[HOST:]PORT", kNodeCommand, "7420", {},
@@ -241,7 +249,8 @@ constexpr OptionSpec kOptions[] = {
      "With --key-file or --insecure, the default host is 0.0.0.0, or [::] on a machine without "
      "IPv4. Otherwise the default is 127.0.0.1, which is reachable only from this machine.",
      member_target<&NodeOptions::gossip>()},
-    {"advertise", "HOST[:PORT]", kNodeCommand, {}, "the local address that is used to reach the other nodes",
+    {"advertise", "HOST[:PORT]", kNodeCommand, {},
+     "the local address that is used to reach the other nodes",
      "Address that other nodes use to reach this node. Set this if the address differs from "
      "--gossip, for example behind NAT.",
      parsed_target<parse_advertised_address, &NodeOptions::advertise>()},
@@ -258,7 +267,8 @@ constexpr OptionSpec kOptions[] = {
      "http:// address of any live node. A port without a host refers to this machine. The host "
      "name is resolved again on each retry.",
      parsed_target<parse_peer_address, &NodeOptions::join>()},
-    {"join-timeout", kTimeValue, kNodeCommand, {}, "10m, but a spare node waits indefinitely for a job",
+    {"join-timeout", kTimeValue, kNodeCommand, {},
+     "10m. A spare node that is waiting for a job has no timeout",
      "Maximum time to wait for other nodes. The timer restarts whenever there is progress. On a "
      "timeout, the exit code is 4 if the node has not entered a run yet, and 5 if it has.",
      member_target<&NodeOptions::join_timeout>(), ValueRange{0.1, kSecondsPerYear}},
@@ -266,7 +276,8 @@ constexpr OptionSpec kOptions[] = {
      "Cluster name. A node only joins nodes with the same name. Without this option, a node with "
      "--join adopts the name of the node that it joins.",
      parsed_target<parse_name, &NodeOptions::cluster>()},
-    {"key-file", kFileValue, kNodes, {}, "a private key that admits only your nodes on this machine",
+    {"key-file", kFileValue, kNodes, {},
+     "an automatically generated key, so that only your own nodes on this machine can join",
      "Key from `hogwild keygen`; required between machines. The first key in the file is used to "
      "encrypt traffic, and any of the keys can be used to decrypt it. The file must not be "
      "readable by other users.",
@@ -296,8 +307,8 @@ constexpr OptionSpec kOptions[] = {
      job_target<&JobOptions::is_split>()},
     {"expect", "N", kNodes, "1", {},
      "Wait for N nodes before training starts. With --shard or --split, only nodes with --train "
-     "are counted. A node with --train defines the job if it has this option, or if it has no "
-     "--join. All nodes that define the job must use the same settings.",
+     "are counted. A node that has --train defines the job, unless it is started with --join and "
+     "without --expect. All nodes that define the job must use the same settings.",
      job_target<&JobOptions::expect>(), ValueRange{1, 1000}},
     {"loss-interval", kIntervalValue, kNodes, "1s", {},
      "Evaluate the model at this interval. The interval is either a time (1s) or a number of "
@@ -306,26 +317,28 @@ constexpr OptionSpec kOptions[] = {
      job_target<&JobOptions::loss_interval>(), ValueRange{0.001, 24 * 3600}},
     {"broadcast-interval", kIntervalValue, kNodes, "5ms", {},
      "Send updates at this interval. The interval is either a time (5ms) or a number of local "
-     "updates (200i). Longer intervals use less bandwidth, but require more epochs. A time "
-     "interval is increased automatically if the run is large, long or overloaded. In sync mode, "
-     "this option sets the round length (default 20ms), and specifying a number of updates makes "
-     "the run reproducible as long as the same nodes take part.",
+     "updates (200i). Longer intervals use less bandwidth, but require more epochs. If you "
+     "specify a time, it is increased automatically when the run is large, long or overloaded. In "
+     "sync mode, this option sets the round length (default 20ms). If you specify a number of "
+     "updates, a sync run is reproducible as long as the same nodes take part.",
      job_target<&JobOptions::broadcast_interval>(), ValueRange{0.0001, 3600}},
     {"rate", "U", kNodes, {}, "no limit",
-     "Limit a node to U rows per second. If a node without this option joins a run in which "
-     "every node is limited, it adopts the highest of those limits.",
+     "Limit a node to U rows per second. If all nodes in a run are limited, a node that joins "
+     "without this option adopts the highest limit.",
      member_target<&NodeOptions::rate>(), ValueRange{0, 1e12, /*is_min_exclusive=*/true}},
-    {"bandwidth", {"RATE", ValueKind::kBandwidth}, kNodes, {}, "no limit for TCP, and 1Gbit for UDP",
+    {"bandwidth", {"RATE", ValueKind::kBandwidth}, kNodes, {},
+     "no limit for TCP, and 1Gbit for UDP",
      "Limit outgoing bits per second, as in 200Mbit. Use this to leave room for other traffic. "
-     "The node adapts to slower links automatically. Transfers and exact passes (TCP) can use "
-     "whatever bandwidth the SGD updates (UDP) leave free, and always at least half of the limit.",
+     "The node adapts to slower links automatically. SGD updates use UDP, while transfers and "
+     "exact passes use TCP. TCP traffic can use any bandwidth that UDP leaves free, and is always "
+     "allowed at least half of the limit.",
      parsed_target<parse_bandwidth_option, &NodeOptions::bandwidth_bits_per_second>(),
      ValueRange{1e5, 1e12}},
     // Results.
     {"on-finish", "ACTION", kNodes, "exit", {},
      "What to do after the run: exit or serve. With serve, the node keeps answering HTTP requests.",
      member_target<&NodeOptions::on_finish>()},
-    {"out", "DIR", kLearning, {}, "./hogwild-out/NAME, but none for train",
+    {"out", "DIR", kLearning, {}, "./hogwild-out/NAME. `train` has no default directory",
      "Directory for the model, reports and statistics. A node also writes its logs there, and "
      "each node of a local cluster uses its own subdirectory. Files from the previous run are "
      "moved to `earlier/`.",
@@ -370,7 +383,7 @@ constexpr OptionSpec kOptions[] = {
      "Data to make predictions for. If the data has labels, the accuracy is also printed.",
      member_target<&InputOptions::data>(), {}, kPredictCommand},
     {"output", kOutputFileValue, kPredictCommand, {}, "standard output",
-     "Output file; a .csv file also keeps the input columns. The file contains one prediction per "
+     "Output file; a .csv file includes the input columns. The file contains one prediction per "
      "input row.",
      member_target<&PredictOptions::output>()},
     {"keep", "COLUMN", kPredictCommand, {}, "all columns for a .csv or .tsv, otherwise none",
@@ -400,7 +413,8 @@ constexpr OptionSpec kOptions[] = {
      "header. Each row has one score, or one score per class for a multiclass model. With "
      "--contributions, each row's contributions follow its scores.",
      member_target<&PredictOptions::binary_scores>()},
-    {"threshold", "P", kLearning | kPredictCommand | kExportCommand | kServeCommand, {}, "as in the model, otherwise 0.5",
+    {"threshold", "P", kLearning | kPredictCommand | kExportCommand | kServeCommand, {},
+     "as in the model, otherwise 0.5",
      "Predict the positive class above probability P. Lower P to predict the positive class more "
      "often, or raise P to predict it less often. The threshold is stored in the model. Requires "
      "the logistic loss.",
@@ -411,15 +425,20 @@ constexpr OptionSpec kOptions[] = {
      member_target<&ExportOptions::keeps_state>()},
     // HTTP.
     {"http-token-file", kFileValue, kNodes | kClients,
-     {}, "generated by the node, and found automatically by your local commands",
-     "Token for stop and leave; needed from other machines. The token is required for all "
-     "requests that change state, and to download a model together with its training state.",
+     {},
+     "the node generates a token, and commands that you run on the same machine find it "
+     "automatically",
+     "File with the token that authorizes stop and leave. You need this option to run these "
+     "commands from another machine. The token is required for all requests that change state. It "
+     "is also required to download a model together with its training state.",
      member_target<&NodeOptions::http_token_file, &ClientOptions::http_token_file>()},
     {"http-host", "NAME", kNodes | kServeCommand, {}, "none",
-     "Additional host name to accept, such as a proxy's.",
+     "Additional host name to accept in HTTP requests. For example, pass the name of a reverse "
+     "proxy.",
      parsed_target<parse_host_name, &HttpServerOptions::http_hosts>()},
     {"http-cert", kFileValue, kNodes | kServeCommand, {}, "none",
-     "Serve HTTPS with this PEM certificate and its chain. Requires --http-key. SIGHUP reloads both "
+     "Serve HTTPS with this PEM certificate and its chain. Requires --http-key. SIGHUP reloads "
+     "both "
      "files.",
      member_target<&HttpServerOptions::http_cert>()},
     {"http-key", kFileValue, kNodes | kServeCommand, {}, "none",
@@ -427,10 +446,10 @@ constexpr OptionSpec kOptions[] = {
      member_target<&HttpServerOptions::http_key>()},
     // Logs.
     {"log-level", "0..3", kLearning, "1", {},
-     "Log verbosity. Level 0 shows warnings, the summary and links. Level 1 adds progress, the "
-     "coordinator, and nodes that join, leave or die. Level 2 adds the details of the result, and "
-     "all membership changes and elections. Level 3 adds rounds and every message sent or "
-     "received.",
+     "Log verbosity. Level 0 shows warnings, the summary and links. Level 1 also shows progress, "
+     "which node is the coordinator, and when nodes join, leave or die. Level 2 adds the details "
+     "of the result, and all membership changes and elections. Level 3 adds rounds and every "
+     "message sent or received.",
      member_target<&LogOptions::level>(), ValueRange{0, 3}},
     {"log-format", "FORMAT", kNodeCommand | kTrainCommand | kPredictCommand | kServeCommand | kExportCommand | kDataConvertCommand | kReportCommand, "text", {},
      "Log format: text or json. With json, each event or error is printed as one JSON object per "
@@ -451,8 +470,8 @@ constexpr OptionSpec kOptions[] = {
     {"json", {}, kInfoCommand | kDataInfoCommand | kClients | kReportCommand | kPredictCommand | kEventPrinters, {}, "text",
      "Print JSON instead of text. `train`, `node` and `serve` print one object per event, as with "
      "--log-format json. The other commands print a single object. `predict` prints the report "
-     "with the metrics, and writes the predictions to --output. If --output is not given, "
-     "`predict` ignores this option when it is set in the environment or in a configuration file.",
+     "with the metrics, and writes the predictions to --output. Without --output, `predict` "
+     "ignores a json setting that comes from the environment or a configuration file.",
      hidden_target<parse_json_switch, &CommonOptions::format>()},
     {"reason", "TEXT", kStopCommand, {}, "requested",
      "Reason to record in the reports, at most 200 bytes.",

@@ -48,12 +48,12 @@ std::unexpected<std::string> usage_error(std::span<const std::string> errors,
 }
 
 std::string describe_unknown_command(std::string_view word) {
-  if (word == "data") return "data: expected info or convert after it";
+  if (word == "data") return "data: expected the subcommand info or convert";
   std::vector<std::string_view> names;
   for (const CommandSpec& command : command_table()) names.push_back(command.name);
   const auto meant = find_intended_name(word, names);
   return fmt::format("{}: unknown command{}", sanitize_for_message(word),
-                     meant ? fmt::format(", did you mean {}?", *meant) : "");
+                     meant ? fmt::format("; did you mean {}?", *meant) : "");
 }
 
 /// Returns true if `data` is the URL of a web server, or a bucket URL with credentials, which would
@@ -75,7 +75,7 @@ std::string describe_refused_url(std::string_view data, const OptionSpec& option
                                  const CommandSpec& command) {
   // Buckets such as s3:// are supported, so this URL was refused for its credentials or its query.
   if (sgd::is_bucket_url(data)) {
-    return "expected only a bucket and a path in the URL; set AWS_ACCESS_KEY_ID, "
+    return "the URL may contain only a bucket and a path; set AWS_ACCESS_KEY_ID, "
            "AWS_SECRET_ACCESS_KEY and AWS_ENDPOINT_URL instead";
   }
 
@@ -251,8 +251,8 @@ std::string describe_file_conflict(const FileArgument& first, const FileArgument
   const bool replaces_initial_model = first.option == "init" && second.option == "model";
   const char* const advice =
       replaces_initial_model
-          ? "save the new model under a different name, for example with the date, so that a retry "
-            "does not train on the same rows twice and a bad update can be undone"
+          ? "save the new model under a different name (for example, add the date). Otherwise, a "
+            "retry would train on the same rows twice, and you could not undo a bad update"
           : "use two different files";
   const std::filesystem::path& shown = second.is_written ? second.path : first.path;
   return fmt::format("{} and {} name the same file, '{}'; {}", first.source, second.source,
@@ -329,7 +329,7 @@ void validate_recipe(const CommonOptions& options, const InputOptions& input, Us
     errors.add_if(is_given(name) && source != environment_variable_name(name), "{}: {}", source,
                   input.recipe.empty()
                       ? "applies only to CSV or text input; add --from text or --from csv"
-                      : "--recipe already defines this; use only one of them");
+                      : "cannot be used with --recipe, which already includes this setting");
   }
 }
 
@@ -337,8 +337,8 @@ void validate_recipe(const CommonOptions& options, const InputOptions& input, Us
 void validate_cross_validation(const LearnOptions& learn, UsageErrors& errors) {
   for (const auto& [name, is_set] :
        {std::pair("init", !learn.init.empty()), {"min-loss", learn.job.min_loss > 0.0}}) {
-    errors.add_if(is_set, "--cv and --{}: test rows could leak into training; use only one of them",
-                  name);
+    errors.add_if(
+        is_set, "--cv cannot be used with --{}, because test rows could leak into training", name);
   }
 
   const auto is_pipe = [](const std::string& file) {
@@ -361,35 +361,34 @@ void validate_learning(const CommonOptions& options, const LearnOptions& learn,
                                      {"class-weight", learn.job.class_weight.has_value()},
                                      {"labels", learn.job.labels.has_value()}}) {
     errors.add_if(is_set && sgd::is_regression(learn.job.label_kind()),
-                  "--{} and --loss {}: this loss is for regression, which has no classes; use only "
-                  "one of them",
+                  "--{} cannot be used with --loss {}, because a regression loss has no classes",
                   name, sgd::to_string(learn.settings().loss));
   }
-  errors.add_if(
-      !learn.job.table.classes.empty() && !is_table_or_text(learn.train, learn.job.table),
-      "--labels: class names need CSV or text input; use numbers from -16777215 to 16777215");
+  errors.add_if(!learn.job.table.classes.empty() && !is_table_or_text(learn.train, learn.job.table),
+                "--labels: class names require CSV or text input; for other formats, use numbers "
+                "from -16777215 to 16777215");
 
   // Options that need another option.
-  errors.add_if(learn.job.holdout && learn.train.empty(),
-                "--test {}: a percentage needs training data; add --train, or use --test DATA",
-                learn.test);
+  errors.add_if(
+      learn.job.holdout && learn.train.empty(),
+      "--test {}: there is no training data to hold out rows from; add --train, or use --test DATA",
+      learn.test);
 }
 
 /// Checks that a job with --min-loss has test rows.
 void validate_min_loss(const LearnOptions& learn, UsageErrors& errors) {
   errors.add_if(learn.job.min_loss > 0.0 && learn.test.empty(),
-                "--min-loss: requires test data; add --test DATA or --test 10%");
+                "--min-loss requires test data; add --test DATA or --test 10%");
 }
 
 /// Checks that the gossip port is protected, and differs from the HTTP port.
 void validate_network(const NodeOptions& options, UsageErrors& errors) {
   const HostPort& gossip = options.gossip;
   const HostPort& http = options.http;
-  errors.add_if(
-      is_exposed(options),
-      "{} '{}': other machines could join without a key; add --key-file, or --insecure if you "
-      "trust the network, or use 127.0.0.1:{}",
-      options.option_source("gossip"), gossip.text(), gossip.port);
+  errors.add_if(is_exposed(options),
+                "{} '{}': other machines could join without a key; add --key-file, or use "
+                "127.0.0.1:{}. On a trusted network, you can add --insecure instead",
+                options.option_source("gossip"), gossip.text(), gossip.port);
 
   const bool is_same_host =
       gossip.host == http.host || gossip.is_any_address() || http.is_any_address();
@@ -402,10 +401,10 @@ void validate_network(const NodeOptions& options, UsageErrors& errors) {
 void validate_shard(const NodeOptions& options, UsageErrors& errors) {
   const LearnOptions& learn = options.learn;
   errors.add_if(learn.job.is_split == true,
-                "--shard and --split: use --shard if each node has its own files, or --split if "
-                "all nodes have the same files");
+                "--shard cannot be used with --split; use --shard if each node has its own files, "
+                "or --split if all nodes have the same files");
   errors.add_if(learn.train.empty() || options.mode == NodeMode::kIdle,
-                "{}: requires --train with this node's shard of the data",
+                "{} requires --train with this node's shard of the data",
                 options.option_source("shard"));
 }
 
@@ -435,7 +434,7 @@ void validate_node_options(const NodeOptions& options, UsageErrors& errors) {
 
   validate_network(options, errors);
   if (learn.settings().is_sharded) validate_shard(options, errors);
-  errors.add_if(learn.shard_id && !learn.settings().is_sharded, "--shard-id: requires --shard");
+  errors.add_if(learn.shard_id && !learn.settings().is_sharded, "--shard-id requires --shard");
   validate_node_outputs(options, errors);
   errors.add_if(options.command != kNodeCommand && options.mode == NodeMode::kIdle,
                 "--mode idle: no node would train; expected async or sync");
@@ -446,24 +445,24 @@ void validate_train_options(const TrainOptions& options, UsageErrors& errors) {
   if (options.folds > 0) validate_cross_validation(options.learn, errors);
   validate_learning(options, options.learn, errors);
   errors.add_if(!options.upload.empty() && options.out.empty(),
-                "{}: requires an output directory to upload from; add --out DIR",
+                "{} requires an output directory to upload from; add --out DIR",
                 options.option_source("upload"));
   validate_min_loss(options.learn, errors);
 }
 
 void validate_predict_options(const PredictOptions& options, UsageErrors& errors) {
   errors.add_if(options.binary_scores && (options.scores || options.probabilities),
-                "--binary-scores: cannot be combined with --scores or --probabilities");
+                "--binary-scores cannot be combined with --scores or --probabilities");
   errors.add_if(options.scores && options.probabilities,
-                "--scores and --probabilities: use only one of them");
+                "--scores cannot be combined with --probabilities");
   errors.add_if(
       options.top && (options.scores || options.binary_scores),
-      "--top: prints probabilities, so it cannot be combined with --scores or --binary-scores");
+      "--top prints probabilities, so it cannot be combined with --scores or --binary-scores");
   errors.add_if(options.binary_scores && !options.kept_columns.empty(),
-                "--keep and --binary-scores: use only one of them");
+                "--keep cannot be combined with --binary-scores");
   errors.add_if(options.format == OutputFormat::kJson && is_standard_output(options.output),
-                "--json prints the metrics, so the predictions need a file: add --output FILE. "
-                "For predictions as JSON, use hogwild serve");
+                "--json prints the metrics to standard output, so add --output FILE for the "
+                "predictions. To get predictions as JSON, use hogwild serve");
 }
 
 /// Rejects options that contradict each other.
@@ -486,7 +485,7 @@ void validate_combinations(Options& options, UsageErrors& errors) {
                 "--log-file '-': expected a file, such as run.log");
   if (const auto* server = find_group<HttpServerOptions>(options)) {
     errors.add_if(server->http_cert.empty() != server->http_key.empty(),
-                  "--http-cert and --http-key: use both or neither");
+                  "--http-cert and --http-key must be used together");
   }
 }
 
@@ -599,7 +598,7 @@ void apply_raw_option(const RawOption& raw, const CommandSpec& command, Options&
       common.sources[std::string(option.name)] = raw.source;
     } else if (mode() != mode_before && common.option_source("mode") == "--mode") {
       // The positional MODE contradicts the flag, as in `hogwild local sync --mode async`.
-      errors.add("'{}' and --mode differ; expected one mode", text);
+      errors.add("'{}' conflicts with --mode; specify the mode only once", text);
     }
   }
 }

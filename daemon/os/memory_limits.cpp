@@ -122,12 +122,11 @@ void watch_resident_memory(std::uint64_t limit, const std::stop_token& stop) {
     // Before giving up, check whether other processes have freed memory since `limit` was measured.
     if (remaining < reserve || has_files_in_memory) remaining = available_memory_bytes();
     if (remaining < reserve) {
-      print_to(
-          stderr,
-          "hogwild: out of memory: the command needs more than the {} MiB that it is already "
-          "using, and only {} MiB are available; add memory, or use fewer features or threads{}\n",
-          resident >> 20U, remaining >> 20U,
-          has_files_in_memory ? ", or set TMPDIR to a disk instead of a tmpfs" : "");
+      print_to(stderr,
+               "hogwild: out of memory: the command is using {} MiB and needs more, but only {} "
+               "MiB are available; add memory, or use fewer features or threads{}\n",
+               resident >> 20U, remaining >> 20U,
+               has_files_in_memory ? ", or set TMPDIR to a disk instead of a tmpfs" : "");
       ::_exit(kFailed);
     }
 

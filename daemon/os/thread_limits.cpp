@@ -153,7 +153,7 @@ std::expected<void, std::string> validate_node_tasks(unsigned nodes) {
   const std::uint64_t spare = count_spare_tasks("/");
   if (needed <= spare) return {};
   return std::unexpected(fmt::format(
-      "running {} needs {} threads, but only {} more can start; use fewer nodes, or raise {}",
+      "running {} needs {} threads, but only {} more can be started; use fewer nodes, or raise {}",
       format_count(nodes, "node"), needed, spare, kTaskLimitName));
 }
 

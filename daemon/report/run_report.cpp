@@ -30,8 +30,8 @@ std::optional<std::string> describe_absent_shards(const sgd::FinalRecord& record
 
   if (names.empty()) return std::nullopt;
   return fmt::format(
-      "{} of the {} training rows are missing, because the {} of {} did not return; the run ended "
-      "early",
+      "{} of the {} training rows are missing, because the {} of {} did not come back online. As a "
+      "result, the run ended early",
       record.rows_missing(), rows, names.size() == 1 ? "shard" : "shards", fmt::join(names, ", "));
 }
 

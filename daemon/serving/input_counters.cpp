@@ -16,7 +16,7 @@ void InputCounters::write_to(http::MetricsWriter& out, const sgd::Recipe* recipe
 
   const std::lock_guard lock(mutex_);
   out.counter("hogwild_unknown_values_total",
-              "Values in predicted rows that were unlike the training data, by column.");
+              "Input values that were unusual compared with the training data, by column.");
   for (const sgd::Column& column : recipe->columns) {
     if (!column.traits().has_features()) continue;
     const auto found = unknown_values_.find(column.name);

@@ -55,9 +55,9 @@ class KeyAudit {
     if (has_known_) {
       return std::vector{"these keys are unknown to the model and were ignored: " + keys};
     }
-    return std::unexpected(
-        fmt::format("the model uses none of the keys {}; expected an array of objects with {}",
-                    keys, expected));
+    return std::unexpected(fmt::format(
+        "the model does not use any of these keys: {}; expected an array of objects with {}", keys,
+        expected));
   }
 
  private:

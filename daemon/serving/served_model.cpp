@@ -103,7 +103,7 @@ std::string suggest_request(std::string_view body) {
     return "; for JSON, send Content-Type: application/json, as curl --json does";
   }
   if (http::trim_ascii(body).empty() || body.contains('\n')) return {};
-  return "; the body has no line breaks, possibly because curl -d removed them; use curl "
+  return "; the body has no line breaks, possibly because curl -d removed them. Use curl "
          "--data-binary @FILE, or send JSON";
 }
 
@@ -198,7 +198,9 @@ http::ExportResult ServedModel::weight_table() const {
     weight_table_ = table;
     return table;
   } catch (const std::bad_alloc&) {
-    return api_error(ApiError::kUnavailable, "out of memory; use hogwild export");
+    return api_error(
+        ApiError::kUnavailable,
+        "there is not enough memory to build the weight table; use hogwild export instead");
   }
 }
 

@@ -35,7 +35,7 @@ sgd::Result<void> validate_known_labels(const sgd::Batches& batches,
   const std::vector<float>& known = encoding.labels;
   const auto [batch, row] = *first_labelled;
   return batch->row_error(
-      row, fmt::format("label {} is not in the training data, and neither is any other test label; "
+      row, fmt::format("none of the test labels (for example, {}) occurs in the training data; "
                        "expected some of the {} training labels, from {} to {}{}",
                        sgd::format_label(static_cast<float>(batch->label[row])), known.size(),
                        sgd::format_label(known.front()), sgd::format_label(known.back()),

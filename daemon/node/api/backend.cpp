@@ -330,8 +330,7 @@ http::ApiResult<void> NodeBackend::request_leave() {
 
 http::ApiResult<void> NodeBackend::request_join(const HostPort& peer) {
   if (services_.seeds.add(peer)) return {};
-  return api_error(ApiError::kConflict,
-                   "this node already has the maximum number of addresses to join");
+  return api_error(ApiError::kConflict, "this node's list of join addresses is full");
 }
 
 http::ApiResult<void> NodeBackend::set_log_level(int level) {

@@ -9,7 +9,8 @@ namespace hogwild::daemon {
 void NodeBackend::add_membership_metrics(http::MetricsWriter& out) const {
   const membership::SwimCounters& swim = context_.core->swim().counters();
   const http::MemberCounts members = cluster().members;
-  out.gauge("hogwild_members", "Members by state, as this node sees them, including itself.")
+  out.gauge("hogwild_members",
+            "Number of members in this node's member list (including this node), by state.")
       .samples("state", {{"alive", members.alive},
                          {"suspect", members.suspect},
                          {"dead", members.dead},
@@ -93,12 +94,14 @@ void NodeBackend::add_training_metrics(http::MetricsWriter& out) const {
   }
   out.counter("hogwild_nonzeros_total", "Feature values processed by this node.")
       .sample(services_.trainer.nonzeros());
-  out.counter("hogwild_epochs_total", "Passes of the whole cluster over the training rows.")
+  out.counter("hogwild_epochs_total",
+              "Number of passes that the cluster has made over the training rows.")
       .sample(info.epoch);
 
   out.gauge("hogwild_rows_missing", "Training rows in shards whose nodes are gone.")
       .sample(context_.run_status().rows_missing);
-  out.gauge("hogwild_sampling_blocks", "Blocks of rows that finished epochs missed or repeated.");
+  out.gauge("hogwild_sampling_blocks",
+            "Blocks of rows that were skipped or repeated in completed epochs.");
   if (info.sampling) {
     out.samples("outcome", {{"missed", info.sampling->missed_blocks},
                             {"repeated", info.sampling->repeated_blocks}});
@@ -112,7 +115,7 @@ void NodeBackend::add_training_metrics(http::MetricsWriter& out) const {
   out.gauge("hogwild_lookahead_ratio", "Ratio of the cluster's updates to this node's updates.")
       .sample(services_.trainer.lookahead());
   out.gauge("hogwild_replica_lag_deltas",
-            "Deltas held by a live member that this node has not yet applied.")
+            "Number of deltas by which this node lags behind a live member.")
       .sample(replica.lag);
 }
 
@@ -157,7 +160,8 @@ void NodeBackend::add_delta_metrics(http::MetricsWriter& out) const {
       .sample(counters.repaired_total);
   out.counter("hogwild_delta_duplicate_total", "Delta datagrams dropped as already applied.")
       .sample(counters.duplicate_total);
-  out.gauge("hogwild_retained_bytes", "Bytes of deltas from all origins kept for retransmission.")
+  out.gauge("hogwild_retained_bytes",
+            "Bytes of deltas kept for retransmission, summed over all origins.")
       .sample(replica.log_bytes);
 
   out.counter("hogwild_delta_rejected_total", "Delta datagrams rejected as invalid, by reason.")

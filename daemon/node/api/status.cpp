@@ -438,7 +438,8 @@ http::Health NodeBackend::health() const {
   const bool has_data = is_loaded && (!is_loading || run.phase() == sgd::Phase::kDone);
 
   // Each check has a name and the reason why it fails, which is empty if it passes.
-  return {.live = {{"not_failed", context_.has_failed ? "this node has had a fatal error" : ""}},
+  return {.live = {{"not_failed",
+                    context_.has_failed ? "this node has encountered a fatal error" : ""}},
           // A rolling update proceeds to the next node once this node is ready.
           .ready = {{"data_loaded", has_data ? "" : "data is being loaded"},
                     {"joined", describe_pending_join(context_)},

@@ -180,11 +180,12 @@ std::optional<http::PathFault> AddressMonitor::find_fault(const membership::Memb
   const std::optional<double> loss =
       std::max(path.outbound.excessive_loss(), path.inbound.excessive_loss());
   if (!loss) return std::nullopt;
-  return http::PathFault{name, "lossy_link",
-                         fmt::format("the link to {} loses {:.0f}% of its datagrams, far more than "
-                                     "the others, which can slow down all nodes",
-                                     name, 100 * *loss),
-                         fmt::format("give {} a better connection, or stop that node", name)};
+  return http::PathFault{
+      name, "lossy_link",
+      fmt::format("the link to {} loses {:.0f}% of its datagrams, far more than the other links. "
+                  "This can slow down all nodes",
+                  name, 100 * *loss),
+      fmt::format("improve the network connection of {}, or stop that node", name)};
 }
 
 // Returns the fault of the direct UDP route to `member`, or nullopt if there is no evidence of one.

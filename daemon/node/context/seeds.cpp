@@ -102,7 +102,8 @@ void SeedJoiner::start() {
       {{"count", saved->size()},
        {"first", saved->front().text()},
        {"file", (context_.options.state / "peers").string()},
-       {"hint", "this node will join these peers; to start alone, use a different --state"}});
+       {"hint",
+        "this node will rejoin its saved peers; to start a new cluster, use a different --state"}});
 }
 
 bool SeedJoiner::add(const HostPort& address) {
@@ -188,9 +189,8 @@ void SeedJoiner::join_through(const Seed& seed, const Endpoint& endpoint) {
   const bool listens_only_locally = options.wants_user_key() && !options.advertise;
   if (listens_only_locally && is_on_other_machine(to_address(endpoint))) {
     error_ =
-        "it is on another machine, and this node has no shared key; give all nodes the same "
-        "--key-file "
-        "(see hogwild keygen -h), or --insecure if you trust the network";
+        "it is on another machine, and this node has no shared key. Give all nodes the same "
+        "--key-file (see hogwild keygen -h). On a trusted network, you can use --insecure instead";
     return;
   }
 

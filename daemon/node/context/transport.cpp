@@ -61,11 +61,11 @@ void Transport::open() {
                                     error.code().message());
       if (error.code() == asio::error::address_in_use) throw PortInUse("gossip", text);
       const bool is_foreign = error.code() == boost::system::errc::address_not_available;
-      throw std::runtime_error(is_foreign
-                                   ? text +
-                                         "; set --gossip to an address of this machine, and use "
-                                         "--advertise for the address of a router in front of it"
-                                   : text);
+      throw std::runtime_error(
+          is_foreign ? text +
+                           "; set --gossip to an address of this machine. If the machine is behind "
+                           "a router, pass the router's address to --advertise"
+                     : text);
     }
   }
 

@@ -79,7 +79,8 @@ sgd::Result<std::optional<CheckpointFile>> parse_checkpoint_file(
   const auto cluster = reader.raw<std::string>(name_bytes);
   auto content = reader.raw<sgd::Bytes>(reader.remaining());
   if (!reader.ok() || checksum != compute_checksum(cluster, content)) {
-    return corrupt(fmt::format("damaged: its {} bytes do not match its checksum", text.size()));
+    return corrupt(fmt::format("the checkpoint is damaged: its {} bytes do not match its checksum",
+                               text.size()));
   }
   return CheckpointFile{cluster, std::move(content)};
 }

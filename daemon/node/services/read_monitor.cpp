@@ -92,7 +92,7 @@ void ReadMonitor::on_disk_full(const std::string& reason, bool is_kept) {
        {"hint", is_kept ? "the remaining rows stay in memory as long as they fit; free some space, "
                           "or set TMPDIR"
                         : "memory is also full, so the remaining rows are read again whenever they "
-                          "are needed, which is slow; free some space, or set TMPDIR"}});
+                          "are needed. This is slow; free some space, or set TMPDIR"}});
 }
 
 void ReadMonitor::on_failure(const sgd::DataError& error) {

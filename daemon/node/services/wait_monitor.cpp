@@ -40,9 +40,9 @@ std::string describe_refusal(const RefusalEvent& refusal, const NodeOptions& opt
              "start them all with --insecure";
     case RefusalReason::kUnknownKey:
       if (options.wants_user_key()) {
-        return "it belongs to another user, or has a --key-file; start this node as the same user "
-               "(with sudo if the run was started with sudo), or give all nodes the same "
-               "--key-file";
+        return "it belongs to another user, or has a --key-file. Start this node as the same user, "
+               "or give all nodes the same --key-file. If the run was started with sudo, use sudo "
+               "for this node too";
       }
       return "it does not have the key that this node encrypts with; give all nodes the same "
              "--key-file";
@@ -67,14 +67,14 @@ std::string WaitMonitor::describe_join_failure() const {
     return "no response; run hogwild members to list the gossip addresses of live nodes";
   }
   if (!context_.members().self().profile.gossip.is_v4()) {
-    return "no response; it may be down or behind a firewall, or it may need --key-file and "
-           "--gossip '[::]:7420' to listen on IPv6";
+    return "no response; it may be down or behind a firewall. To listen on IPv6, that node needs "
+           "--key-file and --gossip '[::]:7420'";
   }
-  return "no response; it may be down, on another network or behind a firewall, or it may be "
-         "listening only on 127.0.0.1 because it has no --key-file or belongs to hogwild local";
+  return "no response; it may be down, on another network or behind a firewall. Note that a node "
+         "listens only on 127.0.0.1 if it has no --key-file or was started by hogwild local";
 }
 
-// Returns what this node is waiting for, if anything. The text continues "waits for …". The run
+// Returns what this node is waiting for, if anything. The text follows "is waiting for". The run
 // knows which members it waits for. This adds what only the node knows: the state of its files and
 // of its attempts to join.
 std::optional<WaitStatus> WaitMonitor::status() const {
@@ -129,8 +129,8 @@ void WaitMonitor::warn_of_other_version() const {
   context_.log.warning(
       "run_restarted",
       {{"reason",
-        "this node found nodes with a different protocol version, and is starting a new run that "
-        "does not continue their work"},
+        "other nodes use a different protocol version, so this node cannot continue their work and "
+        "is starting a new run"},
        {"hint", "to keep your progress across upgrades, give each node a --state directory"}});
 }
 

@@ -14,7 +14,7 @@ namespace hogwild::daemon {
 struct WaitStatus {
   /// The machine-readable reason.
   http::WaitReason reason;
-  /// A phrase that completes "waits for", such as "2 more nodes (1 of 3, see --expect)".
+  /// A phrase that completes "is waiting for", such as "2 more nodes (1 of 3, see --expect)".
   std::string text;
   /// The address and the cause of the failed join. Set only with WaitReason::kJoin.
   std::optional<std::string> join_error{};

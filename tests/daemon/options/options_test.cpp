@@ -158,9 +158,10 @@ BOOST_AUTO_TEST_CASE(the_default_seed_is_constant_and_no_part_of_the_job) {
 BOOST_AUTO_TEST_CASE(a_seed_may_be_the_url_of_a_node) {
   BOOST_TEST((parse_or_fail("node --join http://a:1/v1/status --join http://b").join ==
               std::vector<HostPort>{{"a", 1}, {"b", 7421}}));
-  check_rejected("node --join https://a:1/",
-                 "--join 'https://a:1/': for a node with HTTPS, use its gossip address; hogwild "
-                 "members https://a:1 lists it");
+  check_rejected(
+      "node --join https://a:1/",
+      "--join 'https://a:1/': to join a node that uses HTTPS, pass its gossip address; hogwild "
+      "members https://a:1 shows that address");
 }
 
 BOOST_AUTO_TEST_CASE(only_a_joiner_without_a_cluster_name_adopts_one) {
@@ -463,7 +464,7 @@ BOOST_AUTO_TEST_CASE(partially_valid_values_are_rejected) {
 
 BOOST_AUTO_TEST_CASE(config_file_errors_include_the_line_number) {
   for (const auto& [text, message] :
-       {std::pair("epoch = 1", "epoch in c.toml:1: unknown, did you mean epochs?"),
+       {std::pair("epoch = 1", "epoch in c.toml:1: unknown option; did you mean epochs?"),
         {"\npin = \"x\"", "pin in c.toml:2 'x': expected auto or on or off"},
         {"[node]\nname = \"x\"", "node in c.toml:1: "},
         {"config = \"x\"", "config in c.toml:1: a configuration file cannot include another one"},
@@ -485,7 +486,7 @@ BOOST_AUTO_TEST_CASE(all_usage_errors_are_reported_at_once) {
   BOOST_TEST(usage_errors("data convert").size() == 2U);
   BOOST_TEST(usage_errors("predict").size() == 2U);
   BOOST_TEST(parse("nod").error() ==
-             "hogwild: nod: unknown command, did you mean node?\nsee hogwild --help\n");
+             "hogwild: nod: unknown command; did you mean node?\nsee hogwild --help\n");
 }
 
 // Error messages end up in logs and bug reports.

@@ -1,31 +1,31 @@
 R"~(
 # Commands, flags and positional arguments
 $ data
-data: expected info or convert after it
+data: expected the subcommand info or convert
 $ data x
-data: expected info or convert after it
+data: expected the subcommand info or convert
 $ node --epoch 3
---epoch: unknown, did you mean --epochs?
+--epoch: unknown option; did you mean --epochs?
 $ node --epoch=3
---epoch: unknown, did you mean --epochs?
+--epoch: unknown option; did you mean --epochs?
 $ serve m --port 1
---port: unknown, did you mean --http?
+--port: unknown option; did you mean --http?
 $ local --port 1
---port: unknown, did you mean --first-port?
+--port: unknown option; did you mean --first-port?
 $ train a --target 1
---target: unknown, did you mean --label?
+--target: unknown option; did you mean --label?
 $ train a --lable 1
---lable: unknown, did you mean --label?
+--lable: unknown option; did you mean --label?
 $ node --seeds alpha
---seeds: unknown, did you mean --join?
+--seeds: unknown option; did you mean --join?
 $ node --peer alpha
---peer: unknown, did you mean --join?
+--peer: unknown option; did you mean --join?
 $ node --sync
---sync: unknown, did you mean --mode?
+--sync: unknown option; did you mean --mode?
 $ status --format json
---format: unknown, did you mean --json?
+--format: unknown option; did you mean --json?
 $ node --key 1
---key: unknown, did you mean --key-file?
+--key: unknown option; did you mean --key-file?
 $ node --date 1
 --date: unknown option for hogwild node
 $ train a --mode 1
@@ -35,13 +35,13 @@ $ node -t
 $ local --mode idle
 --mode idle: no node would train
 $ node --train a.svm --min-loss 0.5
---min-loss: requires test data
+--min-loss requires test data
 $ node --train a.svm --min-loss 0.5 --epochs 3 --expect 2 --join a
---min-loss: requires test data
+--min-loss requires test data
 $ train a.svm --min-loss 3
---min-loss: requires test data
+--min-loss requires test data
 $ local async --mode sync
-'async' and --mode differ
+'async' conflicts with --mode
 $ node --quux
 --quux: unknown option for hogwild node
 $ node -bias
@@ -73,7 +73,7 @@ $ node --train a --test http://host/a.csv?token=secret
 $ train https://host/a.parquet --label y
 --train: cannot read from web servers; download the file first
 $ train s3://key:se/cret@logs/days
---train: expected only a bucket and a path in the URL; set AWS_ACCESS_KEY_ID
+--train: the URL may contain only a bucket and a path; set AWS_ACCESS_KEY_ID
 $ train a https://user:secret@host/a.svm
 'URL': unexpected argument
 $ train --train a hard link
@@ -113,9 +113,9 @@ $ train x --cv 3 --lambda 1,2
 $ train - --cv 2
 --cv reads its input again for each fold; use a file instead of a pipe
 $ train x --cv 2 --init m
---cv and --init: test rows could leak into training; use only one of them
+--cv cannot be used with --init, because test rows could leak into training
 $ train x --cv 2 --test y --min-loss 3
---cv and --min-loss: test rows could leak into training; use only one of them
+--cv cannot be used with --min-loss, because test rows could leak into training
 $ node --class-weight 5
 --class-weight '5': expected balanced, or LABEL=WEIGHT such as -1=1,1=5 or yes=5; each weight must be greater than 0 and at most 1e6
 $ node --labels 1,1
@@ -171,7 +171,7 @@ $ node --advertise 0.0.0.0
 $ node --http-host a:1
 --http-host 'a:1': expected a host name without a port
 $ train x --upload http://x
---upload: requires an output directory to upload from; add --out DIR
+--upload requires an output directory to upload from; add --out DIR
 $ node --upload ftp://x
 --upload 'ftp://x': expected none or a URL such as https://transfer.sh: it must begin with http:// or https://
 $ node --upload http://
@@ -179,21 +179,21 @@ $ node --upload http://
 
 # Options that contradict each other
 $ node --test 10%
---test 10%: a percentage needs training data; add --train
+--test 10%: there is no training data to hold out rows from; add --train
 $ node --shard-id 1 --train a.svm
---shard-id: requires --shard
+--shard-id requires --shard
 $ data convert --hash 9 in out.svm
 --hash: applies only to CSV or text input; add --from text or --from csv
 $ train a.svm --label y
 --label: applies only to CSV or text input; add --from text or --from csv
 $ data convert --recipe r --model f in out.svm
---model: --recipe already defines this; use only one of them
+--model: cannot be used with --recipe, which already includes this setting
 $ predict m d --json
---json prints the metrics, so the predictions need a file: add --output FILE. For predictions as JSON, use hogwild serve
+--json prints the metrics to standard output, so add --output FILE for the predictions. To get predictions as JSON, use hogwild serve
 $ predict d --model m --scores --probabilities
---scores and --probabilities: use only one of them
+--scores cannot be combined with --probabilities
 $ node --gossip 10.0.0.1:7420
---gossip '10.0.0.1:7420': other machines could join without a key; add --key-file, or --insecure
+--gossip '10.0.0.1:7420': other machines could join without a key; add --key-file, or use 127.0.0.1:7420. On a trusted network, you can add --insecure instead
 $ HOGWILD_GOSSIP=0.0.0.0:1 node
 HOGWILD_GOSSIP '0.0.0.0:1': other machines could join
 $ node --http 127.0.0.1:7420

@@ -49,7 +49,7 @@ def test_an_update_keeps_a_guess_as_a_guess(swarm, command):
     _, rows = train_on_findings(swarm, 40)
     updated = swarm.directory / "updated.model"
     hogwild(*command.split(), rows, "--init", model, "--model", updated, cwd=swarm.directory)
-    assert '"benign", which was guessed' in hogwild("info", updated).stdout
+    assert '"benign" (guessed)' in hogwild("info", updated).stdout
 
 
 def test_a_server_keeps_the_named_class_when_the_guess_flips(swarm):

@@ -97,7 +97,7 @@ def test_a_failed_join_is_explained_in_a_sentence(swarm):
     terminal = start_on_terminal(swarm, "--join", seed.gossip, "--cluster", "another", columns=500)
     address = terminal.await_text(r"node-1  http://([\d.:]+)\n")[1]
     wait_until(lambda: b"join_failed" in urlopen(f"http://{address}/v1/logs").read(), "the failure is logged")
-    assert "event=" not in interrupt(terminal, rf"node-1 waits for [^\r]*{seed.gossip}: [^\r]*\n")
+    assert "event=" not in interrupt(terminal, rf"node-1 is waiting for [^\r]*{seed.gossip}: [^\r]*\n")
 
 
 def test_a_joiner_names_the_cluster_and_its_size(swarm):
@@ -149,7 +149,7 @@ def test_a_resumed_run_is_announced_once(swarm):
 
 
 def test_an_interrupted_idle_node_does_not_report_leaving_a_run(swarm):
-    assert "left before" not in interrupt(start_on_terminal(swarm, "--mode", "idle"), "waits for")
+    assert "left before" not in interrupt(start_on_terminal(swarm, "--mode", "idle"), "is waiting for")
 
 
 @pytest.mark.parametrize("term", ["", "dumb"])

@@ -207,4 +207,4 @@ def test_split_files_that_are_newer_than_a_served_result_are_trained_again(swarm
 def test_a_service_cannot_overwrite_the_model_that_it_starts_from(swarm):
     model = swarm.directory / "model.bin"
     options = ["--init", model, "--model", model, "--state", swarm.directory / "state", "--on-finish", "serve"]
-    swarm.launch("service", "--train", TRAIN, *options).assert_ends(2, "does not train on the same rows twice")
+    swarm.launch("service", "--train", TRAIN, *options).assert_ends(2, "would train on the same rows twice")

@@ -71,4 +71,4 @@ def test_a_joiner_without_a_key_is_told_so(swarm):
     near = swarm.start("near", *IDLE, "--join", seed.gossip, env=UNNAMED)
     far = swarm.start("far", *IDLE, "--join", "203.0.113.1")  # reserved for documentation, and never contacted
     near.await_log("event=join_failed .*belongs to another user, or has a --key-file")
-    far.await_log("event=join_failed .*on another machine, and this node has no shared key; .*--key-file")
+    far.await_log("event=join_failed .*on another machine, and this node has no shared key\\. .*--key-file")

@@ -241,7 +241,7 @@ def test_a_signal_stops_all_nodes_and_sets_the_exit_code(swarm, number, code):
     local.await_text(ROW)
     os.killpg(local.process.pid, number)  # as a terminal does
     assert local.end() == code, local.screen
-    assert re.search(r"(?s)model so far.*/model\.bin.*stopped   interrupted", local.screen)
+    assert re.search(r"(?s)model trained so far.*/model\.bin.*stopped   interrupted", local.screen)
     assert_no_processes_remain(swarm)
 
 
@@ -506,7 +506,7 @@ def test_killing_all_nodes_is_a_failure(swarm):
     for pid in re.findall(r" process (\d+)\n", local.screen):
         os.kill(int(pid), SIGKILL)
     assert local.end() == 137
-    assert re.search(r"\nnode-\d ended without a result, exit code 137\n$", local.screen)
+    assert re.search(r"\nnode-\d ended without a result \(exit code 137\)\n$", local.screen)
     assert "observer" not in local.screen
 
 

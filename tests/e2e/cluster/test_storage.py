@@ -171,9 +171,9 @@ def test_a_member_that_hangs_at_the_start_leaves_and_a_lone_node_waits(swarm):
         swarm.start(name, path, "--join", first.gossip) for name, path in [("b", data), ("c", "stuck.csv")]
     )
     swarm.launch("early", data, "--init", "stuck.model", "--join", first.gossip).assert_ends(
-        1, "stuck.model: the read makes no progress"
+        1, "stuck.model: the read has stalled"
     )
-    stuck.assert_ends(1, "event=data_load_failed .*stuck.csv: the read makes no progress")
+    stuck.assert_ends(1, "event=data_load_failed .*stuck.csv: the read has stalled")
     swarm.assert_same_result([first, second], accuracy=None)
     lone.status()
     pathlib.Path("slow.csv").write_text(pathlib.Path(data).read_text())
@@ -192,7 +192,7 @@ def test_a_member_that_hangs_in_a_run_leaves_and_the_others_finish(swarm, suffix
     victim.signal(SIGKILL)
     stuck.await_status(lambda s: s["node"]["wait_reason"] == "file", "the read hangs")
     healthy = swarm.start("healthy", copies[1], "--join", stuck.gossip)
-    stuck.assert_ends(1, f"event=data_load_failed .*a/rows.{suffix}: the read makes no progress")
+    stuck.assert_ends(1, f"event=data_load_failed .*a/rows.{suffix}: the read has stalled")
     assert_trains_on_all_rows(healthy)
 
 

@@ -116,7 +116,7 @@ def test_doubtful_rows_get_warnings_and_invalid_rows_get_errors(swarm, model):
         ([row | {"amount": [1]}], "row 1: found a list in the numeric column .amount."),
         ('[{"amount": 1e999}]', "row 1: found .1e999."),
         ([row, [1, 2]], "row 2: expected an object"),
-        ({"instances": [row]}, "uses none of the keys .instances."),
+        ({"instances": [row]}, "does not use any of these keys: .instances."),
         ([], "no rows"),
         ("", "not valid JSON"),
         ('[{"amount": Infinity}]', "row 1: found .Infinity."),

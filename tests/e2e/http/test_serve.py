@@ -65,7 +65,7 @@ def test_brackets_in_a_header_and_a_byte_order_mark_do_not_mislead_the_choice_of
 
 def test_errors_at_the_start_have_exit_codes(swarm, model):
     assert "MODEL" in hogwild("serve", code=2).stderr
-    assert "both or neither" in hogwild("serve", model, "--http-key", model, code=2).stderr
+    assert "must be used together" in hogwild("serve", model, "--http-key", model, code=2).stderr
     assert "nothing" in hogwild("serve", swarm.directory / "nothing", code=3).stderr
     taken = swarm.serve(model).http
     assert "another port" in hogwild("serve", model, "--http", taken, code=1).stderr

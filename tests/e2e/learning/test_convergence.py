@@ -74,7 +74,7 @@ def test_every_instruction_set_reaches_the_same_objective():
     objectives = []
     for path in ["portable", "avx2"]:
         completed = run("train", TRAIN, *SGD, "--epochs", 3, *REPEATABLE, "--instructions", path, "--report", "-")
-        if completed.returncode != 2 or "this CPU does not support it" not in completed.stderr:
+        if completed.returncode != 2 or "this CPU does not support this instruction set" not in completed.stderr:
             report = json.loads(completed.stdout)
             assert report["train"]["instructions"] == path
             objectives.append(report["result"]["objective"])

@@ -76,7 +76,7 @@ def test_the_group_is_no_feature_and_only_training_needs_it(swarm):
 def test_too_few_groups_and_missing_ones_are_errors(swarm):
     few, six = write_authors(swarm, "few", range(4), 50), write_authors(swarm, "six", range(6), 50)
     assert "only 4 groups" in hogwild("train", few, *GROUP, code=3).stderr
-    assert "6 groups for --cv 7" in hogwild("train", six, *GROUP, "--cv", 7, code=3).stderr
+    assert "6 groups are too few for --cv 7" in hogwild("train", six, *GROUP, "--cv", 7, code=3).stderr
     assert "too few groups" in hogwild("train", six, *GROUP, "--test", "0.1%", code=3).stderr
     assert (
         len(trained(six, *GROUP, "--cv", 6, "--labels", "0,1")["train"]["cross_validation"]["accuracy"]["folds"]) == 6

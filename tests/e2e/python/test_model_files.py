@@ -287,7 +287,7 @@ def test_a_threshold_is_for_the_second_class_even_if_the_program_has_guessed_the
     hogwild("train", "rows.csv", "--model", "guessed.model")
 
     HogwildClassifier.load("guessed.model").partial_fit(rows, findings).save("updated.model")
-    assert '"benign", which was guessed' in hogwild("info", "updated.model").stdout
+    assert '"benign" (guessed)' in hogwild("info", "updated.model").stdout
 
     model = HogwildClassifier.load("guessed.model").set_params(threshold=0.1).partial_fit(rows, findings)
     assert np.array_equal(model.predict(rows) == "malignant", model.predict_proba(rows)[:, 1] > 0.1)

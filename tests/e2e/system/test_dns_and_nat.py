@@ -269,7 +269,7 @@ def test_clients_find_another_local_node_when_the_first_is_gone(swarm):
 
 def test_clients_prefer_an_active_run_to_a_finished_run(swarm):
     start_on_port(swarm, "a", 7421, "--epochs", 1, "--on-finish", "serve").await_finished()
-    message = r"This run ended \S+ s ago; its nodes serve the result"
+    message = r"This run ended \S+ s ago; its nodes will keep serving the result"
     wait_until(lambda: re.match(message, run("watch").stdout), message)
     assert "the run is over; to stop a node" in hogwild("stop", code=1).stderr
     new = start_on_port(swarm, "b", 7423, *ENDLESS)
