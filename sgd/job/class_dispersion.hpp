@@ -5,14 +5,14 @@
 //
 // Let c be the weight of a row in a class: its class weight times the relative sample weight of the
 // class. Let q be the class's fraction of the total weight. Differences between the sample weights
-// within a class are ignored, because they may be precisions.
+// within a class are ignored, because they may express the precision of each row.
 //
 // * Usually φ = Σ q·c, derived from the effective number of rows (Kish 1965).
 // * This value is far too large for *downsampled* rows, where the dominant class has the large
 //   weights. The precision of such a model depends on the rare class, whose rows have all been
-//   kept. Then φ is Σ(c·ℓ′)²/Σc·ℓ″ at the best constant, or c₊·q₋ + c₋·q₊ for two classes. This
-//   ratio grows as the model improves on the constant, so it is only used as the starting point of
-//   a search on validation rows.
+//   kept. In this case, φ is Σ(c·ℓ′)²/Σc·ℓ″, evaluated at the best constant prediction. For two
+//   classes, that equals c₊·q₋ + c₋·q₊. The ratio grows as the model improves on the constant, so
+//   it is used only as the starting point of a search on validation rows.
 //
 // A table of click counts has the same mean weights as downsampled rows, but there the sample
 // weights are evidence. The census recognizes such a table; see MeanLoss::take_census().
@@ -28,7 +28,7 @@ namespace hogwild::sgd {
 /// Returns the dispersion φ, which is 1 without weights.
 [[nodiscard]] double compute_class_dispersion(const RunSpec& spec);
 
-/// Returns Σ q·c, even for downsampled rows.
+/// Returns Kish's dispersion Σ q·c, even if the rows are downsampled.
 [[nodiscard]] double compute_kish_dispersion(const RunSpec& spec);
 
 /// Infers from the weights of `spec` whether its classes were downsampled.

@@ -68,8 +68,11 @@ struct LabelSummary {
   bool may_be_classes = true;
   bool may_be_targets = true;
   bool is_multilabel = false;
-  std::vector<ClassCount> classes{};  ///< By ascending label; valid if `may_be_classes`.
-  ValueSketch targets{};              ///< Weighted by row count; valid if `may_be_targets`.
+  /// The counts for each class, sorted by label. Valid only if `may_be_classes` is true.
+  std::vector<ClassCount> classes{};
+  /// The distribution of the targets, weighted by row count. Valid only if `may_be_targets` is
+  /// true.
+  ValueSketch targets{};
 
   friend bool operator==(const LabelSummary&, const LabelSummary&) = default;
 };
@@ -105,7 +108,7 @@ struct DataSummary {
 /// Encodes or decodes `summary`, depending on the direction of `codec`. Decoding validates it.
 void code(Codec& codec, DataSummary& summary);
 
-/// Returns the statistics of `rows`, without fingerprints, segments and ranges; see
+/// Returns the statistics of `rows`, leaving the fingerprints, segments and ranges unset. See
 /// summarize_columns() for `share` and `progress`. The result also lists classes that occur only in
 /// the held-out rows of the same batches, because the model needs an output for every class. Fails
 /// at the first label that is invalid for `kind`, or at an invalid weight.
@@ -118,8 +121,8 @@ void code(Codec& codec, DataSummary& summary);
 [[nodiscard]] std::expected<void, std::string> validate_declared_labels(
     const LabelSummary& labels, const std::vector<float>& declared);
 
-/// Returns the statistics of the rows of all `parts` together. Their order affects only rounding
-/// and the order of the rare features. The fingerprints of the result are not set.
+/// Returns the statistics of the rows of all `parts` together. The order of `parts` affects only
+/// rounding and the order of the rare features. The fingerprints of the result are not set.
 [[nodiscard]] DataSummary combine_summaries(std::span<const DataSummary* const> parts);
 
 /// Returns the number of the first row of each segment, counted over the whole input.
@@ -134,8 +137,9 @@ void code(Codec& codec, DataSummary& summary);
 }
 
 /// Computes the constants of a run from the `summaries`, which may be in any order, and from the
-/// labels declared in `settings`. `kind` specifies how labels are interpreted. The features, their
-/// scales and the statistics of the labels also cover the rows of `initial`, if any.
+/// labels declared in `settings`. `kind` specifies how labels are interpreted. If `initial` is not
+/// null, its rows are also taken into account for the features, their scales and the label
+/// statistics.
 ///
 /// Returns an error if the summaries are incompatible, or have undeclared labels.
 /// REQUIRES: the summaries cover each partition exactly once.

@@ -24,14 +24,16 @@ namespace hogwild::sgd {
 /// With --init, the model keeps its λ·n.
 [[nodiscard]] double default_lambda(const RunSpec& spec);
 
-/// Returns the smallest λ to which an update may lower the λ of a classifier: k/(100·n), with k and
-/// n as for a search. Under that prior, scores have a standard deviation of 10. The loss is flat at
-/// such scores, so the quadratic approximation of the earlier rows would show the benefit of an
-/// even weaker prior, but not the overfitting that it causes.
+/// Returns the lower limit on a classifier's λ in a run with --init. The limit is k/(100·n), where
+/// k and n are defined as for a search in default_lambda(). Under that prior, scores have a
+/// standard deviation of 10, and the loss is flat at such scores. The quadratic approximation of
+/// the earlier rows would therefore show the benefit of an even smaller λ, but not the resulting
+/// overfitting.
 /// Test: test_updates_do_not_drive_the_lambda_of_a_classifier_towards_zero.
 [[nodiscard]] double min_revised_lambda(const RunSpec& spec);
 
-/// The default number of epochs for large data, and the maximum default if a refinement follows.
+/// The default number of epochs for large data sets. If SGD is followed by a refinement, the
+/// default never exceeds this value.
 inline constexpr double kMinDefaultEpochs = 5;
 /// Returns the default number of epochs for a run without refinement. This is the number that takes
 /// about 0.1 s for the given `nonzeros` and `outputs`, clamped to between kMinDefaultEpochs and

@@ -20,8 +20,8 @@ namespace hogwild::sgd {
 /// Returns the part of `summary` that is stored in a model with the given label `encoding`.
 [[nodiscard]] DataProfile make_profile(const DataSummary& summary, const LabelEncoding& encoding);
 /// Returns a summary of the rows that `initial` was trained on. If the model has no profile, these
-/// rows are assumed to resemble `new_rows`. Feature ids refer to `recipe`, which may use columns
-/// that the model ignored.
+/// rows are assumed to resemble `new_rows`. The feature ids in the result refer to `recipe`. That
+/// recipe may use columns that the model ignored.
 [[nodiscard]] DataSummary summarize_earlier_rows(const InitialModel& initial,
                                                  const DataSummary& new_rows,
                                                  const SharedRecipe& recipe);

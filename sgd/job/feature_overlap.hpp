@@ -19,8 +19,9 @@
 
 namespace hogwild::sgd {
 
-/// Returns the overlap of each feature of the run `spec`, by feature index: its mean square in the
-/// other nodes' rows divided by its mean square in the rows of `data`, but at most 1.
+/// Returns the overlap of each feature of the run `spec`, by feature index. The overlap is the
+/// feature's mean square in the other nodes' rows, divided by its mean square in the rows of
+/// `data`. It is capped at 1.
 ///
 /// An empty result means that all overlaps count as 1, which is always safe. The result is empty if
 /// there is an L1 penalty, or if this node has no summary of its own part of the rows. Takes

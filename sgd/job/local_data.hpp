@@ -16,7 +16,7 @@ struct LocalData {
   bool has_test = false;
   std::uint64_t test_fingerprint = 0;  ///< A hash of the test rows, unless they are private.
   /// The statistics of the rows that were read: all rows, a shard, or the segments of the last
-  /// ComputeStatistics command. Null if there are none, or if they were downloaded.
+  /// ComputeStatistics command. Null if no rows were read, or if the rows were downloaded.
   std::shared_ptr<const DataSummary> summary{};
   std::optional<ShardKey> shard{};  ///< Set if the rows are a private shard (--shard).
   /// The size of each segment, if the members divide the reading (--split).
@@ -24,7 +24,7 @@ struct LocalData {
   std::uint64_t files_id = 0;                     ///< Identifies the --split files, or 0.
   std::uint64_t files_changed_unix_ms = 0;        ///< When those files last changed, or 0.
   std::uint64_t encoding_key = 0;                 ///< The rows' hash_encoding(), or 0.
-  std::shared_ptr<const InitialModel> initial{};  ///< Null without --init.
+  std::shared_ptr<const InitialModel> initial{};  ///< The --init model, or null.
   SharedRecipe recipe{};  ///< RunSpec::recipe for a run that this process creates.
   /// RunSpec::feature_names for a run that this process creates.
   SharedNames names = std::make_shared<const HashedNames>();

@@ -13,8 +13,9 @@ namespace hogwild::sgd {
 /// Returns the size of the optimization problem over all training rows of `spec`.
 [[nodiscard]] ProblemSize measure_problem(const RunSpec& spec);
 
-/// Returns Problem::is_few_shot. An update inherits this value from the model's first run, because
-/// the summary of separable rows has too little curvature for the λ that the evidence would choose.
+/// Returns true if `spec` trains a small classifier on very few rows; see Problem::is_few_shot. An
+/// update inherits this value from the model's first run. The summary of separable rows has too
+/// little curvature for the evidence to choose a suitable λ.
 [[nodiscard]] bool is_few_shot(const RunSpec& spec);
 
 /// Returns the frequency of each class in the earlier and the new rows of `spec`, including sample
@@ -38,8 +39,8 @@ namespace hogwild::sgd {
 /// Returns the initial Problem::scales for `spec`, which the solver may revise based on the data.
 [[nodiscard]] std::vector<double> choose_first_scales(const RunSpec& spec);
 
-/// The maximum number of large answers from other members that a coordinator keeps in memory at a
-/// time.
+/// The maximum number of large answers that a coordinator keeps in memory at a time, while it
+/// collects sums from other members.
 inline constexpr std::size_t kMaxHeldAnswers = 3;
 /// Returns the peak memory of the process that leads the refinement of `spec`, excluding its rows,
 /// or 0 if there is no refinement.

@@ -14,8 +14,9 @@ namespace hogwild::sgd {
 /// end. The run's limits and its final decay therefore use `updates` minus this number.
 ///
 /// The result is the number of updates that trained a row again within the same epoch. If these
-/// updates exceed 3 % of the run, a fifth of the run's length is added to the result, so that the
-/// merged sides train that part together. The result never exceeds `updates`.
+/// updates exceed 3 % of the run, a fifth of the run's length is added to the result. This extends
+/// the run, so that the two sides train together for a while after they merge. The result never
+/// exceeds `updates`.
 /// REQUIRES: `counts` was computed from the same deltas as `updates`.
 [[nodiscard]] std::uint64_t estimate_repeated_updates(const RunSpec& spec,
                                                       const BlockCounts& counts,

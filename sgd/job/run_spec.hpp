@@ -72,9 +72,9 @@ struct RunConstants {
   std::uint64_t train_fingerprint = 0;  ///< a hash of the training data
   std::uint64_t test_fingerprint = 0;   ///< a hash of the test data, or 0 if there are none
   LabelEncoding labels{};               ///< maps labels to the outputs of the model
-  /// For binary classification, the index of the class that the model, its metrics and its
-  /// threshold treat as positive. Otherwise 1. Training itself always treats the larger label as
-  /// positive.
+  /// The index of the positive class in binary classification, or 1 for other tasks. It applies to
+  /// the saved model, the metrics and the threshold. Training itself always treats the larger label
+  /// as positive.
   std::uint32_t positive = 1;
   bool is_positive_guessed = false;  ///< see LinearModel::is_positive_guessed
   bool has_groups = false;           ///< true if the rows have groups; see RowBatch::group
@@ -95,20 +95,23 @@ struct RunConstants {
   /// Maps each feature index (the run's order) to its 0-based feature id in the input data.
   std::vector<std::uint32_t> feature_ids;
   std::uint32_t array_columns = 0;  ///< the width of the input if it is an array, or 0
-  /// The factor by which standardization multiplies each feature, in addition to 2^scale_exponent,
-  /// by feature index. Empty if the data are not standardized.
+  /// The standardization factor of each feature, by feature index. It is applied in addition to
+  /// 2^scale_exponent. Empty if the data are not standardized.
   std::vector<float> feature_scale{};
-  /// The value subtracted from each feature before scaling, in the units of the input data, by
-  /// feature index. Empty if the data are not standardized.
+  /// The value subtracted from each feature before scaling, by feature index. It is in the units of
+  /// the input data. Empty if the data are not standardized.
   std::vector<float> feature_mean{};
   std::vector<OutlierFeature> outliers{};  ///< features whose outliers require smaller steps
-  /// Identifies the input files of a --split run, by a hash of their sizes and of samples of their
-  /// contents. 0 for other data.
+  /// Identifies the input files of a --split run, or is 0 for other runs. It is a hash of the file
+  /// sizes and of samples of their contents.
   std::uint64_t files_id = 0;
-  std::vector<SegmentSummary> segments{};  ///< one per segment; empty if files_id is 0
-  std::vector<ShardKey> shards{};          ///< in ascending order; empty without --shard
-  DataProfile profile{};                   ///< includes the rows of --init; empty with --solver sgd
-  RareFeatures dropped{};                  ///< the features removed by --min-count
+  /// The statistics of each segment; empty if files_id is 0.
+  std::vector<SegmentSummary> segments{};
+  std::vector<ShardKey> shards{};  ///< the sorted shard keys; empty without --shard
+  /// The data statistics to store in the model, including the rows of the --init model. Empty with
+  /// --solver sgd.
+  DataProfile profile{};
+  RareFeatures dropped{};  ///< the features removed by --min-count
   /// The number of additional features that --min-count 2 would remove.
   std::uint64_t single_row_features = 0;
 
@@ -162,7 +165,7 @@ struct InitialModel {
     if (model.state) return model.state->profile.weight;
     return model.rows > 0 ? static_cast<double>(model.rows) : assumed;
   }
-  /// Returns the total sample weight with which the model's rows count in an update, after
+  /// Returns the total sample weight that the model's earlier rows have in an update, limited by
   /// --forget. `new_weight` is the total sample weight of the new rows.
   [[nodiscard]] double weigh(double new_weight) const {
     return std::min(trained_weight(new_weight), static_cast<double>(max_weight));
@@ -180,7 +183,7 @@ struct RunSpec {
   SharedRecipe recipe{};
   /// The names of hashed features, if known. They are used in reports, and never stored in a model.
   SharedNames feature_names = std::make_shared<const HashedNames>();
-  std::shared_ptr<const InitialModel> initial{};  ///< Null without --init.
+  std::shared_ptr<const InitialModel> initial{};  ///< The --init model, or null.
   /// Start time of the node that created the run, as Unix time in milliseconds. A file that is
   /// older than this cannot contain a result of this run.
   std::uint64_t creator_start_time = 0;
@@ -188,9 +191,9 @@ struct RunSpec {
   std::uint64_t nonzeros = 0;  ///< The number of values in all training rows.
   /// Time spent reading the --split segments, summed over all members.
   std::uint64_t reading_time_ms = 0;
-  /// The result of testing `initial` on the new rows, computed by the creator unless
-  /// is_read_in_parts(). It is stored here because members that download the encoded rows cannot
-  /// repeat the test.
+  /// The result of testing `initial` on the new rows. The run's creator computes it, unless
+  /// is_read_in_parts() is true. It is stored here because members that download the encoded rows
+  /// cannot repeat the test.
   UpdateTest update_test{};
 
   /// Returns the fraction of the training rows that are held out to choose λ, or 0 if no validation
@@ -228,8 +231,8 @@ struct RunSpec {
   /// set.
   [[nodiscard]] double max_updates() const;
   /// Returns how many members may train at the same time, or 10⁹ if there is no limit. The other
-  /// members stand by. Only short regression runs have a limit, because they would end before the
-  /// errors of their first parallel steps have faded (docs/internals/algorithm.md).
+  /// members stand by. Only short regression runs have a limit. Such a run would end before it had
+  /// corrected the errors caused by its first parallel steps (docs/internals/algorithm.md).
   [[nodiscard]] std::size_t max_trainers() const;
   /// Returns the total sample weight of the rows of this run and of the --init model.
   [[nodiscard]] double learned_weight() const;
@@ -268,8 +271,8 @@ struct RunSpec {
 /// Returns the total number of rows in `segments`.
 [[nodiscard]] std::uint64_t count_segment_rows(const std::vector<SegmentSummary>& segments);
 
-/// Returns true if any segment is more than 1.5 times as large as one node's part would be if the
-/// data were divided evenly among `members` nodes.
+/// Returns true if the segments are too large to be divided evenly among `members` nodes. This is
+/// the case if any segment is more than 1.5 times the average amount of data per node.
 [[nodiscard]] bool has_too_few_segments(const std::vector<SegmentSummary>& segments,
                                         std::size_t members);
 

@@ -11,9 +11,9 @@
 
 namespace hogwild::sgd {
 
-/// Returns a warning that names the `outliers` that may distort the model, or an empty string.
-/// `feature_ids` maps feature indices to ids. If `recipe` is not null, the warning uses the table's
-/// column names and original values.
+/// Returns a warning about any `outliers` that may distort the model, or an empty string if there
+/// are none. `feature_ids` maps feature indices to ids. If `recipe` is not null, the warning uses
+/// the table's column names and original values.
 [[nodiscard]] std::string describe_outliers(std::span<const OutlierFeature> outliers,
                                             std::span<const std::uint32_t> feature_ids,
                                             const SharedRecipe& recipe);

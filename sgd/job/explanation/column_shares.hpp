@@ -2,12 +2,12 @@
 
 // Measures how much each column of a table matters to a model.
 //
-// A row's score is the sum of one contribution per column. If a column is left out, the others make
-// up for it as far as they are correlated with it. A column's share of the importance is therefore
-// proportional to the variance of its contribution that a regression on the other contributions
-// leaves unexplained. For numeric columns and least squares, this is the increase in squared error
-// when the column is removed. Duplicate columns would each get a share of 0, so they are removed
-// together and reported as one entry.
+// A row's score is the sum of one contribution per column. If a column is left out, other columns
+// that are correlated with it can partly replace it. To allow for this, each contribution is
+// regressed on all other contributions. A column's share of the importance is proportional to the
+// variance that this regression leaves unexplained. For numeric columns and least squares, this is
+// the increase in squared error when the column is removed. Duplicate columns would each get a
+// share of 0, so they are removed together and reported as one entry.
 //
 // Under other losses, a change of the score matters more in some rows than in others: a
 // classifier's score can move from −10 to −40 without changing a prediction. Each row and class is
@@ -39,7 +39,7 @@ class ColumnContributions {
   ColumnContributions(const RunSpec& spec, const Weights& weights,
                       const TermStatistics* statistics);
 
-  /// Returns the number of sums in the moments, or 0 unless the run has two or more named columns.
+  /// Returns the number of sums in the moments, or 0 if the run has fewer than two named columns.
   [[nodiscard]] std::size_t moment_count() const;
   /// Estimates the moments of the shuffled rows in `span` from a sample, and adds them to
   /// `moments`. The sample is spread over all rows of the run, regardless of how they are divided.
@@ -63,9 +63,10 @@ class ColumnContributions {
   std::vector<std::string> names_;
   /// For each entry of names_, the corresponding term, if any.
   std::vector<std::optional<std::uint32_t>> terms_;
-  std::vector<std::uint32_t> feature_positions_;  ///< For each feature index, an index of names_.
-  std::vector<std::uint32_t> term_positions_;     ///< For each term, an index of names_.
-  std::uint64_t stride_ = 0;                      ///< About one in this many rows is sampled.
+  /// For each feature index, the position of its column in names_.
+  std::vector<std::uint32_t> feature_positions_;
+  std::vector<std::uint32_t> term_positions_;  ///< For each term, its position in names_.
+  std::uint64_t stride_ = 0;                   ///< About one in this many rows is sampled.
 };
 
 }  // namespace hogwild::sgd

@@ -26,7 +26,7 @@
 
 namespace hogwild::sgd {
 
-/// Fills a DecodedRow from the standardized rows of a run.
+/// Converts the standardized rows of a run to DecodedRows.
 /// Thread safety: read() may be called concurrently with separate buffers.
 class RunRowDecoder {
  public:
@@ -36,7 +36,8 @@ class RunRowDecoder {
     std::vector<float> centred_values{};
   };
 
-  /// Features whose indices are listed in `unseen` are ignored. Takes O(features) time and memory.
+  /// Creates a decoder. Features whose indices are listed in `unseen` are ignored. Takes
+  /// O(features) time and memory.
   RunRowDecoder(const RunConstants& constants, const TermLayout& layout,
                 std::span<const std::uint32_t> unseen = {});
 
@@ -47,9 +48,9 @@ class RunRowDecoder {
   enum class Use : std::uint8_t { kIgnored, kScaled, kCentred };
 
   const RunConstants& constants_;
-  std::vector<FeatureOrigin> origins_;  ///< By feature index.
-  std::vector<Use> uses_;               ///< By feature index.
-  std::vector<std::uint32_t> centred_;  ///< The ascending indices with Use::kCentred.
+  std::vector<FeatureOrigin> origins_;  ///< The origin of each feature, by feature index.
+  std::vector<Use> uses_;               ///< How each feature is decoded, by feature index.
+  std::vector<std::uint32_t> centred_;  ///< The sorted indices of the features with Use::kCentred.
 };
 
 /// Accumulates the total sample weight, the sums of the standardized features, and the moments of
@@ -117,9 +118,10 @@ class RunTerms {
   const RunSpec& spec_;
   const Weights& weights_;
   const TermLayout layout_{*spec_.recipe};
-  FeatureIndex index_;  ///< Empty without crosses.
+  FeatureIndex index_;  ///< Maps feature ids to indices. Empty without crosses.
   const Decomposition decomposition_;
-  std::optional<RunRowDecoder> decoder_;  ///< Unset if nothing is imputed or moved.
+  /// Decodes the rows. Unset if no values are imputed and no effects are moved.
+  std::optional<RunRowDecoder> decoder_;
 };
 
 }  // namespace hogwild::sgd

@@ -21,9 +21,11 @@ struct RowIdentity {
   /// depends on other nodes' rows.
   std::optional<Loss> loss{};
   std::optional<std::uint64_t> files_id{};  ///< See RunConstants::files_id.
-  std::optional<std::uint64_t> train{};     ///< 0 for a shard, and for files that --split divides.
-  std::optional<std::string> recipe{};      ///< See RunSettings::recipe.
-  std::optional<std::uint64_t> test{};      ///< 0 without shared test rows.
+  /// The fingerprint of the training rows. It is 0 for a shard, and for files read with --split.
+  std::optional<std::uint64_t> train{};
+  std::optional<std::string> recipe{};  ///< See RunSettings::recipe.
+  /// The fingerprint of the shared test rows, or 0 if there are none.
+  std::optional<std::uint64_t> test{};
 
   friend bool operator==(const RowIdentity&, const RowIdentity&) = default;
 };
@@ -42,8 +44,9 @@ struct Job {
   /// True if the options define a complete job, in which case an unset option must also be unset in
   /// the other job. If false, an unset option matches any value.
   bool is_defined = false;
-  std::optional<RowIdentity> rows{};     ///< Unset while the node has no training rows.
-  std::vector<OmittedOption> omitted{};  ///< Filled in by abridge().
+  /// Identifies the job's rows. Unset while the node has no training rows.
+  std::optional<RowIdentity> rows{};
+  std::vector<OmittedOption> omitted{};  ///< The options that abridge() has replaced by hashes.
   /// If the job is defined, a nonzero hash of JobOptions::reading_options().
   std::uint64_t reading_key = 0;
 
@@ -57,12 +60,12 @@ struct Job {
 
 /// Returns the job defined by a node with the `given` options and these `rows`.
 [[nodiscard]] Job define_job(const JobOptions& given, std::optional<RowIdentity> rows);
-/// Returns a joiner's requirements for a job, which consist of the options set by its user and the
-/// identity of its rows.
+/// Returns the requirements that a joining node places on a job: the options set by its user, and
+/// the identity of its rows.
 [[nodiscard]] Job require_job(const JobOptions& given, std::optional<RowIdentity> rows);
 /// Returns a copy of `job` that fits into a datagram and has the same hash_job(). Long values are
 /// replaced by their hashes. The TableOptions are omitted, because the row fingerprints already
-/// cover them.
+/// reflect these options.
 [[nodiscard]] Job abridge(Job job);
 
 /// Returns a nonzero hash of `job`. Two defined jobs have the same hash if neither conflicts with

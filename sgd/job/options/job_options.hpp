@@ -21,7 +21,7 @@ namespace hogwild::sgd {
 
 /// The value of --lambda.
 struct LambdaOption {
-  std::optional<double> strength{};  ///< Unset for `auto`.
+  std::optional<double> strength{};  ///< The L2 strength, or unset for `auto`.
 
   friend bool operator==(const LambdaOption&, const LambdaOption&) = default;
 };
@@ -43,7 +43,8 @@ struct TableOptions {
   std::optional<char> decimal_separator{};
   std::optional<Quoting> quoting{};
   std::optional<bool> has_header{};
-  SharedRecipe recipe{};  ///< From --recipe or --init; null if the recipe is to be fitted.
+  /// The recipe loaded from --recipe or --init, or null if a new recipe must be fitted.
+  SharedRecipe recipe{};
 
   friend bool operator==(const TableOptions&, const TableOptions&) = default;
 };
@@ -131,7 +132,7 @@ void for_each_option(const auto& visit) {
 /// set it, because a node without --seed may join a run with any seed.
 inline constexpr std::uint64_t kDefaultSeed = 1;
 
-/// Returns the settings for `options`, with the default of each option that is not set.
+/// Returns the settings for `options`, using the default value for each unset option.
 [[nodiscard]] RunSettings resolve_settings(const JobOptions& options);
 /// Returns the settings for reading a table whose rows need no labels.
 [[nodiscard]] RecipeOptions resolve_recipe_options(const TableOptions& table);

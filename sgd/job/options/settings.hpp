@@ -17,7 +17,8 @@ namespace hogwild::sgd {
 /// The period of a recurring action, measured either in updates (trained rows) or in milliseconds.
 struct Interval {
   bool in_updates = false;
-  std::uint64_t amount = 0;  ///< updates if in_updates is true, otherwise milliseconds
+  /// The length, in updates if `in_updates` is true, and in milliseconds otherwise.
+  std::uint64_t amount = 0;
 
   /// Formats the interval as on the command line: `200i` for updates, `5ms` for time.
   [[nodiscard]] std::string text() const;
@@ -37,7 +38,8 @@ enum class SolverKind : std::uint8_t {
 /// The names of the SolverKind values in options, settings and reports.
 inline constexpr std::array<std::string_view, 2> kSolverNames{"auto", "sgd"};
 
-/// Selects what follows the epochs of SGD. It is not an option: apply_defaults() chooses it.
+/// Selects the refinement that follows SGD. It is chosen by apply_defaults(), not by a command-line
+/// option.
 enum class Refinement : std::uint8_t {
   kNone,
   kExact,            ///< A second-order method minimizes the objective.
@@ -51,8 +53,8 @@ inline constexpr std::array<std::string_view, 3> kRefinementNames{"none", "exact
 inline constexpr double kMaxPenalty = 1e6;
 
 /// The settings of a training run. resolve_settings() derives them from the JobOptions,
-/// apply_defaults() completes them, and every member that joins receives them. A stopping limit of
-/// 0 is disabled. To add a setting, add a field and a line in for_each_setting().
+/// apply_defaults() completes them, and every member that joins receives them. A value of 0
+/// disables a stopping limit. To add a setting, add a field and a line in for_each_setting().
 struct RunSettings {
   Mode mode = Mode::kAsync;
   SolverKind solver = SolverKind::kAuto;
@@ -78,7 +80,7 @@ struct RunSettings {
   Refinement refinement = Refinement::kNone;
   /// The period between evaluations.
   Interval loss_interval{.in_updates = false, .amount = 1000};
-  /// The period between deltas, or a round's length.
+  /// The period between deltas, or the length of a round in synchronous mode.
   Interval broadcast_interval{.in_updates = false, .amount = 5};
   std::uint32_t expect = 1;     ///< the number of members to wait for before starting
   std::uint64_t seed = 0;       ///< seeds the order in which rows are sampled

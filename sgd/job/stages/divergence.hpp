@@ -18,8 +18,8 @@ struct FinalModel {
 
 /// Returns true if the objective of `model` is not finite, or is too high compared with `baseline`,
 /// the objective of an untrained model in the run `spec`. A refined model must be about as good as
-/// the baseline or better. SGD is noisy, so its objective may be up to twice the baseline, or any
-/// finite value after a short run.
+/// the baseline or better. SGD is noisy, so an unrefined model's objective may be up to twice the
+/// baseline. After a short run of SGD, any finite objective is accepted.
 [[nodiscard]] bool has_diverged(const FinalModel& model, double baseline, const RunSpec& spec);
 
 }  // namespace hogwild::sgd

@@ -12,10 +12,9 @@
 namespace hogwild::sgd {
 
 /// Converts the trained `weights` of a run to a model that can be saved, and omits features whose
-/// weights are all zero. `spec` describes the run, and supplies the scaling and feature numbering
-/// that are undone to restore the ids and units of the input data. `order` is optional; passing the
-/// run's feature order avoids rebuilding it. Unless the model is small, its weights are rounded to
-/// floats.
+/// weights are all zero. The scaling and feature numbering of the run `spec` are undone, so the
+/// model uses the ids and units of the input data. `order` is optional; passing the run's feature
+/// order avoids rebuilding it. Unless the model is small, its weights are rounded to floats.
 [[nodiscard]] LinearModel to_linear_model(const Weights& weights, const RunSpec& spec,
                                           const FeatureIndex* order = nullptr, unsigned threads = 1,
                                           const TermStatistics& terms = {});
@@ -23,16 +22,17 @@ namespace hogwild::sgd {
 /// A copy of a node's model, which is cheap to take on the network thread and can be exported on
 /// another thread.
 struct ModelState {
-  std::shared_ptr<const SumsSnapshot> sums{};     ///< Unused if there is a solution.
-  std::shared_ptr<const Solution> solution{};     ///< The result of the refinement, or null.
-  std::shared_ptr<const TermStatistics> terms{};  ///< From the final evaluation, or null.
+  std::shared_ptr<const SumsSnapshot> sums{};  ///< The SGD state; ignored if `solution` is set.
+  std::shared_ptr<const Solution> solution{};  ///< The result of the refinement, or null.
+  /// The term statistics from the final evaluation, or null.
+  std::shared_ptr<const TermStatistics> terms{};
 
   /// Returns the weights of the model in the run `spec`, whose update rule is `rule`.
   [[nodiscard]] Weights weights(const RunSpec& spec, const UpdateRule& rule) const;
 };
 
-/// Converts the model `state` of the run `spec`, whose update rule is `rule`, like the overload
-/// above. With --init, it returns the initial model until there is a solution.
+/// Like the overload above, but converts a ModelState. `rule` is the update rule of the run `spec`.
+/// With --init, returns the initial model until the refinement has produced a solution.
 [[nodiscard]] LinearModel to_linear_model(ModelState state, const RunSpec& spec,
                                           const UpdateRule& rule,
                                           const FeatureIndex* order = nullptr,

@@ -11,7 +11,7 @@ struct EvaluationOptions {
   PassResources resources{};
   /// Returns true once --max-time is reached, which ends the refinement. May be empty.
   CancelCheck is_out_of_time{};
-  Reducer sum{};  ///< Empty if this process sums all partitions itself.
+  Reducer sum{};  ///< Computes sums over all partitions. Empty if this process computes them alone.
   /// The last pass or the refined model saved by a previous coordinator, used to resume. May be
   /// null.
   const ReduceRequest* resume = nullptr;
@@ -43,9 +43,9 @@ struct EvaluationOptions {
 [[nodiscard]] HistoryPoint make_history_point(const EvaluationReport& report, double t_seconds,
                                               std::uint64_t updates);
 
-/// Sets the training loss and accuracy of `point` to the means over the rows that SGD has trained
-/// on between two values of SumsSnapshot::scalars. Does nothing if there were no such rows, or with
-/// --init, where the SGD model is not used.
+/// Sets the training loss and accuracy of `point` to their means over the rows trained on between
+/// `before` and `after`. Both arguments are values of SumsSnapshot::scalars. Does nothing if there
+/// were no such rows. Also does nothing with --init, because the SGD model is not used then.
 void set_progressive_metrics(const RunSpec& spec, std::span<const std::int64_t> before,
                              std::span<const std::int64_t> after, HistoryPoint& point);
 

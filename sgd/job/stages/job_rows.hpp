@@ -7,7 +7,8 @@ namespace hogwild::sgd {
 
 /// A view of the inputs of a job that one process holds. Any of them may be null.
 struct JobRows {
-  const TrainingRows* train = nullptr;  ///< With --shard, only the shard of this process.
+  /// The training rows. With --shard, this is only the local shard.
+  const TrainingRows* train = nullptr;
   const TrainingRows* test = nullptr;
 };
 

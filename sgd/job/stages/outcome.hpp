@@ -31,7 +31,8 @@ struct Outcome {
   [[nodiscard]] bool is_incomplete() const { return shortfall.has_value(); }
   /// Returns "complete" or "incomplete".
   [[nodiscard]] std::string_view name() const;
-  /// Returns the reason as an identifier, such as "rows_missing", unless the outcome is complete.
+  /// Returns the reason as an identifier, such as "rows_missing", or nullopt if the job is
+  /// complete.
   [[nodiscard]] std::optional<std::string_view> reason() const;
 };
 

@@ -23,8 +23,8 @@
 namespace hogwild::sgd {
 
 /// Returns a spec with the given `settings` and everything that is derived from the data: the
-/// constants, the number of nonzeros, the recipe and the loss. `summaries` cover each partition
-/// once, and `data` describes the rows of this process. Returns the same errors as
+/// constants, the number of nonzeros, the recipe and the loss. `summaries` must include each
+/// partition exactly once. `data` describes the rows of this process. Returns the same errors as
 /// merge_summaries().
 [[nodiscard]] std::expected<RunSpec, std::string> derive_spec(
     const RunSettings& settings, const LocalData& data,

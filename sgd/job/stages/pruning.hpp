@@ -2,8 +2,8 @@
 
 // A rare word is informative for only a few classes, but the model has a weight for it in every
 // class. With hundreds of classes, nearly all weights of a model are therefore tiny. Pruning sets
-// them to 0, so that the file omits them. It happens before the model is evaluated or sent to other
-// nodes.
+// them to 0, so that the file omits them. Pruning takes place before the model is evaluated or sent
+// to other nodes.
 
 #include "sgd/job/run_spec.hpp"
 #include "sgd/learn/rule/solution.hpp"

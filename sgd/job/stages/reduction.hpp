@@ -2,7 +2,7 @@
 
 // After SGD, a job accesses its training rows only by requesting a *reduction*, which is a sum over
 // all partitions. An answer depends only on the request and the rows, so any reader may compute it,
-// at any time and more than once, and the answers of disjoint partitions add up to the total.
+// at any time and more than once. The answers for disjoint partitions add up to the total.
 
 #include <cstdint>
 #include <functional>
@@ -22,7 +22,7 @@ namespace hogwild::sgd {
 
 /// Selects what a ReduceRequest asks for.
 enum class ReduceKind : std::uint8_t {
-  kReading,     ///< No result: members only parse their segments and keep the rows.
+  kReading,     ///< Members parse their segments and keep the rows in memory. There is no result.
   kStatistics,  ///< The DataSummary used to plan the job. Computed by the loader.
   kUpdateTest,  ///< The TrainingSums of the --init model, if the rows are read in parts.
   kPass,        ///< One pass of the refinement.
@@ -34,7 +34,7 @@ enum class ReduceKind : std::uint8_t {
 /// this point.
 struct ReduceRequest {
   ReduceKind kind = ReduceKind::kPass;
-  std::shared_ptr<const SolverPass> pass{};  ///< Only for kPass.
+  std::shared_ptr<const SolverPass> pass{};  ///< For kPass, the pass to compute.
   /// The model to evaluate for kMetrics. Its pass count is 0 unless it was refined.
   std::shared_ptr<const Solution> model{};
   /// For kMetrics, the means and the unseen features of a final model with a recipe.
@@ -56,13 +56,15 @@ struct ReduceRequest {
   }
 };
 
-/// The answer to a ReduceRequest for some partitions. The fields of the other kinds are empty.
+/// The answer to a ReduceRequest for some partitions. Only the fields for the request's kind are
+/// filled in.
 struct ReduceAnswer {
   PassSums pass{};
   std::vector<float> moments{};
   TrainingSums training{};
   MetricSums private_test{};
-  std::vector<std::shared_ptr<const DataSummary>> summaries{};  ///< For disjoint partitions.
+  /// The summaries of disjoint partitions.
+  std::vector<std::shared_ptr<const DataSummary>> summaries{};
 
   /// Adds `other`, which answers the same request for other partitions.
   void add(ReduceAnswer other);
@@ -84,7 +86,7 @@ using Reducer = std::function<std::optional<ReduceAnswer>(ReduceRequest)>;
 
 /// Returns the metric sums for the model `weights` on the `test` rows. May throw UnreadableRows.
 /// With --split, only the held-out rows of `partitions` count. If `is_final`, the result includes
-/// the detailed metrics. With `terms`, new values are imputed as in prediction.
+/// the detailed metrics. If `terms` is not null, unseen values are imputed as in prediction.
 [[nodiscard]] MetricSums sum_test_metrics(const Weights& weights, const RunSpec& spec,
                                           const UpdateRule& rule, const TrainingRows& test,
                                           std::span<const Partition> partitions, bool is_final,

@@ -29,8 +29,8 @@ class StepwiseEvaluation {
   /// Abandons an evaluation that is waiting for a sum.
   ~StepwiseEvaluation();
 
-  /// Runs the evaluation up to its next step, and rethrows its exceptions. `total` answers the
-  /// previous step; the first call ignores it.
+  /// Runs the evaluation up to its next step, and rethrows its exceptions. `total` is the sum
+  /// requested by the previous step; the first call ignores it.
   /// REQUIRES: the evaluation has not ended.
   [[nodiscard]] Step advance(std::optional<ReduceAnswer> total);
 
@@ -46,7 +46,7 @@ class StepwiseEvaluation {
   std::mutex mutex_;
   std::condition_variable turn_changed_;
   Turn turn_ = Turn::kCaller;
-  // These fields belong to the thread whose turn it is.
+  // Only the thread whose turn it is may access these fields.
   std::optional<ReduceAnswer> total_;
   Step step_;
   std::exception_ptr error_;

@@ -18,7 +18,7 @@ enum class StopReason : std::uint8_t {
   kMinLoss,
   kOverflow,
   kInterrupted,  ///< A signal or a failure has ended the last process.
-  kDataMissing,  ///< The run timed out waiting for a reader for some partition.
+  kDataMissing,  ///< The run timed out waiting for a node that can read one of the partitions.
   kRequested,    ///< A user requested the stop.
   kSumLimit,     ///< The gradient sums reached their limit; see SharedSums::is_full().
 };
@@ -33,8 +33,8 @@ struct JobProgress {
   bool must_finish_epoch = false;  ///< True if an epoch within --epochs still has untrained rows.
 };
 
-/// Returns the reason why the job `spec` should stop, or nullopt if it should continue. Only
-/// --min-loss reads the `history`.
+/// Returns the reason why the job `spec` should stop, or nullopt if it should continue. `history`
+/// is used only for --min-loss.
 [[nodiscard]] std::optional<StopReason> find_stop_reason(const RunSpec& spec,
                                                          const JobProgress& progress,
                                                          std::span<const HistoryPoint> history);

@@ -20,8 +20,9 @@
 
 namespace hogwild::sgd {
 
-/// Returns false if the model of `spec` omits the slopes of its LossExpansion, because they take a
-/// lot of space and can be recomputed from the weights; see TrainingState::scales.
+/// Returns true if the model of `spec` stores the slopes of its LossExpansion. Other models omit
+/// the slopes, which take a lot of space and can be recomputed from the weights; see
+/// TrainingState::scales.
 [[nodiscard]] bool keeps_slopes(const RunSpec& spec);
 /// Converts the `expansion` of the run `spec` to the units of the input.
 /// REQUIRES: `expansion` has slopes if and only if keeps_slopes(spec).
@@ -36,8 +37,8 @@ namespace hogwild::sgd {
 /// unless λ is chosen automatically by the evidence. Removes the model's score factor from
 /// `weights`, because the solver works on unscaled weights.
 void add_earlier_rows(const RunSpec& spec, Weights& weights, Problem& problem);
-/// Updates the `moments` of the new rows to cover the earlier rows too. If the initial model stores
-/// no moments, its rows are assumed to resemble the new rows.
+/// Updates the `moments` of the new rows to include the earlier rows too. If the initial model
+/// stores no moments, its rows are assumed to resemble the new rows.
 void add_earlier_moments(const RunSpec& spec, RowMoments& moments);
 
 }  // namespace hogwild::sgd

@@ -14,10 +14,10 @@ namespace hogwild::sgd {
 
 /// Applies the --init model to the new rows of an update, with the Predictor of `hogwild predict`.
 ///
-/// The encoded training rows cannot be used for this test: prediction clamps dates and curves at or
-/// near the old range and imputes unknown categories, whereas training must see these values as
-/// they are. The loader therefore tests its batches before it encodes them, including any held-out
-/// rows.
+/// The encoded training rows cannot be used for this test, because training uses all values as they
+/// are. Prediction, in contrast, imputes unknown categories, and clamps dates and curves to roughly
+/// the range of the earlier rows. The loader therefore tests its batches, including any held-out
+/// rows, before it encodes them.
 ///
 /// Thread safety: all methods may be called concurrently, for different batches.
 class InitialModelTester {

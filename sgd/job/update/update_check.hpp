@@ -5,9 +5,10 @@
 // The test also protects the model. Confidently classified rows contribute almost no curvature, so
 // even a few grossly wrong rows could outweigh the summary of the earlier rows.
 //
-// Prediction clamps dates and curves at or near the old range, whereas training clamps no value.
-// Testing only with clamping would reject valid rows if a steep trend continues, and testing only
-// without clamping would reject them if it does not. An update is therefore refused in two steps:
+// During prediction, dates and curves are clamped to roughly the range of the earlier rows. During
+// training, no values are clamped. A test with clamping would reject valid rows if a steep trend
+// continues, and a test without clamping would reject them if the trend stops. An update is
+// therefore refused only if both of these checks find a problem:
 //
 //   1. judge_update() finds grossly wrong predictions, or an outlier hidden by clamping.
 //   2. contradicts_model() confirms the problem on the unclamped rows.
@@ -31,8 +32,8 @@ namespace hogwild::sgd {
 /// Returns true if `sums` show that the initial model of `spec` is grossly wrong on the new rows.
 [[nodiscard]] bool contradicts_model(const RunSpec& spec, const TrainingSums& sums);
 
-/// Returns true if the update `spec` adds so many rows of a rare or new class that it displaces
-/// classes that get few new rows. The updated model would predict that class far too often.
+/// Returns true if the update `spec` adds too many rows of a rare or new class, compared with the
+/// other classes. The updated model would predict the rare or new class far too often.
 [[nodiscard]] bool is_skewed_update(const RunSpec& spec);
 
 /// Returns a message that explains why the update `spec` was refused and what to do about it. The

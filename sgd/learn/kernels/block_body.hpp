@@ -77,7 +77,8 @@ struct SingleOutput {
     }
   }
 
-  /// Adds Xᵀ·factors to `sums`, for one factor per row. `by_entry` is scratch space.
+  /// Adds Xᵀ·factors to `sums`, where `factors` has one element per row. `by_entry` is scratch
+  /// space.
   static void add_transposed(SparseBlock x, const T* __restrict factors, T* __restrict sums,
                              T* __restrict by_entry) {
     const std::size_t entries = x.entries();
@@ -110,13 +111,15 @@ struct RowSlice {
   std::size_t width;    ///< The number of outputs in this slice.
 };
 
-/// The products for a slice of kLanes to kLanes·kCount outputs, which are kept in registers. Unless
-/// the vectors fit exactly, the last ones overlap, and compute some outputs twice.
+/// Computes the products for a slice of between kLanes and kLanes·kCount outputs, keeping the slice
+/// in registers. If the slice does not fill the vectors exactly, the last vectors overlap and some
+/// outputs are computed twice.
 template <class T, std::size_t kLanes, std::size_t kCount>
 struct SliceProducts {
   using Values = Lanes<T, kLanes>;
 
-  /// Returns the first output of a `vector`, moved back if the vector would reach beyond the slice.
+  /// Returns the index of the first output in `vector`. The index is reduced if necessary, so that
+  /// the vector does not extend past the end of the slice.
   static std::size_t offset(const RowSlice& slice, std::size_t vector) {
     return std::min(vector * kLanes, slice.width - kLanes);
   }

@@ -1,7 +1,7 @@
 #pragma once
 
-// The loops that the exact passes, the metrics and predictions run on a block of rows, compiled
-// once for each instruction set and precision. Use them through RowBlock and BlockLoss.
+// Loops over a block of rows, used for the exact passes, the metrics and predictions. They are
+// compiled once for each instruction set and precision. Call them through RowBlock and BlockLoss.
 
 #include <cstddef>
 #include <cstdint>
@@ -19,7 +19,7 @@ struct SparseBlock {
   static constexpr std::size_t kScratchPadding = 16;
 
   std::size_t rows;
-  const std::uint64_t* starts;  ///< (rows + 1)
+  const std::uint64_t* starts;  ///< The row offsets, with rows + 1 elements.
   const std::uint32_t* features;
   const float* values;
 

@@ -15,11 +15,12 @@ namespace hogwild::sgd {
 /// Options that define the loss of a row, excluding its sample weight.
 struct RowLossOptions {
   Loss loss = Loss::kLogistic;
-  double width = 0.0;                           ///< Ignored if the loss has no width.
-  std::uint64_t features = 0;                   ///< Feature count, for one_vs_rest_weight().
-  std::span<const ClassWeight> class_weight{};  ///< One per output, or empty if all are 1.
-  TargetScale target{};                         ///< The normalization of regression targets.
-  bool has_hessians = false;                    ///< True if BlockLoss::hessian() will be called.
+  double width = 0.0;          ///< The width of the loss, if it has one.
+  std::uint64_t features = 0;  ///< Feature count, for one_vs_rest_weight().
+  /// The class weights of each output, or empty if all are 1.
+  std::span<const ClassWeight> class_weight{};
+  TargetScale target{};       ///< The normalization of regression targets.
+  bool has_hessians = false;  ///< True if BlockLoss::hessian() will be called.
   InstructionSet instruction_set = best_instruction_set();
 };
 
@@ -33,8 +34,8 @@ class BlockLoss {
   explicit BlockLoss(const RowLossOptions& options) : options_(options) {}
 
   /// Evaluates `count` rows starting at `first`, given their `scores` (count, outputs). Labels that
-  /// have no output are ignored. If that leaves a multiclass row without a class, its results are
-  /// meaningless; use evaluate_unseen_class() for such a row.
+  /// have no output are ignored. The results are meaningless for a multiclass row whose class has
+  /// no output; use evaluate_unseen_class() for such a row.
   void evaluate(const RowLabels& labels, std::size_t first, std::size_t count, const T* scores);
   /// Returns the multiclass loss of one row whose class has no output. That class has the score 0,
   /// and no term in the one-vs-rest sum.
@@ -67,12 +68,14 @@ class BlockLoss {
   // The inputs of the kernels.
   std::vector<std::uint32_t> classes_;
   std::vector<T> targets_;
-  std::vector<T> factors_;  ///< One per score, or one per row for multiclass losses.
+  /// The loss multipliers: one per score, or one per row for multiclass losses.
+  std::vector<T> factors_;
   // The outputs of the kernels.
   std::vector<T> values_;
   std::vector<T> gradients_;
   std::vector<T> curvatures_;
-  std::vector<T> added_;  ///< Empty if the Hessians are diagonal, or not needed.
+  /// See ClassBlock::added. Empty if the Hessians are diagonal or are not needed.
+  std::vector<T> added_;
   std::vector<T> subtracted_;
 };
 

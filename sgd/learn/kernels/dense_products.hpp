@@ -19,9 +19,9 @@ struct DenseProducts {
   /// Sets `scores` (rows, outputs) to X·`weights` (columns, outputs).
   void (*multiply)(DenseBlock<Scalar> x, const Scalar* weights, std::size_t outputs,
                    Scalar* scores);
-  /// Adds `gradients`ᵀ·X to `sums` (outputs, columns), for `gradients` (rows, outputs). The sums
-  /// are stored transposed relative to the weights, because this makes the product twice as fast
-  /// when there are few outputs.
+  /// Adds `gradients`ᵀ·X to `sums`. `gradients` has the shape (rows, outputs), and `sums` has the
+  /// shape (outputs, columns). The sums are stored transposed relative to the weights, because this
+  /// makes the product twice as fast when there are few outputs.
   void (*add_transposed)(DenseBlock<Scalar> x, const Scalar* gradients, std::size_t outputs,
                          Scalar* sums);
 };

@@ -114,10 +114,10 @@ struct WindowParams {
   }
 };
 
-/// Returns the change in the intercept during a window (the rows that a worker trains between two
-/// merges): lookahead·step·sum, clamped to [−1, 1]. `sum` is the intercept's negative gradient
-/// summed over these rows, `step` its step size, and `lookahead` the factor by which a worker
-/// scales its gradients to stand in for the other workers.
+/// Returns the change in the intercept during a window (the rows between two merges). The change is
+/// lookahead·step·sum, clamped to [−1, 1]. `sum` is the intercept's negative gradient, summed over
+/// the window, and `step` is its step size. `lookahead` scales the worker's gradients to
+/// approximate the updates of the other workers.
 ///
 /// The clamp matters for imbalanced classes. Early in a run, nearly all rows of all workers push
 /// the intercept the same way, and later steps are too small to undo an overshoot.
@@ -164,13 +164,14 @@ struct WindowStats {
 struct LocalModelView {
   float* u;                    ///< The weights, multiplied by WindowParams::denominator.
   const float* inverse_scale;  ///< The factor in (0, 1] by which each weight's steps are scaled.
-  /// One flag per tile (kTileSize weights), set when `u` changes. May be null.
+  /// One dirty flag per tile (kTileSize weights), set when `u` changes. May be null.
   std::uint8_t* is_dirty;
 };
 
-/// The arguments of Kernels::exchange_tile, which moves a worker's new gradients for one tile
-/// (kTileSize consecutive weights) to the node's unpublished sums, and rebuilds the tile. A
-/// look-ahead is a factor that scales local gradients to stand in for unseen concurrent work.
+/// The arguments of Kernels::exchange_tile. That function moves a worker's new gradients for one
+/// tile (kTileSize consecutive weights) to the node's unpublished sums, and then rebuilds the tile.
+/// The look-aheads scale the local gradients to approximate the concurrent updates of other
+/// workers.
 ///
 /// Each pointer refers to kTileSize entries, and the arrays must not overlap. The last tile of a
 /// model is padded with unused entries.
@@ -179,12 +180,13 @@ struct TileExchange {
   float* start;                 ///< In and out: u without the unmerged gradients.
   float* inverse_scale;         ///< In and out: the step factor 1/(1 + rho·preconditioner).
   const float* preconditioner;  ///< The root mean square of each weight's feature.
-  const float* rho;             ///< √(squared-gradient sum + 1)/WindowParams::denominator.
-  std::int32_t* unsent;         ///< In and out: the node's unpublished sums. The caller locks them.
-  const std::int32_t* shared;   ///< The replicated gradient sums, which may change concurrently.
-  float built_lookahead;        ///< The worker's look-ahead during the window that just ended.
-  float lookahead;              ///< The worker's look-ahead for the next window.
-  float cluster_lookahead;      ///< The node's look-ahead for the next window; scales `unsent`.
+  /// The factor ρ = √(squared-gradient sum + 1)/WindowParams::denominator.
+  const float* rho;
+  std::int32_t* unsent;        ///< In and out: the node's unpublished sums. The caller locks them.
+  const std::int32_t* shared;  ///< The replicated gradient sums, which may change concurrently.
+  float built_lookahead;       ///< The worker's look-ahead during the window that just ended.
+  float lookahead;             ///< The worker's look-ahead for the next window.
+  float cluster_lookahead;     ///< The node's look-ahead for the next window; scales `unsent`.
   /// The overlap of each weight's feature, or null if all overlaps are 1. Both look-aheads of a
   /// weight are multiplied by overlap + (1 − overlap)/node_lookahead. This factor is folded into
   /// `inverse_scale`.
@@ -231,8 +233,8 @@ struct Kernels {
   /// its private copy of these weights with the updates from all other workers.
   ///
   /// Each weight's new gradient is rounded to an integer multiple of kSumUnit, which is added to
-  /// tile.unsent, the node's unpublished sums. The rounding remainder stays in the private copy
-  /// tile.u, which is then rebuilt from the replicated sums tile.shared and from tile.unsent. One
+  /// tile.unsent, the node's unpublished sums. The rounding remainder stays in the private copy,
+  /// tile.u. That copy is then rebuilt from tile.unsent and the replicated sums in tile.shared. One
   /// call adds at most ±2²² units per weight, and treats NaN as the lower bound.
   TileResult (*exchange_tile)(const TileExchange& tile);
 };

@@ -57,8 +57,8 @@ class RowBlock {
   std::vector<float> squares_;
 };
 
-/// Calls visit(row, scores) for each of the `rows` in order, with a std::span of the row's scores
-/// that `visit` may change. `weights` has the shape (features, outputs).
+/// Calls visit(row, scores) for each of the `rows` in order. `scores` is a std::span of the row's
+/// scores, and `visit` may modify it. `weights` has the shape (features, outputs).
 template <class Visit>
 void for_each_scored_row(const RowMatrix& rows, std::span<const double> weights,
                          std::span<const double> bias, const Visit& visit) {
@@ -88,8 +88,8 @@ void add_column_totals(const T* matrix, std::size_t rows, std::span<double> tota
 /// intercepts and weights.
 ///
 /// A float would lose precision in a sum of millions of terms, so partial sums are periodically
-/// moved ("carried") into doubles. Features are ordered by frequency, so later features are carried
-/// less often, and most never need a double.
+/// moved ("carried") into doubles. Features are ordered by descending frequency. The sums of rare
+/// features are carried less often, and most never need a double.
 /// Thread safety: not thread-safe.
 template <class T>
 class ColumnAccumulator {
@@ -109,7 +109,7 @@ class ColumnAccumulator {
 
   std::size_t outputs_;
   Array<T> sums_;                ///< The sums of sparse rows.
-  std::vector<T> dense_sums_;    ///< (outputs, columns): the sums of dense rows.
+  std::vector<T> dense_sums_;    ///< The sums of dense rows, with the shape (outputs, columns).
   std::vector<double> carried_;  ///< finish() adds these to the leading elements of `sums_`.
   std::size_t recent_rows_ = 0;  ///< The number of rows since the last carry.
   std::size_t carries_ = 0;

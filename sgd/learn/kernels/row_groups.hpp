@@ -101,9 +101,9 @@ class SparseGroups {
     }
   }
 
-  /// Updates the weights for the only row of `group`. With a hinge loss, most outputs have a zero
-  /// step. Skipping them is worthwhile if at most 1 output in 8 remains, because a vector holds 8
-  /// floats.
+  /// Updates the weights for the single row in `group`. With a hinge loss, most outputs have a zero
+  /// step. A vector holds 8 floats, so skipping those outputs pays off only if at most 1 output in
+  /// 8 has a nonzero step.
   [[gnu::noinline]] void update_multi_output(RowRange group, const float* step) const {
     std::size_t active = 0;
     for (std::size_t c = 0; c < outputs_; ++c) active += step[c] != 0.0F ? 1U : 0U;
@@ -169,9 +169,9 @@ class SparseGroups {
   /// Adds step·inverse_scale_j·x_j to the weight u_j for each feature j of `row`. With kMarkDirty,
   /// flags each changed tile (kTileSize weights), so that the next merge can skip the other tiles.
   ///
-  /// Four entries are read before any is written, which is safe because a row has no duplicate
-  /// features. Otherwise each load waits until the CPU knows that it does not alias the previous
-  /// store, and the loop takes 1.9 times as long.
+  /// The loop reads four entries before it writes any. This is safe because a row has no duplicate
+  /// features. Without this reordering, each load would wait for the CPU to rule out aliasing with
+  /// the previous store, and the loop would take 1.9 times as long.
   template <bool kMarkDirty>
   void add_row(std::uint64_t row, float step) const {
     const std::uint32_t* const feature = feature_ + start_[row];

@@ -22,7 +22,8 @@ struct ScoreTerms {
   float loss;
   float gradient;      ///< The derivative of `loss` with respect to the score.
   float error = 0.0F;  ///< 1 if the score selects the wrong class.
-  /// A weight that has been factored out of `loss` and `gradient`. It multiplies the sample weight.
+  /// A weight that has been factored out of `loss` and `gradient`. The sample weight is multiplied
+  /// by it.
   float implicit_weight = 1.0F;
 };
 
@@ -89,12 +90,13 @@ inline float limit_sample_weight(float sample_weight, const Groups& groups, std:
   const float score_change =
       static_cast<float>(params.lookahead) * (squares / denominator + params.bias_step[output]);
 
-  // The loss tolerates a change of 1/δ per unit of the gradient, as in the first step of a run.
+  // Allow the score to change by up to 1/δ per unit of the gradient, as in the first step of a run.
   constexpr auto kDelta = static_cast<float>(LossType::kTraits.initial_denominator);
   return std::clamp(1.0F / (kDelta * score_change), 1.0F, sample_weight);
 }
 
-/// Returns the L1 threshold λ₁·t after the rows in `stats`, each of which counts s times.
+/// Returns the L1 threshold λ₁·t after the rows in `stats` have been trained on. Each row counts as
+/// s updates, where s is the look-ahead.
 inline float compute_l1_threshold(const WindowParams& params, const WindowStats& stats) {
   return static_cast<float>(params.threshold +
                             params.l1 * params.lookahead * stats.decayed_updates);

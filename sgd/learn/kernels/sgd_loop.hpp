@@ -67,11 +67,10 @@ class SgdLoop {
  private:
   static constexpr const LossTraits& kTraits = LossType::kTraits;
 
-  /// The number of rows that are scored together. With a smooth loss, nearly every row updates the
-  /// model, so the group must be small enough to stay in the L1 cache until the update. In
-  /// addition, similar rows in the same group overshoot together, and larger groups make this
-  /// worse. Both sizes were chosen by hand; bench/speed/epoch_bench.cpp measures the speed of this
-  /// loop.
+  /// The number of rows that are scored together. Smooth losses use smaller groups: nearly every
+  /// row updates the model, so the group must stay in the L1 cache until the update. Larger groups
+  /// also overshoot more if their rows are similar. Both sizes were chosen by hand;
+  /// bench/speed/epoch_bench.cpp measures the speed of this loop.
   static constexpr std::uint32_t kGroupRows = kTraits.is_smooth ? 4 : 16;
 
   /// The per-group factors that depend on training progress.

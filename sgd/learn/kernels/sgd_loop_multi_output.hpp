@@ -1,8 +1,8 @@
 #pragma once
 
-// The multi-output version of the loop in sgd_loop.hpp. The model has one output per class, or one
-// per label for multilabel data. It has the same steps and symbols, but is vectorized over the
-// outputs of a row.
+// The multi-output version of the loop in sgd_loop.hpp. It uses the same steps and symbols, but is
+// vectorized over the outputs of a row. The model has one output per class, or one per label for
+// multilabel data.
 //
 // Include this header only through kernel_table.hpp, which explains how it is compiled.
 
@@ -42,8 +42,8 @@ template <class LossType>
                                      .curvatures = stats.scratch.data()});
   stats.loss[label] += static_cast<double>(sample_weight * (class_weight * loss));
 
-  // One loop without branches weights the gradients, and counts the classes that beat the true
-  // class. Ties are broken in favour of the lower class index.
+  // One loop without branches weights the gradients, and counts the classes that score higher than
+  // the true class. Ties are broken in favour of the lower class index.
   const float true_score = scores[label];
   std::uint32_t better_classes = 0;
   for (std::uint32_t c = 0; c < classes; ++c) {
@@ -81,10 +81,10 @@ template <class LossType>
 
 /// Computes the SGD step of one `row` for each output, and adds the row to `stats`.
 ///
-/// The weights are stored as u = d·w, so that a growing denominator d applies the L2 penalty.
-/// On entry, `scores` holds Σ x_j·u_j, and on return it holds the actual scores. `steps` receives
-/// −s·gradient, where the look-ahead s makes the row count s times, to stand in for the other
-/// workers' rows.
+/// The weights are stored as u = d·w, so that a growing denominator d applies the L2 penalty. On
+/// entry, `scores` holds Σ x_j·u_j, and on return it holds the actual scores. `steps` receives
+/// −s·gradient. The look-ahead s counts the row s times, to approximate the updates of the other
+/// workers.
 template <class LossType, class Groups>
 inline void compute_row_steps(const TrainingRows& rows, const Groups& groups, std::uint64_t row,
                               const WindowParams& params, float* __restrict scores,
@@ -132,8 +132,8 @@ inline void compute_row_steps(const TrainingRows& rows, const Groups& groups, st
     evaluate_label_row<LossType>(rows.positives(row), sample_weight, params, scores, steps, stats);
   }
 
-  // Step: adding to the sum of −gradient moves the next row's intercept. The caller applies `steps`
-  // to the weights.
+  // Step: update the sum of −gradient, which determines the intercept for the next row. The caller
+  // applies `steps` to the weights.
   for (std::size_t c = 0; c < outputs; ++c) {
     const float gradient = gradient_factor * steps[c];
     stats.squared_gradients[c] += static_cast<double>(gradient * gradient);

@@ -13,7 +13,8 @@ template <class LossType, class T>
 }
 
 /// Wraps a loss and applies clip_gradient() to it. In evaluate_classes(), each term is clipped
-/// separately, so that a class and its rival still get opposite steps.
+/// separately, so that the steps for the true class and the best competing class remain equal and
+/// opposite.
 template <class LossType>
 struct Clipped : LossType {
   float limit;

@@ -12,8 +12,8 @@ struct HingeLoss {
       .targets = LabelKind::kClasses,
       .width = WidthKind::kCorner,
       .is_smooth = false,
-      // With a weak signal, a larger strength would let the intercept move to ±1, so that the model
-      // predicts only the larger class.
+      // The factor is kept at 1. If the signal is weak, a stronger penalty would let the intercept
+      // move to ±1, and the model would then always predict the majority class.
       // Test: test_one_node_matches_the_accuracy_of_scikit_learn[hinge-wide].
       .logistic_l2_factor = 1.0,
       .liblinear_solver = "L2R_L1LOSS_SVC_DUAL"};

@@ -4,8 +4,8 @@
 
 namespace hogwild::sgd {
 
-/// The maximum score for Link::kLog; larger scores are clamped. Its exponential is roughly the
-/// largest float, and therefore the largest possible target, so sums of losses stay finite.
+/// The maximum score for Link::kLog; larger scores are clamped. The limit keeps sums of losses
+/// finite. Its exponential is roughly the largest float, which is also the largest possible target.
 inline constexpr double kMaxLogRate = 88.7;
 
 /// Returns `score`, capped at kMaxLogRate.

@@ -20,7 +20,8 @@
 // * A loss has no user-configurable parameters. evaluate_target() default-constructs `LossType`, so
 //   there is no way to pass a parameter to SGD.
 // * With the identity link, a regression loss scales with the square of the target's unit.
-//   RunSpec::loss_scale() relies on this, for the training loss and the penalty in has_diverged().
+//   RunSpec::loss_scale() relies on this. That scale is applied to the training loss, and to the
+//   penalty in has_diverged().
 // * Minimizing such a loss also gives a low RMSE, which describe_poor_metrics() uses to judge the
 //   model.
 

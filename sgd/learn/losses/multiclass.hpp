@@ -3,7 +3,8 @@
 // Extends a binary classification loss ℓ to multiclass classification.
 //
 // With the logit link, the result is the softmax loss, ln Σ_c e^(s_c) − s_y, for the scores s and
-// the true class y. The other losses compare y with its best rival (Crammer and Singer 2001):
+// the true class y. The other losses compare y with the highest-scoring other class (Crammer and
+// Singer 2001):
 //
 //     ℓ(+1, s_y − max_{c≠y} s_c) + r·Σ_c ℓ(±1, s_c)
 //
@@ -25,14 +26,16 @@ template <class T>
 struct ClassBlock {
   std::size_t rows;
   std::size_t classes;
-  const std::uint32_t* labels;  ///< (rows): the true classes.
-  const T* scores;              ///< (rows, classes)
+  const std::uint32_t* labels;  ///< The true class of each row.
+  const T* scores;              ///< The scores, with the shape (rows, classes).
   T one_vs_rest;                ///< The one-vs-rest weight r, for losses that use it.
-  T* values;                    ///< Out, (rows): the losses.
-  T* gradients;                 ///< Out, (rows, classes).
-  T* curvatures;                ///< Out, (rows, classes): the diagonals of the Hessians.
-  /// Out, (rows, classes), or both null. The off-diagonal entries of a row's Hessian with respect
-  /// to its scores are given by added·addedᵀ − subtracted·subtractedᵀ.
+  T* values;                    ///< Output: the loss of each row.
+  T* gradients;                 ///< Output: the gradients, with the shape (rows, classes).
+  /// Output: the diagonals of the Hessians, with the shape (rows, classes).
+  T* curvatures;
+  /// Optional output: two arrays with the shape (rows, classes). Set both or neither. The
+  /// off-diagonal entries of a row's Hessian with respect to its scores are given by
+  /// added·addedᵀ − subtracted·subtractedᵀ.
   T* added = nullptr;
   T* subtracted = nullptr;
 };

@@ -22,8 +22,8 @@ struct PoissonLoss {
     const double rate = to_rate(score);
     const double excess = limit_log_rate(score) - vector_math::log(count > 0.0 ? count : 1.0);
 
-    // With excess = ln(μ/y), the loss is μ − y − y·excess. These terms cancel if μ is near y, so
-    // there it is computed as y·(e^excess − 1 − excess).
+    // With excess = ln(μ/y), the loss is μ − y − y·excess. These terms cancel if μ is near y. In
+    // that case, the loss is computed as y·(e^excess − 1 − excess).
     const bool is_near = count > 0.0 && excess > -kNear && excess < kNear;
     const double value =
         is_near ? count * vector_math::exp_remainder(excess) : rate - count - count * excess;

@@ -12,9 +12,10 @@ struct SquaredHingeLoss {
       .targets = LabelKind::kClasses,
       .width = WidthKind::kCorner,
       .has_linear_gradient = true,
-      // Near m = 0, this loss has the slope and the curvature of 2·ℓ(2·m), for the logistic loss ℓ.
-      // Weights of half the size need 4 times the strength for the same penalty, and twice the loss
-      // needs twice the penalty. Test: test_the_squared_hinge_gets_a_lambda_for_its_own_scale.
+      // Near m = 0, this loss has the same slope and curvature as 2·ℓ(2·m), where ℓ is the logistic
+      // loss. Halving the weights requires 4 times the L2 strength, and doubling the loss requires
+      // another factor of 2, which gives 8.
+      // Test: test_the_squared_hinge_gets_a_lambda_for_its_own_scale.
       .logistic_l2_factor = 8.0,
       .liblinear_solver = "L2R_L2LOSS_SVC_DUAL"};
 

@@ -27,7 +27,8 @@ struct Format {
   static constexpr Bits kExponentBias = std::numeric_limits<T>::max_exponent - 1;
   /// Between this number and twice this number, consecutive floating-point values are 1 apart.
   static constexpr T kFirstInteger = static_cast<T>(Bits{1} << kFractionBits);
-  /// ln 2, split into two parts so that multiplying the high part by an exponent is exact.
+  /// The constant ln 2, split into two parts so that multiplying the high part by an exponent is
+  /// exact.
   static constexpr T kLn2High = static_cast<T>(0x1.63p-1);
   static constexpr T kLn2Low = static_cast<T>(-2.121944400546905827679e-4);
   /// exp() returns 0 below this argument. This keeps the squares of its results out of the
@@ -117,9 +118,9 @@ template <std::floating_point T>
   return log(sum) + (x - (sum - 1)) / sum;  // The second term restores the digits that `sum` lost.
 }
 
-/// Returns `result` combined with term(0), …, term(count − 1), in eight interleaved sequences.
-/// The compiler is not allowed to reorder a single sequence of operations, and so could not
-/// vectorize it.
+/// Returns `result` combined with term(0), …, term(count − 1), in eight interleaved sequences. A
+/// single sequence could not be vectorized, because the compiler is not allowed to reorder its
+/// operations.
 template <class T, class Term, class Combine>
 [[nodiscard]] constexpr T reduce(std::size_t count, T result, const Term& term,
                                  const Combine& combine) {

@@ -46,10 +46,11 @@ struct RowSpan {
 struct MetricOptions {
   Loss loss = Loss::kLogistic;
   unsigned threads = 1;
-  /// One entry per output, or empty if all class weights are 1. They affect only the loss.
+  /// The class weights of each output, or empty if all are 1. They affect only the loss.
   std::span<const ClassWeight> class_weight{};
   DecisionRule decision{};
-  bool is_detailed = false;  ///< If true, also calls MetricSums::add_scores() or add_to_sample().
+  /// True to compute the detailed metrics too, using MetricSums::add_scores() or add_to_sample().
+  bool is_detailed = false;
   /// Optional callback that may modify the scores of a span of rows. `scores` has the shape [rows,
   /// outputs]. It is called concurrently from several threads.
   std::function<void(const TrainingRows&, RowSpan, std::span<double> scores)> adjust_scores{};

@@ -14,8 +14,9 @@
 
 namespace hogwild::sgd {
 
-/// A request from a Run or from train() to compute the loss and other metrics of a model.
-/// evaluate_state() responds with an EvaluationReport, or finish_training() if `is_final` is true.
+/// A request from a Run or from train() to compute the loss and other metrics of a model. The
+/// response is an EvaluationReport, computed by finish_training() if `is_final` is true and by
+/// evaluate_state() otherwise.
 struct EvaluationRequest {
   /// Identifies the request. The report must carry the same number.
   std::uint64_t number = 0;
@@ -34,11 +35,14 @@ struct EvaluationReport {
   double test_rmse = kUnknown;  ///< Only for regression.
   double test_r2 = kUnknown;    ///< Only for regression.
   double objective = kUnknown;  ///< The regularized training loss. Only in a final evaluation.
-  Metrics metrics{};            ///< Test metrics. Detailed only in a final evaluation.
+  /// The test metrics. Only a final evaluation includes the detailed metrics.
+  Metrics metrics{};
   /// True if a final evaluation found that training diverged. The run then fails.
   bool has_diverged = false;
-  UpdateTest update_test{};  ///< Only in a final evaluation with --init.
-  bool is_checked = false;   ///< True if `has_diverged` was determined on training rows.
+  /// The result of testing the --init model. Set only in a final evaluation.
+  UpdateTest update_test{};
+  /// True if the model has been checked for divergence on the training rows.
+  bool is_checked = false;
   /// The result of the refinement, or null. If set, this model was evaluated instead of the state
   /// in the request. Set only in a final evaluation.
   std::shared_ptr<const Solution> solution{};
@@ -46,7 +50,8 @@ struct EvaluationReport {
   double train_loss = kUnknown;
   double train_accuracy = kUnknown;
   double train_rmse = kUnknown;
-  std::shared_ptr<const TermStatistics> terms{};  ///< Null if the run has no recipe.
+  /// Statistics about the model's terms, or null if the run has no recipe.
+  std::shared_ptr<const TermStatistics> terms{};
   /// True if --max-time cut the refinement short. Other members learn this from the stop reason.
   bool is_out_of_time = false;
   bool lacks_memory = false;  ///< True if the refinement was skipped due to insufficient memory.

@@ -26,9 +26,9 @@ struct HistoryPoint {
   double test_accuracy = kUnknown;
   double test_rmse = kUnknown;  ///< regression only
   double test_r2 = kUnknown;    ///< regression only
-  /// The number of passes made by the refinement. It can be nonzero only for the last point. In
-  /// that case, the last point describes the refined model, evaluated on all training rows, and the
-  /// previous point describes the model at the end of SGD.
+  /// The number of passes made by the refinement. Only the last point can have a nonzero value.
+  /// Such a point describes the refined model, evaluated on all training rows. The point before it
+  /// describes the model at the end of SGD.
   std::uint64_t exact_passes = 0;
 };
 
@@ -42,7 +42,7 @@ inline constexpr std::size_t kMaxHistoryPoints = 100'000;
 
 /// Returns true if a point measured after `updates` updates may be appended to the history
 /// `points`. Once the history is half full, each point must have 0.02 % more updates than the
-/// previous one, so the second half covers a run that is 20,000 times as long.
+/// previous one. This leaves room for the run to become 20,000 times as long.
 [[nodiscard]] bool can_add_history_point(std::span<const HistoryPoint> points,
                                          std::uint64_t updates);
 

@@ -48,13 +48,14 @@ struct MetricSums {
 
   std::uint64_t rows = 0;
   double weight = 0.0;  ///< The total sample weight.
-  /// The loss that training minimizes. A Predictor needs it only to compute the deviance.
+  /// The sum of the loss that training minimizes. A Predictor needs it only to compute the
+  /// deviance.
   double loss = 0.0;
 
   // Classification.
   bool is_multilabel = false;
   double correct = 0.0;
-  std::vector<LabelCounts> labels{};  ///< One per label of the model.
+  std::vector<LabelCounts> labels{};  ///< The counts for each label of the model.
   std::vector<double> confusion{};    ///< Like Metrics::confusion, without the unseen classes.
   /// Weighted counts of rows with an unseen label, keyed by label and predicted class (0 for
   /// multilabel data).
@@ -80,9 +81,9 @@ struct MetricSums {
 
   /// Adds the true and predicted labels of one classification row.
   void add_labels(const ClassifiedRow& row);
-  /// Adds `row` to the log loss, the ranking metrics and the curves, which add_labels() does not
-  /// update. May overwrite `outputs`, which holds one score per label, or for binary classification
-  /// only the score of the second class.
+  /// Adds `row` to the log loss, the ranking metrics and the curves. These are not updated by
+  /// add_labels(). `outputs` holds one score per label, or only the score of the second class in
+  /// binary classification. This function may overwrite `outputs`.
   void add_scores(const ClassifiedRow& row, std::span<double> outputs, bool has_probabilities);
   /// Adds the target and prediction of one regression row.
   void add_value(double target, double prediction, double sample_weight);

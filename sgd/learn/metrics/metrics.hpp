@@ -72,8 +72,9 @@ struct RegressionScores {
   double mae = 0.0;   ///< The mean absolute error.
   /// R² = 1 − (rmse / null_rmse)², or 0 if the targets are constant. Predicting the mean gives 0.
   double r2 = 0.0;
-  double null_rmse = 0.0;    ///< The RMSE of a baseline that always predicts the mean target.
-  double mean_target = 0.0;  ///< Relative to the LabelEncoding::offset of the rows.
+  double null_rmse = 0.0;  ///< The RMSE of a baseline that always predicts the mean target.
+  /// The mean target, relative to the LabelEncoding::offset of the rows.
+  double mean_target = 0.0;
   std::optional<Deviance> deviance{};  ///< Set only for the log link.
 
   friend bool operator==(const RegressionScores&, const RegressionScores&) = default;
@@ -81,7 +82,8 @@ struct RegressionScores {
 
 /// Returns the fraction of a label's predictions that were correct, or 0 if it was never predicted.
 [[nodiscard]] double compute_precision(const LabelCounts& counts);
-/// Returns the fraction of a label's rows for which it was predicted, or 0 if no row has it.
+/// Returns the recall: the fraction of the rows with a label for which that label was predicted.
+/// Returns 0 if no row has the label.
 [[nodiscard]] double compute_recall(const LabelCounts& counts);
 
 /// Quality metrics for a model on a set of rows. A row with sample weight 3 counts as three rows in
@@ -106,17 +108,18 @@ struct Metrics {
   /// negative row, with ties counted as ½. It is NaN unless there are two classes and both have
   /// rows.
   double roc_auc = std::numeric_limits<double>::quiet_NaN();
-  /// The average precision: for each row of the `positive` class, the precision among all rows that
-  /// rank at least as high, averaged over these rows. It is NaN unless there are two classes and
-  /// the positive class has rows.
+  /// The average precision. For each row of the `positive` class, the precision is computed among
+  /// all rows that rank at least as high, and the results are averaged. It is NaN unless there are
+  /// two classes and the positive class has rows.
   double average_precision = std::numeric_limits<double>::quiet_NaN();
-  /// The mean of −ln P(true label), with P clipped at 2⁻⁵², or NaN if the model has no
-  /// probabilities. The mean is over the rows of known classes, and for multilabel data also over
-  /// the labels.
+  /// The log loss: the mean of −ln P(true label), with P clipped at 2⁻⁵². It is NaN if the model
+  /// does not predict probabilities. The mean is over the rows of known classes, and for multilabel
+  /// data also over the labels.
   double log_loss = std::numeric_limits<double>::quiet_NaN();
-  RegressionScores regression{};  ///< Only for regression.
-  /// One bin per entry of kProbabilityBinEdges, if there are two classes. For a model without
-  /// probabilities, the sigmoid of the score is used instead.
+  RegressionScores regression{};  ///< The regression metrics; unused for classification.
+  /// A histogram of the predicted probabilities, for binary classification only. It has one bin per
+  /// entry of kProbabilityBinEdges. For a model without probabilities, the sigmoid of the score is
+  /// used instead.
   std::vector<ProbabilityBin> probability_bins{};
   /// For regression, a sample of true and predicted values. It contains raw labels, so it must not
   /// be logged or uploaded.
@@ -132,7 +135,8 @@ struct Metrics {
   /// Returns the accuracy of always predicting the most frequent class. REQUIRES: !is_multilabel.
   [[nodiscard]] double majority_accuracy() const;
   /// Returns the log loss of always predicting the label frequencies p, which equals their entropy,
-  /// −Σ p·ln p. It covers the same rows and labels as `log_loss`, and is NaN if `log_loss` is NaN.
+  /// −Σ p·ln p. It is computed over the same rows and labels as `log_loss`, and is NaN if
+  /// `log_loss` is NaN.
   [[nodiscard]] double constant_log_loss() const;
   /// Returns the mean recall of the L classes that have rows. A constant prediction scores 1/L.
   [[nodiscard]] double balanced_accuracy() const;

@@ -8,8 +8,8 @@
 
 namespace hogwild::sgd {
 
-/// The relative cost of removing one term of a table from the model, or a group of terms that can
-/// substitute for each other.
+/// The importance of one term of a table, measured as the relative cost of removing it from the
+/// model. Terms that can substitute for each other are measured as one group.
 struct ColumnShare {
   std::string name{};
   double share = 0.0;
@@ -29,20 +29,23 @@ inline constexpr std::size_t kMaxColumnShares = 129;
 /// Weighted means over the training rows of a table or of text. These means can leak information
 /// about individual rows.
 struct RowMoments {
-  std::vector<float> features{};  ///< One per feature of the run, in the units of the input.
-  std::vector<float> pairs{};     ///< See CrossTable::find_moment().
+  /// The mean of each feature of the run, in the units of the input.
+  std::vector<float> features{};
+  std::vector<float> pairs{};  ///< The moments of the pairs; see CrossTable::find_moment().
 
   friend bool operator==(const RowMoments&, const RowMoments&) = default;
 };
 
 /// Statistics about a model's terms, computed at the end of a run.
 struct TermStatistics {
-  /// Like LinearModel::term_means, but positive values favour the larger label.
+  /// The mean score of each term. Unlike in LinearModel::term_means, positive values favour the
+  /// larger label.
   std::vector<double> means{};
   /// Sorted indices of the features that occur only in held-out rows or in rows with zero weight.
   std::vector<std::uint32_t> unseen_features{};
-  std::vector<ColumnShare> shares{};  ///< Sorted by descending share.
-  RowMoments moments{};               ///< Empty unless the model will have a TrainingState.
+  std::vector<ColumnShare> shares{};  ///< The column importances, largest first.
+  /// The means over the training rows. Empty unless the model will have a TrainingState.
+  RowMoments moments{};
 };
 
 }  // namespace hogwild::sgd

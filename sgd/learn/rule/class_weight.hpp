@@ -26,7 +26,8 @@ struct ClassWeightSetting {
   static constexpr float kMaxWeight = 1e6F;
 
   bool is_balanced = false;  ///< True if weights are inversely proportional to class sizes.
-  /// The weights by label name or formatted number. Labels that are not listed have the weight 1.
+  /// The weight of each label, keyed by the class name or by the label formatted as a number.
+  /// Labels that are not listed have the weight 1.
   std::map<std::string, float, KeyLess> by_label{};
 
   /// Returns true if no class weights were given.
@@ -44,8 +45,8 @@ struct ClassWeightSetting {
 };
 
 /// Checks that every label listed in `setting` occurs in the data's `labels`, and returns an error
-/// message if not. `names` holds the class names of the labels 1, 2, …, and is empty if classes
-/// have no names.
+/// message if not. `names[i]` is the class name for the label i + 1. `names` is empty if the
+/// classes have no names.
 [[nodiscard]] std::expected<void, std::string> validate_class_weights(
     const ClassWeightSetting& setting, const LabelEncoding& labels,
     std::span<const std::string> names = {});
@@ -60,7 +61,7 @@ struct ClassWeightSetting {
 ///
 /// `setting` is the user's --class-weight, and `labels` lists the classes in the data.
 /// `positive_shares` holds n_c/n for each output, with rows weighted by their sample weights, and
-/// `rows` is n. `names` holds the class names of the labels 1, 2, …, if the classes have names.
+/// `rows` is n. If the classes have names, `names[i]` is the name for the label i + 1.
 /// REQUIRES: validate_class_weights() succeeds.
 [[nodiscard]] std::vector<ClassWeight> compute_class_weights(
     const ClassWeightSetting& setting, const LabelEncoding& labels,

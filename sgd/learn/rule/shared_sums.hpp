@@ -112,8 +112,9 @@ class SharedSums {
   /// even though its weight stays the same. The remaining half is headroom for updates that are
   /// still in flight. Network thread only.
   [[nodiscard]] bool is_full() const {
-    // A row adds up to about 2⁶ units, or somewhat more with a large sample weight. If a sum grows
-    // 64 times as fast, training is diverging, and the run continues until it overflows.
+    // A row adds up to about 2⁶ units, or somewhat more with a large sample weight. A sum that
+    // grows 64 times as fast indicates divergence. In that case, the sums are not reported as full,
+    // and the run continues until they overflow.
     constexpr std::uint64_t kMinUpdates = kMaxSum / 2 >> 12U;
     return has_large_sum_ && updates() >= kMinUpdates;
   }
@@ -139,7 +140,8 @@ class SharedSums {
   // Written by the network thread and read by any thread. The scalars are mutable because
   // std::atomic_ref cannot refer to a const object before C++26.
   mutable std::vector<std::int64_t> scalars_;
-  boost::atomic_shared_ptr<const GradientSums> published_;  ///< Equals `gradients_`.
+  /// A copy of the pointer `gradients_`, for use by other threads.
+  boost::atomic_shared_ptr<const GradientSums> published_;
   // Network thread only.
   boost::shared_ptr<GradientSums> gradients_ = boost::make_shared<GradientSums>();
   std::uint64_t digest_ = 0;

@@ -34,14 +34,16 @@ struct LossExpansion {
   double unit = 1.0;   ///< The divisor applied to regression parameters and residuals.
   double width = 1.0;  ///< The width of a Huber loss, or of the corners of a hinge.
   double loss = 0.0;
-  double squared_slope = 0.0;   ///< The mean of ℓ′² of the first output.
-  std::vector<float> slopes{};  ///< May be empty if derivable from the weights.
+  double squared_slope = 0.0;  ///< The mean of ℓ′² of the first output.
+  /// The gradient of the loss. May be empty if it can be derived from the weights.
+  std::vector<float> slopes{};
   std::vector<float> spreads{};
   std::vector<float> centres{};
-  std::uint32_t head_size = 0;  ///< The number of leading parameters that `head` covers.
-  std::vector<double> head{};   ///< The lower triangle, row by row.
-  /// The penalty scale of each group of weights, relative to the model's λ. The slopes balance the
-  /// gradient of this penalty. Missing scales default to 1.
+  std::uint32_t head_size = 0;  ///< The number of leading parameters included in `head`.
+  /// The lower triangle of the matrix `head` in the formula above, stored row by row.
+  std::vector<double> head{};
+  /// The penalty scale of each group of weights, relative to the model's λ. The gradient of this
+  /// penalty cancels the slopes. Missing scales default to 1.
   std::vector<double> penalty_scales{};
 
   /// Returns true if all numbers are finite, and the sizes match a model with the given number of
@@ -55,9 +57,9 @@ struct LossExpansion {
 /// A model computed by the exact solver (sgd/refinement/solver/), with its convergence status.
 struct Solution {
   Weights weights{};
-  /// The ratio of the L2 strength for which `weights` are optimal to the strength used by SGD. It
-  /// is 1 unless the solver chose the strength. If the strength varies between features, the mean
-  /// is used, weighted by the squared weights.
+  /// The L2 strength of this solution divided by the strength used by SGD. The ratio is 1 unless
+  /// the solver chose the strength. If the strength varies between features, its mean is used,
+  /// weighted by the squared weights.
   double lambda_ratio = 1.0;
   /// The factor that temperature scaling has applied to `weights`; see temperature.hpp.
   /// The penalty and the expansion refer to the weights without this factor.
@@ -66,7 +68,8 @@ struct Solution {
   /// A proven upper bound on (objective − minimum)/objective, if it is tight enough to be useful.
   /// Unset for non-smooth losses and for unregularized models.
   std::optional<double> gap{};
-  /// False if the pass limit was reached, or if `is_cancelled` or `is_lambda_at_bound` is true.
+  /// True if the solver converged. It is false if the pass limit was reached, or if `is_cancelled`
+  /// or `is_lambda_at_bound` is true.
   bool has_converged = false;
   bool is_cancelled = false;
   bool is_lambda_at_bound = false;  ///< True if the search for λ ended at the limit of its range.

@@ -47,8 +47,8 @@ class SumsLayout {
   }
   /// Returns the number of 32-bit gradient sums, one per feature and output.
   [[nodiscard]] constexpr std::uint32_t sum_count() const { return features_ * outputs_; }
-  /// Returns the number of tiles (groups of kTileSize) that cover the gradient sums. The last tile
-  /// may be partial.
+  /// Returns the number of tiles (groups of kTileSize) needed to hold the gradient sums. The last
+  /// tile may be partial.
   [[nodiscard]] constexpr std::uint32_t tile_count() const {
     return (sum_count() + kTileSize - 1) / kTileSize;
   }

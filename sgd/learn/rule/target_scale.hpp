@@ -26,8 +26,8 @@ struct TargetStats {
 /// The normalization of regression targets. Training uses (y − centre) / unit instead of y, so that
 /// its step sizes do not depend on the magnitude of the targets.
 struct TargetScale {
-  double centre = 0.0;  ///< Exactly representable as a 32-bit float.
-  double unit = 1.0;    ///< Always positive.
+  double centre = 0.0;  ///< The offset, which is exactly representable as a 32-bit float.
+  double unit = 1.0;    ///< The divisor, which is always positive.
   /// For the log link, the mean curvature when every row predicts the mean target. The exact solver
   /// divides the loss by it. Always positive.
   double rate = 1.0;
@@ -37,8 +37,8 @@ struct TargetScale {
 ///
 /// The squared loss uses the mean and the standard deviation. The Huber loss must be robust to
 /// outliers, so it uses the median, and 1.4826 times the median absolute deviation. Without an
-/// intercept, targets are scaled but not centred. The log link only centres the scores, at the
-/// logarithm of the mean.
+/// intercept, targets are scaled but not centred. With the log link, nothing is scaled, and the
+/// scores are centred at the logarithm of the mean target.
 [[nodiscard]] TargetScale make_target_scale(const TargetStats& stats, Loss loss, bool has_bias);
 
 }  // namespace hogwild::sgd

@@ -78,11 +78,11 @@ struct UpdateRule {
   double l1 = 0.0;  ///< The L1 strength λ₁, converted to the scaled training rows.
   /// The class weights of each output. If empty, all class weights are 1.
   std::vector<ClassWeight> class_weight{};
-  /// The factor by which training divides the objective; `lambda` and `l1` are already divided by
-  /// it. Objectives that differ only by a factor therefore take the same steps. For classification
-  /// it is the largest weighted −ℓ′ at margin 0, and for regression the square of `target.unit`.
-  /// Under the log link it is `target.rate`·mean(y²)/mean(y)². For count data, this is 1 if events
-  /// are rare, and the typical count if counts are large.
+  /// The factor by which training divides the objective, so that objectives that differ only by a
+  /// factor take the same steps. `lambda` and `l1` are already divided by it. For classification,
+  /// it is the largest weighted −ℓ′ at margin 0. For regression, it is the square of `target.unit`.
+  /// With the log link, it is `target.rate`·mean(y²)/mean(y)², which is 1 for rare events and the
+  /// typical count for large counts.
   double loss_scale = 1.0;
   TargetScale target{};  ///< The normalization of regression targets.
   /// The number of updates after which the run ends, or 0 to disable the final decay.
@@ -111,16 +111,16 @@ struct UpdateRule {
 /// Returns δ, the initial denominator of the update rule. The initial step size is 1/δ.
 ///
 /// With a quadratic loss, δ grows with the number of training `nodes`. Each node multiplies its
-/// steps by `nodes` to stand in for the other nodes, and a step that overshoots causes an even
-/// larger step.
+/// steps by `nodes` to approximate the updates of the other nodes. Without a larger δ, these steps
+/// could overshoot, and each overshoot would cause an even larger step.
 [[nodiscard]] constexpr double initial_denominator(Loss loss, std::size_t nodes = 1) {
   return std::max(traits(loss).initial_denominator,
                   traits(loss).is_quadratic ? static_cast<double>(nodes) / 6 : 0.0);
 }
 
-/// Returns the maximum number of updates that the nodes of a regression run may make without seeing
-/// each other's work, once the cluster has made `updates` updates. Classification tolerates more,
-/// because only some of its rows change the model.
+/// Returns the staleness limit of a regression run: the number of updates that nodes may make
+/// without seeing each other's work. `updates` is the cluster's total so far. Classification
+/// tolerates more, because only some of its rows change the model.
 [[nodiscard]] constexpr double max_regression_staleness(double updates) {
   return std::max(256.0, updates / 64);
 }

@@ -10,9 +10,9 @@
 // only up to rounding errors, which would completely change an ordinary hash. Dropping digits does
 // not help, because a long row always has some value near a rounding boundary. The hash is
 // therefore continuous: it is the sum, modulo 1, of the logarithms of the values, each multiplied
-// by a random frequency. Different rows are spread around this circle, which is divided into arcs.
-// Rounding errors move a row so little that it nearly always stays in the same arc (after Datar et
-// al. 2004).
+// by a random frequency. The hashes can be viewed as points on a circle, which is divided into
+// arcs. Rounding errors move a row so little that it nearly always stays in the same arc (after
+// Datar et al. 2004).
 
 #include <cstddef>
 #include <cstdint>
@@ -53,7 +53,8 @@ class ValidationRows {
     const std::uint8_t cached_arc = rows.cached_hash(row).load(std::memory_order_relaxed);
     const unsigned arc = cached_arc != 0 ? cached_arc : find_arc(rows, row);
 
-    // An arc before the fold's first arc wraps around, and fails the comparison too.
+    // If `arc` is below `first_arc`, the unsigned difference wraps around, so the comparison is
+    // false.
     const unsigned first_arc = 1U + fold * fold_arcs_;
     return arc - first_arc < fold_arcs_;
   }
@@ -72,7 +73,7 @@ class ValidationRows {
   std::vector<float> scales_;
   std::vector<float> offsets_;
   std::vector<std::uint32_t> frequencies_;
-  /// Hash_value() for a row in which the feature is absent.
+  /// The result of hash_value() for a row that does not contain the feature.
   std::vector<std::uint32_t> zero_hashes_;
 };
 

@@ -20,19 +20,21 @@ struct ExchangeFactors {
   /// The node's look-ahead s_cluster, which multiplies the node's unpublished gradients to stand in
   /// for the rest of the cluster. It is 0 in synchronous rounds.
   float cluster_lookahead = 1.0F;
-  float node_lookahead = 1.0F;  ///< s_cluster, which here is not set to 0 in synchronous rounds.
+  /// Same as `cluster_lookahead`, except that it is not set to 0 in synchronous rounds.
+  float node_lookahead = 1.0F;
   /// For each output, √(squared-gradient sum + 1)/UpdateRule::denominator(). Larger values reduce
   /// the step size of frequent features.
   std::vector<float> rho;
 };
 
-/// The part of a wide model's rare weights that one exchange covers. The default covers all of
-/// them.
+/// The range of a wide model's rare weights that one exchange processes. The default range contains
+/// all rare weights.
 ///
 /// Both fields are fractions of the rare weights. A slice wraps around from the last rare weight to
 /// the first, so consecutive slices sweep over the model repeatedly.
 struct RareSlice {
-  double start = 0.0;  ///< Non-negative. The integer part is the number of completed sweeps.
+  /// The start of the slice, at least 0. The integer part is the number of completed sweeps.
+  double start = 0.0;
   double size = 1.0;
 
   [[nodiscard]] bool is_whole() const { return size >= 1.0; }
@@ -51,8 +53,8 @@ enum class WhenBusy : std::uint8_t { kSkip, kWait };
 ///
 /// The first 2¹⁷ weights belong to the most frequent features, and take part in every exchange. A
 /// model with more weights is called *wide*, and the additional weights are called *rare*. An
-/// exchange covers only a RareSlice of them, and skips each tile that is unchanged and whose step
-/// sizes are still accurate to within 2 %.
+/// exchange processes only a RareSlice of the rare weights. It skips a tile if the tile is
+/// unchanged and its step sizes are still accurate to within 2 %.
 ///
 /// Thread safety: only the owning worker may use this object. Memory: 12 bytes per feature and
 /// output.
@@ -68,9 +70,9 @@ class LocalModel {
     return {u_.data(), inverse_scale_.data(), is_wide_ ? is_dirty_.data() : nullptr};
   }
 
-  /// Moves the worker's new gradients into `pending`, the node's unpublished sums. Then uses
-  /// `factors` to rebuild the model from `pending` and from `shared`, the replicated sums of all
-  /// nodes. Returns the number of stripes (separately locked ranges of `pending`) that it skipped.
+  /// Moves the worker's new gradients into `pending`, the node's unpublished sums. Then rebuilds
+  /// the model from `pending` and `shared`, using `factors`. Returns the number of skipped stripes.
+  /// A stripe is a separately locked range of `pending`.
   ///
   /// Visits the stripes of the frequent features cyclically, starting at `first_stripe`, and then
   /// the stripes in `slice`. The first call visits all stripes. `when_busy` selects whether locked
@@ -82,9 +84,9 @@ class LocalModel {
 
   /// Returns true if the model has rare weights.
   [[nodiscard]] bool is_wide() const { return is_wide_; }
-  /// Returns true if the last exchange() may have left gradients in this copy, because it covered
-  /// only some rare weights, skipped a locked range, or encountered a value that was too large to
-  /// merge in one step.
+  /// Returns true if the last exchange() may have left gradients in this copy. That happens if the
+  /// exchange processed only some of the rare weights, skipped a locked stripe, or found a value
+  /// too large to merge in one step.
   [[nodiscard]] bool has_unmerged() const { return has_unmerged_; }
   /// Returns true if an exchange has found a sum outside ±SharedSums::kMaxSum. Training must stop.
   [[nodiscard]] bool has_overflowed() const { return has_overflowed_; }
@@ -94,8 +96,9 @@ class LocalModel {
   struct TileState {
     std::uint32_t pending_version = 0;
     std::uint32_t shared_version = 0;
-    float drift = 0.0F;               ///< FactorTracker::drift when the tile was built.
-    float max_preconditioner = 0.0F;  ///< The maximum over the tile's features; constant.
+    float drift = 0.0F;  ///< FactorTracker::drift when the tile was built.
+    /// The largest preconditioner value in the tile. It never changes.
+    float max_preconditioner = 0.0F;
   };
 
   /// Tracks the current factors, and how far they have drifted over all exchanges.

@@ -87,10 +87,10 @@ class PendingDelta {
 
   /// Drains all pending values, adds them to `shared`, and appends them to `out` in cell order.
   ///
-  /// Waits up to 1 ms for each locked stripe. If the stripe is still locked, it is left for the
-  /// next call. Waiting matters for small data sets, where hundreds of epochs can pass between two
-  /// calls: old sums combined with new counters would give a different model. Network thread only.
-  /// Reads only the tiles that have changed.
+  /// Reads only the tiles that have changed. Waits up to 1 ms for each locked stripe, and then
+  /// leaves that stripe for the next call. The wait matters for small data sets, where hundreds of
+  /// epochs can pass between two calls. Publishing the new counters without the matching sums would
+  /// then change the model. Network thread only.
   ///
   /// Pauses at the end of a stripe once it has drained `max_sums` gradient sums. The next call then
   /// continues with the remaining stripes only.
@@ -120,11 +120,11 @@ class PendingDelta {
   std::uint32_t stripe_count_;
   // Each stripe of these vectors is guarded by its entry in mutexes_.
   std::vector<std::int32_t> unsent_;
-  std::vector<std::uint32_t> version_;  ///< One per tile.
+  std::vector<std::uint32_t> version_;  ///< One change counter per tile.
   std::unique_ptr<std::timed_mutex[]> mutexes_;
-  /// One flag per stripe, written under its lock. A drain reads it without the lock. Relaxed
-  /// ordering is sufficient, because a missed flag is seen by the next drain, and the last drain
-  /// happens after the workers have exited.
+  /// For each stripe, true if it may have changed. The flag is written under the stripe's lock, but
+  /// a drain reads it without the lock. Relaxed ordering is sufficient, because a missed flag is
+  /// seen by the next drain, and the last drain happens after the workers have exited.
   std::vector<std::atomic<bool>> may_have_changed_;
   // Written and read by any thread, relaxed.
   std::unique_ptr<std::atomic<std::int64_t>[]> merged_scalars_;

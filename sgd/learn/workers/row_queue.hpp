@@ -20,8 +20,8 @@ namespace hogwild::sgd {
 /// call pop() and wait().
 class RowQueue {
  public:
-  /// kClosed lets consumers drain the queue before they exit, and kStopped makes them exit
-  /// immediately.
+  /// The state of the queue. In kClosed, consumers drain the queue and then exit. In kStopped, they
+  /// exit immediately.
   enum class State : std::uint8_t { kOpen, kClosed, kStopped };
 
   /// Creates an open queue for `capacity` ranges. REQUIRES: `capacity` is a power of two.

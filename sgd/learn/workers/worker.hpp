@@ -14,9 +14,9 @@
 // local model from the SharedSums. The network thread drains the PendingDelta into the SharedSums,
 // and also adds the deltas received from other nodes.
 //
-// For a wide model, each exchange covers all frequent features but only the next slice of the rare
-// features. The slice size is proportional to the number of rows trained since the last exchange,
-// so the cost of an epoch is O(rows + weights) rather than O(rows × weights).
+// For a wide model, each exchange includes all frequent features but only the next slice of the
+// rare features. The slice size is proportional to the number of rows trained since the last
+// exchange, so the cost of an epoch is O(rows + weights) rather than O(rows × weights).
 //
 // A worker cannot see the concurrent updates of other workers. It approximates them by multiplying
 // the gradients that it can see by a factor called the look-ahead. There are two look-aheads. The
@@ -77,8 +77,9 @@ struct WorkerContext {
   std::uint32_t workers = 1;  ///< The number of worker threads on this node.
   /// The source of rows in synchronous mode, where it replaces `queue`. Null in asynchronous mode.
   RoundBarrier* barrier = nullptr;
-  /// For each feature, how common it is on the other nodes relative to this node, from 0 to 1; see
-  /// measure_feature_overlap(). If empty, all values are 1. Must be empty if an L1 penalty is used.
+  /// The overlap of each feature, from 0 to 1. It measures how common the feature is on the other
+  /// nodes compared with this node; see measure_feature_overlap(). If empty, all overlaps are 1.
+  /// Must be empty if an L1 penalty is used.
   std::span<const float> overlap{};
 };
 
@@ -120,8 +121,8 @@ class Worker {
   /// Merges the new gradients into the node's PendingDelta, and rebuilds the local model. For a
   /// wide model, only the next slice of the rare weights is included.
   void end_window();
-  /// Starts a synchronous round by rebuilding, from the committed state, the weights that were
-  /// merged in the previous round.
+  /// Starts a synchronous round. The weights that were merged in the previous round are rebuilt
+  /// from the committed state.
   void begin_round();
   /// Ends a synchronous round by merging its gradients, like end_window().
   void end_round();
@@ -181,7 +182,7 @@ class Worker {
   RowRange rows_;                       ///< Dequeued rows that have not been trained on yet.
   TrainingRows::Lease lease_;           ///< Keeps the most recently used segment in memory.
   bool has_skipped_stripe_ = false;     ///< True if the last exchange skipped a locked stripe.
-  RareSlice slice_;                     ///< The rare weights covered by the last exchange.
+  RareSlice slice_;                     ///< The rare weights included in the last exchange.
   std::uint64_t updates_at_slice_ = 0;  ///< SharedSums::updates() when `slice_` was chosen.
   float node_lookahead_ = 1.0F;         ///< The value of WorkerControl::lookahead that is in use.
   /// The sweep position at which `node_lookahead_` is next refreshed.

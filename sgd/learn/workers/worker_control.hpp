@@ -21,8 +21,8 @@ struct WorkerControl {
   std::atomic<float> max_progress_lookahead{std::numeric_limits<float>::infinity()};
   /// The number of updates in the cluster that duplicated earlier work, for example during a
   /// network partition. These updates do not advance the end-of-run decay. The network thread
-  /// updates this count as soon as it has applied deltas, because an underestimate would give rows
-  /// too little weight.
+  /// updates this count immediately after applying deltas. If the count lagged behind, rows would
+  /// be given too little weight.
   std::atomic<std::uint64_t> repeated_updates{0};
   /// True once a worker has computed a value that is not finite or too large for its cell. All
   /// workers then stop. Set by the workers and read by the network thread.
@@ -55,9 +55,9 @@ struct WorkerControl {
 /// Returns the node's look-ahead, increased for network latency.
 ///
 /// Like unpublished deltas, deltas in flight are invisible to this node. The other nodes'
-/// contribution, lookahead − 1, is therefore multiplied by 1 + latency_s/(3·interval_s), capped at
-/// 4. `interval_s` is the time between two flushes. Returns `lookahead` unchanged unless both times
-/// are positive.
+/// contribution, lookahead − 1, is therefore multiplied by 1 + latency_s/(3·interval_s). This
+/// factor is capped at 4. `interval_s` is the time between two flushes. Returns `lookahead`
+/// unchanged unless both times are positive.
 ///
 /// This is an estimate. An exact correction would need a second array of the node's recent deltas.
 [[nodiscard]] inline double lookahead_with_latency(double lookahead, double latency_s,

@@ -8,10 +8,10 @@
 
 namespace hogwild::sgd {
 
-/// A preconditioner for sparse rows, made from a LossHessian. It has the full Hessian for the
+/// A preconditioner for sparse rows, made from a LossHessian. It uses the full Hessian for the
 /// *head* (the intercepts and the most frequent features), and only the diagonal for the *tail*
-/// (all other features), because rare features are unlikely to occur together. The columns of the
-/// tail are centred, which decouples them from the intercepts.
+/// (all other features). The diagonal is sufficient because rare features are unlikely to occur
+/// together. The columns of the tail are centred, which decouples them from the intercepts.
 class DiagonalPreconditioner final : public Preconditioner {
  public:
   /// Both arguments must outlive this object.
@@ -28,9 +28,9 @@ class DiagonalPreconditioner final : public Preconditioner {
 
   /// Returns the curvature of the loss along each parameter. REQUIRES: prepare() has been called.
   [[nodiscard]] const float* diagonal() const { return hessian_->diagonal.data(); }
-  /// Restricts the matrix to the free parameters, and adds `damping` to its diagonal, until the
-  /// next prepare(). `is_free` is 1 for each free parameter and 0 for each fixed parameter. Vectors
-  /// passed to solve() must be 0 at the fixed parameters.
+  /// Restricts the matrix to the free parameters, and adds `damping` to its diagonal. Both changes
+  /// last until the next call to prepare(). `is_free` is 1 for each free parameter and 0 for each
+  /// fixed parameter. Vectors passed to solve() must be 0 at the fixed parameters.
   void restrict_to(const float* is_free, double damping);
 
  private:
@@ -47,9 +47,11 @@ class DiagonalPreconditioner final : public Preconditioner {
   // The matrix.
   double l2_ = 0.0;
   double damping_ = 0.0;
-  const float* is_free_ = nullptr;          ///< Null if all parameters are free.
-  std::optional<RegularizedHessian> head_;  ///< Unset if the Hessian has no head.
-  std::vector<float> intercepts_;           ///< A vector's intercepts, repeated to fill a tile.
+  /// The mask of free parameters, or null if all are free.
+  const float* is_free_ = nullptr;
+  /// The factorized head of the Hessian, if it has a head.
+  std::optional<RegularizedHessian> head_;
+  std::vector<float> intercepts_;  ///< A vector's intercepts, repeated to fill a tile.
 };
 
 }  // namespace hogwild::sgd

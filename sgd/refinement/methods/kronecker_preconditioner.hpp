@@ -17,10 +17,11 @@ namespace hogwild::sgd {
 
 /// The covariance of the columns, as its leading eigenvectors and a diagonal matrix for the rest.
 struct ColumnCovariance {
-  Eigen::MatrixXd mean{};        ///< (features, 1); 0 if the covariance is not centred
-  Eigen::MatrixXd directions{};  ///< (rank, features): the orthonormal eigenvectors
-  Eigen::VectorXd variances{};   ///< (rank): their eigenvalues
-  /// (features): the variance along the part of each column's axis that is orthogonal to all
+  /// The column means, with the shape (features, 1). All 0 if the covariance is not centred.
+  Eigen::MatrixXd mean{};
+  Eigen::MatrixXd directions{};  ///< The orthonormal eigenvectors, with the shape (rank, features).
+  Eigen::VectorXd variances{};   ///< The eigenvalue of each eigenvector.
+  /// For each column, the variance along the component of its axis that is orthogonal to all
   /// `directions`.
   Eigen::VectorXd remaining_variances{};
 };

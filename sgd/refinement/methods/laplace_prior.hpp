@@ -24,7 +24,9 @@ struct LaplacePrior {
   double rows = 0.0;         ///< The number of earlier rows.
   Eigen::VectorXd origin{};  ///< The parameters of the model.
   Eigen::VectorXd slopes{};
-  bool is_measured = false;  ///< If false, assume_similar_to() completes the fields below.
+  /// True if the fields below were measured on the earlier rows. If false, assume_similar_to()
+  /// fills them in.
+  bool is_measured = false;
   double loss = 0.0;
   double squared_slope = 0.0;
   Eigen::VectorXd diagonal{};  ///< The squares of LossExpansion::spreads.
@@ -32,8 +34,8 @@ struct LaplacePrior {
   Eigen::MatrixXd head{};
   std::vector<int> head_index{};  ///< For each parameter, its row in `head`, or kNotInHead.
 
-  /// Assumes that the earlier rows had the same loss and curvature as the new rows. `point` and
-  /// `hessian` describe the new rows at `origin`.
+  /// Fills in the unmeasured fields by assuming that the earlier rows had the same loss and
+  /// curvature as the new rows. `point` and `hessian` describe the new rows at `origin`.
   void assume_similar_to(const LossPoint& point, const LossHessian& hessian);
   /// Sets `gradient` to (1 − new_share) times the gradient of the earlier rows at `parameters`.
   /// Also mixes the earlier rows into the loss and the mean squared gradient of `point`.

@@ -11,10 +11,11 @@ namespace hogwild::sgd {
 /// L-BFGS (Nocedal 1980): improves on a Preconditioner by using the last few steps. The parameters
 /// are floats.
 ///
-/// The usual two-loop recursion sweeps over the weights four times for each pair. Here it runs on
-/// the small matrix of the pairs' dot products (Chen, Wang and Zhou 2014), so a step takes the same
-/// few sweeps for any number of pairs, although with L1 all dot products are recomputed in each
-/// step. All vectors come from the pool of ParameterTiles.
+/// The usual two-loop recursion sweeps over the weights four times for each pair. Here the
+/// recursion runs on the small matrix of the pairs' dot products (Chen, Wang and Zhou 2014). The
+/// number of sweeps per step is therefore small and independent of the number of pairs. With an L1
+/// term, however, all dot products are recomputed in each step. All vectors come from the pool of
+/// ParameterTiles.
 class Lbfgs : public SearchDirection {
  public:
   /// Keeps up to `max_pairs` pairs, and begins with `pairs`. `loss` must outlive this object.
@@ -51,8 +52,8 @@ class Lbfgs : public SearchDirection {
   using FinishStep = std::function<double(ParameterTile tile, float* step)>;
 
   /// Computes the step −H⁻¹·gradient, where H is the prepared preconditioner, corrected by the
-  /// pairs. `is_free` is null, or a mask with 1 for each parameter that may move, and 0 for the
-  /// others.
+  /// pairs. `is_free` is an optional mask that holds 1 for each parameter that may move, and 0 for
+  /// the others.
   [[nodiscard]] ProposedStep compute_step(const LoadGradient& load, const FinishStep& finish,
                                           const float* is_free = nullptr);
 
@@ -95,7 +96,7 @@ class Lbfgs : public SearchDirection {
   // The curvature.
   double l2_;
   CorrectionPairs pairs_;
-  /// s_i·y_j for i ≤ j < cached_pair_count_.
+  /// The cached dot products s_i·y_j, for i ≤ j < cached_pair_count_.
   Eigen::Matrix<double, kMaxCorrectionPairs, kMaxCorrectionPairs> products_;
   std::size_t cached_pair_count_ = 0;
   std::size_t preconditioner_age_ = 0;  ///< Steps since the preconditioner was computed.

@@ -24,32 +24,36 @@ struct WeightSums {
 struct LossPoint {
   /// The intercepts, followed by the weights in the order of Weights::w.
   PassVector parameters{};
-  PassVector gradient{};  ///< Has the precision of the parameters.
+  PassVector gradient{};  ///< The gradient, in the same precision as the parameters.
   WeightSums weights{};
   double loss = 0.0;
   double mean_squared_gradient = 0.0;  ///< The mean of ℓ′² of the first output.
   Eigen::VectorXd mean_curvatures{};   ///< The mean of ℓ″ of each output.
-  double validation_loss = 0.0;        ///< Measured at `score_factor`.
-  double score_factor = 1.0;           ///< 1 without LossFunction::tries_score_factors.
-  bool is_overconfident = false;       ///< True if smaller scores would lower the validation loss.
-  double validation_rows = 0.0;  ///< Number of validation rows, or 0 if no training rows remain.
+  double validation_loss = 0.0;        ///< The mean validation loss, measured at `score_factor`.
+  /// The best score factor, or 1 unless LossFunction::tries_score_factors is set.
+  double score_factor = 1.0;
+  bool is_overconfident = false;  ///< True if smaller scores would lower the validation loss.
+  double validation_rows = 0.0;   ///< Number of validation rows, or 0 if no training rows remain.
 };
 
-/// The Hessian of the mean loss. It is a dense matrix for the *head*, which is the intercepts and
-/// the weights of the most frequent features, and a diagonal for the *tail*, which is all other
-/// weights.
+/// The Hessian of the mean loss. The *head* consists of the intercepts and the weights of the most
+/// frequent features, and is stored as a dense matrix. The *tail* consists of all other weights,
+/// and only its diagonal is stored.
 struct LossHessian {
   Eigen::MatrixXd head{};
-  /// The number of leading parameters that are not in the tail: the head, or else the intercepts.
+  /// The index of the first parameter in the tail. This is the size of the head, or the number of
+  /// intercepts if there is no head.
   std::size_t tail = 0;
-  /// (parameters), or empty if there is no tail. The tail's entries are computed for centred
-  /// columns.
+  /// The diagonal of the Hessian, with one entry per parameter, or empty if there is no tail. The
+  /// tail's entries are computed for centred columns.
   Array<float> diagonal{};
-  /// (parameters), or empty if there is no tail. For a weight in the tail, it is the mean of its
-  /// column, with the curvatures of its output as row weights. It is 0 for other parameters.
+  /// The column centre for each parameter, or empty if there is no tail. For a weight in the tail,
+  /// this is the mean of its column, with each row weighted by the curvature of the weight's
+  /// output. For other parameters, it is 0.
   Array<float> centres{};
 
-  /// Converts to parameters that are divided by `factors`, which are 1 for the intercepts.
+  /// Rescales the Hessian for a change of variables in which each parameter is divided by its entry
+  /// in `factors`. The factors of the intercepts are 1.
   void rescale(const Eigen::VectorXd& factors);
 };
 
@@ -77,12 +81,13 @@ struct ColumnMoments {
 /// Thread safety: not thread-safe.
 class MeanLoss {
  public:
-  /// Returns the total of a request over all rows. May throw, which aborts the calling function.
+  /// A callback that computes the requested sums over all rows. May throw, which aborts the calling
+  /// function.
   using Summation = std::function<PassSums(const PassRequest&)>;
 
-  /// `first` provides the settings for all passes, and the parameters that are sent with requests
-  /// until the first evaluation. `passes` is the number of passes before a resume. `problem` must
-  /// outlive this object.
+  /// Creates the loss function. `first` provides the settings for all passes. Its parameters are
+  /// sent with each request until the first evaluation. When resuming, `passes` is the number of
+  /// passes already made. `problem` must outlive this object.
   MeanLoss(const Problem& problem, Summation sum, PassRequest first, ParameterTiles tiles,
            std::uint64_t passes = 0)
       : problem_(problem),
@@ -121,7 +126,8 @@ class MeanLoss {
   }
   /// Replaces the scales. REQUIRES: all weights of a feature have the same scale.
   void set_scales(Eigen::VectorXd scales) { scales_ = std::move(scales); }
-  /// Converts `point` to new scales, which are `factors` times the scales used to evaluate it.
+  /// Converts `point` to new scales. The new scales are the ones used to evaluate `point`,
+  /// multiplied by `factors`.
   [[nodiscard]] LossPoint rescale(LossPoint point, const Eigen::VectorXd& factors) const;
   /// Converts `parameters` from model weights to this function's scaled parameters.
   [[nodiscard]] PassVector from_model(PassVector parameters) const;

@@ -16,8 +16,8 @@ namespace hogwild::sgd {
 /// for several steps with BFGS corrections. The parameters are doubles.
 class Newton final : public SearchDirection {
  public:
-  /// `sample` is the PassRequest::hessian of `loss`, and its head must cover all parameters. Both
-  /// references must outlive this object.
+  /// Creates the method. `sample` is the PassRequest::hessian of `loss`, and its head must include
+  /// all parameters. Both references must outlive this object.
   Newton(const Problem& problem, MeanLoss& loss, const HessianSample& sample, double l2);
 
   [[nodiscard]] ProposedStep propose(const LossPoint& point) override;
@@ -62,8 +62,8 @@ class Newton final : public SearchDirection {
   double l2_;
   std::optional<RegularizedHessian> hessian_;
   std::size_t hessian_age_ = 0;  ///< Steps since the Hessian was computed.
-  bool was_predicted_ = false;   ///< The argument of the last update().
-  std::vector<Step> steps_;      ///< Ordered from oldest to newest.
+  bool was_predicted_ = false;   ///< The `was_predicted` argument of the last call to update().
+  std::vector<Step> steps_;      ///< The step history, from oldest to newest.
   Eigen::VectorXd proposal_;
 };
 

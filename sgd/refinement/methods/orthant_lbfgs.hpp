@@ -23,7 +23,7 @@ class OrthantLbfgs final : public Lbfgs {
   /// The set of parameters that take the L-BFGS step. Both vectors have an element for each
   /// parameter.
   struct FreeSet {
-    Array<float> is_free;   ///< 1 or 0.
+    Array<float> is_free;   ///< 1 for a free parameter, and 0 for a fixed one.
     Array<float> gradient;  ///< Gradient of the full objective, or 0 for fixed parameters.
   };
 

@@ -36,10 +36,12 @@ class ParameterTiles {
  public:
   ParameterTiles(const ProblemSize& size, unsigned threads, ArrayPool pool = {});
 
-  /// Calls `work` for each tile, on any thread. The tile of the intercepts is done first.
+  /// Calls `work` for each tile, possibly on several threads. The tile that contains the intercepts
+  /// is processed first.
   void for_each(const std::function<void(ParameterTile)>& work) const;
-  /// Calls work(tile, sums) like for_each(), where `work` adds to the `count` numbers at `sums`.
-  /// Returns their totals, which are valid until the next call.
+  /// Calls work(tile, sums) for each tile, like for_each(). `sums` points to `count` accumulators,
+  /// and `work` adds its results to them. Returns the totals over all tiles, which are valid until
+  /// the next call.
   [[nodiscard]] std::span<const double> sum(
       std::size_t count, const std::function<void(ParameterTile, double* sums)>& work) const;
 

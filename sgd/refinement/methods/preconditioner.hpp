@@ -13,12 +13,14 @@ class Preconditioner {
  public:
   virtual ~Preconditioner() = default;
 
-  /// Makes M ready for a step from `point`. Makes passes only if nothing has been measured yet.
+  /// Prepares M for a step from `point`. Makes passes over the rows only if nothing has been
+  /// measured yet.
   virtual void prepare(const LossPoint& point, double l2) = 0;
   /// If the measurements depend on the point, discards them so that prepare() repeats them. Returns
   /// true if they were discarded.
   virtual bool discard() { return false; }
-  /// Converts to parameters that are divided by `factors`.
+  /// Rescales M for a change of variables in which each parameter is divided by its entry in
+  /// `factors`.
   virtual void rescale(const Eigen::VectorXd& factors) = 0;
   /// Estimates RegularizedHessian::measure_effective_shares() at `point`. May make a pass.
   [[nodiscard]] virtual Eigen::VectorXd estimate_effective_shares(const LossPoint& point,

@@ -10,20 +10,21 @@ namespace hogwild::sgd {
 inline constexpr double kHessianDamping = 1e-11;
 
 /// The full Hessian H of the mean loss plus l2/2·‖w‖², with its Cholesky factor. The parameters
-/// begin with the intercepts, which are not regularized. Each change takes cubic time.
+/// begin with the intercepts, which are not regularized. Each modification takes time cubic in the
+/// number of parameters.
 class RegularizedHessian {
  public:
   /// `loss_hessian` is the symmetric Hessian of the loss alone.
   RegularizedHessian(Eigen::MatrixXd loss_hessian, Eigen::Index intercepts, double l2);
 
   void set_l2(double l2);
-  /// Converts to parameters that are divided by `scales`, and applies the L2 term to the new
-  /// parameters.
+  /// Rescales the Hessian for a change of variables in which each parameter is divided by its entry
+  /// in `scales`. The L2 term then applies to the new parameters.
   void rescale(const Eigen::VectorXd& scales);
 
   /// Returns the Hessian of the loss alone.
   [[nodiscard]] const Eigen::MatrixXd& loss_hessian() const { return loss_hessian_; }
-  /// Returns H, with the damping.
+  /// Returns H, including the damping on its diagonal.
   [[nodiscard]] Eigen::MatrixXd matrix() const;
   /// Returns H⁻¹·vector.
   [[nodiscard]] Eigen::VectorXd solve(const Eigen::VectorXd& vector) const;
@@ -31,8 +32,8 @@ class RegularizedHessian {
   /// is determined by the data rather than by the penalty (MacKay 1992). The sum of the shares is
   /// the effective number of weights.
   [[nodiscard]] Eigen::VectorXd measure_effective_shares() const;
-  /// Returns ln det(H/l2) for the weights, up to a constant. The log evidence subtracts half of
-  /// this value for the complexity of the model (the Occam factor; MacKay 1992).
+  /// Returns ln det(H/l2) for the weights, up to a constant. Half of this value is subtracted from
+  /// the log evidence as a penalty for model complexity (the Occam factor; MacKay 1992).
   [[nodiscard]] double measure_complexity() const;
   /// Returns the trace of the loss's Hessian over the weights, as if the columns were centred.
   [[nodiscard]] double trace() const;

@@ -39,8 +39,8 @@ class SearchDirection {
   /// in which case the caller must call propose() again. Call this only when a step is needed,
   /// because a new measurement takes a pass.
   [[nodiscard]] virtual bool discard_stale_curvature() { return false; }
-  /// Makes the next step measure the preconditioner again. Returns false if there is none to
-  /// discard.
+  /// Discards the preconditioner, so that the next step recomputes it. Returns false if there was
+  /// nothing to discard.
   virtual bool discard_preconditioner() { return false; }
   /// Returns the parameters of `point` plus `length` times the step that was last proposed for it.
   [[nodiscard]] virtual PassVector advance(const LossPoint& point, double length) = 0;
@@ -52,7 +52,8 @@ class SearchDirection {
   virtual void set_l2(double l2) = 0;
   /// Discards the curvature estimate. Call this after the loss function has changed.
   virtual void reset() = 0;
-  /// Converts to parameters that are divided by `factors`.
+  /// Rescales the curvature estimate for a change of variables in which each parameter is divided
+  /// by its entry in `factors`.
   virtual void rescale(const Eigen::VectorXd& factors) = 0;
   /// Returns LossHessian::head near `point`, or an empty matrix if this method does not measure it.
   [[nodiscard]] virtual Eigen::MatrixXd hessian_head(const LossPoint& point) = 0;

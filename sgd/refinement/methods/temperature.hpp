@@ -30,7 +30,8 @@ namespace hogwild::sgd {
 /// The result of choose_score_factor().
 struct ScaledLoss {
   double score_factor = 1.0;
-  double loss = 0.0;  ///< The mean validation loss at that factor, plus the cost of its prior.
+  /// The mean validation loss at that factor, plus a penalty from the prior on the factor.
+  double loss = 0.0;
 };
 
 /// Returns the most probable score factor, given the total `sums` of a gradient pass. A prior keeps
@@ -38,8 +39,8 @@ struct ScaledLoss {
 /// REQUIRES: the pass had LossFunction::tries_score_factors, and at least one validation row.
 [[nodiscard]] ScaledLoss choose_score_factor(std::span<const double> sums, const Problem& problem);
 
-/// Returns the score factor for a model trained on all rows, given the best `factor` for a model
-/// that was trained with the fraction `unseen_share` of the rows held out.
+/// Extrapolates the score factor to a model that is trained on all rows. `factor` is the best
+/// factor found while the fraction `unseen_share` of the rows was held out.
 [[nodiscard]] double extrapolate_score_factor(double factor, double unseen_share);
 
 /// Returns the logarithms of the positive `class_priors`, shifted to a mean of 0.

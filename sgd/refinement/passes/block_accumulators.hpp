@@ -30,7 +30,7 @@ class BlockAccumulator {
 /// concatenated. Every other kind needs one sweep.
 enum class Sweep : std::uint8_t { kGradient, kDiagonal, kHead, kCovariance, kResiduals, kCensus };
 
-/// Returns an accumulator for one `sweep` of `request`. All arguments must outlive it.
+/// Returns an accumulator for one `sweep` of `request`. All arguments must outlive the accumulator.
 /// REQUIRES: the vectors of `request` have the precision of PassRequest::computes_in_floats.
 [[nodiscard]] std::unique_ptr<BlockAccumulator> make_block_accumulator(
     Sweep sweep, const PassRequest& request, const Problem& problem,

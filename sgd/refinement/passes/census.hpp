@@ -8,9 +8,9 @@
 // often have different labels.
 //
 // The census is computed from sums, so it also detects duplicates on different nodes. Rows are
-// hashed into buckets by their features. A bucket in which all rows have the same tag, another hash
-// of the features, holds exactly one group of equal rows. These buckets are a random sample of the
-// groups (ℓ₀ sampling; Cormode and Firmani 2014).
+// hashed into buckets by their features. Each row also has a tag, which is a second hash of its
+// features. If all rows in a bucket have the same tag, the bucket holds exactly one group of equal
+// rows. These buckets are a random sample of the groups (ℓ₀ sampling; Cormode and Firmani 2014).
 
 #include <cstddef>
 #include <span>
@@ -22,8 +22,8 @@ namespace hogwild::sgd {
 /// The number of independent observations in the rows, as measured by a PassKind::kCensus pass.
 struct Census {
   /// The number of independent observations, at least 1. Duplicate rows count once. Sample weights
-  /// are counted only in a frequency table, which is recognized by integer weights and by equal
-  /// rows with different labels.
+  /// are counted only if the data are a frequency table. Such a table is recognized by its integer
+  /// weights, and by rows that have equal features but different labels.
   double effective_sample_size = 1.0;
   bool has_repeats = false;      ///< True if many equal rows are independent observations.
   bool has_frequencies = false;  ///< True if the sample weights count towards the sample size.

@@ -19,19 +19,21 @@ constexpr std::size_t packed_index(std::size_t a, std::size_t b) {
   return triangle_size(std::max(a, b)) + std::min(a, b);
 }
 
-/// LossFunction::tries_score_factors tries kScoreFactorRatio^k for each k below kScoreFactorCount.
+/// With LossFunction::tries_score_factors, a pass evaluates the score factors kScoreFactorRatio^k,
+/// for k from 0 to kScoreFactorCount − 1.
 inline constexpr double kScoreFactorRatio = 1.5;
 inline constexpr std::size_t kScoreFactorCount = 4;
 
-/// The scalars of PassKind::kGradient. Its one vector is the gradient.
+/// The layout of the scalar sums in a PassKind::kGradient pass. The pass also returns one vector,
+/// the gradient.
 struct GradientLayout {
   enum : std::uint8_t {
     kWeight,  ///< The total sample weight of the training rows.
     kLoss,
-    kSquaredGradient,  ///< ℓ′² of the first output.
+    kSquaredGradient,  ///< The sum of ℓ′² for the first output.
     kValidationWeight,
     kValidationRows,  ///< The number of validation rows with a positive sample weight.
-    kValidationLoss,  ///< One sum for each score factor, beginning with the factor 1.
+    kValidationLoss,  ///< The validation loss at each score factor, starting with 1.
     /// The derivative of the validation loss with respect to ln(score factor), at each score
     /// factor.
     kOverconfidence = kValidationLoss + kScoreFactorCount,
@@ -40,10 +42,12 @@ struct GradientLayout {
   };
 };
 
-/// The scalars of PassKind::kCurvature. Its vectors are the sums of ℓ″·x and of ℓ″·x².
+/// The layout of the scalar sums in a PassKind::kCurvature pass. The pass also returns two vectors,
+/// the sums of ℓ″·x and of ℓ″·x².
 ///
 /// The head has a block for each pair of leading columns: the sum of x_a·x_b times the row's
-/// Hessian with respect to its scores. Pairs and blocks are packed triangles.
+/// Hessian with respect to its scores. Both the matrix of pairs and each block are stored as packed
+/// lower triangles.
 struct CurvatureLayout {
   enum : std::uint8_t { kDiagonalWeight, kHeadWeight, kHead };
 };
@@ -58,9 +62,9 @@ constexpr std::size_t count_head_sums(std::size_t columns, std::size_t outputs) 
 /// and x² as vectors, and the total weight as its only scalar.
 inline constexpr std::uint64_t kCovarianceRows = 4096;
 
-/// The scalars of PassKind::kResiduals: the weight in each logarithmic bin of absolute residuals.
-/// Each row's weight is split between the two nearest bins, so the sums are continuous functions of
-/// the model's parameters.
+/// The layout of the scalar sums in a PassKind::kResiduals pass. They form a weighted histogram of
+/// the absolute residuals, with logarithmic bins. Each row's weight is split between the two
+/// nearest bins, so the sums are continuous functions of the model's parameters.
 struct ResidualLayout {
   static constexpr double kBinsPerOctave = 32;
   static constexpr double kMinExponent = -20;

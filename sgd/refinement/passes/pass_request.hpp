@@ -19,11 +19,15 @@ namespace hogwild::sgd {
 
 /// Selects what a pass sums.
 enum class PassKind : std::uint8_t {
-  kGradient,    ///< The loss and its gradient, and the loss of the validation rows.
-  kCurvature,   ///< The diagonal of the Hessian, and its leading block, each on a sample.
-  kCovariance,  ///< The moments of the columns, and their products with directions, on a sample.
-  kResiduals,   ///< A histogram of the residuals: of the validation rows, or else of all rows.
-  kCensus,      ///< The weights of the rows, and a sample of the groups of equal rows.
+  kGradient,  ///< The loss and its gradient, and the loss of the validation rows.
+  /// The diagonal of the Hessian, and its leading block, each computed on a sample of the rows.
+  kCurvature,
+  /// The column moments and their products with PassRequest::directions, computed on a sample of
+  /// the rows.
+  kCovariance,
+  /// A histogram of the residuals of the validation rows, or of all rows if there is no validation.
+  kResiduals,
+  kCensus,  ///< The weights of the rows, and a sample of the groups of equal rows.
 };
 
 /// Selects the validation rows, which are used to evaluate the model but not to train it.
@@ -39,7 +43,7 @@ inline constexpr std::size_t kMaxFolds = 5;
 /// Selects the loss function that a pass evaluates.
 struct LossFunction {
   Loss loss = Loss::kLogistic;  ///< Problem::loss, or the logistic loss in place of a hinge.
-  double width = 1.0;           ///< See LossTraits::width.
+  double width = 1.0;           ///< The width of the loss; see LossTraits::width.
   Validation validation = Validation::kNone;
   std::uint8_t fold = 0;  ///< Selects one of kMaxFolds disjoint sets of validation rows.
   /// True to also measure the validation rows with enlarged scores; see temperature.hpp. With
@@ -53,8 +57,10 @@ struct HessianSample {
   /// The number of columns in the head, which is measured in full: the intercept, and then the most
   /// frequent features. May be 0.
   std::uint64_t head_columns = 0;
-  std::uint64_t head_rows = 0;
-  std::uint64_t diagonal_rows = 0;  ///< 0 if the head has all columns and all rows.
+  std::uint64_t head_rows = 0;  ///< The number of rows sampled for the head.
+  /// The number of rows sampled for the diagonal, or 0 if the head is computed from all columns and
+  /// all rows.
+  std::uint64_t diagonal_rows = 0;
 };
 
 /// The maximum number of directions that a request may have.
@@ -69,9 +75,11 @@ struct PassRequest {
   PassVector parameters{};
   /// True to compute products and losses in single precision, which is up to twice as fast.
   bool computes_in_floats = false;
-  HessianSample hessian{};        ///< Only for kCurvature.
-  PassVector directions{};        ///< (features, directions). Only for kCovariance.
-  bool is_second_sample = false;  ///< True to sample the last rows in place of the first ones.
+  HessianSample hessian{};  ///< The parts of the Hessian to measure, for kCurvature.
+  /// For kCovariance, the directions by which the covariance is multiplied, with the shape
+  /// (features, directions).
+  PassVector directions{};
+  bool is_second_sample = false;  ///< True to sample the last rows instead of the first rows.
 };
 
 /// The answer to a PassRequest for some rows. Each row is weighted by its sample weight divided by
@@ -86,13 +94,13 @@ struct PassSums {
   [[nodiscard]] bool is_finite() const;
 };
 
-/// Encodes or decodes `function`. A decoded function must also pass is_valid().
+/// Encodes or decodes `function`. After decoding, the caller must check it with is_valid().
 void code(Codec& codec, LossFunction& function);
-/// Encodes or decodes `request`, with vectors from `pool`. A decoded request must also pass
-/// is_valid().
+/// Encodes or decodes `request`, allocating vectors from `pool`. After decoding, the caller must
+/// check the request with is_valid().
 void code(Codec& codec, PassRequest& request, const ProblemSize& size, const ArrayPool& pool);
-/// Encodes or decodes the `sums` that answer `request`, with vectors from `pool`, and checks their
-/// sizes.
+/// Encodes or decodes the `sums` that answer `request`, and checks their sizes. Vectors are
+/// allocated from `pool`.
 void code(Codec& codec, PassSums& sums, const PassRequest& request, const ProblemSize& size,
           const ArrayPool& pool);
 

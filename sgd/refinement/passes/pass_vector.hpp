@@ -64,14 +64,14 @@ class PassVector {
   std::variant<std::span<double>, std::span<float>> values_;
 };
 
-/// Encodes or decodes `vector`, with its precision. `max_size` must come from the run, because a
-/// short message can describe a long vector. Floats, which only large models use, are encoded
-/// sparsely (sgd/refinement/passes/sparse_floats.hpp). A decoded vector takes its memory from
-/// `pool`.
+/// Encodes or decodes `vector`, including its precision. `max_size` must be a trusted limit derived
+/// from the run, because a short message can describe a very long vector. Only large models use
+/// floats, and these are encoded sparsely (sgd/refinement/passes/sparse_floats.hpp). A decoded
+/// vector takes its memory from `pool`.
 void code(Codec& codec, PassVector& vector, std::size_t max_size, const ArrayPool& pool);
 
-/// Returns the element-wise sum of `terms`, as floats or as doubles. Adds doubles in the order of
-/// `terms`, on up to `threads` threads.
+/// Returns the element-wise sum of `terms`, as floats or as doubles. The additions are done in
+/// double precision, in the order of `terms`, on up to `threads` threads.
 /// REQUIRES: `terms` is not empty, and all terms have the same size.
 [[nodiscard]] PassVector add_vectors(std::span<const PassVector> terms, bool to_floats,
                                      const ArrayPool& pool = {}, unsigned threads = 1);

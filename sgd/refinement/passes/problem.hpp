@@ -52,12 +52,13 @@ struct ClassSampling {
 /// Defines the objective: the weighted mean loss + l2/2·‖w‖² + l1·‖w‖₁, for normalized targets.
 /// It is the same on all nodes.
 struct Problem {
-  ProblemSize size{};  ///< Covers the rows of all nodes.
+  ProblemSize size{};  ///< The size of the problem, including the rows of all nodes.
   Loss loss = Loss::kLogistic;
   bool is_multiclass = false;
   bool has_bias = true;
-  std::vector<ClassWeight> class_weight{};  ///< One per output, or empty if all are 1.
-  double mean_class_weight = 1.0;           ///< The mean class weight of the rows.
+  /// The class weights of each output, or empty if all are 1.
+  std::vector<ClassWeight> class_weight{};
+  double mean_class_weight = 1.0;  ///< The mean class weight of the rows.
   /// The amount of weighted classification loss that corresponds to one nat; see
   /// compute_class_dispersion().
   double class_dispersion = 1.0;
@@ -68,7 +69,9 @@ struct Problem {
   TargetScale target{};
   double l2 = 0.0;
   double l1 = 0.0;
-  /// If true, `l2` is only the start of a search, which ignores `l1`. REQUIRES: a positive `l2`.
+  /// True if the solver chooses the L2 strength, using `l2` as the starting value. The search
+  /// ignores `l1`.
+  /// REQUIRES: a positive `l2`.
   bool chooses_l2 = false;
   double min_revised_l2 = 0.0;  ///< revise_l2() does not lower `l2` below this.
   bool is_update = false;       ///< True if solve() is given a LaplacePrior.
@@ -77,13 +80,14 @@ struct Problem {
   /// See separation.hpp.
   bool is_few_shot = false;
   ClassSampling sampling{};
-  /// The rows on which L2Selection::kValidation chooses `l2`, or null.
+  /// The validation rows that L2Selection::kValidation uses to choose `l2`. May be null.
   std::shared_ptr<const ValidationRows> validation{};
   /// The summary of the --init model's rows, or null. These rows are included in the mean loss,
   /// although no pass reads them. Only solve() reads this and the remaining fields.
   std::shared_ptr<const LaplacePrior> prior{};
-  double new_share = 1.0;               ///< The new rows' fraction of the total sample weight.
-  std::optional<double> fixed_width{};  ///< The width of the loss, unless the solver chooses it.
+  double new_share = 1.0;  ///< The new rows' fraction of the total sample weight.
+  /// The width of the loss. Unset if the solver chooses the width.
+  std::optional<double> fixed_width{};
   /// The penalty group of each feature. Group 0 contains the linear terms. Empty if all features
   /// share one penalty.
   std::vector<std::uint32_t> penalty_groups{};

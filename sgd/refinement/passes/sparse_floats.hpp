@@ -7,8 +7,8 @@
 //     a bitmap    one bit per element, in 64-bit words, which is set unless the element is +0
 //     the values  of the elements whose bit is set
 //
-// A vector without zeros grows by 3 %. Unlike a list of keys that both ends remember, a bitmap
-// needs no state, so any member can answer any other.
+// A vector without zeros grows by 3 %. A bitmap was chosen over a list of keys cached at both ends
+// because it needs no state. Any member can therefore answer a request from any other member.
 
 #include <cstddef>
 #include <span>

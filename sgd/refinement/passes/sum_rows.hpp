@@ -12,8 +12,8 @@ namespace hogwild::sgd {
 struct PassResources {
   unsigned threads = 1;
   InstructionSet instruction_set = best_instruction_set();
-  /// Ends the sum early, with incomplete results, if it returns true. It must then keep returning
-  /// true. May be empty. Any thread may call it.
+  /// A callback that returns true to cancel the sum, leaving the results incomplete. Once it has
+  /// returned true, it must keep returning true. May be empty. Any thread may call it.
   CancelCheck is_cancelled{};
   ArrayPool pool{};  ///< Allocates the vectors.
   /// If true, sums are bit-identical for any number of threads. If false, float sums may vary with

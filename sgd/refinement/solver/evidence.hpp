@@ -13,9 +13,9 @@
 // group with few weights provides little information about its λ, so a prior keeps that λ near the
 // common λ.
 //
-// For a wide model, the evidence is only approximate, and regularizes well separated classes too
-// much. For such models, the evidence sets only the ratios between the groups, and λ itself is
-// chosen by validation.
+// For a wide model, the evidence is only approximate, and chooses too large a λ if the classes are
+// well separated. For such models, the evidence sets only the ratios between the groups, and λ
+// itself is chosen by validation.
 //
 // The *effective share* γ_j = 1 − λ·(H⁻¹)_jj of weight j is 1 if the rows alone determine that
 // weight, and 0 if the penalty does. H is the Hessian of the objective. For n rows and the
@@ -38,13 +38,14 @@ struct EvidenceEstimate {
 
 /// The result of predict_hidden_signal().
 struct HiddenSignal {
-  double l2 = 0.0;         ///< The L2 strength that the linear terms need.
-  Eigen::VectorXd step{};  ///< The step that takes the head's parameters to their minimum for `l2`.
-  double min_gain = 0.0;   ///< Minimum decrease in mean loss that confirms the signal.
+  double l2 = 0.0;  ///< The L2 strength that the linear terms need.
+  /// The step that moves the parameters of the Hessian's head to their optimum for `l2`.
+  Eigen::VectorXd step{};
+  double min_gain = 0.0;  ///< Minimum decrease in mean loss that confirms the signal.
 };
 
-/// Uses the quadratic approximation of the loss around `point` to look for a signal in the linear
-/// terms that the penalty `l2` suppresses. Returns nullopt unless there is a clear signal. `head`
+/// Uses the quadratic approximation of the loss around `point` to check whether the penalty `l2`
+/// suppresses a signal in the linear terms. Returns nullopt unless there is a clear signal. `head`
 /// is LossHessian::head, and may be empty. Makes no pass.
 ///
 /// Fitting the small difference between two similar columns, such as a start time and an end time,
@@ -61,8 +62,9 @@ struct ScaleEstimate {
   double gain = 0.0;  ///< The estimated increase in the log posterior of the scales, in nats.
 };
 
-/// Returns better `scales` (see SolverState) for Problem::penalty_groups, around the common `l2`.
-/// The other arguments and the requirements are the same as for maximize_evidence(). Makes no pass.
+/// Returns improved `scales` (see SolverState) for the Problem::penalty_groups. The scales are
+/// relative to the common strength `l2`. The other arguments and the requirements are the same as
+/// for maximize_evidence(). Makes no pass.
 [[nodiscard]] ScaleEstimate revise_scales(const Problem& problem, const LossPoint& point,
                                           RegularizedHessian hessian, double l2, double sample_size,
                                           std::span<const double> scales);

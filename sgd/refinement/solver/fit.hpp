@@ -23,7 +23,8 @@ inline constexpr int kMaxRevisions = 30;
 
 /// Estimates the loss of the all-zero model, without a pass.
 [[nodiscard]] double estimate_zero_loss(const Problem& problem);
-/// Returns the amount of loss that equals one nat, for a model with the given `validation_loss`.
+/// Returns the amount of loss that corresponds to one nat (one unit of log likelihood), for a model
+/// with the given `validation_loss`.
 [[nodiscard]] double estimate_nat(const Problem& problem, double validation_loss);
 [[nodiscard]] PassVector make_zero_parameters(const Problem& problem, const SolverPlan& plan);
 
@@ -64,7 +65,8 @@ class Fit {
   // ── Parts ──
   [[nodiscard]] const Problem& problem() const { return problem_; }
   [[nodiscard]] const SolverPlan& plan() const { return plan_; }
-  /// A stage may record its progress here, but must use the setters to change the objective.
+  /// Returns the solver's state. A stage may record its progress here, but must use the setters to
+  /// change the objective.
   [[nodiscard]] SolverState& state() { return state_; }
   [[nodiscard]] const SolverState& state() const { return state_; }
   [[nodiscard]] MeanLoss& loss() { return loss_; }
@@ -85,7 +87,7 @@ class Fit {
   const PassFunction& sum_;
   SolverState state_;
   MeanLoss loss_;
-  std::optional<Newton> newton_;  ///< Either this or `lbfgs_` is set.
+  std::optional<Newton> newton_;  ///< Exactly one of `newton_` and `lbfgs_` is set.
   std::unique_ptr<SearchDirection> lbfgs_;
   Minimizer minimizer_;
   std::optional<double> sample_size_;

@@ -7,8 +7,9 @@
 // models have not seen the new rows, so all new rows can serve as validation rows. The best value
 // of λ·n, for n rows, is then kept for the earlier and the new rows together.
 //
-// λ·n is never raised. New rows that differ from the earlier ones, through drift or because they
-// were collected for one class, always favour a larger λ, which would erase what the model learned.
+// λ·n is never raised, because a larger λ would erase what the model has learned. New rows always
+// favour a larger λ if they differ from the earlier rows, for example because of drift or because
+// they were collected for a single class.
 
 #include "sgd/refinement/methods/mean_loss.hpp"
 
@@ -16,8 +17,8 @@ namespace hogwild::sgd {
 
 /// The result of revise_l2().
 struct RevisedL2 {
-  double l2 = 0.0;            ///< For all rows, like Problem::l2.
-  double score_factor = 1.0;  ///< The best factor for `parameters`; see temperature.hpp.
+  double l2 = 0.0;            ///< The revised L2 strength for all rows, like Problem::l2.
+  double score_factor = 1.0;  ///< The best score factor for `parameters`; see temperature.hpp.
   PassVector parameters{};    ///< The optimum for the earlier rows alone, given `l2`.
 };
 

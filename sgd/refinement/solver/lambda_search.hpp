@@ -16,25 +16,28 @@ struct LambdaTrial {
   bool is_overconfident = false;  ///< True if smaller scores would lower `loss`.
   /// True if a far smaller λ may reveal a signal in small differences between dense columns.
   bool may_hide_signal = false;
-  double score_factor = 1.0;  ///< The factor at which `loss` was measured.
+  double score_factor = 1.0;  ///< The score factor at which `loss` was measured.
 };
 
 /// Uses the trials so far to decide which λ to try next, and to select the final λ.
 ///
 /// The search moves outwards as long as the validation loss decreases. It also takes longer strides
-/// to cross flat regions, because a signal in small differences between columns appears only at a
-/// much smaller λ, and a model that interpolates its training rows changes only at a much larger λ.
+/// to cross flat regions, which occur in two cases. A signal in small differences between columns
+/// appears only at a much smaller λ. A model that interpolates its training rows changes only at a
+/// much larger λ.
 /// Test: the_search_finds_a_minimum_on_either_side_and_beyond_a_flat_stretch.
 class LambdaSearch {
  public:
   static constexpr double kFactor = 4.0;
   static constexpr std::int32_t kMaxStep = 15;
-  /// The step of the first trial. Stopping SGD after a few epochs regularizes too, so the SGD model
-  /// is closest to the minimum for a larger λ than the initial λ.
+  /// The step of the first trial. The search starts above the initial λ, because stopping SGD after
+  /// a few epochs acts as additional regularization. The SGD model is therefore closer to the
+  /// optimum for a larger λ.
   static constexpr std::int32_t kFirstStep = 1;
   static constexpr std::size_t kMaxTrials = 2 * kMaxStep + 1;
 
-  /// `noise` is the gain in validation loss that a step may show by chance.
+  /// Creates a search from the `trials` so far. `noise` is the decrease in validation loss that can
+  /// occur by chance in one step.
   /// REQUIRES: `trials` is not empty.
   LambdaSearch(std::vector<LambdaTrial> trials, double noise);
 
@@ -53,9 +56,9 @@ class LambdaSearch {
   [[nodiscard]] std::optional<std::int32_t> bisect_beside_best() const;
   [[nodiscard]] bool surround_minimum(const LambdaTrial& a, const LambdaTrial& b) const;
 
-  std::vector<LambdaTrial> trials_;  ///< By ascending step.
-  double tolerance_;                 ///< Losses that differ by less count as equal.
-  std::size_t best_ = 0;             ///< An index into `trials_`.
+  std::vector<LambdaTrial> trials_;  ///< The trials, sorted by ascending step.
+  double tolerance_;                 ///< Losses that differ by less than this are treated as equal.
+  std::size_t best_ = 0;             ///< The index of the best trial in `trials_`.
 };
 
 /// Returns true if a trial is unlikely to become the best trial even with more steps. `losses`

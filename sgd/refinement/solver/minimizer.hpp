@@ -17,13 +17,13 @@ namespace hogwild::sgd {
 /// Functions that make passes may throw whatever MeanLoss does. Thread safety: not thread-safe.
 class Minimizer {
  public:
-  /// All references must outlive this object, and `direction` must use the same `l2`. If `state`
-  /// contains an unfinished descent, the first call of minimize() continues it. Call move_to()
-  /// first.
+  /// Creates a minimizer. Call move_to() before using it. All references must outlive this object,
+  /// and `direction` must use the same `l2`. If `state` contains an unfinished descent, the first
+  /// call to minimize() continues it.
   Minimizer(const Problem& problem, const SolverPlan& plan, MeanLoss& loss,
             SearchDirection& direction, double l2, MinimizerState state = {});
 
-  /// Continues from `point`, which was evaluated with the current loss function.
+  /// Sets the current point. `point` must have been evaluated with the current loss function.
   void move_to(LossPoint point) { point_ = std::move(point); }
   void set_l2(double l2) {
     l2_ = l2;
@@ -36,16 +36,16 @@ class Minimizer {
   /// Takes steps until one of the stopping criteria in `tolerance` is met. Returns true if point()
   /// has converged, and false if further steps would still improve the model noticeably.
   bool minimize(const Tolerance& tolerance);
-  /// Takes one step, however little it gains.
+  /// Takes one step, even if it barely decreases the objective.
   void take_step() { search_line(direction_.propose(point_)); }
 
   [[nodiscard]] const LossPoint& point() const { return point_; }
   [[nodiscard]] const MinimizerState& state() const { return state_; }
   /// Returns F at `point`.
   [[nodiscard]] double objective(const LossPoint& point) const;
-  /// Returns the reference value for relative tolerances. This is the new rows' part of the
-  /// objective, excluding the linear part of a robust loss, which reflects only how extreme the
-  /// outliers are.
+  /// Returns the reference value for relative tolerances. This is the new rows' contribution to the
+  /// objective. The linear part of a robust loss is excluded, because it reflects only how extreme
+  /// the outliers are.
   [[nodiscard]] double scale() const;
   /// Returns the penalty as a fraction of scale().
   [[nodiscard]] double penalty_share() const { return (objective(point_) - point_.loss) / scale(); }

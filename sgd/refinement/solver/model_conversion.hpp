@@ -16,9 +16,9 @@ namespace hogwild::sgd {
 /// Returns the current model of `fit`, with its λ and the number of passes.
 [[nodiscard]] Solution to_solution(const Fit& fit);
 
-/// Returns the quadratic approximation of the loss around the minimum of `fit`, which represents
-/// its rows in a later run with --init. Returns nullopt on overflow. Makes one pass and frees
-/// `pool`.
+/// Returns the quadratic approximation of the loss around the minimum of `fit`. A later run with
+/// --init uses this approximation in place of the rows. Returns nullopt on overflow. Makes one
+/// pass, and releases the memory in `pool`.
 [[nodiscard]] std::optional<LossExpansion> expand_loss(Fit& fit, const ArrayPool& pool);
 
 }  // namespace hogwild::sgd

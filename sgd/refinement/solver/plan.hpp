@@ -15,8 +15,9 @@ namespace hogwild::sgd {
 inline constexpr double kGapTolerance = 1e-6;
 /// An objective counts as near its minimum if it exceeds the minimum by at most this fraction.
 inline constexpr double kNearGap = 0.01;
-/// A relative decrease of the objective that is too small to improve predictions, because even the
-/// exact minimum is only an estimate from a sample of rows (Bottou and Bousquet 2008).
+/// A relative decrease in the objective that is too small to improve predictions. Such a decrease
+/// does not matter, because even the exact minimum is only an estimate from a sample of rows
+/// (Bottou and Bousquet 2008).
 inline constexpr double kInvisibleGain = 1e-3;
 /// An objective below this is rounding noise, since normalized losses start near 1.
 inline constexpr double kNegligibleLoss = 1e-14;
@@ -26,10 +27,12 @@ enum class Method : std::uint8_t { kNewton, kDiagonalLbfgs, kKroneckerLbfgs, kOr
 
 /// Selects how the L2 strength is chosen.
 enum class L2Selection : std::uint8_t {
-  kGiven,
-  kEvidence,    ///< See evidence.hpp. It needs Newton's method.
-  kValidation,  ///< See lambda_search.hpp. It needs Problem::validation.
-  kNewRows,     ///< See l2_revision.hpp. It needs Problem::prior.
+  kGiven,     ///< Uses Problem::l2 unchanged.
+  kEvidence,  ///< Maximizes the evidence (evidence.hpp). Requires Newton's method.
+  /// Minimizes the validation loss (lambda_search.hpp). Requires Problem::validation.
+  kValidation,
+  /// Validates on the new rows of an update (l2_revision.hpp). Requires Problem::prior.
+  kNewRows,
 };
 
 /// Stopping criteria for Minimizer::minimize(). Gains and gaps are fractions of the objective.
@@ -51,13 +54,14 @@ struct SolverPlan {
   L2Selection selection = L2Selection::kGiven;
   HessianSample hessian{};
   std::size_t max_pairs = 0;        ///< Number of steps in the L-BFGS history.
-  bool computes_in_floats = false;  ///< See PassRequest.
+  bool computes_in_floats = false;  ///< True to compute the passes in single precision.
   bool starts_from_zero = false;    ///< True to ignore the SGD model.
   std::size_t fold_count = 1;       ///< Number of validation folds used to choose λ.
-  bool ends_lost_trials = false;    ///< See has_trial_lost().
+  bool ends_lost_trials = false;    ///< True to end a trial early if has_trial_lost() returns true.
   bool scales_scores = false;       ///< True to choose a score factor with λ; see temperature.hpp.
-  Tolerance trial{};                ///< For trial fits of an L2 strength or a loss width.
-  Tolerance last{};                 ///< For the final fit.
+  /// The stopping criteria for trial fits of an L2 strength or a loss width.
+  Tolerance trial{};
+  Tolerance last{};  ///< The stopping criteria for the final fit.
   /// The minimum increase in log evidence per observation that justifies more passes.
   double min_evidence_gain = 0.0;
   /// Relative decreases of the objective below this value are lost to rounding.
@@ -70,19 +74,20 @@ struct SolverPlan {
   [[nodiscard]] bool has_floats() const { return method != Method::kNewton; }
 };
 
-/// Returns the plan for `problem`. All nodes compute the same plan, except that the L-BFGS variant
-/// and whether an update scales its scores are correct only on nodes that have Problem::prior.
+/// Returns the plan for `problem`. All nodes compute the same plan, with two exceptions: the L-BFGS
+/// variant, and whether an update scales its scores. These two choices are correct only on nodes
+/// that have Problem::prior.
 [[nodiscard]] SolverPlan plan_solver(const Problem& problem);
 
-/// Returns true if the solver will switch from the planned L2Selection to the evidence if the
-/// census finds that the rows are aggregated rather than downsampled.
+/// Returns true if the solver may switch from the planned L2Selection to the evidence. It switches
+/// if the census finds that the rows are aggregated rather than downsampled.
 [[nodiscard]] bool may_return_to_evidence(const Problem& problem);
 
 /// Returns the method that the solver uses if it has to choose the L2 strength for `problem`.
 [[nodiscard]] L2Selection plan_selection(const Problem& problem);
 
-/// Returns the peak memory of solve() and of sum_rows() on two threads, excluding the rows. Each
-/// additional thread needs less memory for a pass than an SGD worker has released.
+/// Returns the peak memory of solve() and of sum_rows() on two threads, excluding the rows.
+/// Additional threads are not counted, because each needs less memory than an SGD worker has freed.
 [[nodiscard]] std::uint64_t estimate_solver_bytes(const Problem& problem);
 
 }  // namespace hogwild::sgd

@@ -1,15 +1,15 @@
 #pragma once
 
-// With few rows and many weights, a classifier can separate its rows. Their loss then approaches 0
-// as λ falls, and so does its curvature, while unseen rows still have a large loss. The solver must
-// not rely on that curvature:
+// With few rows and many weights, a classifier can separate the training rows perfectly. As λ
+// decreases, the training loss and its curvature both approach 0, although the loss on unseen rows
+// remains large. The solver must not rely on that curvature:
 //
 // * The evidence is computed from the curvature, and suggests a λ that is hundreds of times too
 //   large. λ is therefore chosen by validation, even if the model is small (Problem::is_few_shot).
-// * When rows are added, whether validation rows or the new rows of an update, the next step
-//   overshoots by orders of magnitude, and a tiny λ does not pull it back. Such rows are therefore
-//   phased in with a small factor that grows with each fit (SolverState::row_factor). This is a
-//   continuation method.
+// * Adding rows makes the next step overshoot by orders of magnitude, and a tiny λ cannot correct
+//   this. The problem affects both validation rows and the new rows of an update. Such rows are
+//   therefore phased in with a small factor that grows with each fit (SolverState::row_factor).
+//   This is a continuation method.
 // * Lowering λ further takes more and more passes, but leads to the same hard-margin boundary. The
 //   search for λ therefore stops at that point.
 
@@ -24,8 +24,9 @@ namespace hogwild::sgd {
 /// the minimized `objective`.
 [[nodiscard]] bool must_phase_in(const Fit& fit, double objective, double added_loss);
 
-/// If an --init model has separated its earlier rows, scales the new rows down so that at first
-/// they only double the objective. REQUIRES: the problem has a prior.
+/// Reduces the weight of the new rows if the --init model separates its earlier rows perfectly. The
+/// weight is chosen so that the new rows initially only double the objective.
+/// REQUIRES: the problem has a prior.
 void hold_back_new_rows(Fit& fit);
 
 /// Alternates between fitting the model and raising SolverState::row_factor until that factor is 1.

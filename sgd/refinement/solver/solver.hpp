@@ -4,7 +4,7 @@
 //
 //     F(w, b) = mean loss(w, b) + λ/2·‖w‖² + λ₁·‖w‖₁
 //
-// and chooses λ on the way. The code calls λ `l2`, and λ₁ `l1`.
+// and also chooses λ. The code calls λ `l2`, and λ₁ `l1`.
 //
 // SGD gets close to the minimum in a few epochs, but then slows down, especially on correlated
 // columns. A second-order method converges much faster, and the exact gradient gives a bound on the
@@ -40,8 +40,8 @@
 
 namespace hogwild::sgd {
 
-/// Returns the total of sum_rows() for the request of a pass over all rows of a problem, or nullopt
-/// to cancel the solver.
+/// A callback that runs one pass. It returns the result of sum_rows() summed over all rows of the
+/// problem, or nullopt to cancel the solver.
 using PassFunction = std::function<std::optional<PassSums>(const SolverPass&)>;
 
 /// The optional arguments of solve().
@@ -49,14 +49,15 @@ struct SolveOptions {
   /// If not null, the solver continues from this pass of an earlier call, which may have run on
   /// another node. REQUIRES: it passes is_valid().
   const SolverPass* resume = nullptr;
-  /// Threads for the work between passes. The number does not affect the result.
+  /// The number of threads used between passes. It does not affect the result.
   unsigned threads = 1;
   /// Allocates the vectors. Sharing this pool with the local passes saves memory.
   ArrayPool pool{};
 };
 
-/// Minimizes the objective of `problem` on the rows that `sum` covers, starting from `start`, or
-/// from zero weights if these are better. If `sum` cancels, returns the current model.
+/// Minimizes the objective of `problem`, calling `sum` for each pass over the rows. Starts from
+/// `start`, or from zero weights if their objective is lower. If `sum` cancels a pass, returns the
+/// current model.
 ///
 /// The width of a Huber loss is set to 1.345 standard deviations of the residuals (Huber 1964), and
 /// returned in Weights::unit. Memory: see estimate_solver_bytes().

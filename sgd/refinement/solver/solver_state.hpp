@@ -14,18 +14,19 @@ namespace hogwild::sgd {
 
 /// The stages of solve(), in order. The starting stage depends on the L2Selection.
 enum class SolverStage : std::uint8_t {
-  kRevision,  ///< For L2Selection::kNewRows.
+  kRevision,  ///< Revises the L2 strength, for L2Selection::kNewRows.
   // For L2Selection::kEvidence.
-  kCommonPenalty,   ///< One L2 strength for all weights.
-  kGroupPenalties,  ///< One L2 strength for each of the Problem::penalty_groups.
+  kCommonPenalty,   ///< Chooses one L2 strength for all weights.
+  kGroupPenalties,  ///< Chooses an L2 strength for each of the Problem::penalty_groups.
   // For L2Selection::kValidation.
-  kSearchSetup,    ///< The validation rows, and the width at which all trials are compared.
-  kSearch,         ///< The trials.
-  kPenaltyRatios,  ///< The ratios between the Problem::penalty_groups of a wide model.
+  kSearchSetup,    ///< Chooses the validation rows, and the loss width used for all trials.
+  kSearch,         ///< Fits and evaluates each candidate λ.
+  kPenaltyRatios,  ///< Chooses the relative penalties of a wide model's Problem::penalty_groups.
 
   // For all problems.
-  kWidth,      ///< SolverState::row_factor, and the width of a robust loss or a hinge.
-  kLastSteps,  ///< The minimum of the final objective.
+  /// Raises SolverState::row_factor to 1, and chooses the width of a robust loss or a hinge.
+  kWidth,
+  kLastSteps,  ///< Minimizes the final objective.
 };
 
 /// The history of one call of Minimizer::minimize(), used by its stopping rules.
@@ -39,8 +40,9 @@ struct Descent {
 
 /// The part of a SolverState that belongs to the Minimizer.
 struct MinimizerState {
-  std::optional<Descent> descent{};  ///< Set during a call of minimize().
-  std::uint64_t accepted_pass = 0;   ///< The last pass whose parameters a line search accepted.
+  /// The history of the current call to minimize(), if one is in progress.
+  std::optional<Descent> descent{};
+  std::uint64_t accepted_pass = 0;  ///< The last pass whose parameters a line search accepted.
   /// True if a predicted gain was once far larger than an earlier prediction; see
   /// choose_min_gain().
   bool was_misled = false;
@@ -60,16 +62,20 @@ struct SolverState {
   std::uint64_t passes = 0;  ///< Number of passes so far, including the requested pass.
   LossFunction function{};   ///< The function that is being minimized.
   double l2 = 0.0;           ///< The current value of Problem::l2.
-  /// Multiplies the loss of the rows. It is below 1 while they are phased in; see separation.hpp.
+  /// The factor applied to the loss of the rows. It is below 1 while the rows are being phased in;
+  /// see separation.hpp.
   double row_factor = 1.0;
-  /// Group i of Problem::penalty_groups has the penalty l2/scales[i]². Missing scales default to 1.
+  /// The scale of each of the Problem::penalty_groups. Group i has the L2 strength l2/scales[i]².
+  /// Missing scales default to 1.
   std::vector<double> scales{};
-  std::optional<AcceptedScales> fallback{};  ///< Set while `scales` are being tested.
-  double score_factor = 1.0;  ///< The best factor for the chosen penalties; see temperature.hpp.
+  /// The scales to restore if `scales` are rejected. Set only while `scales` are being tested.
+  std::optional<AcceptedScales> fallback{};
+  /// The best score factor for the chosen penalties; see temperature.hpp.
+  double score_factor = 1.0;
   bool is_l2_at_bound = false;
   std::vector<LambdaTrial> trials{};  ///< The trials of λ on the current fold.
-  std::vector<double>
-      best_step_by_fold{};  ///< The best step on each earlier fold that had any rows.
+  /// The best LambdaTrial::step for each earlier fold, excluding folds without rows.
+  std::vector<double> best_step_by_fold{};
   MinimizerState minimizer{};
 };
 
@@ -78,10 +84,12 @@ struct SolverState {
 struct SolverPass {
   PassRequest request{};
   SolverState state{};
-  CorrectionPairs pairs{};  ///< Not encoded: they are large, and a solver can resume without them.
+  /// The L-BFGS history. It is not encoded, because it is large and a solver can resume without it.
+  CorrectionPairs pairs{};
 };
 
-/// Encodes or decodes `pass`, with vectors from `pool`. A decoded pass must also pass is_valid().
+/// Encodes or decodes `pass`, allocating vectors from `pool`. After decoding, the caller must check
+/// it with is_valid().
 void code(Codec& codec, SolverPass& pass, const ProblemSize& size, const ArrayPool& pool = {});
 /// Returns true if `pass` is safe to pass to sum_rows() and to solve().
 [[nodiscard]] bool is_valid(const SolverPass& pass, const Problem& problem);

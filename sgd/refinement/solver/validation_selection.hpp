@@ -12,8 +12,8 @@ void prepare_validation(Fit& fit);
 /// Runs SolverStage::kSearch, which sets λ to an average of the best λ of each fold. If a pass is
 /// cancelled, `fit` is left at the best trial so far.
 ///
-/// Small data sets need several folds. Only misclassified rows show that λ is too small, and a
-/// single small fold often contains none.
+/// Small data sets need several folds. A λ that is too small can be detected only through
+/// misclassified rows, and a single small fold often contains no such rows.
 /// Test: test_few_validation_rows_without_errors_do_not_make_the_model_overconfident.
 void search_on_validation_rows(Fit& fit);
 

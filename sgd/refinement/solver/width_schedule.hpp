@@ -15,8 +15,8 @@ bool revise_robust_width(Fit& fit);
 void settle_robust_width(Fit& fit);
 
 /// Chooses the final width, once λ is known. A wide model keeps the width that was used during
-/// validation, because a sharper hinge would take many passes and predict worse. A small model
-/// always sharpens its hinge.
+/// validation, because less smoothing would take many passes and give worse predictions. For a
+/// small model, the smoothing of the hinge is always reduced.
 /// Test: test_a_small_model_with_groups_minimizes_the_sharp_hinge.
 void settle_width(Fit& fit);
 
