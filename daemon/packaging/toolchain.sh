@@ -121,9 +121,12 @@ compiles() {
   printf '#include <%s>\n#if !(%s)\n#error\n#endif\n' "$1" "${2:-1}" | ${CXX:-c++} -std=c++2b -E -x c++ - >/dev/null 2>&1
 }
 
-# Succeeds if Boost is unpacked in build/boost, or if version 1.81 or newer is installed with the libraries we link.
+# Succeeds if Boost 1.81 or newer is unpacked in build/boost or installed, with the libraries that we link.
 has_boost() {
-  [ ! -d "$build/boost" ] || return 0
+  if [ -d "$build/boost" ]; then
+    [ "$(cat "$build/boost/packages" 2>/dev/null)" = "$boost_packages" ]
+    return
+  fi
   compiles boost/version.hpp 'BOOST_VERSION >= 108100' || return 1
   for library in json unit_test_framework url; do
     [ -e "$(${CXX:-c++} "-print-file-name=libboost_$library.so")" ] || return 1
@@ -197,6 +200,7 @@ check_versions() {
 provide_missing_packages() {
   check_versions $missing || return 1
   all_but_boost=${missing%"$boost_packages"}
+  has_boost || rm -rf -- "$build/boost" # it was unpacked from an older list of packages
 
   if prepare_apt $missing $extras; then
     check_versions $missing || return 1 # a new system had no package lists until now
@@ -211,6 +215,7 @@ provide_missing_packages() {
 
   if ! has_boost; then
     unpack_packages "$build/boost" $boost_packages || return 1
+    say "$boost_packages" >"$build/boost/packages"
     find "$build/boost" -xtype l -delete # dangling links to shared libraries; without them, Meson uses the static ones
   fi
 }
