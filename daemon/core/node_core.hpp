@@ -87,7 +87,8 @@ struct OutgoingRequest {
 struct RefusalEvent {
   RefusalReason reason = RefusalReason::kWrongProtocol;
   Endpoint from;  ///< Address of the other node.
-  /// True if the other node refused this node's request, according to its unauthenticated response.
+  /// True if the other node refused a request from this node. This information comes from the other
+  /// node's response, which is not authenticated.
   bool is_remote = false;
   std::uint8_t version = 0;  ///< The other node's protocol version. Set only if is_remote.
   Instant time{};
@@ -142,7 +143,8 @@ struct PeerTraffic {
   std::uint64_t datagrams_sent_total = 0;
   std::uint64_t datagrams_received_total = 0;
   Instant last_received{};
-  DeliveryReceipt receipt;   ///< Reports to the peer how many of its datagrams arrived here.
+  /// Used to tell the peer how many of its datagrams this node has received.
+  DeliveryReceipt receipt;
   DeliveryTracker delivery;  ///< Measures how many of this node's datagrams reach the peer.
 };
 
@@ -202,12 +204,13 @@ class NodeCore {
   /// outbox. It is safe to call this repeatedly.
   void join(Endpoint seed, Instant now);
   /// Like join(), but first asks `seed` for the name of its cluster, and adopts that name. The name
-  /// is adopted only if `adopts_cluster_name` is set, and only until this node accepts a message
-  /// from another node or enters a run. After that, a seed with a different cluster name refuses
+  /// is adopted only if `adopts_cluster_name` is true and this node has not yet accepted a message
+  /// from another node or entered a run. Otherwise, a seed with a different cluster name refuses
   /// this node as usual.
   void join_and_adopt_name(Endpoint seed, Instant now);
-  /// Callback for TCP contact with another process. `peer` is the actual address of that process,
-  /// and `is_inbound` is true if that process opened the connection.
+  /// A callback invoked when this node communicates with another process over TCP. `peer` is the
+  /// actual address of that process, and `is_inbound` is true if that process opened the
+  /// connection.
   using ContactHandler = std::function<void(const Endpoint& peer, bool is_inbound)>;
   /// Registers `handler` to be called before each membership TCP message is handled. It is not
   /// called for refused messages. The handler may call call_swim().
@@ -215,8 +218,8 @@ class NodeCore {
   /// Enables or disables the recording of sent and accepted messages in NodeOutbox::traces.
   void set_tracing(bool is_tracing) { is_tracing_ = is_tracing; }
   void set_keys(KeyRing keys) { channel_.set_keys(std::move(keys)); }
-  /// Permanently marks a suspect or dead member as left, and appends the member event and gossip
-  /// packets to the outbox. Returns false, and changes nothing, for any other member.
+  /// If the member is suspect or dead, permanently marks it as having left, and appends the member
+  /// event and gossip packets to the outbox. Otherwise, returns false and changes nothing.
   bool remove(std::uint64_t short_id, Instant now);
   /// Sets the opaque data that this node sends to the other members when it leaves the cluster.
   /// The other members receive it in Member::leave_reason.
@@ -233,7 +236,8 @@ class NodeCore {
 
   /// Assigns rows to `workers`, and appends their updates to the outbox when they are due. Updates
   /// are delayed while `has_backlog` is true or congestion control does not allow sending. Returns
-  /// the time at which this function must be called next. It must also be called after every input.
+  /// the time at which this function must be called next. The caller must also call it after every
+  /// input.
   [[nodiscard]] Instant drive_workers(sgd::WorkerChannel& workers, bool has_backlog, Instant now);
   /// Returns true if congestion control allows this node to broadcast new model updates now.
   [[nodiscard]] bool can_send(Instant now);
@@ -298,8 +302,9 @@ class NodeCore {
   void append_trailer(sgd::PeerDatagram& datagram) const;
   /// Requests a seed's member list if any initial member of the run is still unknown to this node.
   void meet_initial_members(Instant now);
-  /// Appends one datagram to NodeOutbox::bytes. `recipient` is a short id, or 0 for any process.
-  /// The caller must set the destination of the result. Its size is 0 if encryption failed.
+  /// Appends one datagram to NodeOutbox::bytes. `recipient` is the short id of the recipient, or 0
+  /// to allow any recipient. The caller must set the destination of the returned batch. If
+  /// encryption fails, the batch has size 0.
   [[nodiscard]] OutgoingDatagrams encode_datagram(Channel channel, std::uint64_t recipient,
                                                   std::span<const std::byte> payload);
   /// Appends broadcast datagrams to NodeOutbox::bytes, in as few batches as their sizes allow.
@@ -316,7 +321,8 @@ class NodeCore {
   [[nodiscard]] Bytes encode_head(std::string_view cluster, Channel channel,
                                   std::uint64_t recipient,
                                   std::span<const std::byte> payload) const;
-  /// Checks the envelope of a TCP message for `cluster`; see on_tcp_request() for `has_key`.
+  /// Validates the envelope of a TCP message against the cluster name `cluster`. `has_key` has the
+  /// same meaning as in on_tcp_request().
   [[nodiscard]] std::expected<Envelope, RefusalReason> check_head(std::string_view cluster,
                                                                   std::span<const std::byte> head,
                                                                   bool has_key) const;
@@ -334,7 +340,7 @@ class NodeCore {
   void on_hint(const RefusalHint& hint, Endpoint from, Instant now);
   // Cluster name adoption (node_core_join.cpp).
   void on_name_response(Endpoint seed, std::span<const std::byte> payload, Instant now);
-  /// Makes the current cluster name final. Does nothing if the name is already final.
+  /// Prevents any further change to the cluster name. Does nothing if the name is already frozen.
   void freeze_cluster_name(Instant now);
 
   // Fixed after construction.
@@ -357,7 +363,7 @@ class NodeCore {
   std::vector<RefusalEvent> refused_by_;
   ContactHandler on_contact_;
   std::optional<Endpoint> address_rival_;
-  /// Time of the last RefusalEvent, indexed by is_remote and then by RefusalReason.
+  /// The time of the last RefusalEvent of each kind, indexed by [is_remote][RefusalReason].
   std::array<std::array<std::optional<Instant>, kRefusalReasonCount>, 2> last_reported_{};
   /// Rate limiter for refusal hints, which bounds the work caused by misconfigured senders.
   sgd::TokenBucket hint_limiter_;

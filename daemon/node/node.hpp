@@ -105,8 +105,9 @@ class Node {
   // Event loop
   Coroutine end_ = run_to_end();
   boost::asio::steady_timer timer_{context_.io};
-  std::optional<Instant> timer_deadline_;    ///< When timer_ expires; empty if it is not armed.
-  std::chrono::nanoseconds suspended_time_;  ///< Total host suspend time at the last check.
+  std::optional<Instant> timer_deadline_;  ///< When timer_ expires; empty if it is not armed.
+  /// The total time that the host had spent suspended, as of the last check.
+  std::chrono::nanoseconds suspended_time_;
   OutboxHandler handle_events_ = make_event_handler(services_, *backend_);
   NodeOutbox spare_outbox_;  ///< Swapped with the outbox while draining, to reuse its memory.
 };

@@ -21,11 +21,12 @@ inline constexpr std::size_t kArrayPadding = 64;
 /// Calls madvise() with `advice` on the pages that contain `bytes`. Errors are ignored.
 void advise_pages(std::span<const std::byte> bytes, int advice);
 
-/// Requests huge pages for the allocation `bytes` if it is 4 MiB or larger. The kernel maps and
+/// Requests huge pages for the memory range `bytes` if it is 4 MiB or larger. The kernel maps and
 /// frees huge pages several times faster than the same amount of memory in small pages.
 void request_huge_pages(std::span<const std::byte> bytes);
 
-/// Calls reserve() on the vector or string `values`, and requests huge pages if it is large.
+/// Reserves space for `count` elements in `values` (a vector or string), and requests huge pages if
+/// the allocation is large.
 void reserve_large(auto& values, std::size_t count) {
   if (count <= values.capacity()) return;
   values.reserve(count);

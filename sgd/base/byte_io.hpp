@@ -112,7 +112,8 @@ class ByteReader {
     in_ = in_.subspan(sizeof value);
     return value;
   }
-  /// Fills `out`. If too few bytes remain, leaves it unchanged and makes ok() false.
+  /// Reads out.size() bytes into `out`. If too few bytes remain, leaves `out` unchanged and makes
+  /// ok() false.
   void read(std::span<std::byte> out);
   /// Reads `count` elements into a new vector or string. If the input is too short, returns an
   /// empty container and makes ok() false. The length is checked before allocating, so a forged

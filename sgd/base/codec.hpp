@@ -19,8 +19,8 @@ namespace hogwild::sgd {
 /// decoded. After the first failure, all fields read as zero and the remaining checks are skipped.
 class Codec {
  public:
-  /// The size limit for fields whose size depends on user input or on the data. It is safe despite
-  /// being large, because a reader allocates memory only for elements that are present in the
+  /// The size limit for fields whose size depends on user input or on the data. Such a large limit
+  /// is safe because a reader allocates memory only for elements that are actually present in the
   /// input.
   static constexpr std::uint64_t kAnySize = ByteReader::kMaxCounter;
 
@@ -39,7 +39,8 @@ class Codec {
     if (ok()) require(predicate());
   }
 
-  /// Writes the constant `type`, such as a message tag, or reads it and rejects any other value.
+  /// When writing, writes the constant `type`, such as a message tag. When reading, rejects the
+  /// record unless the input contains that constant.
   void tag(auto type) {
     auto found = type;
     fixed(found);
@@ -80,8 +81,8 @@ class Codec {
       writer_->zigzag(number);
     }
   }
-  /// Writes or reads up to 8 bools or optionals as one byte, lowest bit first. An optional's bit
-  /// records whether it has a value; the caller codes that value separately.
+  /// Writes or reads up to 8 bools or optionals as one byte, lowest bit first. For an optional, the
+  /// bit records whether it has a value. The caller must write or read the value separately.
   void flags(auto&... bits) {
     static_assert(sizeof...(bits) <= 8);
     unsigned byte = 0;
@@ -107,7 +108,7 @@ class Codec {
   }
   /// Writes or reads a length-prefixed vector or string of at most `max` trivial elements.
   void array(auto& values, std::uint64_t max) { raw(values, code_size(values, max)); }
-  /// Writes `values`, or fills them from the input. There is no length prefix.
+  /// Writes or reads the elements of `values`, without a length prefix.
   template <typename T>
   void elements(std::span<T> values) {
     if (is_reading()) {

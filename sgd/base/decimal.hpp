@@ -36,8 +36,9 @@ inline constexpr std::array<bool, 256> kEndsToken = [] {
   return word ^ 0x3030303030303030U;  // 0x30 is '0'
 }
 
-/// Returns a mask with the top bit set in each non-digit byte of a load_digits() word. It is exact
-/// only up to the first non-digit, because a carry may spill into later bytes.
+/// Given a word from load_digits(), returns a mask in which the top bit of each non-digit byte is
+/// set. The mask is accurate only up to the first non-digit, because a carry may propagate into
+/// later bytes.
 [[nodiscard]] constexpr std::uint64_t non_digit_mask(std::uint64_t digits) {
   // Adding 0x76 = 128 − 10 sets the top bit of a byte that is 10 or more.
   return (digits | (digits + 0x7676767676767676U)) & 0x8080808080808080U;
@@ -74,8 +75,9 @@ struct DigitRun {
   return {.value = combine_digits(padded), .count = digit_bits / 8U};
 }
 
-/// Parses exactly `count` digits at `text`, and returns 0 if any of them is not a digit. A known
-/// length lets the CPU start on the following text without waiting for the digits to be counted.
+/// Parses exactly `count` digits at `text`. Returns 0 if any of these characters is not a digit.
+/// Because the length is known, the CPU can start on the following text without waiting for the
+/// digits to be counted.
 /// REQUIRES: 8 bytes are readable at `text`; 1 <= count <= 8.
 [[nodiscard, gnu::always_inline]] inline std::uint32_t read_digits(const char* text,
                                                                    std::uint32_t count) {
@@ -114,7 +116,7 @@ inline constexpr float kPowerOfTen[] = {1e0F, 1e1F, 1e2F, 1e3F, 1e4F, 1e5F,
 /// REQUIRES: text <= end; 24 readable non-digit bytes follow `end`, as in a TextBuffer.
 [[nodiscard, gnu::always_inline]] inline Decimal read_decimal(const char* text, const char* end) {
   if (text[1] == '.' && is_digit(text[0])) {
-    // One digit and a fraction, such as "1.25" = 125 / 10².
+    // Fast path for one digit followed by a fractional part, such as "1.25" = 125 / 10².
     const DigitRun fraction = read_digits(text + 2);
     const char* const after = text + 2 + fraction.count;
     const float power = kPowerOfTen[fraction.count];
@@ -133,9 +135,10 @@ inline constexpr float kPowerOfTen[] = {1e0F, 1e1F, 1e2F, 1e3F, 1e4F, 1e5F,
 
 /// Rounds `value` to six significant digits, exactly as printing it with %g and parsing it would.
 ///
-/// Values in [1.1e-5, 1] take a fast path that avoids the conversion to text. The product
-/// value·10^k with six integer digits is exact in a double (24 + 24 bits). It is rounded to an
-/// integer, ties to even, and then divided by 10^k in float, which rounds only once.
+/// Values in [1.1e-5, 1] take a fast path that avoids the conversion to text. The value is
+/// multiplied by 10^k so that it has six integer digits. This product is exact in a double (24 + 24
+/// bits). It is rounded to an integer, ties to even, and then divided by 10^k in float, which
+/// rounds only once.
 [[nodiscard]] float round_to_six_digits(float value);
 
 /// Appends the shortest text that parses back to `number`. `format` is passed to std::to_chars.

@@ -64,7 +64,7 @@ using Result = std::expected<T, DataError>;
   return std::unexpected(DataError{.file = std::move(file), .reason = std::move(reason)});
 }
 
-/// Returns the error for an input without rows.
+/// Returns the error to report when an input contains no rows.
 [[nodiscard]] inline DataError empty_input_error(std::string file, std::string reason) {
   return {.file = std::move(file), .reason = std::move(reason), .cause = DataError::Cause::kNoRows};
 }

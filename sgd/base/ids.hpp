@@ -34,8 +34,8 @@ struct Id {
 
 /// Identifies a cluster member in packets. It consists of 64 bits of the membership id.
 using PeerId = Id<struct PeerKind>;
-/// Identifies the sender of deltas (datagrams of model changes), which is one process in one run.
-/// The id is random and never reused.
+/// Identifies an origin: one process in one run, acting as a sender of deltas (datagrams of model
+/// changes). The id is random and never reused.
 using OriginId = Id<struct OriginKind>;
 /// Identifies one training run. It is drawn at random when the run is created.
 using RunId = Id<struct RunKind>;

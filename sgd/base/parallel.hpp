@@ -55,14 +55,15 @@ void parallel_for_items(std::size_t size, unsigned threads, const Work& work) {
 
 /// A work item's ticket for the ordered critical section of parallel_for_ordered().
 ///
-/// From wait() until the item is finished, the ticket holder has exclusive access to shared state.
-/// Items enter this section in sequence order, as with a ticket lock.
+/// The ticket holder has exclusive access to the shared state from the time wait() returns until
+/// the item is finished. Items enter this critical section in sequence order, as with a ticket
+/// lock.
 /// Thread safety: const members may be called from any thread.
 class OrderedTicket {
  public:
   /// The position of the item that may enter the critical section, or kFailed after an error.
   using Current = std::atomic<std::uint32_t>;
-  /// The value of the shared position after an item has failed.
+  /// A sentinel stored in the shared position to indicate that an item has failed.
   static constexpr std::uint32_t kFailed = 0xffffffffU;
 
   /// Creates the ticket for item number `position`, which is processed by thread number `thread`.

@@ -66,8 +66,8 @@ class RateMeter {
     return static_cast<double>(last_total - first_total) / seconds;
   }
 
-  /// Returns true if per_second() is stale: the last sample is more than two seconds old, and also
-  /// older than twice the time span covered by the samples.
+  /// Returns true if per_second() is stale. This is the case when the age of the last sample
+  /// exceeds both two seconds and twice the time span covered by the samples.
   [[nodiscard]] bool is_outdated(Instant now) const {
     if (samples_.empty()) return false;
     const auto covered = samples_.back().first - samples_.front().first;

@@ -32,7 +32,7 @@ inline constexpr float kSplineRise = 4.0F;
                                                       double number) {
   if (points.empty()) return 0;
 
-  // Search for the last point that is at most `number`, by halving [first, first + size).
+  // Binary search in [first, first + size) for the last point that is at most `number`.
   std::size_t first = 0;
   for (std::size_t size = points.size(); size > 1; size -= size / 2) {
     first += points[first + size / 2] <= number ? size / 2 : 0;

@@ -15,7 +15,7 @@ namespace hogwild::sgd {
 [[nodiscard]] std::string_view trim_any(std::string_view text);
 /// Returns `text` without leading and trailing spaces, tabs and no-break spaces.
 [[nodiscard]] inline std::string_view trim(std::string_view text) {
-  // Bytes above 127, which may belong to a no-break space, are negative here.
+  // The cast makes bytes above 127 negative, so a no-break space is not treated as plain text.
   const auto is_plain = [](char c) { return static_cast<signed char>(c) > ' '; };
   if (text.empty() || (is_plain(text.front()) && is_plain(text.back()))) return text;
   return trim_any(text);
@@ -24,8 +24,9 @@ namespace hogwild::sgd {
 /// Decodes %NN escapes. A '%' that is not followed by two hexadecimal digits is left unchanged.
 [[nodiscard]] std::string decode_percent_escapes(std::string_view text);
 
-/// Returns up to `max_count` of `names` that are closest to `wanted` by case-insensitive edit
-/// distance, closest first. Error messages use them as suggestions for a misspelled name.
+/// Returns the entries of `names` that are most similar to `wanted`, best match first, up to a
+/// limit of `max_count`. Similarity is measured by case-insensitive edit distance. Used to suggest
+/// corrections for misspelled names in error messages.
 [[nodiscard]] std::vector<std::string> find_similar_names(std::string_view wanted,
                                                           std::span<const std::string> names,
                                                           std::size_t max_count);

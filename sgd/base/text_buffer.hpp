@@ -62,9 +62,9 @@ class TextBuffer {
 /// Returns the number of LF characters in `text`.
 [[nodiscard]] std::uint64_t count_newlines(std::string_view text);
 
-/// Returns `text` in double quotes for an error message, truncated at a character boundary to at
-/// most `max_length` bytes. Control characters and invalid UTF-8 are escaped as \xNN. If
-/// `escape_non_ascii` is set, all bytes above 127 are escaped too.
+/// Returns `text` in double quotes, for use in an error message. The text is truncated at a
+/// character boundary to at most `max_length` bytes. Control characters and invalid UTF-8 are
+/// escaped as \xNN. If `escape_non_ascii` is true, all bytes above 127 are escaped too.
 [[nodiscard]] std::string quote_value(std::string_view text, bool escape_non_ascii = false,
                                       std::size_t max_length = 32);
 

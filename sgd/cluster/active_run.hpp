@@ -57,12 +57,14 @@ class ActiveRun {
   void on_members_changed(const Peers::Changes& changes, Instant now, RunOutbox& out);
   /// Handles a `heartbeat` from a live member of this run.
   void on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now, RunOutbox& out);
-  /// Logs a warning, once per run, if `heartbeat` comes from another run with a different job.
+  /// Logs a warning if `heartbeat` comes from another run that has a different job. Each such run
+  /// is reported only once.
   void warn_of_other_job(PeerId from, const Heartbeat& heartbeat, RunOutbox& out);
   /// Handles a broadcast or retransmitted delta. In an asynchronous run, the replica adds the delta
   /// to the sums immediately. In a synchronous run, it buffers the delta until it is committed.
   void on_delta(std::span<const std::byte> payload, Instant now, RunOutbox& out);
-  /// Repairs the local state from another member's `snapshot`, if it belongs to this run.
+  /// Repairs the local state using a `snapshot` from another member. Does nothing if the snapshot
+  /// belongs to a different run.
   void catch_up(Snapshot& snapshot, PeerId from, Instant now, RunOutbox& out);
   void on_evaluated(const EvaluationReport& report, Instant now, RunOutbox& out);
   void request_stop(std::string note, Instant now, RunOutbox& out);

@@ -11,10 +11,11 @@ namespace hogwild::sgd {
 /// Runs the reductions for this member's final evaluation. It also decides when to abort an
 /// unfinished reduction:
 ///
-/// * --max-time aborts a refinement pass. Other reductions still evaluate the current model.
-/// * A signal has the same effect, but limits the other reductions to kInterruptedReduceTimeout.
-/// * `hogwild stop` acts like a signal, but only after that timeout, so that a nearly finished
-///   refinement can complete.
+/// * Reaching --max-time aborts a refinement pass. The reductions that evaluate the current model
+///   still run.
+/// * A signal has the same effect, but also limits those reductions to kInterruptedReduceTimeout.
+/// * `hogwild stop` acts like a signal, but takes effect only after kInterruptedReduceTimeout, so
+///   that a nearly finished refinement can complete.
 /// * --join-timeout limits the wait for a partition that has no working reader.
 ///
 /// Thread safety: network thread only.
@@ -27,13 +28,13 @@ class FinalReductions {
   /// Starts a reduction. The result is delivered in a ContinueEvaluation command.
   /// REQUIRES: no reduction is under way.
   void start(ReduceRequest request, Instant now);
-  /// Advances the current reduction, if any. Returns a wait if some partition has no working
-  /// reader.
+  /// Advances the current reduction, if any. Returns a Wait if any partition has no working reader.
   [[nodiscard]] std::optional<Wait> on_tick(Instant now, RunOutbox& out);
   /// Aborts the current reduction, if any, without producing a total.
   void abandon(RunOutbox& out);
 
-  /// Makes the current reduction and all later reductions abort whenever they would have to wait.
+  /// Disables waiting. From now on, a reduction that would have to wait is aborted instead. This
+  /// also applies to the current reduction.
   void stop_waiting() { may_wait_ = false; }
   [[nodiscard]] bool may_wait() const { return may_wait_; }
   /// Interrupts the refinement at the user's request. Heartbeats forward the request to the member
@@ -47,8 +48,8 @@ class FinalReductions {
 
  private:
   struct CurrentReduction {
-    bool is_pass;        ///< True for a pass of the refinement.
-    std::uint64_t pass;  ///< See ReduceRequest::passes().
+    bool is_pass;        ///< True if this reduction is a refinement pass.
+    std::uint64_t pass;  ///< The number of the refinement pass; see ReduceRequest::passes().
     Instant started_at;
   };
 
@@ -70,8 +71,8 @@ class FinalReductions {
   std::optional<CurrentReduction> reduction_;
   bool may_wait_ = true;
   std::uint64_t led_pass_ = 0;
-  /// The led_pass() of each rival coordinator when this member first saw that rival. A rival is a
-  /// member that ranks first while this member is leading the refinement.
+  /// Maps each rival coordinator to its led_pass() at the time this member first saw it. A rival is
+  /// another member that ranks first while this member is leading the refinement.
   std::map<PeerId, std::uint64_t> rival_passes_;
   std::optional<Instant> first_started_at_;  ///< When start() was first called.
   std::optional<Instant> cancelled_at_;

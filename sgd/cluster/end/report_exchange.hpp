@@ -20,8 +20,8 @@ class ReportExchange {
                  Termination& termination)
       : local_(local), state_(state), stop_rules_(stop_rules), termination_(termination) {}
 
-  /// Adopts the stop order and the results from a `heartbeat` of this run, and records whether a
-  /// report must be downloaded.
+  /// Handles a `heartbeat` from a member of this run. Adopts the stop order and results that it
+  /// contains, and records whether a report must be downloaded.
   void on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now, RunOutbox& out);
   /// Returns the report to download and the members that have it, or nullopt if none is needed.
   [[nodiscard]] std::optional<FetchTarget> find_target() const;

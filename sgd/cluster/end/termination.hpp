@@ -57,11 +57,12 @@ class Termination {
   /// Enters kDone once all live members have confirmed the result, or after a timeout.
   /// REQUIRES: the state is kConfirmed.
   std::optional<Wait> await_confirmations(Instant now, RunOutbox& out);
-  /// Returns a Wait for the members that still need the result, if any.
+  /// If any members still need the result, returns a Wait that describes them.
   /// REQUIRES: the state is kDone.
   [[nodiscard]] std::optional<Wait> find_wait_to_exit(Instant now) const;
 
-  /// Adopts the ending section of a `heartbeat` from this run. REQUIRES: the section is present.
+  /// Merges the ending section of `heartbeat`, which comes from a member of this run, into the
+  /// local state. REQUIRES: the section is present.
   void on_heartbeat(const Heartbeat& heartbeat, Instant now, RunOutbox& out);
   /// Handles the result of the final evaluation. `report` contains the metrics that the caller
   /// computed, and `outcome` contains the evaluated state and its history row. Creates the final
@@ -78,8 +79,8 @@ class Termination {
   /// Ends the run without the other members, because this member is the last to leave.
   void end_alone(Instant now, RunOutbox& out);
 
-  /// Returns true if all live members have stopped with the same deltas (in kStopped), or all
-  /// members have confirmed the final state (in kDone).
+  /// In kStopped, returns true if all live members have stopped with the same deltas. In kDone,
+  /// returns true if all members have confirmed the final state.
   [[nodiscard]] bool is_barrier_complete() const;
   /// Returns true if the sender of `heartbeat` has a final record that this member should adopt.
   [[nodiscard]] bool needs_report_from(const Heartbeat& heartbeat) const;
@@ -102,7 +103,8 @@ class Termination {
   [[nodiscard]] std::optional<Wait> await_coordinator(Instant now, RunOutbox& out);
   /// Returns true if a live member has exported the model of the final record with the id `record`.
   [[nodiscard]] bool is_exported(std::uint64_t record) const;
-  /// Returns true if the final record with `updates` and `id` should replace the local record.
+  /// Returns true if the local final record should be replaced by the record that has the given
+  /// update count and id.
   [[nodiscard]] bool prefers_record(std::uint64_t updates, std::uint64_t id) const;
   [[nodiscard]] bool expects_restarts(Instant now) const;
   [[nodiscard]] std::vector<PeerId> list_unconfirmed_members(Instant now) const;
@@ -123,9 +125,10 @@ class Termination {
   std::set<OriginId> done_origins_;  ///< The origins of the processes that have reported a result.
   /// True if all live members had confirmed by the time this member finished.
   bool has_reached_all_ = false;
-  /// The id of a final record that was rejected, or abandoned because no member holds its state.
+  /// The id of a final record that this member has discarded, either because it was rejected or
+  /// because no member holds the matching state.
   std::uint64_t abandoned_record_id_ = 0;
-  /// Start of the current period in which no live member holds the final state.
+  /// If no live member holds the final state, the time at which this condition began.
   std::optional<Instant> orphaned_since_;
 };
 

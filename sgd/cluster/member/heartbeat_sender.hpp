@@ -23,9 +23,9 @@ class HeartbeatSender {
   /// `local` must outlive this object.
   explicit HeartbeatSender(LocalMember& local) : local_(local) {}
 
-  /// Sends `heartbeat` to the live members `to`. Each copy echoes the receiver's last timestamp,
-  /// and includes a rotating subset of the version vector of `replica`. `replica` is null before
-  /// the first run.
+  /// Sends `heartbeat` to each of the live members in `to`. Each copy echoes the receiver's last
+  /// timestamp, and includes a rotating subset of the replica's version vector. `replica` is null
+  /// before the first run.
   void send(Heartbeat heartbeat, std::span<const PeerId> to, Replica* replica, Instant now,
             RunOutbox& out);
 
@@ -50,8 +50,8 @@ class HeartbeatSender {
   TokenBucket early_budget_{/*per_second=*/100, /*burst=*/1000};
 };
 
-/// Returns the coordinator's heartbeat period. The coordinator must send several heartbeats per
-/// coordinator timeout, because some may be lost. It is always enough to send six heartbeats per
+/// Returns the coordinator's heartbeat period. Because heartbeats can be lost, the coordinator must
+/// send several of them within each coordinator timeout. It never needs to send more than six per
 /// kMinCoordinatorTimeout.
 [[nodiscard]] inline std::chrono::nanoseconds coordinator_period(const Timeouts& timeouts) {
   return std::max<std::chrono::nanoseconds>(kMinCoordinatorTimeout / 6,

@@ -58,7 +58,7 @@ class TickSchedule {
     note_change();
     wake_at(now);
   }
-  /// Returns true if a change has not been sent in heartbeats yet.
+  /// Returns true if there is a state change that has not yet been announced in a heartbeat.
   [[nodiscard]] bool has_change() const { return has_change_; }
   /// Records that all changes so far have been sent in heartbeats.
   void clear_change() { has_change_ = false; }
@@ -84,7 +84,7 @@ class Lifecycle {
     kDraining,   ///< The workers have been asked to stop, but have not exited yet.
     kStopped,    ///< Has published its last delta. Waiting for the final record or final state.
     kConfirmed,  ///< Holds exactly the state that the final record identifies.
-    kDone,       ///< No longer waiting for other members to confirm. The model is final.
+    kDone,       ///< The model is final, and this member has stopped waiting for confirmations.
   };
   enum class Presence : std::uint8_t {
     kStaying,
@@ -118,10 +118,11 @@ class Lifecycle {
   /// Adopts the stop order `order`, unless the current order takes precedence. The first order
   /// causes the transition kTraining → kDraining or kFollowing → kStopped.
   void adopt_stop(const StopOrder& order, Instant now, RunOutbox& out);
-  /// Replaces the final record. kConfirmed → kStopped.
+  /// Replaces the final record. If the state is kConfirmed, it reverts to kStopped.
   /// REQUIRES: there is a stop order, and the state is not kDone.
   void adopt_record(FinalRecord record, Instant now);
-  /// Discards the final record, because no member holds the matching state. kStopped → kStopped.
+  /// Discards the final record because no member holds the matching state. The state remains
+  /// kStopped.
   void abandon_record(Instant now);
   /// Records that the local state matches the final record. kStopped → kConfirmed.
   void confirm(Instant now, RunOutbox& out);
@@ -133,8 +134,8 @@ class Lifecycle {
   void begin_leave(Instant now, RunOutbox& out);
   /// Finishes leaving the cluster. kLeaving → kGone.
   void complete_leave();
-  /// Leaves as the last member. kLeaving → kLastOut. If the run has not stopped yet, stops it with
-  /// the order `interruption`.
+  /// Leaves as the last member (kLeaving → kLastOut). If the run has not stopped yet, it is stopped
+  /// using `interruption` as the stop order.
   void leave_as_last(const StopOrder& interruption, Instant now, RunOutbox& out);
 
   /// Asserts that the target run, stop order, final record and presence are valid for the state.
@@ -146,7 +147,7 @@ class Lifecycle {
   [[nodiscard]] Instant state_since() const { return state_since_; }
   /// Returns the phase, a coarser version of state() that is sent in heartbeats.
   [[nodiscard]] Phase phase() const;
-  /// Returns true from start_workers() until on_workers_stopped().
+  /// Returns true between the calls to start_workers() and on_workers_stopped().
   [[nodiscard]] bool has_workers() const {
     return state_ == State::kTraining || state_ == State::kDraining;
   }
@@ -163,7 +164,8 @@ class Lifecycle {
   [[nodiscard]] bool has_left() const { return presence_ > Presence::kLeaving; }
   /// Returns when this member started leaving or when its workers exited, whichever is later.
   [[nodiscard]] Instant leaving_since() const { return std::max(leave_began_at_, drained_at_); }
-  /// Returns true if this member was the last to leave, and the run had no agreed result by then.
+  /// Returns true if this member was the last to leave, and left before the run had an agreed
+  /// result.
   [[nodiscard]] bool is_interrupted() const { return is_interrupted_; }
 
  private:

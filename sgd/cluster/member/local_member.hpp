@@ -55,7 +55,9 @@ struct RunOptions {
   std::optional<std::chrono::nanoseconds> join_timeout{};
   /// True if this member keeps running after the run (--on-finish serve).
   bool keeps_serving = false;
-  bool waits_for_job = false;  ///< True if `join_timeout` applies only while in a run.
+  /// If true, `join_timeout` applies only while this member is in a run, so the member can wait for
+  /// a job indefinitely.
+  bool waits_for_job = false;
   bool reads_by_job = false;  ///< True if this member reads its rows only after a LoadRows command.
 
   /// Returns true if this member is configured to train on its own rows.
@@ -67,8 +69,8 @@ struct RunOptions {
   }
 };
 
-/// The parts of this member that outlive any one run: its options, its data, its lifecycle and its
-/// table of peers. Run and all of its steps share one instance.
+/// Holds the state of this member that persists across runs: its options, data, lifecycle and peer
+/// table. A single instance is shared by Run and all of its protocol steps.
 ///
 /// Thread safety: network thread only.
 class LocalMember {
@@ -90,7 +92,7 @@ class LocalMember {
 
   [[nodiscard]] PeerId id() const { return id_; }
   [[nodiscard]] std::uint64_t start_time() const { return start_time_; }
-  /// Returns true if this member started later than member `id`, which `peer` describes.
+  /// Returns true if this member started later than `peer`, whose id is `id`.
   [[nodiscard]] bool is_younger_than(PeerId id, const Peer& peer) const {
     return std::pair(peer.start_time, id) < std::pair(start_time_, id_);
   }
@@ -108,11 +110,13 @@ class LocalMember {
   /// Discards the loaded data, and requests a reload with the input options of `job`.
   /// REQUIRES: !awaits_data(), and this member is not in a run.
   void load_rows(Job job, RunOutbox& out);
-  /// Returns the Job::reading_key of the last load_rows(), if there was one.
+  /// Returns the Job::reading_key of the job most recently passed to load_rows(), or nullopt if
+  /// load_rows() has not been called.
   [[nodiscard]] std::optional<std::uint64_t> reading_key() const {
     return read_job_ ? std::optional(read_job_->reading_key) : std::nullopt;
   }
-  /// Returns true from request_data() until set_data().
+  /// Returns true if request_data() has been called and the matching set_data() call is still
+  /// pending.
   [[nodiscard]] bool awaits_data() const { return awaits_data_; }
   /// Adds the background job `job` to `out`. Its completion counts as an input and triggers a tick.
   void start_job(RunJob job, RunOutbox& out);
@@ -126,13 +130,15 @@ class LocalMember {
     assert(id == id_ ? data_ != nullptr : peers_.contains(id));
     return id == id_ ? data_->shard : peers_.find(id)->heartbeat.shard;
   }
-  /// Returns the settings of a run that this member creates, before apply_defaults().
+  /// Returns the settings to use if this member creates a run. apply_defaults() has not been
+  /// applied to them yet.
   [[nodiscard]] const RunSettings& settings() const { return settings_; }
-  /// Returns the job that this member defines. For a joiner, returns the requirements that a job
-  /// must satisfy.
+  /// Returns the job that this member defines. If this member is a joiner, the result instead
+  /// describes the requirements that a job must satisfy.
   [[nodiscard]] const Job& job() const { return job_; }
-  /// Makes this joiner define `job`, as if the job's options had been on its command line. Returns
-  /// false and changes nothing if the job's rows or another required input are not available here.
+  /// Adopts `job` as this joiner's own job, as if the job's options had been given on the command
+  /// line. Returns false and changes nothing if the job's rows or any other required input is
+  /// unavailable on this member.
   bool try_inherit_job(const Job& job);
   /// Undoes a successful call to try_inherit_job(), if there was one.
   void drop_inherited_job();
@@ -159,11 +165,12 @@ class LocalMember {
   RunOptions options_;
   RunSettings settings_ = resolve_settings(options_.job);
   Job job_;
-  /// The original `options_.job` and `settings_`, saved while an inherited job replaces them.
+  /// While an inherited job is in effect, holds the original values of `options_.job` and
+  /// `settings_` so that they can be restored.
   std::optional<std::pair<JobOptions, RunSettings>> own_options_;
   std::optional<RowIdentity> rows_;
   std::shared_ptr<const LocalData> data_;
-  std::optional<Job> read_job_;  ///< The argument of the last load_rows().
+  std::optional<Job> read_job_;  ///< The job most recently passed to load_rows().
   bool awaits_data_ = false;
   std::uint64_t progress_ = 0;
   Peers peers_;

@@ -48,14 +48,14 @@ struct Peer {
   std::map<OriginId, VersionVectorEntry> version_vector;
   Instant last_heartbeat_at{};
   Instant last_active_at{};  ///< When the peer last reported working on a coordinator task.
-  /// When the first heartbeat that contained a run id arrived.
+  /// When this member first received a heartbeat from the peer that contained a run id.
   std::optional<Instant> first_seen_in_run_at;
   /// When TCP requests to the peer started failing, if they are still failing.
   std::optional<Instant> failing_since;
   Instant retry_at{};  ///< Earliest time at which this member may retry joining the peer's run.
   /// The shortest round-trip time that was measured to the peer.
   std::chrono::nanoseconds best_round_trip = std::chrono::nanoseconds::max();
-  /// The sequence number that the peer has requested an Ack for, or 0 if there is none.
+  /// If the peer has requested an Ack, the sequence number to acknowledge. Otherwise 0.
   std::uint64_t requested_ack = 0;
   /// The number of ack requests sent since the peer's last ack or heartbeat.
   std::uint32_t unanswered_requests = 0;
@@ -87,8 +87,8 @@ class Peers {
     std::vector<PeerId> joined;
     std::map<PeerId, Peer> departed;
   };
-  /// Replaces the set of other members by `members`, which lists live, lost and departed members.
-  /// Returns the members that joined and departed.
+  /// Replaces the set of other members with `members`, which includes live, lost and departed
+  /// members. Returns the members that were added and removed.
   Changes set_members(const std::vector<MemberView>& members, Instant now);
   /// Records that this member has entered `run`.
   /// REQUIRES: `initial_members` is sorted.
@@ -99,8 +99,8 @@ class Peers {
   [[nodiscard]] Instant stalled_until() const { return stalled_until_; }
   /// Forgets all live members, because this member has left the cluster.
   void drop_all();
-  /// Stores a heartbeat from `from` and measures the round-trip time from it. Returns false, and
-  /// stores nothing, if a newer heartbeat arrived recently.
+  /// Stores a heartbeat received from member `from`, and uses it to measure the round-trip time.
+  /// Returns false and stores nothing if a newer heartbeat arrived recently.
   /// REQUIRES: contains(from).
   bool record_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now);
 
@@ -118,7 +118,8 @@ class Peers {
   [[nodiscard]] PeerId find_owner(OriginId origin) const;
   /// Returns the timeouts, which are adapted to the cluster's size and its round-trip times.
   [[nodiscard]] const Timeouts& timeouts() const { return timeouts_; }
-  /// Returns true if the last heartbeat of `peer` is less than 2 seconds old (more under load).
+  /// Returns true if the last heartbeat from `peer` is less than 2 seconds old. This limit is
+  /// extended when the cluster is under load.
   [[nodiscard]] bool is_fresh(const Peer& peer, Instant now) const;
 
   /// Returns true if `peer` is in the same run as this member, according to its newest heartbeat.
@@ -175,9 +176,10 @@ class Peers {
   [[nodiscard]] const std::vector<MemberView>& gone() const { return gone_; }
   /// Returns the name of the last member that announced `shard`, or "" if none did.
   [[nodiscard]] std::string find_shard_holder(const ShardKey& shard) const;
-  /// Returns the names of the live members `ids` as a phrase, such as "a, b, c and 4 others".
+  /// Formats the names of the live members in `ids` as a phrase, such as "a, b, c and 4 others".
   [[nodiscard]] std::string format_names(const std::vector<PeerId>& ids) const;
-  /// Returns a Wait for downloading `object` from one of the live members `donors`.
+  /// Returns a Wait that describes the download of `object` from one of the `donors`, which are
+  /// live members.
   [[nodiscard]] Wait wait_for_transfer(const std::string& object,
                                        const std::vector<PeerId>& donors) const;
 
@@ -185,8 +187,9 @@ class Peers {
   /// empty. Peers whose last request did not fail are preferred. Among those, peers with a recent
   /// heartbeat are preferred.
   [[nodiscard]] PeerId choose_source(std::vector<PeerId> candidates, std::mt19937_64& random) const;
-  /// Records the success or failure of a TCP request to `from`. After a failure, the next attempt
-  /// to join that peer's run is delayed by a quarter of the time that requests have been failing.
+  /// Records whether a TCP request to member `from` succeeded. After a failure, the next attempt to
+  /// join that peer's run is delayed. The delay is a quarter of the time since requests started
+  /// failing.
   void record_response(PeerId from, bool is_success, Instant now);
   /// Returns true if the member that publishes as `origin` is alive and has a recent heartbeat.
   [[nodiscard]] bool has_fresh_owner(OriginId origin, Instant now) const;

@@ -8,9 +8,9 @@
 
 namespace hogwild::sgd {
 
-/// Detects three kinds of stall: this process was frozen, the run receives no updates, or a wait
-/// has shown no progress for --join-timeout. The caller decides how to react. In all methods, `run`
-/// is the id of this member's run, or 0 if it has none.
+/// Detects three kinds of stall: this process was frozen, the run is receiving no updates, or a
+/// wait has made no progress for longer than the --join-timeout limit. The caller decides how to
+/// react. In all methods, `run` is the id of this member's run, or 0 if it is not in a run.
 ///
 /// Invariant: time during which the process was frozen never counts towards --join-timeout.
 class StallDetector {
@@ -31,8 +31,8 @@ class StallDetector {
   /// Resets is_paused() at the start of a tick.
   void clear_pause() { is_paused_ = false; }
   [[nodiscard]] bool is_paused() const { return is_paused_; }
-  /// Returns a Wait for the other trainers if no update has arrived for kStallDelay. Time before
-  /// `entered_at` is not counted.
+  /// If no update has arrived within kStallDelay, returns a Wait indicating that this member is
+  /// waiting for the other trainers. Time before `entered_at` is not counted.
   [[nodiscard]] std::optional<Wait> find_wait_for_updates(Instant entered_at, Instant now) const;
 
   // ── Waits ──

@@ -32,20 +32,21 @@ inline constexpr std::chrono::milliseconds kWarmUpHeartbeatInterval{10};
 inline constexpr std::chrono::seconds kWarmUpTime{1};
 /// The heartbeat interval at the end of a run, where each protocol step takes one heartbeat.
 inline constexpr std::chrono::milliseconds kEndingHeartbeatInterval{20};
-/// The warm-up and ending intervals grow by this much per pair of members, up to the normal
-/// heartbeat interval.
+/// The warm-up and ending heartbeat intervals increase by this amount for each pair of members, but
+/// never exceed the normal heartbeat interval.
 inline constexpr std::chrono::microseconds kFastHeartbeatIntervalPerPair{100};
 /// The minimum time between two sweeps of heartbeats, so that simultaneous changes share a sweep.
 inline constexpr std::chrono::milliseconds kMinSweepInterval{5};
-/// A heartbeat counts as recent for this long. Losing 20 heartbeats in a row indicates a broken
-/// link. Extended.
+/// How long a heartbeat is considered recent. This spans 20 heartbeats, and losing that many in a
+/// row indicates a broken link. Extended.
 inline constexpr std::chrono::seconds kHeartbeatFreshness{2};
 /// The time between ticks when a member has no workers, and therefore no short timers to check.
 inline constexpr std::chrono::milliseconds kIdleTickInterval{100};
-/// The minimum time between two ticks, per other member. A tick iterates over all members, so
-/// ticking on every message would have quadratic cost.
+/// The minimum time between ticks is this value multiplied by the number of other members. Each
+/// tick iterates over all members, so ticking on every message would have quadratic cost.
 inline constexpr std::chrono::microseconds kMinTickIntervalPerMember{20};
-/// The minimum time before a small request is retried. It allows for a scheduling delay.
+/// The minimum time before a small request is retried. It is long enough to tolerate a scheduling
+/// delay.
 inline constexpr std::chrono::milliseconds kMinRetryInterval{20};
 /// Round-trip times are clamped to this value, so that a faulty member cannot stall the timers.
 inline constexpr std::chrono::seconds kMaxRoundTrip{10};
@@ -55,8 +56,9 @@ inline constexpr std::chrono::seconds kMaxRoundTrip{10};
 /// How long to wait for an inactive coordinator before taking over. This is longer than the
 /// scheduling pauses on a busy host.
 inline constexpr std::chrono::milliseconds kMinCoordinatorTimeout{1500};
-/// The maximum time to wait for another member's task, such as an evaluation, if this member can
-/// skip the task or do it itself. This prevents a faulty member from blocking the run forever.
+/// The maximum time to wait for another member to finish a task, such as an evaluation. It applies
+/// only to tasks that this member can skip or perform itself, and prevents a faulty member from
+/// blocking the run forever.
 inline constexpr std::chrono::minutes kTaskTimeout{10};
 
 // ── Entering a run ──
@@ -74,7 +76,8 @@ inline constexpr std::chrono::milliseconds kHeartbeatFragmentWait{200};
 inline constexpr std::chrono::milliseconds kSnapshotRequestDelay{10};
 /// How long a new run waits for missing initial members, and keeps all deltas for them. Extended.
 inline constexpr std::chrono::seconds kInitialMemberTimeout{10};
-/// The default of --join-timeout. It allows for a reboot, or for a new pod on another machine.
+/// The default value of --join-timeout. It is long enough for a host to reboot, or for a
+/// replacement pod to start on another machine.
 inline constexpr std::chrono::minutes kDefaultJoinTimeout{10};
 /// How long to wait before warning about missing data, in case a member with data is about to join.
 inline constexpr std::chrono::seconds kMissingDataWarningDelay{5};
@@ -84,19 +87,22 @@ inline constexpr std::chrono::seconds kMissingDataWarningDelay{5};
 /// The broadcast interval grows by this much per member, so that a member sends at most 4,000
 /// timer-driven batches of deltas per second.
 inline constexpr std::chrono::microseconds kBroadcastIntervalPerMember{250};
-/// Upper bound on the time between asynchronous deltas. That time grows as the run goes on, and the
-/// bound limits the work lost in a crash.
+/// Upper bound on the interval between deltas in an asynchronous run. The interval grows as the run
+/// progresses, so this bound limits how much work is lost in a crash.
 inline constexpr std::chrono::duration<double> kMaxBatchingTime{1};
-/// The time without progress that counts as a stall. A run that receives no updates for this long
-/// is reported as waiting. A member that stalls during a reduction or transfer is replaced. Dead
-/// members are detected sooner. Extended.
+/// How long an operation may go without progress before it is considered stalled. A run that
+/// receives no updates for this long is reported as waiting, and a member that stalls during a
+/// reduction or transfer is replaced. Dead members are detected before this timeout expires.
+/// Extended.
 inline constexpr std::chrono::seconds kStallDelay{30};
-/// The time between refills of the workers' queue with --rate. It is too short to be noticeable.
+/// How often the workers' queue is refilled when --rate is set. The interval is short enough not to
+/// be noticeable.
 inline constexpr std::chrono::milliseconds kRateLimitedFeedInterval{20};
-/// How much work the workers' queue holds, so that they stay busy if the network thread is delayed.
+/// The capacity of the workers' queue, measured in training time. The queued work keeps the workers
+/// busy if the network thread is delayed.
 inline constexpr std::chrono::duration<double> kMaxQueuedTime{0.2};
-/// A member that has fallen behind the others still finishes its partition if that takes less than
-/// this time, because redistributing the rows would take just as long.
+/// A member that has fallen behind the others still finishes its partition if the remaining work
+/// takes less than this long. Redistributing the rows would not be any faster.
 inline constexpr std::chrono::duration<double> kMaxRemainingTime{0.02};
 
 // ── Synchronous rounds ──
@@ -106,27 +112,29 @@ inline constexpr std::chrono::milliseconds kDefaultRoundTime{20};
 /// Rounds grow longer when messages are slow, but only up to this limit, so that the model is still
 /// updated regularly.
 inline constexpr std::chrono::milliseconds kMaxRoundTime{500};
-/// The minimum extra time that a round waits for stragglers. It allows for a scheduling delay.
+/// The minimum extra time that a round waits for stragglers. It is long enough to tolerate a
+/// scheduling delay.
 inline constexpr std::chrono::milliseconds kMinStragglerGrace{10};
 /// The maximum time that the first round waits for the initial members. Extended.
 inline constexpr std::chrono::seconds kFirstRoundTimeout{10};
-/// A coordinator is considered slow if its queueing delay exceeds this value, which equals several
-/// rounds of the default length.
+/// A coordinator is considered slow if its queueing delay exceeds this threshold, which is several
+/// times the default round length.
 inline constexpr std::chrono::milliseconds kMaxCoordinatorDelay{100};
 /// How long a coordinator may be slow before it hands over to another member. With this value, a
 /// slow coordinator delays the run about as much as an unresponsive one.
 inline constexpr std::chrono::milliseconds kSlowCoordinatorTimeout = kMinCoordinatorTimeout;
-/// Rounds count as stalled after this time without a coordinator. A normal takeover is faster.
+/// The rounds are considered stalled if there has been no coordinator for this long. A takeover
+/// normally completes in less time.
 inline constexpr std::chrono::seconds kStalledRoundsDelay{1};
 
 // ── Repair ──
 
-/// Bounds on the delay between two snapshot downloads. The delay doubles each time a snapshot does
-/// not help.
+/// The minimum and maximum delay between snapshot downloads. The delay doubles each time a snapshot
+/// fails to resolve the problem.
 inline constexpr std::chrono::milliseconds kMinSnapshotBackoff{500};
 inline constexpr std::chrono::seconds kMaxSnapshotBackoff{30};
-/// How long to wait for a snapshot that can be installed without losing deltas. After that, the
-/// member with fewer updates accepts the loss. Extended.
+/// How long to wait for a snapshot that can be installed without losing deltas. After this timeout,
+/// the member with fewer updates installs a snapshot even if deltas are lost. Extended.
 inline constexpr std::chrono::seconds kLosslessMergeTimeout{4};
 /// How long a member keeps all deltas after resuming a run, in case other members restart later.
 inline constexpr std::chrono::minutes kRestartRetention{10};
@@ -147,11 +155,12 @@ inline constexpr std::chrono::seconds kMaxBarrierWait{10};
 /// The minimum time to wait for a slow member's share of a reduction before reassigning it. This is
 /// longer than the scheduling pauses on a busy host.
 inline constexpr std::chrono::seconds kMinReduceStragglerWait{1};
-/// The minimum amount of reduction time over which member speeds are compared. It spans several
-/// scheduler time slices and several CPU quota periods.
+/// Member speeds are compared over a window that contains at least this much reduction time. The
+/// window spans several scheduler time slices and several CPU quota periods.
 inline constexpr std::chrono::milliseconds kMinPaceWindow{250};
-/// The time allowed for a reduction to evaluate the model after the user interrupts the refinement.
-/// This timeout plus kLeaveTimeout is less than the 10 s grace period of `docker stop`.
+/// The time limit for the reduction that evaluates the model after the user interrupts the
+/// refinement. The sum of this timeout and kLeaveTimeout is less than the 10 s grace period of
+/// `docker stop`.
 inline constexpr std::chrono::seconds kInterruptedReduceTimeout{3};
 /// How long to wait for the other members to confirm the final state, which may require them to
 /// download a snapshot. Extended.
@@ -160,8 +169,8 @@ inline constexpr std::chrono::seconds kMaxConfirmationWait{15};
 /// doubles on each retry, to allow for slow links. It is short enough that this member can recover
 /// from two stalled donors within kMaxConfirmationWait.
 inline constexpr std::chrono::seconds kMinReportPatience = kMaxConfirmationWait / 4;
-/// How long a confirmed member waits for a member that has not joined the run yet. A short run may
-/// end before that member has learned of it. Extended.
+/// How long a member that has confirmed the result waits for members that have not joined the run
+/// yet. This is needed because a short run can end before they have learned of it. Extended.
 inline constexpr std::chrono::seconds kMaxJoinWait{2};
 /// How long a finished member waits for members that still need the result but are making no
 /// progress. Extended.
@@ -210,18 +219,19 @@ class Timeouts {
   /// interval. Otherwise, if only the coordinator measured long delays, it would send heartbeats
   /// less often than the other members expect, and they would replace it.
   [[nodiscard]] Duration coordinator_heartbeat_interval() const;
-  /// Returns the time between two heartbeats at the start and the end of a run, when members wait
-  /// for each other's state. `minimum` applies to small, healthy clusters.
+  /// Returns the heartbeat interval used at the start and end of a run, when members are waiting
+  /// for each other's state. `minimum` is the interval for a small, healthy cluster.
   [[nodiscard]] Duration fast_heartbeat_interval(Duration minimum) const;
-  /// Returns the time between two checks of all timers and members while the run is busy.
+  /// Returns the interval between ticks while the run is busy. Each tick checks all timers and
+  /// members.
   [[nodiscard]] Duration tick_interval() const;
   /// Returns the time between two broadcasts of deltas, or the length of a synchronous round.
   /// `minimum` is the value of --broadcast-interval.
   [[nodiscard]] Duration broadcast_interval(Duration minimum) const;
   /// Returns how long to wait for a response before a small request is sent again.
   [[nodiscard]] Duration retry_interval() const;
-  /// Returns how long this member waits before taking over a task from an inactive coordinator. The
-  /// timeout is multiplied by the number of members that rank ahead of this member.
+  /// Returns how long a member waits before taking over a task from an inactive coordinator.
+  /// Callers multiply this timeout by the number of members that rank ahead of this member.
   [[nodiscard]] Duration coordinator_timeout() const;
   /// Returns `timeout`, lengthened for a large or overloaded cluster. The extra time is the amount
   /// by which coordinator_timeout() exceeds its minimum. Use this function for every wait that
@@ -237,7 +247,7 @@ class Timeouts {
   [[nodiscard]] Duration per_member(Duration each) const {
     return each * static_cast<Duration::rep>(member_count_);
   }
-  /// Returns the shortest time between two heartbeats that the queueing delay allows.
+  /// Returns the lower bound on the heartbeat interval, derived from the current queueing delay.
   [[nodiscard]] Duration overload_interval() const;
 
   std::size_t member_count_ = 1;

@@ -35,12 +35,13 @@ struct Wait {
   std::string text;
   /// True if the member will eventually proceed on its own, so it does not need to give up.
   bool ends_by_itself = false;
-  /// When the wait may end even if no input arrives. Members in a run do not need this deadline,
-  /// because they tick regularly.
+  /// The time at which the wait may end even if no input arrives. Members in a run do not need this
+  /// deadline, because they tick regularly.
   Instant until = Instant::max();
 };
 
-/// Returns `wait` with a deadline at the next idle tick, for a wait that may end without any input.
+/// Returns `wait` with its deadline set to the next idle tick. Use this for waits that can end even
+/// if no input arrives.
 [[nodiscard]] inline Wait with_timer(Wait wait, Instant now) {
   wait.until = now + kIdleTickInterval;
   return wait;

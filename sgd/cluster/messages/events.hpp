@@ -42,15 +42,18 @@ struct LoadRows {
 };
 /// Parse these `segments` and keep their rows, then call Run::on_data_loaded().
 struct ReadSegments {
-  std::vector<std::uint32_t> segments;  ///< Ascending positions in LocalData::segment_bytes.
+  /// The segments to parse, as indices into LocalData::segment_bytes, in ascending order.
+  std::vector<std::uint32_t> segments;
 };
-/// Compute statistics of the local data, then call Run::on_data_loaded(). For a shard, compute its
-/// DataSummary and its response to `request`; see shard_statistics.hpp. Otherwise compute the
-/// DataSummary of exactly these `segments`.
+/// Compute statistics for the local data, then call Run::on_data_loaded(). If the data is a shard,
+/// compute its DataSummary and the response to `request`; see shard_statistics.hpp. Otherwise,
+/// compute a DataSummary that covers only the listed `segments`.
 struct ComputeStatistics {
-  std::vector<std::uint32_t> segments;  ///< Ascending positions in LocalData::segment_bytes.
+  /// The segments to summarize, as indices into LocalData::segment_bytes, in ascending order.
+  std::vector<std::uint32_t> segments;
   std::shared_ptr<const ShardStatistics> request{};
-  std::vector<std::uint64_t> segment_starts{};  ///< See ReduceRequest::segment_starts.
+  /// The number of the first row of each segment; see ReduceRequest::segment_starts.
+  std::vector<std::uint64_t> segment_starts{};
 };
 /// Encode the local rows using the run's constants, then call Run::on_data_loaded().
 struct EncodeRows {};
@@ -82,7 +85,7 @@ struct ComputeReduction {
 struct ExportModel {};
 /// Leave the cluster, because this node's options or data conflict with the run.
 struct LeaveRefused {
-  std::string reason;  ///< The explanation. It may contain user data, such as class names.
+  std::string reason;  ///< Describes the conflict. May contain user data, such as class names.
 };
 /// Leave the cluster, because the workers computed a value that is too large.
 struct LeaveOverflowed {};
@@ -95,7 +98,8 @@ struct LeaveTimedOut {
 
 namespace notice {
 
-/// A problem that only needs to be logged. docs/reference/operations.md explains each `name`.
+/// A problem that is logged but requires no other handling. The possible values of `name` are
+/// documented in docs/reference/operations.md.
 struct Warning {
   /// A field value. A PeerId is logged as the member's name.
   using Value = std::variant<std::string, std::uint64_t, PeerId>;
@@ -125,8 +129,8 @@ struct StateConfirmed {
 struct FellBehind {
   PeerId source;
 };
-/// An object received from `source` could not be decoded. If `source` is this member, the object
-/// could not be encoded.
+/// An object received from `source` could not be decoded. If `source` is this member, the notice
+/// instead means that a local object could not be encoded.
 struct InvalidObject {
   PeerId source;
   const char* kind;  ///< The kind of object, such as "snapshot".
@@ -141,7 +145,7 @@ struct CoordinatorChanged {
   std::uint64_t term;
   std::string reason;
 };
-/// The synchronous rounds have lost their `coordinator`.
+/// The synchronous rounds no longer have a coordinator. `coordinator` is the member that was lost.
 struct CoordinatorLost {
   PeerId coordinator;
   std::string reason;

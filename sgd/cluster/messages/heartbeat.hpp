@@ -37,16 +37,18 @@ namespace hogwild::sgd {
 /// A member's stage in its run, as reported to the other members. See
 /// sgd/cluster/member/lifecycle.hpp for the more detailed local states and their transitions.
 enum class Phase : std::uint8_t {
-  kNoRun = 0,      ///< Waiting for other members, for data, or for a member that has a run.
-  kJoining = 1,    ///< Waiting for a snapshot. Other members retain the newer deltas for it.
-  kTraining = 2,   ///< Holds the run state. Trains, or only applies deltas if it has no data.
+  kNoRun = 0,    ///< Not in a run. Waiting for other members, for data, or for a run to join.
+  kJoining = 1,  ///< Waiting for a snapshot. Other members retain the newer deltas for it.
+  /// Holds the run state and is training. A member without data only applies deltas.
+  kTraining = 2,
   kStopped = 3,    ///< Has published its last delta.
   kConfirmed = 4,  ///< Holds exactly the state that the final record identifies.
   kDone = 5,  ///< All live members have confirmed, or this member has stopped waiting for them.
 };
 
-/// Returns true if `updates` exceeds 1.25 × `other_updates` + 1,000. When two runs or states
-/// compete, the margin prevents slightly outdated counts from deciding which one wins.
+/// Returns true if `updates` exceeds 1.25 × `other_updates` + 1,000. This is used to choose between
+/// two competing runs or states. The margin prevents a slightly outdated count from deciding the
+/// outcome.
 [[nodiscard]] inline bool is_clearly_ahead(std::uint64_t updates, std::uint64_t other_updates) {
   return static_cast<double>(updates) > 1.25 * static_cast<double>(other_updates) + 1000;
 }
@@ -73,7 +75,7 @@ struct StopOrder {
 
 /// The state of a member's training rows.
 enum class RowState : std::uint8_t {
-  kNone,      ///< No training rows, and the user did not specify any.
+  kNone,      ///< The member has no training rows, because the user specified no training data.
   kLoading,   ///< Loading the training data that the user specified.
   kEmpty,     ///< The data is loaded, but contains no rows for the job.
   kEncoding,  ///< Converting the rows to the run's feature order.
@@ -82,9 +84,11 @@ enum class RowState : std::uint8_t {
 
 /// The Heartbeat section sent by a member that is not in a run yet.
 struct WaitingSection {
-  bool has_checkpoint = false;    ///< True if the sender is about to resume a checkpoint.
-  bool has_seeds = false;         ///< True if the sender was started with --join.
-  bool has_lost_members = false;  ///< See Bootstrap::has_lost_members().
+  bool has_checkpoint = false;  ///< True if the sender is about to resume a checkpoint.
+  bool has_seeds = false;       ///< True if the sender was started with --join.
+  /// True if --expect was reached earlier, but fewer members are present now; see
+  /// Bootstrap::has_lost_members().
+  bool has_lost_members = false;
 };
 
 /// The Heartbeat section sent by a member that holds the state of a run.
@@ -92,35 +96,49 @@ struct RunningSection {
   OriginId origin = 0;  ///< The id under which the sender publishes deltas. Never 0.
   /// True if the sender's workers are running, so more deltas may follow.
   bool has_workers = false;
-  bool lacks_memory = false;  ///< See lacks_memory().
-  bool is_slow = false;       ///< See Election::is_slow().
-  bool is_stalled = false;    ///< True if the sender is no longer training at the reported `rate`.
-  bool awaits_download = false;  ///< See Coverage::awaits_download().
-  std::uint64_t updates = 0;     ///< Number of updates from all members in the sender's replica.
-  std::uint64_t last_seq = 0;    ///< The sequence number of the sender's last delta.
-  std::uint64_t rate = 0;        ///< The sender's recent updates per second; 0 if unknown.
-  std::optional<double> rate_limit{};       ///< See RowFeeder::rate_limit().
-  std::uint64_t first_epoch = 0;            ///< The first epoch in which the sender owns rows.
-  std::uint64_t applied_hash = 0;           ///< See Replica::applied_hash().
-  std::uint64_t digest = 0;                 ///< See Replica::digest().
+  /// True if the sender has too little free memory to lead the refinement; see lacks_memory().
+  bool lacks_memory = false;
+  /// True if the sender is too slow to lead the refinement or cannot reach a shard; see
+  /// Election::is_slow().
+  bool is_slow = false;
+  bool is_stalled = false;  ///< True if the sender is no longer training at the reported `rate`.
+  /// True if the sender must download the training rows before it can train; see
+  /// Coverage::awaits_download().
+  bool awaits_download = false;
+  /// The number of updates applied to the sender's replica, including other members' updates.
+  std::uint64_t updates = 0;
+  std::uint64_t last_seq = 0;  ///< The sequence number of the sender's last delta.
+  std::uint64_t rate = 0;      ///< The sender's recent updates per second; 0 if unknown.
+  /// The sender's rate limit in rows per second, if any; see RowFeeder::rate_limit().
+  std::optional<double> rate_limit{};
+  std::uint64_t first_epoch = 0;  ///< The first epoch in which the sender owns rows.
+  /// A hash of the set of deltas that the sender has applied; see Replica::applied_hash().
+  std::uint64_t applied_hash = 0;
+  /// A checksum of the sender's replicated state; see Replica::digest().
+  std::uint64_t digest = 0;
   std::uint64_t history_size = 0;           ///< The number of rows in the evaluation history.
   std::vector<HistoryPoint> recent_rows{};  ///< The last few rows of the evaluation history.
-  /// The deltas that the sender has received, for a subset of the origins; see
-  /// HeartbeatSender::send().
+  /// Lists the deltas that the sender has received. Each heartbeat covers only a subset of the
+  /// origins; see HeartbeatSender::send().
   std::vector<VersionVectorEntry> version_vector{};
 };
 
-/// The Heartbeat section sent by a member that has a stop order for its run.
+/// The Heartbeat section that a member includes once its run has been ordered to stop.
 struct EndingSection {
   StopOrder stop{};  ///< The earliest stop order known to the sender.
   /// In kStopped, true if the sender knows that all live members have stopped with the same deltas.
   /// In kDone, true if all live members have confirmed the final state. Receivers trust this flag,
   /// so a broken link between two members does not delay the end of the run.
   bool is_barrier_complete = false;
-  bool is_refinement_cancelled = false;  ///< See FinalReductions::cancel().
-  std::uint64_t refinement_pass = 0;     ///< See RefinementProgress::last_pass().
-  std::uint64_t saved_pass = 0;          ///< See RefinementProgress::saved_pass().
-  std::uint64_t led_pass = 0;            ///< See FinalReductions::led_pass().
+  /// True if the user has interrupted the refinement; see FinalReductions::cancel().
+  bool is_refinement_cancelled = false;
+  /// The last refinement pass that the sender worked on; see RefinementProgress::last_pass().
+  std::uint64_t refinement_pass = 0;
+  /// The last refinement pass that the sender saved; see RefinementProgress::saved_pass().
+  std::uint64_t saved_pass = 0;
+  /// The last refinement pass that the sender started as coordinator; see
+  /// FinalReductions::led_pass().
+  std::uint64_t led_pass = 0;
   /// The number of members that hold the final state (Confirmation::confirmed). 0 before kDone.
   std::uint64_t confirmed_members = 0;
   std::uint64_t final_record_id = 0;  ///< The id of the sender's final record, or 0 if it has none.
@@ -139,30 +157,34 @@ struct Heartbeat {
   /// receiver subtracts this value from its clock to compute the round-trip time. It is 0 if the
   /// sender has not yet received a heartbeat from the receiver.
   std::uint64_t echo_us = 0;
-  std::uint64_t progress = 0;  ///< See LocalMember::progress().
+  /// A counter that increases while the sender makes progress on a long task; see
+  /// LocalMember::progress().
+  std::uint64_t progress = 0;
   Phase phase = Phase::kNoRun;
   RunId run = 0;  ///< The run that the sender is in or is joining; 0 in kNoRun.
   /// Identifies the sender's job; see RunState::job_key(). Before kTraining, it is the hash of the
   /// job that the sender has accepted, or 0 if there is none.
   std::uint64_t job_key = 0;
-  /// Job::reading_key of the sender's run, or of `job` if the sender is not in a run.
+  /// If the sender is in a run, this is the run's Job::reading_key. Otherwise, it is the reading
+  /// key of `job`.
   std::uint64_t reading_key = 0;
-  /// The job that the sender defines, if any, shortened by abridge(). A member that is in a run
-  /// does not define a job.
+  /// If the sender defines a job, this is a copy of that job, shortened by abridge(). Members
+  /// define a job only while they are not in a run.
   Job job{};
   RowState rows = RowState::kNone;
   std::optional<ShardKey> shard{};  ///< The partition that only the sender can read, if any.
   bool is_summing = false;  ///< True while the sender is computing its share of a reduction.
-  /// True if the sender's receive queue recently overflowed. Packet loss then does not indicate a
-  /// problem with the network link.
+  /// True if the sender's receive queue recently overflowed. In that case, packet loss does not
+  /// indicate a problem with the network link.
   bool is_overloaded = false;
   bool has_test = false;  ///< True if the sender has test rows to evaluate the model on.
   /// True if the sender is creating, evaluating or finalizing the run, or is waiting to take over
   /// the finalization. While this is set, lower-ranked members do not take over; see
   /// sgd/cluster/state/election.hpp.
   bool has_coordinator_task = false;
-  bool is_leaving = false;             ///< True if the sender is about to leave the cluster.
-  bool knows_receiver_leaves = false;  ///< True if the sender has seen the receiver's `is_leaving`.
+  bool is_leaving = false;  ///< True if the sender is about to leave the cluster.
+  /// True if the sender knows that the receiver is leaving, from the receiver's `is_leaving` flag.
+  bool knows_receiver_leaves = false;
 
   /// The sender's startup state. Present if and only if phase < kTraining.
   std::optional<WaitingSection> waiting{};
@@ -208,13 +230,15 @@ struct Nack {
   std::vector<SeqRange> missing;  ///< The sequence numbers to retransmit, in ascending order.
 };
 
-/// A cumulative acknowledgement that the sender has all deltas of `origin` up to the sequence
-/// number `seq`, or a request for such an acknowledgement. SendWindow uses it for flow control.
+/// A cumulative acknowledgement, which confirms that the sender has received all deltas from
+/// `origin` up to sequence number `seq`. The same message is also used to request an
+/// acknowledgement. SendWindow uses acks for flow control.
 struct Ack {
   RunId run = 0;
   OriginId origin = 0;
   std::uint64_t seq = 0;
-  bool is_request = false;  ///< True if the receiver should acknowledge as soon as it has `seq`.
+  /// True if this message asks the receiver to send an Ack as soon as it has received delta `seq`.
+  bool is_request = false;
 };
 
 /// Encodes or decodes a message, depending on the direction of `codec`.

@@ -29,7 +29,7 @@ enum class TransferKind : std::uint8_t {
   kSnapshot,     ///< A Snapshot, for a member that joins or has fallen behind.
   kReport,       ///< A RunReport, with the history and the final record.
   kBriefReport,  ///< A RunReport for a member that already holds the refined model.
-  kJob,          ///< The unabridged Job, for a joiner that has its own rows.
+  kJob,          ///< The complete (unabridged) Job. Requested by a joiner that has its own rows.
   kReduction,    ///< The PartialSum for the ReduceTask in the body of the request.
   kTrain,        ///< The run's training rows, as a row file.
   kTest,         ///< The run's test rows, as a row file.

@@ -30,8 +30,9 @@ struct RosterEntry {
 struct RoundCommit {
   /// Sequence number, which increases with each broadcast, including keep-alives.
   std::uint64_t number = 0;
-  /// Counts the changes of coordinator, for display. Unlike a term in Raft, it confers no
-  /// authority: is_newer_than() ignores it, and two coordinators may have the same term.
+  /// The number of times that the coordinator has changed. It is used only for display. Unlike a
+  /// term in Raft, it does not decide which commit wins: is_newer_than() ignores it, and two
+  /// coordinators may have the same term.
   std::uint64_t term = 0;
   std::uint64_t round = 0;     ///< The number of the round that this commit ends.
   std::uint64_t round_us = 0;  ///< The training time of the next round, in microseconds.
@@ -63,16 +64,18 @@ struct RoundReport {
   std::uint64_t commit_number = 0;
   /// The last round for which the member has published all of its deltas.
   std::uint64_t contributed_round = 0;
-  std::uint64_t last_seq = 0;  ///< The sequence number of the last delta of that contribution.
+  /// The sequence number of the member's last delta in `contributed_round`.
+  std::uint64_t last_seq = 0;
 };
 
-/// A datagram of the synchronous rounds. It holds either a RoundReport or one fragment of a
-/// RoundCommit, whose roster may be too long for one datagram.
+/// A datagram used in synchronous rounds. It holds either a RoundReport or one fragment of a
+/// RoundCommit. Commits are fragmented because the roster may not fit in one datagram.
 struct RoundMessage {
   RunId run = 0;
   std::uint8_t fragment_count = 0;  ///< The number of fragments of the commit; 0 for a report.
   std::uint8_t fragment_index = 0;
-  /// The commit, with only this fragment's slice of the roster. Unused in a report.
+  /// The commit. Its roster contains only the entries in this fragment. Unused if the message is a
+  /// report.
   RoundCommit commit{};
   RoundReport report{};  ///< The report. Used only if fragment_count is 0.
 };
@@ -86,7 +89,7 @@ class CommitAssembler {
 
  private:
   std::vector<std::optional<RoundCommit>> fragments_;
-  /// The sender and the number of the commit in fragments_.
+  /// Identifies the commit being reassembled in `fragments_`, by sender and commit number.
   std::pair<PeerId, std::uint64_t> key_;
 };
 

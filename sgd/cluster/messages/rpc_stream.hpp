@@ -22,8 +22,8 @@ using Body = std::function<std::span<const std::byte>(std::uint64_t offset)>;
 /// Returns a Body that consists of `first`, followed by `shared` if it is not null.
 [[nodiscard]] Body make_body(Bytes first, std::shared_ptr<const Bytes> shared = nullptr);
 
-/// One end of a TCP request and its response. Each end sends one Body and receives one, of any size
-/// and at any time.
+/// One endpoint of a TCP request/response exchange. Each endpoint sends one Body and receives one
+/// Body. A Body can have any size, and can be sent at any time.
 ///
 /// The protocol owns the RpcStream, and destroys it to cancel or refuse the request. The transport
 /// accesses it through a weak_ptr. The transport reads only while there is buffer space, so TCP
@@ -33,8 +33,8 @@ using Body = std::function<std::span<const std::byte>(std::uint64_t offset)>;
 class RpcStream {
  public:
   using Instant = std::chrono::steady_clock::time_point;
-  /// The capacity used for a body that is buffered entirely in memory. The transfer of a longer
-  /// body would stall.
+  /// The capacity to use when a body is buffered entirely in memory. A body larger than this would
+  /// stall the transfer.
   static constexpr std::uint64_t kMaxCapacity = std::uint64_t{1} << 36U;
 
   /// `wake_protocol` is called when a chunk has arrived, and on close().
@@ -57,8 +57,8 @@ class RpcStream {
   [[nodiscard]] bool has_arrived() const { return has_arrived_; }
   /// Returns true once the response has been transferred, or the connection has failed.
   [[nodiscard]] bool is_closed() const { return is_closed_; }
-  /// Returns the time of the last activity. A transferred chunk counts as activity, and so does a
-  /// call to set_capacity() while the buffer is full.
+  /// Returns the time of the last activity on the stream. Activity means either transferring a
+  /// chunk or calling set_capacity() while the buffer is full.
   [[nodiscard]] Instant active_at() const { return active_at_; }
 
   // ── For the transport ──
@@ -68,7 +68,8 @@ class RpcStream {
   [[nodiscard]] bool has_room() const { return buffered_bytes_ <= capacity_; }
   /// Returns the next chunk to send. The last chunk is empty. REQUIRES: has_body().
   [[nodiscard]] Bytes next_chunk(Instant now);
-  /// Stores a chunk that next_chunk() has returned at the other end. An empty chunk ends the body.
+  /// Stores a received chunk, which the other endpoint obtained from next_chunk(). An empty chunk
+  /// marks the end of the body.
   void receive(Bytes chunk, Instant now);
   /// Detaches the transport, after success or failure.
   void close(Instant now);

@@ -21,15 +21,15 @@ namespace hogwild::sgd {
 struct ShardResult {
   ShardKey shard;
   std::string holder;       ///< The name of the last node that had the shard; empty if unknown.
-  double epochs = 0;        ///< The number of passes over its rows.
+  double epochs = 0;        ///< The number of passes made over the shard's rows.
   bool is_missing = false;  ///< True if the run ended because this shard was missing.
 };
 
 /// The agreed outcome of a run. It identifies the final state and holds the metrics of the final
 /// model. The coordinator creates it, and every member obtains it before it exports the model.
 struct FinalRecord {
-  // The two highest bits of id() mark skipped steps. The lower id wins a tie, so a record with
-  // skipped steps cannot replace the record of a refined model.
+  // The two highest bits of id() are set when the corresponding step was skipped. Because the lower
+  // id wins a tie, a record with skipped steps cannot replace the record of a refined model.
   static constexpr std::uint64_t kUncheckedBit = std::uint64_t{1} << 63U;
   static constexpr std::uint64_t kUnrefinedBit = std::uint64_t{1} << 62U;
 
@@ -42,7 +42,7 @@ struct FinalRecord {
   EvaluationReport result;
   /// The whole evaluation history. Its last row is the final state.
   std::vector<HistoryPoint> history{};
-  /// The number of epochs whose counts of missed and repeated rows are final.
+  /// The number of epochs for which the counts of missed and repeated rows can no longer change.
   std::uint64_t closed_epochs = 0;
   /// The contribution of each shard. Empty unless the run uses --shard.
   std::vector<ShardResult> shards{};
@@ -125,7 +125,8 @@ struct StateSnapshot {
   ReplicaSnapshot replica;  ///< The sums, and the version vector of the deltas that they contain.
   std::vector<HistoryPoint> history;
   std::optional<StopOrder> stop;
-  std::shared_ptr<const ReduceRequest> refinement;  ///< See RefinementProgress::saved().
+  /// The saved request from which the refinement can resume; see RefinementProgress::saved().
+  std::shared_ptr<const ReduceRequest> refinement;
   /// The final record, if any. A checkpoint includes it only if the run cannot be continued.
   std::optional<FinalRecord> final_record;
   /// In a synchronous run, the commit that produced this state.
@@ -146,34 +147,37 @@ struct Snapshot {
 struct RunReport {
   std::vector<HistoryPoint> history;
   std::optional<FinalRecord> final_record;
-  std::shared_ptr<const ReduceRequest> refinement{};  ///< See RefinementProgress::saved().
+  /// The saved request from which the refinement can resume; see RefinementProgress::saved().
+  std::shared_ptr<const ReduceRequest> refinement{};
 };
 
-/// Serializes a run's fixed description `spec` and its changing `state` as one Snapshot, without
-/// copying them. `sums` is used in place of the sums in `state`. Returns an empty buffer if the
-/// decoder would reject the snapshot.
+/// Serializes `spec` (the immutable description of a run) and `state` (its mutable state) as one
+/// Snapshot, without copying either. `sums` is written instead of the sums in `state`. Returns an
+/// empty buffer if the decoder would reject the snapshot.
 [[nodiscard]] Bytes encode_snapshot(const RunSpec& spec, const StateSnapshot& state,
                                     const SumsSnapshot& sums);
 /// Encodes or decodes a message, depending on the direction of `codec`. Decoding fails if the sizes
 /// or digests in the message do not match the run's spec.
 void code(Codec& codec, Snapshot& snapshot);
 /// Encodes or decodes `report`, depending on the direction of `codec`. Decoding fails if the report
-/// does not match the run that `spec` describes. If the final record's model is `known`, only the
-/// model's hash is sent, and decoding fails unless the receiver passes an equal model.
+/// does not match the run described by `spec`. If the model in the final record equals `known`,
+/// only its hash is sent. In that case, the receiver must pass the same model as `known`, or
+/// decoding fails.
 void code(Codec& codec, RunReport& report, const RunSpec& spec,
           const std::shared_ptr<const Solution>& known = nullptr);
 /// Encodes or decodes all fields of `result` except its number, depending on the direction of
-/// `codec`. Decoding fails if it does not match the run that `spec` describes. The model `known` is
-/// not sent, because both ends already have it.
+/// `codec`. Decoding fails if the result does not match the run described by `spec`. `known` is a
+/// model that both sides already have, and is therefore not sent.
 void code(Codec& codec, EvaluationReport& result, const RunSpec& spec,
           const std::shared_ptr<const Solution>& known = nullptr);
-/// Encodes or decodes `shares`. The receiver must check that it can read the first share.
+/// Encodes or decodes `shares`. After decoding, the receiver must verify that it can read the
+/// partitions in the first share.
 void code(Codec& codec, Subtree& shares);
 /// Encodes or decodes `request`, which must match `format`.
 void code(Codec& codec, ReduceRequest& request, const ReduceFormat& format);
 /// Encodes or decodes `task`.
 void code(Codec& codec, ReduceTask& task, const ReduceFormat& format);
-/// Returns false if a sum in `answer` is infinite or NaN.
+/// Returns true if all sums in `answer` are finite (neither infinite nor NaN).
 [[nodiscard]] bool has_finite_sums(const ReduceAnswer& answer);
 /// Encodes or decodes `answer`, which must have the shape that `request` asks for.
 void code(Codec& codec, ReduceAnswer& answer, const ReduceRequest& request,

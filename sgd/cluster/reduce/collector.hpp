@@ -77,10 +77,11 @@ class ReduceCollector {
   [[nodiscard]] bool lacks_reader() const;
   /// Returns the members whose answers are missing, which may include this member.
   [[nodiscard]] std::vector<PeerId> list_awaited_members() const;
-  /// Returns the failing or stalled members that the reduction must wait for, because no other
-  /// reader can replace them.
+  /// Returns the members that are failing or stalled, but that the reduction must still wait for
+  /// because no other reader can replace them.
   [[nodiscard]] std::vector<PeerId> list_failing_members() const;
-  /// Returns the longest time that any member has been failing, even if it has reported progress.
+  /// Returns the longest time for which any member has been failing. Members that have reported
+  /// progress are included.
   [[nodiscard]] std::chrono::nanoseconds failing_time() const;
 
  private:

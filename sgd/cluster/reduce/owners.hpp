@@ -22,10 +22,11 @@ class ReduceOwners {
   /// outlive this object.
   ReduceOwners(const LocalMember& local, std::vector<Partition> partitions)
       : local_(&local), partitions_(std::move(partitions)) {}
-  /// Assigns the partitions of the run `spec`.
+  /// Assigns owners to the partitions of the run described by `spec`.
   ReduceOwners(const LocalMember& local, const RunSpec& spec);
 
-  /// Sets the live members that have rows. Call it first on each tick.
+  /// Sets the readers, which are the live members that have rows. On each tick, call this before
+  /// any other method.
   void set_readers(const std::vector<PeerId>& readers);
   void set_suspect(PeerId member, bool is_suspect);
   /// Records that `member` has parsed `partitions`. Before a run exists, `member` also becomes the
@@ -57,18 +58,19 @@ class ReduceOwners {
   const LocalMember* local_;
   std::vector<Partition> partitions_;
   bool has_run_ = false;
-  double reading_s_per_byte_ = 0;  ///< The cost of a member's first access to a segment.
+  /// The time, in seconds per byte, that a member needs to read a segment for the first time.
+  double reading_s_per_byte_ = 0;
   /// The maximum number of members that own partitions. Set only if all members train on all rows.
   std::optional<std::size_t> max_owners_;
   std::vector<PeerId> initial_members_;
-  std::vector<PeerId> given_readers_;  ///< The last argument of set_readers().
+  std::vector<PeerId> given_readers_;  ///< The list most recently passed to set_readers().
   /// The readers: this member first, then the others in order of succession.
   std::vector<PeerId> readers_;
   std::set<PeerId> suspects_;
   std::set<PeerId> relieved_;
   /// The owner of each partition, as computed by divide(suspects_).
   std::vector<PeerId> owners_ = std::vector<PeerId>(partitions_.size());
-  /// The (member, partition) pairs for which the member has parsed the partition.
+  /// Records which members have parsed which partitions, as (member, partition index) pairs.
   std::set<std::pair<PeerId, std::uint32_t>> loaded_;
 };
 

@@ -17,14 +17,15 @@ namespace hogwild::sgd {
 /// Thread safety: network thread only.
 class PaceMonitor {
  public:
-  /// The fraction of all rows that each member owns. Members without rows may be missing.
+  /// Maps each member to the fraction of all rows that it owns. Members without rows may be
+  /// omitted.
   using Loads = std::map<PeerId, double>;
 
   /// `root` is the member that collects the reductions.
   explicit PaceMonitor(PeerId root) : root_(root) {}
 
-  /// Records the `times` of one reduction. If this completes a window, returns the slow members.
-  /// Each is mapped to the delay, in seconds, that it has caused since it was last on time.
+  /// Records the `times` of one reduction. If this completes a window, returns a map from each slow
+  /// member to the total delay, in seconds, that the member has caused since it was last on time.
   [[nodiscard]] std::map<PeerId, double> add(std::span<const ShareTime> times, const Loads& loads);
 
  private:
@@ -41,8 +42,9 @@ class PaceMonitor {
   std::map<PeerId, Lateness> late_;
 };
 
-/// Returns max(1, load of `member` / mean load). A member may take longer than the others by this
-/// factor without counting as slow, because any other member would need as long for the same rows.
+/// Returns max(1, load of `member` / mean load). A member may take this many times longer than the
+/// others without being considered slow, because any other member would need just as long to
+/// process the same rows.
 [[nodiscard]] double compute_overload(const PaceMonitor::Loads& loads, PeerId member);
 
 }  // namespace hogwild::sgd

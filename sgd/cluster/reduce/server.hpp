@@ -17,8 +17,8 @@ namespace hogwild::sgd {
 /// Thread safety: network thread only.
 class ReduceServer {
  public:
-  /// Creates a server that computes only data statistics until enter_run() is called. `local` must
-  /// outlive the server.
+  /// Creates a server. Until enter_run() is called, the server can only compute data statistics.
+  /// `local` must outlive the server.
   explicit ReduceServer(LocalMember& local) : local_(local) {}
   /// Drops all tasks, and starts serving the reductions of a run. The arguments must remain valid
   /// until the next call.
@@ -59,7 +59,7 @@ class ReduceServer {
   std::map<PeerId, std::shared_ptr<Task>> tasks_;  ///< Tasks, keyed by parent.
   /// Unfinished computations, keyed by parent.
   std::map<PeerId, std::shared_ptr<Computation>> computations_;
-  /// The computation that is running, which may have been dropped since it began.
+  /// The computation that is currently running. It may have been dropped after it started.
   std::shared_ptr<Computation> computing_;
 };
 

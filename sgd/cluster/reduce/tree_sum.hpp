@@ -10,7 +10,7 @@
 
 namespace hogwild::sgd {
 
-/// The sum over this member's own share.
+/// The result of summing this member's own share.
 struct OwnAnswer {
   bool is_done = false;
   /// The sum, or nullopt if the computation failed. Valid only if `is_done` is true.
@@ -28,7 +28,8 @@ struct Branch {
   /// Time spent waiting for the answer, excluding any time when this member's receive buffer was
   /// full.
   double waited_s = 0;
-  /// The time up to which `waited_s` has been counted. Set only while `waited_s` is growing.
+  /// While the wait is being timed, the time at which `waited_s` was last updated. Otherwise
+  /// nullopt.
   std::optional<Instant> waits_since = started_at;
 
   /// Returns the member at the top of this branch.
@@ -44,11 +45,12 @@ struct Branch {
   /// Returns true if no answer will arrive, because the computation or connection failed, the
   /// member is gone, or the answer stalled after its first bytes.
   [[nodiscard]] bool has_failed(const Peers& peers, Instant now) const;
-  /// Brings `waited_s` up to date. Call it after each change of the stream.
+  /// Updates `waited_s`. Call this whenever the state of the stream changes.
   void update_wait(Instant now);
 };
 
-/// The shares of a finished Branch, in their original order.
+/// The outcome of a finished Branch: which shares were added to the total, and which are missing.
+/// Both lists keep the original order.
 struct BranchResult {
   Subtree added;
   Subtree missing;
