@@ -126,7 +126,9 @@ class Run {
   void request_stop(std::string note, Instant now, RunOutbox& out) {
     active_run().request_stop(std::move(note), now, out);
   }
-  /// Allows the run to end without the partitions that no member can read. REQUIRES: joined().
+  /// Stops waiting for the partitions that no member can read, so that the run can end without
+  /// them.
+  /// REQUIRES: joined().
   void give_up_on_rows() { active_run().final_reductions().stop_waiting(); }
   /// Reports that this node is making progress on a long task, such as loading data or finalizing
   /// the run. Call it about once per second during the task, so that waiting members do not time
@@ -176,7 +178,8 @@ class Run {
   [[nodiscard]] bool is_training() const { return lifecycle().has_workers(); }
   /// Returns true once leave() has been called and the other members no longer need this member.
   [[nodiscard]] bool has_left() const { return lifecycle().has_left(); }
-  /// Returns true if this member was the last to leave, and has not reached ExportModel yet.
+  /// Returns true if this member was the last to leave the run and has not yet issued the
+  /// ExportModel command.
   [[nodiscard]] bool is_ending_alone() const {
     return lifecycle().presence() == Lifecycle::Presence::kLastOut && phase() != Phase::kDone;
   }
@@ -203,7 +206,7 @@ class Run {
   }
   /// Returns the result of the refinement, once the final record is confirmed.
   [[nodiscard]] const Solution* solution() const;
-  /// Returns which members hold the result, once the run is done.
+  /// Returns the record of which members hold the result. Available once the run is done.
   [[nodiscard]] const Confirmation& confirmation() const;
   /// Returns whether the job was completed as specified. Available once the run is done.
   [[nodiscard]] std::optional<Outcome> outcome() const;
@@ -214,7 +217,7 @@ class Run {
     return *run_;
   }
   [[nodiscard]] RunId run_id() const { return run_ ? spec()->id : 0; }
-  /// Schedules the tick that follows an input.
+  /// Schedules an immediate tick after an input has been handled.
   void on_input(Instant now) { local_.ticks().wake_at(now); }
   void check_invariants() const;
   /// Runs `job` inline if its input size `bytes` is small, and otherwise adds it to `out` as a
@@ -250,7 +253,8 @@ class Run {
   void on_snapshot(FetchResult fetched, Instant now, RunOutbox& out);
   void on_run_prepared(PreparedRun run, SnapshotSource source, Instant now, RunOutbox& out);
   void enter_run(PreparedRun run, SnapshotSource source, Instant now, RunOutbox& out);
-  /// Returns a function that prepares a snapshot for on_run_prepared(). Any thread may call it.
+  /// Returns a function that prepares a snapshot for on_run_prepared(). The returned function may
+  /// be called from any thread.
   [[nodiscard]] std::function<JobCompletion(Snapshot)> make_preparer(SnapshotSource source);
 
   LocalMember local_;

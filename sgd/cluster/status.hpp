@@ -12,7 +12,8 @@
 
 namespace hogwild::sgd {
 
-/// Status metrics for this member and its run. Without a run, most fields keep their defaults.
+/// Status metrics for this member and its run. If this member is not in a run, most fields keep
+/// their default values.
 struct RunStatus {
   Instant waiting_since{};           ///< When the reason in Run::wait() last changed.
   bool has_background_work = false;  ///< True while other threads train, evaluate or decode.
@@ -25,17 +26,18 @@ struct RunStatus {
   bool lacks_memory = false;  ///< True if this member has too little memory to lead the refinement.
   double local_rate = 0;      ///< This member's updates per second.
   double cluster_rate = 0;    ///< Cluster-wide updates per second. Set only while `is_progressing`.
-  /// This member's own or inherited rate limit; see RowFeeder.
+  /// The rate limit of this member, whether set locally or inherited; see RowFeeder.
   std::optional<double> rate_limit{};
   double elapsed_s = kUnknown;
-  double remaining_s = kUnknown;  ///< Estimated time until SGD reaches its first limit.
+  double remaining_s = kUnknown;  ///< Estimated time until SGD reaches any of its limits.
   /// Number of rows in shards that have no live node.
   std::optional<std::uint64_t> rows_missing{};
-  RejectionCounts rejections{};  ///< Invalid messages since the process started, by reason.
+  /// The number of invalid messages received since the process started, broken down by reason.
+  RejectionCounts rejections{};
   SnapshotCounters snapshots{};
 };
 
-/// Status of the local copy of the model. All fields are zero without a run.
+/// Status of the local copy of the model. All fields are zero if this member is not in a run.
 struct ReplicaStatus {
   std::uint64_t digest = 0;  ///< Hash of the gradient sums.
   std::uint64_t updates = 0;

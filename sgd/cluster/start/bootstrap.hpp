@@ -45,7 +45,8 @@ class Bootstrap {
   /// run.
   using Step = std::variant<Wait, Refusal, Resume, RunPlan>;
 
-  /// Returns what this member must do or wait for. Call it on every tick in kWaiting.
+  /// Returns the action that this member must take next, or the condition it is waiting for. Call
+  /// it on every tick while the phase is kWaiting.
   [[nodiscard]] Step step(Instant now, RunOutbox& out);
   /// Allows this member to start a run, because it has contacted a seed or has no seed to contact.
   void allow_start(Instant now);
@@ -57,7 +58,8 @@ class Bootstrap {
 
   // ── Creating a run ──
 
-  /// Returns true if --expect was reached earlier, but fewer members are present now.
+  /// Returns true if the member count has reached --expect in the past, but has since dropped below
+  /// it.
   [[nodiscard]] bool has_lost_members() const {
     return met_job_ && !has_expected_members(*met_job_);
   }
@@ -93,9 +95,9 @@ class Bootstrap {
   void set_checkpoint(Snapshot checkpoint);
   /// Returns true if there is a checkpoint and this member intends to resume it.
   [[nodiscard]] bool will_resume() const;
-  /// Checks the checkpoint against this member's job, once the data is loaded. A checkpoint of a
-  /// different job is dropped if its run has finished. If that run is unfinished, an error message
-  /// for the user is returned.
+  /// Checks the checkpoint against this member's job, once the data is loaded. If the checkpoint
+  /// belongs to a different job and its run has finished, it is dropped. If it belongs to a
+  /// different job and its run is unfinished, returns an error message for the user.
   [[nodiscard]] std::expected<void, std::string> validate_checkpoint();
   /// Returns true if `peer` is training the same job as the checkpoint, but is missing some of the
   /// checkpoint's updates. This member then resumes its checkpoint instead of fetching a snapshot,
@@ -116,10 +118,11 @@ class Bootstrap {
   [[nodiscard]] bool has_newcomers(Instant now) const;
   [[nodiscard]] std::optional<Refusal> find_refusal() const;
   [[nodiscard]] Step resume_unless_replaced() const;
-  /// Returns a Wait for the members whose run this member may still enter, if any.
+  /// If other members are in a run that this member may still enter, or may start or resume such a
+  /// run, returns a Wait that names those members.
   [[nodiscard]] std::optional<Wait> find_wait_for_run() const;
-  /// Returns a Wait until the first heartbeat of each new member arrives, because a new member may
-  /// already be in a run or define a different job.
+  /// Returns a Wait if a new member has not sent its first heartbeat yet. The wait is necessary
+  /// because that member may already be in a run or define a different job.
   [[nodiscard]] std::optional<Wait> find_wait_for_newcomers(Instant now) const;
   /// Returns the peers that may count towards --expect, whether or not they are ready.
   [[nodiscard]] std::vector<PeerId> list_candidates(const RunSettings& settings) const;
@@ -144,7 +147,8 @@ class Bootstrap {
   StatisticsExchange statistics_;
   bool needs_seed_ = local_.options().must_meet_peer;
   std::uint64_t accepted_job_ = 0;
-  std::optional<Job> met_job_;  ///< The defined job, set once its --expect count has been reached.
+  /// The job whose --expect count has been reached, or nullopt if there is none.
+  std::optional<Job> met_job_;
   std::map<RunId, std::string> rejected_runs_;
   TakeoverTimer takeover_timer_;
   std::set<ShardKey> unfit_shards_;

@@ -44,8 +44,8 @@ class StatisticsExchange {
 
   /// Returns true if this member is waiting for answers and all readers are responsive.
   [[nodiscard]] bool is_collecting() const { return is_collecting_; }
-  /// Clears is_collecting() until a later step() waits for answers. Answers received so far are
-  /// kept.
+  /// Makes is_collecting() return false until a later call to step() waits for answers again.
+  /// Answers received so far are kept.
   void pause() { is_collecting_ = false; }
   /// Frees the statistics, which a member in a run no longer needs.
   void drop_total() { total_.reset(); }
@@ -64,11 +64,13 @@ class StatisticsExchange {
   LocalMember& local_;
   ReduceCollector& collector_;
   std::vector<Partition> partitions_;  ///< The last result of list_partitions().
-  Instant reading_since_{};            ///< When the members were asked to read `partitions_`.
+  /// When the members were asked to read the partitions in `partitions_`.
+  Instant reading_since_{};
   std::optional<ReduceAnswer> total_;  ///< The statistics of all `partitions_`.
   /// The merged statistics that were sent to the shards in the current request, if any.
   std::shared_ptr<const ShardStatistics> shard_statistics_;
-  bool has_sent_starts_ = false;  ///< True if the current request includes the segment starts.
+  /// True if the current request specifies the row at which each segment starts.
+  bool has_sent_starts_ = false;
   bool is_collecting_ = false;
 };
 

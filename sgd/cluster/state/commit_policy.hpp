@@ -15,7 +15,7 @@ class CommitPolicy {
  public:
   virtual ~CommitPolicy() = default;
 
-  /// Adds the last commit, if any, to a snapshot.
+  /// Stores the last commit in `snapshot`, if there is one.
   virtual void save(StateSnapshot& snapshot) const = 0;
   /// Continues from `snapshot`, which has just replaced the local state.
   virtual void on_snapshot_installed(const StateSnapshot& snapshot, Instant now) = 0;
@@ -25,7 +25,7 @@ class CommitPolicy {
   /// Returns true if the deltas of `origin` up to `seq` have been applied, or never will be because
   /// the state is final.
   [[nodiscard]] virtual bool has_applied(OriginId origin, std::uint64_t seq) const = 0;
-  /// Returns true if the other members no longer depend on this member for its deltas.
+  /// Returns true if the other members no longer need this member in order to obtain its deltas.
   [[nodiscard]] virtual bool has_handed_over() const = 0;
   /// Returns the other members that are contributing deltas.
   [[nodiscard]] virtual std::vector<PeerId> other_trainers(Instant now) const = 0;

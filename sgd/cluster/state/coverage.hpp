@@ -47,7 +47,7 @@ class Coverage {
   [[nodiscard]] std::vector<ShardKey> find_missing_shards() const;
   /// Returns the number of rows in the missing shards, or nullopt if the run has no shards.
   [[nodiscard]] std::optional<std::uint64_t> rows_missing() const;
-  /// Returns a Wait if no live member of the run has any training rows.
+  /// Returns a Wait if none of the live members of the run has training rows.
   [[nodiscard]] std::optional<Wait> find_wait_for_rows() const;
   /// Returns a Wait if any partition has no reader. Training is paused in that case.
   [[nodiscard]] std::optional<Wait> find_wait_for_partitions() const;

@@ -45,7 +45,7 @@ struct CoordinatorRank {
   /// training rows cannot finalize one.
   bool is_unable = false;
   bool lacks_memory = false;  ///< True if the member has too little memory to lead the refinement.
-  /// True if the run has stopped and another member has clearly more updates.
+  /// True if the run has stopped and another member has significantly more updates.
   bool is_behind = false;
   bool is_missing_test = false;   ///< True if the member has no test rows.
   bool is_missing_train = false;  ///< True if the member cannot train.
@@ -108,7 +108,8 @@ class TakeoverTimer {
   /// For the coordinator, it returns true immediately. For a member with n members ahead of it in
   /// `ranking`, it returns true once those members have been inactive for n × `timeout`. Their
   /// activity can postpone the takeover by at most n × kTaskTimeout. Set `is_capable` to false if
-  /// this member would produce a worse result. In that case, it always waits for the maximum time.
+  /// this member would produce a worse result. In that case, the takeover is always postponed by
+  /// the maximum time.
   [[nodiscard]] bool try_take_task(const CoordinatorRanking& ranking, bool is_capable,
                                    std::chrono::nanoseconds timeout, Instant now) {
     // A gap between calls means that a new task is due, or that this process was suspended.
@@ -123,7 +124,8 @@ class TakeoverTimer {
     return now - last_active_at >= ranking.members_ahead() * timeout;
   }
 
-  /// Restarts the timeout no earlier than `time`, which is when the previous task was completed.
+  /// Records that the previous task was completed at `time`, so that the timeout does not start
+  /// before then.
   void restart(Instant time) { due_at_ = std::max(due_at_, time); }
 
  private:
@@ -150,7 +152,8 @@ class Election {
   [[nodiscard]] bool try_take_task(Instant now, RunOutbox& out);
   /// Postpones a takeover, because another member has done the task.
   void note_task_done(Instant now) { takeover_timer_.restart(now); }
-  /// Returns true if this member's most recent takeover was from `member`.
+  /// Returns true if `member` is the coordinator that this member most recently took over a task
+  /// from.
   [[nodiscard]] bool has_bypassed(PeerId member) const { return member == bypassed_coordinator_; }
 
   /// Records that this member is too slow to lead the refinement, or cannot reach a shard. After

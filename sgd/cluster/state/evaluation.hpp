@@ -9,7 +9,7 @@ namespace hogwild::sgd {
 void begin_evaluation(EvaluationKind kind, LocalMember& local, RunState& state, Instant now,
                       RunOutbox& out);
 
-/// Continues the copy that begin_evaluation() has started, if any. Call it on every tick.
+/// Continues copying the sums if begin_evaluation() has started a copy. Call it on every tick.
 void continue_evaluation(LocalMember& local, RunState& state, Instant now, RunOutbox& out);
 
 /// Returns true if this member has too little free memory to lead the refinement.

@@ -13,9 +13,10 @@ namespace hogwild::sgd {
 
 /// The purpose of an evaluation, which also determines the state that is evaluated.
 enum class EvaluationKind : std::uint8_t {
-  kPeriodic,  ///< The current state during training, for a new history row.
-  kEndOfSgd,  ///< The final state, before the refinement changes its model.
-  kFinal,     ///< The final state, which is also evaluated on the training set.
+  kPeriodic,  ///< Evaluates the current state during training, to add a history row.
+  kEndOfSgd,  ///< Evaluates the final state before the refinement changes the model.
+  /// Evaluates the final state, and also computes the metrics on the training set.
+  kFinal,
 };
 
 /// Holds a run's evaluation history, and schedules the next evaluation. It only creates requests
@@ -35,8 +36,8 @@ class Evaluator {
   /// stop the run, an evaluation is also due after every epoch. Returns false while an evaluation
   /// is in progress, or if the history has no room for another row.
   [[nodiscard]] bool is_due(std::uint64_t updates, Instant now) const;
-  /// Schedules the next evaluation relative to an evaluation at `updates` and `now`. Any
-  /// evaluations that were due earlier are skipped.
+  /// Schedules the next evaluation, assuming that the previous one took place at time `now` with
+  /// `updates` updates. Any evaluations that were due earlier are skipped.
   void schedule_after(std::uint64_t updates, Instant now);
 
   /// Reserves the evaluator while the sums are being copied for begin().
@@ -49,7 +50,7 @@ class Evaluator {
     return pending_ && pending_->number == number;
   }
   /// Starts an evaluation of `sums` and returns the request for the caller to carry out. `at_s` is
-  /// the time since the start of the run, for the history row.
+  /// the time since the start of the run, which is recorded in the history row.
   /// REQUIRES: no evaluation is in progress.
   [[nodiscard]] EvaluationRequest begin(EvaluationKind kind,
                                         std::shared_ptr<const SumsSnapshot> sums, double at_s);
@@ -77,8 +78,8 @@ class Evaluator {
   /// Removes the refined model's point from the history, if present, because the run will be
   /// finalized again.
   void drop_refined_point();
-  /// Replaces the history and reschedules the next evaluation. `scalars` are the state's counters
-  /// at the last row.
+  /// Replaces the history and reschedules the next evaluation. `scalars` holds the state's counters
+  /// as of the last history row.
   void set_history(std::vector<HistoryPoint> history, std::vector<std::int64_t> scalars,
                    Instant now);
 

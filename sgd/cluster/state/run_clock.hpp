@@ -44,7 +44,8 @@ class RunClock {
   [[nodiscard]] double stopped_at_s() const { return stopped_at_s_.value(); }
   /// Returns when this member entered the run.
   [[nodiscard]] Instant entered_at() const { return entered_at_; }
-  /// Returns when the run was created. On a joiner, this is an estimate that is slightly too late.
+  /// Returns the time at which the run was created. On a joiner, the result is an estimate and is
+  /// slightly later than the true time.
   [[nodiscard]] Instant created_at() const { return created_at_; }
 
  private:

@@ -23,7 +23,8 @@
 
 namespace hogwild::sgd {
 
-/// A Snapshot together with the objects derived from it, ready to be entered.
+/// A Snapshot together with the objects derived from it, which a member needs in order to enter the
+/// run.
 struct PreparedRun {
   std::shared_ptr<const RunSpec> spec;
   std::shared_ptr<const UpdateRule> rule;

@@ -16,7 +16,7 @@ class SumsCopier {
  public:
   explicit SumsCopier(std::size_t slice_bytes) : slice_bytes_(slice_bytes) {}
 
-  /// Copies the next slice of `sums`. Returns the copy if it is complete, and otherwise null.
+  /// Copies the next slice of `sums`. Returns the finished copy, or null if more slices remain.
   [[nodiscard]] std::shared_ptr<const SumsSnapshot> try_copy(SharedSums& sums) {
     if (auto copy = last_copy_.lock(); copy && last_digest_ == sums.digest()) return copy;
 

@@ -58,9 +58,9 @@ class AntiEntropy {
   [[nodiscard]] std::vector<PeerId> donors() const;
   /// Replaces the local state with the snapshot `state` from member `donor`, and reapplies any
   /// logged deltas that are missing from the snapshot. Returns false if the snapshot is invalid,
-  /// has no new deltas, or would lose local deltas. After 4 seconds without a lossless snapshot,
-  /// the member with fewer updates accepts the loss. If this member's own deltas are lost, a
-  /// warning is added to `out`. The call may move from `state.replica`.
+  /// has no new deltas, or would lose local deltas. If no lossless snapshot has arrived after 4
+  /// seconds, the member with fewer updates accepts the loss. If this member's own deltas are lost,
+  /// a warning is added to `out`. May leave `state.replica` in a moved-from state.
   [[nodiscard]] bool try_install(StateSnapshot& state, PeerId donor, Instant now, RunOutbox& out);
 
  private:
@@ -78,7 +78,7 @@ class AntiEntropy {
   const Coverage& coverage_;
   CommitPolicy& commits_;
   bool has_mismatch_ = false;  ///< True once `digest_mismatch` has been reported.
-  /// The index of the origin at which trim_delta_log() continues.
+  /// The index of the origin that the next call to trim_delta_log() will start with.
   std::size_t next_trim_index_ = 0;
   bool needs_snapshot_ = false;
   /// When this member gave up on retransmission. Cleared once the replica has caught up.

@@ -51,8 +51,8 @@ class ImmediateCommits final : public CommitPolicy {
 
 /// Drives this member's workers in an asynchronous run.
 ///
-/// A row is *in flight* from when it is handed to the workers until the other members are known to
-/// have received its update. Rows in flight make the model stale, and can cause the run to
+/// A row is *in flight* from the time it is handed to the workers until the other members are known
+/// to have received its update. Rows in flight make the model stale, and can cause the run to
 /// overshoot its update limit.
 ///
 /// Invariant: this member never releases rows that would bring the number in flight above
@@ -88,8 +88,9 @@ class AsyncMode final : public TrainingMode {
  private:
   /// The state of the workers' queue after fill_queue().
   enum class FeedResult : std::uint8_t {
-    kFull,     ///< The queue is at its target length. Refill it when it is half empty.
-    kPartial,  ///< The rate limit is reached, or there are no rows. Retry after a short delay.
+    kFull,  ///< The queue is at its target length. Refill it when it is half empty.
+    /// The rate limit was reached or no rows were available. Retry after a short delay.
+    kPartial,
     /// This member must wait for other members, or the run has reached its update limit. Retry
     /// after the next input.
     kBlocked,
@@ -100,9 +101,10 @@ class AsyncMode final : public TrainingMode {
     std::uint32_t block_rows;         ///< The maximum number of rows in a block.
     std::uint64_t max_queued_blocks;  ///< The target length of the queue.
     std::uint64_t max_in_flight;      ///< See max_rows_in_flight().
-    std::uint64_t acknowledged_rows;  ///< How many of `fed_rows_` are no longer in flight.
-    double lookahead;                 ///< See RowFeeder::lookahead().
-    double max_updates;               ///< See RunState::max_updates().
+    /// The number of rows counted in `fed_rows_` that are no longer in flight.
+    std::uint64_t acknowledged_rows;
+    double lookahead;    ///< See RowFeeder::lookahead().
+    double max_updates;  ///< See RunState::max_updates().
   };
 
   // These functions are documented at their definitions.
@@ -138,12 +140,15 @@ class AsyncMode final : public TrainingMode {
   SendWindow window_{local_, state_, coverage_};
   Instant next_publish_at_{};
   Instant published_at_{};
-  Instant next_feed_at_ = Instant::max();  ///< When to retry the last feed, if it was rate-limited.
-  std::uint64_t fed_rows_ = 0;             ///< The number of rows given to the workers.
-  std::uint64_t queued_blocks_ = 0;        ///< The number of blocks in the workers' queue.
-  std::size_t trainer_count_ = 1;          ///< The number of trainers at the last unblocked feed.
-  bool is_blocked_ = false;                ///< True if the last feed ended with kBlocked.
-  bool is_waiting_ = false;                ///< See is_waiting_for_network().
+  /// When to retry filling the workers' queue, if the last attempt returned kPartial.
+  Instant next_feed_at_ = Instant::max();
+  std::uint64_t fed_rows_ = 0;       ///< The number of rows given to the workers.
+  std::uint64_t queued_blocks_ = 0;  ///< The number of blocks in the workers' queue.
+  /// The number of trainers as of the last call to feed() that was not blocked.
+  std::size_t trainer_count_ = 1;
+  /// True if the last attempt to fill the workers' queue returned kBlocked.
+  bool is_blocked_ = false;
+  bool is_waiting_ = false;  ///< See is_waiting_for_network().
 };
 
 }  // namespace hogwild::sgd

@@ -35,7 +35,7 @@ struct RoundInputs {
   /// True while a reproducible run is being evaluated. If this member is the coordinator, it must
   /// not end a round during that time.
   bool is_paused = false;
-  /// The number of trainers that the first round waits for; at least 1.
+  /// The number of trainers that must be present before the first round starts. At least 1.
   std::size_t initial_members = 1;
   /// The number of members that would take over as coordinator before this member.
   int members_ahead = 0;
@@ -103,7 +103,7 @@ class Rounds {
   /// Sets the other members that SWIM reports as alive. `live` maps each member to its origin, or
   /// to 0 if the origin is unknown.
   void set_live_members(std::map<PeerId, OriginId> live, Instant now);
-  /// Updates the run state and member state used for later decisions.
+  /// Stores the current state of the run and of this member, for use in later decisions.
   void set_inputs(const RoundInputs& inputs) { inputs_ = inputs; }
   /// Records that this member has published all of its deltas for `round`, and adds a report for
   /// the coordinator to `out`. If this member is the coordinator, it instead adds the commit once
@@ -132,7 +132,8 @@ class Rounds {
   [[nodiscard]] const std::string& coordinator_reason() const { return coordinator_.reason; }
   /// Returns true if the last commit lists this member as a participant of the rounds.
   [[nodiscard]] bool is_member() const { return commit_.find(replica_.self()) != nullptr; }
-  /// Returns true if the rounds are stalled, because there has been no coordinator for a second.
+  /// Returns true if the rounds are stalled, meaning that there has been no coordinator for one
+  /// second.
   [[nodiscard]] bool lacks_coordinator(Instant now) const;
   /// Returns the member that sent the newest commit or relayed report. That member has all deltas
   /// listed in the message. Returns 0 if this member created the newest commit.
@@ -158,9 +159,10 @@ class Rounds {
   /// This member's latest contribution, and the state needed to report it.
   struct Contribution {
     std::uint64_t round = 0;  ///< The last round that this member contributed to.
-    /// The sequence number of the last delta of that round.
+    /// The sequence number of the last delta that this member published for `round`.
     std::uint64_t last_seq = 0;
-    PeerId relay = 0;  ///< An additional member that relays the reports, or 0 if there is none.
+    /// The member that is also asked to relay this member's reports, or 0 if there is none.
+    PeerId relay = 0;
     Instant committed_at{};  ///< The last time that a commit included all of this member's work.
     Instant next_report_at{};
   };
@@ -178,10 +180,11 @@ class Rounds {
     /// When half of this round's contributions had arrived.
     std::optional<Instant> half_done_at{};
     Instant broadcast_at{};  ///< When a commit or keep-alive was last broadcast.
-    /// Time of the last commit that either included deltas from other members or had no deltas
-    /// missing.
+    /// When the last commit occurred that either included deltas from other members or was not
+    /// missing any deltas.
     Instant deltas_received_at{};
-    /// The moving average of the time from a round's deadline to its last contribution.
+    /// The moving average of the delay between a round's deadline and the arrival of its last
+    /// contribution.
     Duration message_delay{};
     /// When this member became much slower than most others, or nullopt if it is not slow.
     std::optional<Instant> slow_since{};
@@ -192,7 +195,7 @@ class Rounds {
   // Used by every member.
   /// Returns the newest commit that this member has received, whether or not it has been applied.
   [[nodiscard]] const RoundCommit& newest() const { return incoming_ ? *incoming_ : commit_; }
-  /// Returns the time without a commit after which reports are also sent through a relay.
+  /// Returns how long a member waits for a commit before it also sends its reports through a relay.
   [[nodiscard]] Duration relay_timeout() const { return timeouts_.coordinator_timeout() / 6; }
   [[nodiscard]] bool is_alive(PeerId peer, OriginId origin) const;
   void on_commit(PeerId from, RoundCommit commit, Instant now, RunOutbox& out);

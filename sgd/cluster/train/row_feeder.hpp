@@ -22,7 +22,7 @@
 namespace hogwild::sgd {
 
 /// Chooses the training rows for this member's workers, and publishes the resulting updates as
-/// deltas. The run's TrainingMode decides when to do either.
+/// deltas. The run's TrainingMode decides when each of these steps happens.
 ///
 /// Thread safety: network thread only.
 class RowFeeder {
@@ -60,7 +60,7 @@ class RowFeeder {
   /// Returns the epoch that this member should skip to in order to catch up with the other members,
   /// or nullopt if it should finish its current partition.
   [[nodiscard]] std::optional<std::uint64_t> epoch_to_skip_to() const;
-  /// Continues with this member's partition of `epoch`.
+  /// Skips ahead to `epoch`, and continues with the partition that this member owns in that epoch.
   void skip_to(std::uint64_t epoch) { block_sampler_.skip_to(epoch); }
   /// Returns the next block of rows to train on, or nullopt if there is none at the moment.
   [[nodiscard]] std::optional<RowRange> next_block();
@@ -80,9 +80,11 @@ class RowFeeder {
   /// in a run that was deliberately slowed down. The limit is not part of the job or of a
   /// checkpoint.
   [[nodiscard]] std::optional<double> rate_limit() const;
-  /// Refills the token bucket. It holds at most `max_rows` plus kMaxQueuedTime's worth of rows.
+  /// Refills the token bucket. Its capacity is `max_rows` plus the number of rows that the rate
+  /// limit allows in kMaxQueuedTime.
   void refill_tokens(std::uint64_t max_rows, Instant now);
-  /// Returns the number of rows that the rate limit allows now, or infinity without a limit.
+  /// Returns the number of rows that the rate limit currently allows, or infinity if there is no
+  /// rate limit.
   [[nodiscard]] double tokens() const { return tokens_; }
   void spend_tokens(std::uint32_t rows) { tokens_ -= rows; }
   void refund_tokens(std::uint32_t rows) { tokens_ += rows; }
@@ -93,9 +95,10 @@ class RowFeeder {
     rate_.add(now, pending.merged_updates());
     cluster_rate_.add(now, state_.updates());
   }
-  /// Adds the workers' `entries` to the broadcasts in `out`, together with the row blocks that they
-  /// complete. The last `waiting_blocks` blocks from next_block() have not been trained on yet.
-  /// Returns the number of rows whose updates are in the entries.
+  /// Adds the workers' `entries` to the broadcasts in `out`, together with the list of row blocks
+  /// that are now complete. `waiting_blocks` is the number of blocks most recently returned by
+  /// next_block() that have not been trained on yet. Returns the number of rows whose updates are
+  /// in the entries.
   /// REQUIRES: `entries` is not empty, and is sorted by cell.
   std::uint64_t publish(std::vector<CellDelta> entries, std::uint64_t waiting_blocks,
                         RunOutbox& out);
@@ -108,8 +111,8 @@ class RowFeeder {
   /// member. It is at least 1, and is computed from the rates in heartbeats.
   [[nodiscard]] double lookahead(Instant now) const;
   /// Sets the look-ahead and the progress in `control`. `latency_s` is the network delay of a
-  /// delta, and `interval_s` is the time between deltas. Pass 0 for both in a synchronous run,
-  /// where the workers wait for all deltas.
+  /// delta, and `interval_s` is the time between deltas. In a synchronous run, pass 0 for both,
+  /// because the workers wait for all deltas.
   void update_control(WorkerControl& control, double latency_s, double interval_s, Instant now);
 
   // ── Accessors ──

@@ -82,7 +82,8 @@ class SyncMode final : public TrainingMode {
   /// The maximum size of this member's batch in one round.
   struct BatchLimit {
     std::uint64_t rows = 0;
-    /// True if a longer round would not allow a larger batch, so the round may end early.
+    /// True if the batch could not grow even if the round were longer. In that case, the round may
+    /// end early.
     bool is_capped = false;
   };
 

@@ -69,7 +69,7 @@ class TrainingMode {
   /// which this function must be called again if no other input arrives.
   virtual Instant drive(WorkerChannel& workers, const LinkState& link, Instant now,
                         RunOutbox& out) = 0;
-  /// Publishes the last updates of workers that have exited.
+  /// Publishes the remaining updates after the workers have exited.
   virtual void publish_rest(PendingDelta& pending, Instant now, RunOutbox& out) = 0;
 
   /// Returns true if the workers are idle because the network cannot keep up.

@@ -30,7 +30,7 @@ class RowTransfers {
   [[nodiscard]] bool has_download(DataSplit split) const { return downloads_.contains(split); }
   /// Advances the downloads, and adds the received chunks to RunOutbox::chunks.
   void on_tick(Instant now, RunOutbox& out);
-  /// Resumes a download after the caller has stored its last chunks.
+  /// Resumes a download after the caller has stored the most recent chunks.
   void on_chunk_stored(DataSplit split, Instant now);
   /// Drops a download that has failed validation. The next attempt prefers other donors.
   void report_corrupt_data(DataSplit split, Instant now);

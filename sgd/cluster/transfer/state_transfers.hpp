@@ -12,13 +12,13 @@ namespace hogwild::sgd {
 /// Cumulative counters of the snapshots that this member sent and received, for metrics.
 struct SnapshotCounters {
   std::uint64_t received_total = 0;
-  /// The number of fetches that failed, were refused or were malformed.
+  /// The number of fetches that failed, were refused, or returned malformed data.
   std::uint64_t failed_total = 0;
   std::uint64_t sent_total = 0;
   std::uint64_t bytes_total = 0;  ///< The total size of the received and sent snapshots.
 };
 
-/// A deferred encoding of a snapshot or a run report.
+/// Holds a function that encodes a snapshot or a run report on demand.
 struct Encoder {
   std::function<Bytes()> encode;  ///< Encodes the object. May be called on any thread.
   std::size_t model_bytes = 0;    ///< Size of the model to be encoded, or 0 if there is no model.

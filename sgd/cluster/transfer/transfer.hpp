@@ -23,8 +23,8 @@ inline constexpr std::size_t kTreeDegree = 4;
 struct TransferRequest {
   TransferKind kind = TransferKind::kSnapshot;
   RunId run = 0;
-  /// Offset of the first byte to send from a row file. All donors have identical files, so any
-  /// donor can resume a download.
+  /// For a row file, the offset of the first byte to send. All donors have identical files, so a
+  /// download can be resumed from any donor.
   std::uint64_t offset = 0;
 };
 
@@ -48,7 +48,8 @@ void code(Codec& codec, TransferRequest& request);
 /// joiners.
 class Donor {
  public:
-  /// Stores `rpc_stream` until it ends, replacing any earlier request from `reader`.
+  /// Registers a request from `reader`, replacing any earlier request from that member.
+  /// `rpc_stream` is kept until the stream ends.
   void add(PeerId reader, std::shared_ptr<RpcStream> rpc_stream) {
     readers_[reader] = std::move(rpc_stream);
   }
@@ -57,9 +58,10 @@ class Donor {
   void on_tick(Instant now);
   [[nodiscard]] bool has_readers() const { return !readers_.empty(); }
 
-  /// Returns true if a request is waiting, and no copy exists or is being encoded.
+  /// Returns true if the object must be encoded: a request is waiting, but there is no cached copy
+  /// and no encoding is in progress.
   [[nodiscard]] bool needs_copy() const;
-  /// Records that set_copy() will be called.
+  /// Records that a copy is being encoded and will be passed to set_copy().
   void expect_copy() { is_encoding_ = true; }
   /// Sends `bytes` to the waiting readers, or refuses their requests if `bytes` is empty.
   void set_copy(Bytes bytes, Instant now);
@@ -75,8 +77,8 @@ class Donor {
 struct FetchTarget {
   TransferRequest request;
   std::vector<PeerId> donors;
-  /// True if all members may need the object at the same time, in which case they relay it to each
-  /// other.
+  /// True if all members may need the object at the same time. In that case, the members relay the
+  /// object to each other.
   bool is_for_all = false;
 };
 
@@ -85,7 +87,7 @@ struct FetchResult {
   PeerId from = 0;
   std::uint64_t bytes = 0;  ///< The total size of `chunks`.
   std::vector<Bytes> chunks;
-  bool is_complete = false;  ///< True if the object ends with these chunks.
+  bool is_complete = false;  ///< True if `chunks` includes the end of the object.
 };
 
 /// Downloads one object at a time, and asks another donor after a failure.
@@ -95,7 +97,8 @@ class Fetcher {
   explicit Fetcher(LocalMember& local) : local_(local) {}
 
   /// Starts or continues the download of `target`, cancelling any other download. Row files are
-  /// returned chunk by chunk as they arrive. Other objects are returned once the request has ended.
+  /// returned chunk by chunk as they arrive. Other objects are returned only after the request has
+  /// ended.
   [[nodiscard]] std::optional<FetchResult> fetch(const FetchTarget& target, Instant now,
                                                  RunOutbox& out);
   void cancel() {

@@ -19,9 +19,9 @@ struct Fold {
   std::uint32_t first_group = 0;
   std::uint32_t last_group = 0;
 
-  /// Returns fold number `index` out of `count`, which contains an equal fraction of the sorted
-  /// `groups`. Each fold is a range of group ids, and every id is in some fold, so `groups` may be
-  /// just a sample.
+  /// Returns the fold with the given `index`, where `count` is the number of folds. The sorted
+  /// `groups` are divided equally among the folds. Each fold is a range of group ids, and every id
+  /// is in some fold, so `groups` may be just a sample.
   /// REQUIRES: `groups` is empty, or has at least `count` elements.
   [[nodiscard]] static Fold create(unsigned index, unsigned count,
                                    std::span<const std::uint32_t> groups) {
@@ -42,7 +42,8 @@ struct Fold {
   }
 };
 
-/// Selects the training rows that become test rows: a fraction between 0 and 1, or a fold.
+/// Specifies which training rows to hold out as test rows: either a fraction between 0 and 1, or a
+/// cross-validation fold.
 using Holdout = std::variant<double, Fold>;
 
 /// Decides, row by row, which rows are held out as test rows.
@@ -105,7 +106,8 @@ class HoldoutSelector {
     return static_cast<double>(random_53_bits) < std::get<double>(holdout_) * 0x1p53;
   }
 
-  /// The fixed-point scale of deficit_: the value of one row. Percentages are exact at this scale.
+  /// The fixed-point value that represents one row in deficit_. At this scale, percentages are
+  /// represented exactly.
   static constexpr std::int64_t kWholeRow = 1'000'000'000;
   /// The selection restarts at multiples of this row count, so that reading a segment does not
   /// require replaying all earlier rows. For percentages with up to two decimals, the deficit is
@@ -114,7 +116,9 @@ class HoldoutSelector {
 
   Holdout holdout_;
   std::uint64_t next_row_;
-  std::int64_t deficit_ = 0;  ///< expected minus chosen test rows so far; within ±1 row
+  /// The expected number of test rows so far, minus the number actually chosen. Always within ±1
+  /// row.
+  std::int64_t deficit_ = 0;
 };
 
 }  // namespace hogwild::sgd

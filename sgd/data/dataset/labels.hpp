@@ -31,7 +31,8 @@ enum class LabelKind : std::uint8_t {
   kClasses,
   kRegression,
   kCounts,  ///< Regression targets that must not be negative.
-  kGuess,   ///< Regression if look_like_targets() returns true, and otherwise classes.
+  /// Treated as regression targets if look_like_targets() returns true, and as classes otherwise.
+  kGuess,
 };
 
 /// Returns true if labels of this `kind` are known to be regression targets.
@@ -49,7 +50,8 @@ enum class LabelKind : std::uint8_t {
 /// Invariant: `labels` is strictly ascending. It is empty for regression, and otherwise has at
 /// least two elements.
 struct LabelEncoding {
-  std::vector<float> labels{-1.0F, 1.0F};  ///< the distinct label values of the source
+  /// The distinct label values that occur in the source.
+  std::vector<float> labels{-1.0F, 1.0F};
   bool is_multilabel = false;
   /// Offset subtracted from regression targets before they are rounded to floats; see
   /// choose_label_offset(). It is added back to the intercept when the model is exported.
@@ -99,7 +101,7 @@ struct LabelArrays {
 /// Thread safety: const members may be called from any thread.
 class RowLabels {
  public:
-  /// Creates labels for zero rows and one output.
+  /// Creates an empty set of labels with one output.
   RowLabels() = default;
   /// Creates single-output labels with one target per row: +1 or −1, or a regression target.
   explicit RowLabels(std::vector<float> target);
@@ -115,9 +117,11 @@ class RowLabels {
   RowLabels(LabelArrays arrays, const LabelEncoding& encoding, std::vector<float> unseen,
             unsigned threads);
 
-  /// Returns the number of scores per row: 1 for two classes or regression, else one per label.
+  /// Returns the number of scores per row. This is 1 for binary classification and regression, and
+  /// the number of labels otherwise.
   [[nodiscard]] std::uint32_t output_count() const { return output_count_; }
-  /// Returns true if each output is an independent decision, and false if the best score wins.
+  /// Returns true if each output is predicted independently, and false if the prediction is the
+  /// class with the highest score.
   [[nodiscard]] bool is_multilabel() const { return is_multilabel_; }
   [[nodiscard]] std::size_t row_count() const {
     return output_count_ == 1 ? target_.size() : start_.size() - 1;
@@ -146,8 +150,8 @@ class RowLabels {
   void set_groups(std::vector<std::uint32_t> groups);
   /// Returns the group of each row, or an empty span if the rows have none.
   [[nodiscard]] std::span<const std::uint32_t> groups() const { return group_; }
-  /// Sets the `mean` and `mean_square` of the sample weights, for rows that are part of a larger
-  /// data set. The values describe the whole data set.
+  /// Sets the `mean` and `mean_square` of the sample weights over the whole data set. Use this when
+  /// these rows are only a part of the data set.
   /// REQUIRES: mean > 0, and the rows have weights unless `mean` is 1.
   void set_mean_weight(double mean, double mean_square);
   [[nodiscard]] double mean_squared_weight() const { return mean_squared_weight_; }
@@ -159,8 +163,8 @@ class RowLabels {
   [[nodiscard]] std::span<const float> targets() const { return target_; }
 
   /// Returns the number of positive rows for each output, followed by the count for each unseen
-  /// label.
-  /// With one output, returns {rows with target <= 0, rows with target > 0}. Scans all labels.
+  /// label. If there is only one output, returns {rows with target <= 0, rows with target > 0}
+  /// instead. Scans all labels.
   [[nodiscard]] std::vector<std::uint64_t> counts() const;
   /// Returns the fraction of rows that have the most frequent label, or 0 if there are no rows.
   [[nodiscard]] double majority_fraction() const;
@@ -225,19 +229,21 @@ class RowLabels {
 inline constexpr const char* kUncoveredRowsMessage =
     "has features or labels that were not in the training data when the run began";
 
-/// Returns the error message for a `label` that cannot be a class: either its magnitude exceeds
-/// kMaxClassLabel, or there are already kMaxOutputs other classes.
+/// Returns the error message for a `label` that cannot be used as a class, either because its
+/// magnitude exceeds kMaxClassLabel or because there are already kMaxOutputs other classes.
 [[nodiscard]] std::string describe_unfit_class(float label);
 
 /// The hint appended to error messages about labels that cannot be used as classes.
 inline constexpr std::string_view kRegressionHint = ", or --loss squared to predict numbers";
 
-/// The number of classes above which numeric labels may really be regression targets.
+/// Numeric labels with more than this many distinct values may be regression targets rather than
+/// classes.
 inline constexpr std::uint64_t kManyClasses = 20;
 
-/// Returns true if `labels` distinct labels in `rows` rows are too many to be plausible classes:
-/// more than kManyClasses, and more than half the row count. Such labels are probably regression
-/// targets or ids.
+/// Returns true if there are too many distinct labels for them to be plausible classes. `labels` is
+/// the number of distinct labels, and `rows` is the number of rows. The result is true if `labels`
+/// exceeds both kManyClasses and half of `rows`. Such labels are probably regression targets or
+/// ids.
 [[nodiscard]] constexpr bool has_too_many_classes(std::uint64_t labels, std::uint64_t rows) {
   return labels > kManyClasses && labels > rows / 2;
 }
@@ -246,7 +252,8 @@ inline constexpr std::uint64_t kManyClasses = 20;
                                                                     std::uint64_t rows);
 
 /// Fails if more than kManyClasses of the distinct `classes` lie strictly between 0 and 1. Such
-/// labels are rates or probabilities, and the message explains how to learn them with weights.
+/// labels are rates or probabilities, and the error message explains how to train on them using
+/// sample weights.
 [[nodiscard]] std::expected<void, std::string> reject_rates(std::span<const float> classes);
 
 /// Returns true if numeric labels look more like regression targets than like classes. `counts`
@@ -254,8 +261,8 @@ inline constexpr std::uint64_t kManyClasses = 20;
 [[nodiscard]] bool look_like_targets(const std::map<double, std::uint64_t>& counts);
 
 /// Chooses LabelEncoding::offset for regression targets in the range [min, max]. Returns the
-/// midpoint if floats are too imprecise to distinguish the targets, as with Unix timestamps, and
-/// otherwise 0.
+/// midpoint of the range if floats are too imprecise to distinguish the targets, as with Unix
+/// timestamps. Otherwise returns 0.
 [[nodiscard]] double choose_label_offset(double min, double max);
 
 /// Returns the canonical key used to compare categories and classes, so that spellings from
@@ -269,7 +276,8 @@ struct KeyLess {
   bool operator()(std::string_view a, std::string_view b) const { return to_key(a) < to_key(b); }
 };
 
-/// Returns true for a code such as "017", whose leading zero would be lost if parsed as a number.
+/// Returns true if `text` has a leading zero that would be lost if it were parsed as a number, as
+/// in the code "017".
 [[nodiscard]] bool has_leading_zero(std::string_view text);
 /// Parses a numeric class label from a command-line option. Returns nullopt if `text` must be
 /// treated as a class name. Codes such as "017" and long ids are treated as names, because a float
@@ -293,14 +301,15 @@ struct KeyLess {
 /// Returns an empty list for empty text, and nullopt for invalid text.
 [[nodiscard]] std::optional<std::vector<float>> parse_label_list(std::string_view text);
 
-/// Returns the index of the positive class if exactly one of the two `names` is a word such as
-/// "yes", "true" or "positive", and otherwise nullopt. If there are not exactly two names, returns
-/// 1, because numeric classes have no names and the larger number is the positive class.
+/// Identifies the positive class by its name. If exactly one of the two `names` is a word such as
+/// "yes", "true" or "positive", returns its index, and otherwise returns nullopt. If `names` does
+/// not have exactly two elements, returns 1, because numeric classes have no names and the larger
+/// number is the positive class.
 [[nodiscard]] std::optional<std::uint32_t> find_positive_by_name(
     std::span<const std::string> names);
 
-/// Returns true if the user-supplied `text` refers to `label`. `names` holds the class names for
-/// labels 1, 2, ….
+/// Returns true if the user-supplied `text` refers to `label`. If the classes have names, names[k −
+/// 1] is the name of label k.
 [[nodiscard]] bool is_label(std::string_view text, float label, std::span<const std::string> names);
 
 }  // namespace hogwild::sgd

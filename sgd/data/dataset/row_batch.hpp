@@ -49,28 +49,33 @@ class KeptValues;
 ///
 /// It is move-only. encode_rows() converts it to the form that is used for training.
 struct RowBatch {
-  std::string name{};         ///< the input name to use in messages
-  RowMatrix rows{};           ///< the feature values; feature j is svmlight id j + 1
-  RowVector<double> label{};  ///< first label of each row, or kNoLabel
-  /// The labels after the first in each row, sorted by row. Empty unless the data is multilabel.
+  std::string name{};  ///< the input name to use in messages
+  RowMatrix rows{};    ///< the feature values; feature j is svmlight id j + 1
+  /// The first label of each row, or kNoLabel if the row is unlabeled.
+  RowVector<double> label{};
+  /// The additional labels of rows that have more than one label, sorted by row. Empty unless the
+  /// data is multilabel.
   RowVector<ExtraLabel> extra_labels{};
   RowVector<float> weight{};        ///< sample weight per row; may be empty if all are 1
   std::uint32_t feature_count = 0;  ///< the largest 1-based feature id
-  std::uint32_t array_columns = 0;  ///< column count if the source is an array, else 0
-  /// For each skipped input line, such as a comment, the index of the next row.
+  /// The number of columns if the source is an array, and 0 otherwise.
+  std::uint32_t array_columns = 0;
+  /// Records the skipped input lines, such as comments, so that line numbers can be computed. Each
+  /// element is the index of the row that follows a skipped line.
   RowVector<std::uint32_t> skipped_lines{};
   std::uint64_t lines_before = 0;  ///< number of lines between `first_byte` and this batch
   std::uint64_t first_byte = 0;    ///< byte offset of this batch's segment in a text file
   /// Input values that are copied to the prediction table. Null unless requested.
   std::shared_ptr<const KeptValues> kept{};
-  /// True if it is not an error for the input to consist of a single empty batch.
+  /// If true, an input that consists only of this batch is valid even if the batch has no rows.
   bool may_be_empty = false;
   /// The exposure of each row. Set only when a table with exposures is read for prediction.
   std::vector<double> exposure{};
   /// The group id of each row, or empty if the rows have no groups. When test rows and validation
   /// rows are chosen, all rows of a group end up in the same set.
   RowVector<std::uint32_t> group{};
-  /// For each term of the recipe, the features it generated for each row. Null unless requested.
+  /// The features that each term of the recipe generated, listed by term and then by row. Null
+  /// unless the caller requested them.
   std::shared_ptr<const std::vector<EntryLists>> term_entries{};
   /// The features that the --init model would compute for these rows at prediction time. Set only
   /// in a run with --init, and only if these features may differ from `rows`.
@@ -92,7 +97,7 @@ struct RowBatch {
   }
   /// Records that `count` input lines were skipped just before `row`, which must be the latest row.
   void skip_lines(std::size_t row, std::size_t count);
-  /// Returns the 1-based line number of `row`, relative to `first_byte`.
+  /// Returns the 1-based line number of `row`, counting lines from the byte offset `first_byte`.
   [[nodiscard]] std::uint64_t line_number(std::size_t row) const;
   /// Returns an error located at the line of `row`. This reads the file up to `first_byte` in order
   /// to count the preceding lines.

@@ -22,7 +22,7 @@ namespace hogwild::sgd {
 /// Returns an array of the feature ids 0, 1, …, count − 1.
 [[nodiscard]] Array<std::uint32_t> make_consecutive_features(std::size_t count);
 
-/// A move-only matrix of floats that is stored by rows, in one of two layouts:
+/// A move-only matrix of floats that is stored row by row, in one of two layouts:
 ///
 ///   sparse   compressed sparse rows (CSR), with 8 bytes per nonzero and 8 bytes per row
 ///   dense    the features 0, 1, 2, … in every row, and 4 bytes per value, zeros included
@@ -46,8 +46,9 @@ class RowMatrix {
   /// Adopts existing CSR arrays. REQUIRES: they satisfy the class invariant.
   RowMatrix(Array<std::uint64_t> starts, Array<std::uint32_t> features, Array<float> values)
       : start_(std::move(starts)), feature_(std::move(features)), value_(std::move(values)) {}
-  /// Returns a dense matrix that adopts `values`, which has the shape (rows, columns) in row-major
-  /// order. `nonzeros` becomes nonzero_count(). REQUIRES: columns > 0.
+  /// Returns a dense matrix that takes ownership of `values`, which has the shape (rows, columns)
+  /// in row-major order. `nonzeros` is the value that nonzero_count() will return.
+  /// REQUIRES: columns > 0.
   [[nodiscard]] static RowMatrix dense(std::size_t columns, Array<float> values,
                                        std::size_t nonzeros) {
     assert(columns > 0 && values.size() % columns == 0);
@@ -75,7 +76,8 @@ class RowMatrix {
     dense_nonzeros_ = nonzeros;
   }
 
-  /// Returns the 0-based features of `row`. In a RowBatch, feature j is svmlight id j + 1.
+  /// Returns the 0-based feature indices of `row`. In a RowBatch, index j corresponds to svmlight
+  /// id j + 1.
   /// REQUIRES: row < row_count().
   [[nodiscard]] std::span<const std::uint32_t> features(std::size_t row) const {
     if (is_dense()) return feature_.span();
@@ -113,7 +115,7 @@ class RowMatrix {
   [[nodiscard]] std::span<const float> all_values() const { return value_.span(); }
   /// Returns the row offsets, for filling a sparse matrix.
   [[nodiscard]] std::span<std::uint64_t> starts() { return start_.span(); }
-  /// Returns all_features() for filling a sparse matrix.
+  /// Returns a mutable view of the feature ids, for filling a sparse matrix.
   [[nodiscard]] std::span<std::uint32_t> all_features() { return feature_.span(); }
   /// Returns the concatenated values of all rows, for filling the matrix.
   [[nodiscard]] std::span<float> all_values() { return value_.span(); }

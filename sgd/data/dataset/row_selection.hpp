@@ -53,7 +53,8 @@ class RowSelection {
   void for_each_row(const Visit& visit) const {
     for (std::size_t index = 0; index < batches_.size(); ++index) for_each_row(index, visit);
   }
-  /// Calls visit(batch, row, number) for the selected rows with numbers in [first, last), in order.
+  /// Calls visit(batch, row, number), in order, for each selected row whose number is in [first,
+  /// last).
   template <class Visit>
   void for_each_row_in(std::uint64_t first, std::uint64_t last, const Visit& visit) const {
     auto [index, row] = find_row(first);
@@ -111,19 +112,22 @@ class RowSelection {
   }
   void apply_holdout(const Holdout& holdout, std::uint64_t first_row, unsigned threads,
                      const RowStore& store);
-  /// Returns the batch index and the position within that batch of selected row `number`.
+  /// Locates the selected row with the given `number`. Returns the index of its batch and its
+  /// position within that batch.
   [[nodiscard]] std::pair<std::size_t, std::size_t> find_row(std::uint64_t number) const;
 
   std::span<const RowBatch> batches_;
   /// The bitmap of held-out rows, or null if there is no holdout.
   std::shared_ptr<const HeldOutRows> held_out_;
   bool selects_held_out_ = false;
-  /// The number of the first selected row of each batch, followed by the total count.
+  /// For each batch, the number of selected rows that precede it. An extra last element holds the
+  /// total number of selected rows.
   std::vector<std::uint64_t> first_number_{0};
   std::uint64_t nonzeros_ = 0;
 };
 
-/// Checks that holding out `held_out` of `rows` rows leaves both training and test rows.
+/// Checks that the training set and the test set are both non-empty. `rows` is the total number of
+/// rows, and `held_out` is the number of test rows.
 [[nodiscard]] std::expected<void, std::string> validate_holdout(std::uint64_t held_out,
                                                                 std::uint64_t rows,
                                                                 bool has_groups = false);

@@ -24,7 +24,7 @@ using DiskFullHandler = std::function<bool(const std::string& reason, std::uint6
 
 /// A callback invoked for each allocation in a temporary file. `stored_bytes` is the store's
 /// current size, and `expected_bytes` is its estimated final size, or 0 if unknown. The callback
-/// may be called from any thread, and may throw to reject the rows.
+/// may be called from any thread, and may throw an exception to reject the rows.
 using SpillHandler = std::function<void(std::uint64_t stored_bytes, std::uint64_t expected_bytes)>;
 
 /// The memory and the disk space that a RowStore may use. By default, all rows stay in memory.
@@ -34,10 +34,12 @@ struct StorageLimits {
   /// False if temporary files cannot be created or are backed by memory. In that case, rows are
   /// spilled only as a last resort.
   bool has_disk = true;
-  bool is_tmpfs = false;  ///< True if the files are backed by memory.
+  /// True if the temporary files are on a tmpfs, which stores them in memory.
+  bool is_tmpfs = false;
   /// Creates the temporary files. It must be set if the rows can exceed `memory_bytes`.
   TempFileFactory create_file{};
-  std::string directory{};  ///< Directory of the temporary files, for messages.
+  /// The directory that holds the temporary files. Used in error messages.
+  std::string directory{};
   /// Called when the disk is full. If no handler is set, std::system_error is thrown instead.
   DiskFullHandler on_disk_full{};
   SpillHandler on_spill{};  ///< An optional callback for each allocation in a file.
@@ -118,7 +120,8 @@ class RowStore {
  public:
   explicit RowStore(StorageLimits limits = {});
 
-  /// Returns an empty store that shares this store's files and may use `fraction` of its memory.
+  /// Returns an empty store that shares this store's files and may use the given `fraction` of this
+  /// store's memory limit.
   [[nodiscard]] RowStore share(double fraction) const;
   /// Returns an empty store that shares this store's files and may use up to `bytes` of its memory.
   [[nodiscard]] RowStore limit_to(std::uint64_t bytes) const;
@@ -128,24 +131,26 @@ class RowStore {
   /// Declares that the total size will be about `bytes`. If that exceeds the memory limit, the
   /// store spills immediately.
   void expect(std::uint64_t bytes);
-  /// Estimates the total size, assuming that `fraction` of all rows have been stored, and calls
-  /// expect(). The estimate is also passed to the SpillHandler.
+  /// Estimates the total size and passes it to expect(). `fraction` is the fraction of all rows
+  /// that have been stored so far. The estimate is also passed to the SpillHandler.
   void extrapolate(double fraction);
 
   /// Returns an uninitialized block. Throws std::bad_alloc, or std::system_error on a full disk.
   [[nodiscard]] std::shared_ptr<StoredBlock> allocate(std::size_t bytes, BlockKind kind);
-  /// Returns an uninitialized array in a dedicated block. Throws like allocate().
+  /// Returns an uninitialized array in a dedicated block. Throws the same exceptions as allocate().
   template <class T>
   [[nodiscard]] Array<T> allocate_array(std::size_t count, BlockKind kind) {
     return allocate(StoredBlock::measure<T>(count), kind)->template take<T>(count);
   }
-  /// Moves all arrays of `batch` into this store. Throws like allocate().
+  /// Moves all arrays of `batch` into this store. Throws the same exceptions as allocate().
   void keep(RowBatch& batch);
   /// If this store has spilled, moves any `batches` that are still in memory to the temporary
-  /// files. The memory is better used for the model and the page cache. Throws like allocate().
+  /// files, which frees memory for the model and the page cache. Throws the same exceptions as
+  /// allocate().
   void complete_spill(std::span<RowBatch> batches);
 
-  /// Returns true if some rows fit neither in memory nor on disk; see DiskFullHandler.
+  /// Returns true if there was no room for some rows either in memory or on disk; see
+  /// DiskFullHandler.
   [[nodiscard]] bool is_overfull() const { return is_overfull_; }
 
  private:

@@ -24,7 +24,8 @@ class RecipeFitter;
 struct HashedNames {
   std::vector<std::uint32_t> features{};
   std::vector<std::uint32_t> terms{};  ///< The column or cross that produced each feature.
-  std::string joined{};  ///< The name of each of `features`, terminated by a zero byte.
+  /// The names of the `features`, concatenated. Each name is terminated by a zero byte.
+  std::string joined{};
 
   [[nodiscard]] std::size_t size_bytes() const {
     return sizeof(std::uint32_t) * (features.size() + terms.size()) + joined.size();
@@ -48,7 +49,8 @@ struct SourceFindings {
   /// The recipe used to convert the input. Null unless the input is a table or text.
   std::shared_ptr<const Recipe> recipe{};
   HashedNames names{};
-  std::vector<std::string> summary{};   ///< Text lines describing the columns found so far.
+  /// A description of the columns found so far, as lines of text.
+  std::vector<std::string> summary{};
   std::vector<std::string> warnings{};  ///< Warnings about possible mistakes.
   /// Labels in the prediction input that were not seen in training, sorted.
   std::vector<std::string> unknown_classes{};
@@ -75,8 +77,8 @@ struct ReadOptions {
   bool hashes_rows = false;
 };
 
-/// A callback that receives the batches of one segment. Calls run concurrently until they wait on
-/// the ticket, and then continue in row order. Returning an error stops the read.
+/// A callback that receives the batches of one segment. Calls may run concurrently, but after a
+/// call waits on `ticket`, the rest of it runs in row order. Returning an error stops the read.
 using BatchSink = std::function<Result<void>(RowBatch batch, const OrderedTicket& ticket)>;
 
 /// The rows of one input. Each format implements this interface, and open_source() chooses one.
@@ -93,7 +95,7 @@ class Source {
   /// Returns the findings collected so far. They are complete after confirm().
   [[nodiscard]] virtual SourceFindings& findings() { return findings_; }
 
-  /// Checks that the first files have all required columns, without converting any row.
+  /// Checks that the first input files contain all required columns. Does not convert any rows.
   /// REQUIRES: the input is not a pipe.
   [[nodiscard]] virtual Result<void> validate_header() { return {}; }
   /// Validates the rows of `segment` and passes them to `sink`. Returns the earliest error,

@@ -38,24 +38,26 @@ namespace hogwild::sgd {
 /// The reader ignores unknown fields, and skips all fields after the first error.
 class Archive {
  public:
-  /// A format tag for doubles, which stores them as floats if the conversion is lossless.
+  /// A format tag that causes doubles to be stored as floats if the conversion is lossless.
   struct Compact {};
 
-  /// Creates an archive that writes fields without modifying them.
+  /// Creates an archive for writing. The values passed to it are not modified.
   Archive();
-  /// Creates an archive that reads the untrusted `file`, which must outlive it.
+  /// Creates an archive that reads from `file`. The contents are treated as untrusted.
+  /// REQUIRES: `file` outlives the archive.
   explicit Archive(std::string_view file);
   ~Archive();
 
   [[nodiscard]] bool is_reading() const { return is_reading_; }
   /// Returns the first error, as a message for the user.
   [[nodiscard]] const std::optional<std::string>& error() const { return error_; }
-  /// Returns the file contents for the fields written so far. Frees each array after copying it.
+  /// Serializes the fields written so far and returns the file contents. Each array is freed as
+  /// soon as it has been copied.
   [[nodiscard]] std::string to_file() &&;
 
   /// Writes or reads a field. If the field is absent or null, `value` is left unchanged. For an
-  /// enum, `format` must be the names of its values, and for a struct, the function that lists its
-  /// fields. The same applies to optionals and vectors of these types.
+  /// enum, `format` must be the names of the enumerators. For a struct, it must be the function
+  /// that lists the struct's fields. The same applies to optionals and vectors of these types.
   void field(std::string_view name, auto& value, const auto&... format) {
     field_ = name;
     if (!enter_field(name)) return;
@@ -69,7 +71,8 @@ class Archive {
  private:
   struct Tree;
 
-  // Each overload writes its argument to the current JSON value, or reads it from there.
+  // Each overload writes its argument to the current JSON value, or reads the argument from that
+  // value.
   void transfer(bool& flag);
   void transfer(char& character);
   void transfer(std::string& text);
@@ -113,25 +116,28 @@ class Archive {
   /// Writes or reads `numbers` as an array of the type Stored, whose NumPy name is `dtype`.
   template <typename Stored, typename Number>
   void transfer_array(std::vector<Number>& numbers, std::string_view dtype);
-  /// Writes or reads `numbers` as a masked array whose values use the given `format`. Returns false
-  /// without doing anything if the array is not masked in the file, or should not be masked.
+  /// Writes or reads `numbers` as a masked array whose values use the given `format`. Does nothing
+  /// and returns false if the array should not be masked (when writing) or is not masked in the
+  /// file (when reading).
   template <typename Number, typename... Format>
   bool transfer_masked(std::vector<Number>& numbers, Format... format);
-  /// Makes the current value a list of `size` elements, or reads its size. Returns that size.
+  /// When writing, sets the current value to a list of `size` elements. When reading, ignores
+  /// `size`. In both cases, returns the length of the list.
   std::size_t transfer_size(std::size_t size);
 
-  /// Makes the field `name` the current value. When reading, returns false and leaves the current
-  /// value unchanged if the field is absent or null, or if an error has occurred.
+  /// Moves the current position to the field `name`. When reading, returns false without moving if
+  /// the field is absent or null, or if an error has occurred.
   [[nodiscard]] bool enter_field(std::string_view name);
-  /// Makes the element `index` of the current list the current value.
+  /// Moves the current position to element `index` of the current list.
   void enter_element(std::size_t index);
-  /// Returns to the parent of the current value.
+  /// Moves the current position back to the parent value.
   void leave();
 
   bool is_reading_ = false;
   bool has_masks_ = false;
   std::unique_ptr<Tree> tree_;  ///< The JSON header and the current position in it.
-  std::string_view field_;      ///< The name of the last field.
+  /// The name of the most recently accessed field, for error messages.
+  std::string_view field_;
   std::optional<std::string> error_;
   /// The arrays written so far. They are stored separately to avoid growing one large buffer.
   std::vector<std::string> written_arrays_;

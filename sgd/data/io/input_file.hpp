@@ -60,7 +60,7 @@ struct FileStamp {
   std::uint64_t bytes;
   /// The modification time. Use it only for comparison with another stamp.
   std::uint64_t modified_ns;
-  /// The time of the last change. It also advances if the file is replaced by an older one.
+  /// When the file last changed. This time advances even if the file is replaced by an older one.
   std::uint64_t changed_unix_ms;
 };
 
@@ -102,19 +102,22 @@ class InputFile {
 
   /// Fills `buffer` with the bytes at offset `position`, or returns an error. Thread-safe.
   [[nodiscard]] Result<void> read_at(std::uint64_t position, std::span<std::byte> buffer) const;
-  /// Returns the offset of the first line that starts at or after `offset`, or the file's end.
+  /// Returns the offset of the first line that starts at or after `offset`, or the offset of the
+  /// end of the file if there is no such line.
   [[nodiscard]] std::uint64_t find_line_start(std::uint64_t offset);
   /// Limits the input to the lines whose first byte lies in the byte range [first, last).
   /// REQUIRES: the input is a regular file, and nothing has been read yet.
   void restrict_to_lines(std::uint64_t first, std::uint64_t last);
-  /// Returns at least `min_bytes` upcoming bytes without consuming them, or fewer at the end of the
-  /// input. The view is valid until the next call. REQUIRES: min_bytes <= kBufferBytes.
+  /// Returns the next bytes of the input without consuming them. The result has at least
+  /// `min_bytes` bytes unless the input ends first. The view is valid until the next call.
+  /// REQUIRES: min_bytes <= kBufferBytes.
   [[nodiscard]] std::string_view peek(std::size_t min_bytes);
   /// Advances past the first `count` bytes that peek() returned.
   void consume(std::size_t count);
   /// Moves the read position to byte offset `position`. REQUIRES: the input is a regular file.
   void seek(std::uint64_t position);
-  /// Fills `buffer` and returns its size, or a smaller count at the end of the input or on error.
+  /// Reads into `buffer` and returns the number of bytes read. This is less than the buffer size
+  /// only at the end of the input or after an error.
   [[nodiscard]] std::size_t read(std::span<char> buffer);
   /// Records an error, which ends the input. Only the first error is kept.
   void fail(std::string reason);
@@ -127,20 +130,23 @@ class InputFile {
 
  private:
   [[nodiscard]] std::size_t read_file(std::span<char> buffer);
-  /// Records the error in `errno` like fail(); see make_storage_error() for `action`.
+  /// Like fail(), but builds the error from `errno`. `action` is "opened" or "read"; see
+  /// make_storage_error().
   void fail_with_errno(const char* action);
 
   // Fixed after construction.
   std::string name_;
   ProgressMeter* progress_;
   int descriptor_ = -1;
-  /// The size of a regular file, else 0. It is also 0 for standard input, which may start mid-file.
+  /// The file size in bytes, or 0 if the input is not a regular file. Always 0 for standard input,
+  /// which may be positioned in the middle of a file.
   std::size_t size_ = 0;
 
   std::vector<char> buffer_;
   std::string_view unread_;  ///< the peeked but unconsumed bytes in buffer_
   std::uint64_t read_bytes_ = 0;
-  std::uint64_t remaining_ = std::numeric_limits<std::uint64_t>::max();  ///< the read limit
+  /// The number of bytes that may still be read before the read limit is reached.
+  std::uint64_t remaining_ = std::numeric_limits<std::uint64_t>::max();
   Result<void> status_;
 };
 

@@ -22,7 +22,9 @@ struct TextSegment {
   std::string file;
   std::uint64_t first = 0;
   std::uint64_t bytes = 0;
-  bool is_whole = false;  ///< If true, `bytes` is only the size (0 for a pipe), not a read limit.
+  /// True if the segment is a whole file or pipe. In that case, `bytes` holds the size (0 for a
+  /// pipe) but does not limit how much is read.
+  bool is_whole = false;
 };
 
 /// Returns one segment per file. If `is_divided` is true, uncompressed files are split into several
@@ -53,8 +55,8 @@ struct TextSegment {
 /// Thread safety: calls must not overlap.
 class LineReader {
  public:
-  /// The target chunk size. Chunks with a very long line are larger, and the last may be much
-  /// smaller.
+  /// The target chunk size. A chunk that contains a very long line may be larger, and the last
+  /// chunk may be much smaller.
   static constexpr std::size_t kChunkBytes = std::size_t{1} << 20U;
 
   /// Opens `segment` for reading in chunks of about `chunk_bytes`. The file name "-" means standard
@@ -80,7 +82,8 @@ class LineReader {
   /// Returns true if the input is compressed. Valid after the first call to next().
   [[nodiscard]] bool is_compressed() const { return compression_ != nullptr; }
 
-  /// The progress of one Decompressor call. No progress means that more input is needed.
+  /// The number of bytes processed by one Decompressor call. If both counts are 0, the decompressor
+  /// needs more input.
   struct DecompressStep {
     std::size_t consumed;  ///< compressed bytes read
     std::size_t produced;  ///< decompressed bytes written
@@ -88,7 +91,8 @@ class LineReader {
   };
   /// The reason why a Decompressor call failed.
   struct DecompressError {
-    /// For corrupt data, the library's message, which may be empty. Otherwise a complete message.
+    /// If the data is corrupt, this is the compression library's error message, which may be empty.
+    /// For any other failure, it is a complete error message.
     std::string detail;
     bool is_corrupt = true;
   };
@@ -102,7 +106,7 @@ class LineReader {
  private:
   /// Reads about one chunk, and keeps an incomplete last line in partial_line_ for the next call.
   [[nodiscard]] TextBuffer read_whole_lines();
-  /// Appends `count` bytes to `text`, or fewer at the end of the input.
+  /// Reads `count` bytes and appends them to `text`. Appends fewer if the input ends first.
   void fill(TextBuffer& text, std::size_t count);
   std::size_t decompress_into(std::span<char> buffer);
   /// Starts decompressing the next member. Returns false at the end of the file or on an error.
@@ -113,10 +117,13 @@ class LineReader {
   InputFile input_;
   std::size_t chunk_bytes_ = kChunkBytes;
   const Compression* compression_ = nullptr;  ///< The compression format, or null for plain text.
-  Decompressor decompressor_;  ///< Decompresses the current member. Empty between members.
-  bool starts_file_ = true;    ///< true if the next chunk starts the file
+  /// The decompressor for the current member (a gzip member, a stream or a frame). Empty between
+  /// members.
+  Decompressor decompressor_;
+  bool starts_file_ = true;  ///< True if the next chunk is the first chunk of the file.
   bool at_end_ = false;
-  std::string partial_line_;      ///< the start of the next chunk
+  /// An incomplete last line, carried over to the start of the next chunk.
+  std::string partial_line_;
   std::uint64_t text_bytes_ = 0;  ///< decompressed bytes read so far
 };
 
