@@ -39,15 +39,15 @@ struct DataSource {
     kTableOrText,  ///< CSV, Parquet, frame or text files, which need a Recipe
     kRowFile,      ///< a row file (`.hwd`)
     kNpy,          ///< NumPy arrays: `X.npy[,y.npy[,weights.npy]]`
-    kSynthetic,    ///< `synth:rcv1`, which is generated
+    kSynthetic,    ///< the generated data set `synth:rcv1`
     kLyrl2004,     ///< a directory with the RCV1-v2 corpus
   };
 
   Kind kind = Kind::kSvmlight;
   std::string text{};  ///< the argument exactly as the user typed it
   std::string path{};  ///< a file, directory, glob or bucket; "-" is standard input
-  /// The format that --from or the file extension indicates, if any. It may be set for a row
-  /// file, too.
+  /// The format specified by --from or implied by the file extension, if any. May be set even if
+  /// the input is a row file.
   std::optional<InputFormat> format{};
   NpyPaths arrays{};  ///< the files of a NumPy source; `path` is the file of feature values
   // Parameters of `synth:` and `lyrl2004:` sources.
@@ -77,8 +77,9 @@ struct DataSource {
     std::string_view text, std::optional<InputFormat> format = {},
     DataSplit default_split = DataSplit::kTrain);
 
-/// Returns true if `format` or the first file's name shows that the DATA argument `text` is a table
-/// or text. Does not read any file; use parse_data_source() to detect the format from the content.
+/// Returns true if the DATA argument `text` refers to a table or to text, judging only by `format`
+/// and the name of the first file. Does not read any files; use parse_data_source() to detect the
+/// format from the content.
 [[nodiscard]] bool is_table_by_name(const std::string& text, std::optional<InputFormat> format);
 
 /// Returns all files that the DATA argument `text` refers to.

@@ -14,8 +14,8 @@
 //   classes, that equals c₊·q₋ + c₋·q₊. The ratio grows as the model improves on the constant, so
 //   it is used only as the starting point of a search on validation rows.
 //
-// A table of click counts has the same mean weights as downsampled rows, but there the sample
-// weights are evidence. The census recognizes such a table; see MeanLoss::take_census().
+// In a table of click counts, the mean weights look the same as in downsampled data, but the sample
+// weights do represent real observations. MeanLoss::take_census() detects this case.
 
 #include "sgd/job/run_spec.hpp"
 #include "sgd/refinement/passes/problem.hpp"
@@ -25,7 +25,7 @@ namespace hogwild::sgd {
 /// Returns the mean class weight of the rows.
 [[nodiscard]] double compute_mean_class_weight(const RunSpec& spec);
 
-/// Returns the dispersion φ, which is 1 without weights.
+/// Returns the dispersion φ. It is 1 for unweighted data.
 [[nodiscard]] double compute_class_dispersion(const RunSpec& spec);
 
 /// Returns Kish's dispersion Σ q·c, even if the rows are downsampled.

@@ -51,7 +51,7 @@ struct ClassCount {
   std::uint64_t weighted_rows = 0;  ///< Number of rows with a positive sample weight.
   double max_weight = 0.0;          ///< The largest sample weight.
 
-  /// Adds `more` rows of the same label.
+  /// Adds the counts in `more`, which must be for the same label.
   void add(const ClassCount& more) {
     rows += more.rows;
     weight += more.weight;
@@ -77,12 +77,13 @@ struct LabelSummary {
   friend bool operator==(const LabelSummary&, const LabelSummary&) = default;
 };
 
-/// The statistics of the training rows, or of some partitions of them. The summaries of all
+/// Statistics for all training rows, or for a subset of their partitions. The summaries of all
 /// partitions are enough to compute the RunConstants, so no row has to leave its node.
 struct DataSummary {
   ColumnSummary columns{};
   LabelSummary labels{};
-  std::uint32_t array_columns = 0;  ///< The width of the input if it is an array, or 0.
+  /// The number of columns if the input is an array, and 0 otherwise.
+  std::uint32_t array_columns = 0;
   /// A hash of the rows, labels and weights. For a summary of segments, this is the index of the
   /// first segment instead.
   std::uint64_t fingerprint = 0;
@@ -93,13 +94,13 @@ struct DataSummary {
   /// This shard's contribution to fitting a recipe jointly with the other shards; see
   /// shard_statistics.hpp.
   std::shared_ptr<const ShardStatistics> shard_statistics{};
-  /// The kMinGroups smallest values of RowBatch::group, or all if there are fewer. They include the
-  /// groups of held-out rows, and are used to check that there are enough groups.
+  /// The kMinGroups smallest values of RowBatch::group (or all values, if there are fewer),
+  /// including those from held-out rows. Used to check that the data has enough groups.
   std::vector<std::uint32_t> groups{};
 
   [[nodiscard]] std::uint64_t rows() const { return columns.rows; }
   [[nodiscard]] InputSchema schema() const;
-  /// Adds `group` to `groups`, if it is among the kMinGroups smallest so far.
+  /// Adds `group` to `groups` if it is one of the kMinGroups smallest values seen so far.
   void add_group(std::uint32_t group);
 
   friend bool operator==(const DataSummary&, const DataSummary&) = default;
@@ -121,8 +122,8 @@ void code(Codec& codec, DataSummary& summary);
 [[nodiscard]] std::expected<void, std::string> validate_declared_labels(
     const LabelSummary& labels, const std::vector<float>& declared);
 
-/// Returns the statistics of the rows of all `parts` together. The order of `parts` affects only
-/// rounding and the order of the rare features. The fingerprints of the result are not set.
+/// Merges the statistics in `parts` into one summary. The order of `parts` affects only rounding
+/// and the order of the rare features. The fingerprints of the result are not set.
 [[nodiscard]] DataSummary combine_summaries(std::span<const DataSummary* const> parts);
 
 /// Returns the number of the first row of each segment, counted over the whole input.

@@ -15,20 +15,20 @@ namespace hogwild::sgd {
 }
 
 /// Returns the λ used by SGD, which is also the starting point if the refinement searches for a
-/// better λ. For n rows with the mean squared norm k, it is:
+/// better λ. For n rows with mean squared norm k, it is:
 ///
 ///   k/(10·n)        for the logistic loss, and as the start of a search
 ///   min(1, 4·k)/n   otherwise, which is usually LIBLINEAR's C = 1
 ///
-/// For a search and for downsampled rows, n is divided by a dispersion; see class_dispersion.hpp.
-/// With --init, the model keeps its λ·n.
+/// When searching for λ, or if the rows are downsampled, n is divided by a dispersion factor; see
+/// class_dispersion.hpp. With --init, the product λ·n is carried over from the initial model.
 [[nodiscard]] double default_lambda(const RunSpec& spec);
 
 /// Returns the lower limit on a classifier's λ in a run with --init. The limit is k/(100·n), where
-/// k and n are defined as for a search in default_lambda(). Under that prior, scores have a
-/// standard deviation of 10, and the loss is flat at such scores. The quadratic approximation of
-/// the earlier rows would therefore show the benefit of an even smaller λ, but not the resulting
-/// overfitting.
+/// k and n are the values that default_lambda() uses when searching for λ. At this limit, the prior
+/// gives the scores a standard deviation of 10, and the loss is flat for scores that large. The
+/// quadratic approximation of the earlier rows' loss would therefore favour an even smaller λ,
+/// because it cannot detect the resulting overfitting.
 /// Test: test_updates_do_not_drive_the_lambda_of_a_classifier_towards_zero.
 [[nodiscard]] double min_revised_lambda(const RunSpec& spec);
 
@@ -40,10 +40,11 @@ inline constexpr double kMinDefaultEpochs = 5;
 /// 1,000.
 [[nodiscard]] double default_epochs(std::uint64_t nonzeros, std::uint32_t outputs);
 
-/// Decides whether refinement follows SGD, and whether that refinement also chooses λ.
+/// Decides whether SGD is followed by a refinement and, if so, whether the refinement also chooses
+/// λ.
 [[nodiscard]] Refinement choose_refinement(const RunSpec& spec);
 
-/// Completes spec.settings: λ, the refinement and the length of SGD.
+/// Fills in the defaults in spec.settings for λ, the refinement and the duration of SGD.
 /// REQUIRES: the constants, the nonzeros and the recipe of `spec` are set.
 void apply_defaults(RunSpec& spec);
 

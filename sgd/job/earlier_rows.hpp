@@ -27,22 +27,24 @@ namespace hogwild::sgd {
                                                  const SharedRecipe& recipe);
 
 /// Converts the ids in `features` from the recipe of `model` to `recipe`. The ids shift if an
-/// update starts to use a column that the model's recipe has ignored.
+/// update starts to use a column that the model's recipe ignored.
 [[nodiscard]] std::vector<std::uint32_t> to_present_ids(std::vector<std::uint32_t> features,
                                                         const LinearModel& model,
                                                         const SharedRecipe& recipe);
 
-/// Returns TrainingState::guessed_share for the earlier and the new rows of `spec` together.
+/// Computes TrainingState::guessed_share over both the earlier and the new rows of `spec`.
 [[nodiscard]] double compute_guessed_share(const RunSpec& spec);
 
 // The functions below require that `spec` has an initial model.
 
-/// Returns the expansion of the initial model, or null if it has none for the loss of the run.
+/// Returns the initial model's loss expansion, or null if the model does not store one for this
+/// run's loss function.
 [[nodiscard]] const LossExpansion* find_expansion(const RunSpec& spec);
-/// Returns the new rows' fraction of the total sample weight of the earlier and the new rows.
+/// Returns the sample weight of the new rows as a fraction of the combined weight of the earlier
+/// and new rows.
 [[nodiscard]] double compute_new_share(const RunSpec& spec);
-/// Returns true if the refinement has enough information to choose λ for the earlier and the new
-/// rows together.
+/// Returns true if the refinement has enough information to choose a new λ for the combined data
+/// (the earlier rows and the new rows).
 [[nodiscard]] bool can_revise_lambda(const RunSpec& spec);
 
 }  // namespace hogwild::sgd

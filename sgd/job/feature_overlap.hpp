@@ -8,9 +8,9 @@
 //
 //     s_j = 1 + (s_cluster − 1)·overlap_j
 //
-// A smaller look-ahead for all features, such as √N, learns sorted rows about as well. It was
-// rejected because the steps of the common features then overshoot, especially in regression.
-// docs/internals/algorithm.md, "The worker", explains why s_j is large enough.
+// Using a smaller look-ahead, such as √N, for all features works about as well on sorted rows. That
+// approach was rejected because it makes the updates to common features overshoot, especially in
+// regression. docs/internals/algorithm.md, "The worker", explains why s_j is large enough.
 
 #include <vector>
 
@@ -23,9 +23,9 @@ namespace hogwild::sgd {
 /// feature's mean square in the other nodes' rows, divided by its mean square in the rows of
 /// `data`. It is capped at 1.
 ///
-/// An empty result means that all overlaps count as 1, which is always safe. The result is empty if
-/// there is an L1 penalty, or if this node has no summary of its own part of the rows. Takes
-/// O(features) time.
+/// An empty result means that all overlaps are treated as 1, which is always safe. The result is
+/// empty if there is an L1 penalty, or if this node has no summary of its own part of the rows.
+/// Takes O(features) time.
 [[nodiscard]] std::vector<float> measure_feature_overlap(const RunSpec& spec,
                                                          const LocalData& data);
 

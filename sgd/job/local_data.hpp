@@ -19,14 +19,17 @@ struct LocalData {
   /// ComputeStatistics command. Null if no rows were read, or if the rows were downloaded.
   std::shared_ptr<const DataSummary> summary{};
   std::optional<ShardKey> shard{};  ///< Set if the rows are a private shard (--shard).
-  /// The size of each segment, if the members divide the reading (--split).
+  /// The size of each input segment in bytes. Used only if the members split the input between them
+  /// (--split).
   std::vector<std::uint64_t> segment_bytes{};
-  std::uint64_t files_id = 0;                     ///< Identifies the --split files, or 0.
-  std::uint64_t files_changed_unix_ms = 0;        ///< When those files last changed, or 0.
+  /// An identifier for the --split input files, or 0 if there is none.
+  std::uint64_t files_id = 0;
+  /// The last modification time of the --split files, or 0.
+  std::uint64_t files_changed_unix_ms = 0;
   std::uint64_t encoding_key = 0;                 ///< The rows' hash_encoding(), or 0.
   std::shared_ptr<const InitialModel> initial{};  ///< The --init model, or null.
-  SharedRecipe recipe{};  ///< RunSpec::recipe for a run that this process creates.
-  /// RunSpec::feature_names for a run that this process creates.
+  SharedRecipe recipe{};  ///< Becomes RunSpec::recipe if this process creates the run.
+  /// Becomes RunSpec::feature_names if this process creates the run.
   SharedNames names = std::make_shared<const HashedNames>();
   /// The loss set by the user, or else the default loss for the training rows. Unset while
   /// `guesses_task` is true.
@@ -38,9 +41,9 @@ struct LocalData {
   std::uint64_t memory_bytes = UINT64_MAX;
   /// The number of segments that this process must read in parallel to keep its threads busy.
   std::size_t parallel_segments = 1;
-  /// The ReduceRequest::segment_starts with which `summary` was computed.
+  /// The value of ReduceRequest::segment_starts that was used to compute `summary`.
   std::vector<std::uint64_t> segment_starts{};
-  UpdateTest update_test{};  ///< RunSpec::update_test for a run that this process creates.
+  UpdateTest update_test{};  ///< Becomes RunSpec::update_test if this process creates the run.
 
   /// Returns true for a shard that must agree on a recipe with the other shards.
   [[nodiscard]] bool shares_shard_statistics() const {

@@ -14,8 +14,9 @@ namespace hogwild::sgd {
 /// The properties of a model that determine its memory usage.
 struct ModelShape {
   SumsLayout layout;
-  bool has_recipe = false;  ///< True for tables and text, whose features get names in the reports.
-  bool is_update = false;   ///< True if the run holds the model of --init as well.
+  /// True if the input is a table or text, in which case the reports include feature names.
+  bool has_recipe = false;
+  bool is_update = false;  ///< True if the run also keeps the --init model in memory.
   NameSizes names{};
 };
 
@@ -25,13 +26,13 @@ struct OptionalFiles {
   bool has_weights_csv = false;
 };
 
-/// Returns the peak memory in bytes needed to train with `threads` threads, to answer the passes of
-/// the refinement, and to write the model.
+/// Returns the peak memory in bytes needed to train with `threads` threads, to compute the
+/// refinement passes, and to write the model.
 [[nodiscard]] std::uint64_t estimate_learner_bytes(const ModelShape& model, std::uint64_t threads);
 /// Returns the memory that `files` need in addition to estimate_learner_bytes().
 [[nodiscard]] std::uint64_t estimate_file_bytes(const ModelShape& model, OptionalFiles files);
-/// Returns the memory that a node needs in addition to estimate_learner_bytes() if it has not
-/// joined its run yet.
+/// Returns the extra memory, beyond estimate_learner_bytes(), needed by a node that has not yet
+/// joined its run.
 [[nodiscard]] std::uint64_t estimate_joining_bytes(const ModelShape& model);
 
 }  // namespace hogwild::sgd

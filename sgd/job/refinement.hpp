@@ -14,13 +14,13 @@ namespace hogwild::sgd {
 [[nodiscard]] ProblemSize measure_problem(const RunSpec& spec);
 
 /// Returns true if `spec` trains a small classifier on very few rows; see Problem::is_few_shot. An
-/// update inherits this value from the model's first run. The summary of separable rows has too
-/// little curvature for the evidence to choose a suitable λ.
+/// update inherits this value from the model's first run. If the rows are separable, their summary
+/// has too little curvature for evidence maximization to find a suitable λ.
 [[nodiscard]] bool is_few_shot(const RunSpec& spec);
 
-/// Returns the frequency of each class in the earlier and the new rows of `spec`, including sample
-/// weights and class weights. The frequencies are smoothed, so all are positive. Returns an empty
-/// vector unless the model is multiclass and has intercepts.
+/// Returns the frequency of each class over both the earlier and the new rows of `spec`, taking
+/// sample weights and class weights into account. The frequencies are smoothed, so all are
+/// positive. Returns an empty vector unless the model is multiclass and has intercepts.
 [[nodiscard]] std::vector<double> compute_class_priors(const RunSpec& spec);
 
 /// Returns the problem that the refinement of `spec` solves. `rule` is spec.rule().
@@ -39,8 +39,8 @@ namespace hogwild::sgd {
 /// Returns the initial Problem::scales for `spec`, which the solver may revise based on the data.
 [[nodiscard]] std::vector<double> choose_first_scales(const RunSpec& spec);
 
-/// The maximum number of large answers that a coordinator keeps in memory at a time, while it
-/// collects sums from other members.
+/// The maximum number of large replies that a coordinator keeps in memory at one time while
+/// collecting sums from other members.
 inline constexpr std::size_t kMaxHeldAnswers = 3;
 /// Returns the peak memory of the process that leads the refinement of `spec`, excluding its rows,
 /// or 0 if there is no refinement.

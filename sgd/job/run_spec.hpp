@@ -58,8 +58,9 @@ struct SegmentSummary {
   std::uint64_t fingerprint = 0;  ///< a hash of the rows, to detect a changed file
   std::uint32_t index = 0;        ///< the position among all segments
   std::uint64_t bytes = 0;        ///< see Partition::bytes; set only in RunConstants
-  std::uint64_t test_rows = 0;    ///< held-out rows; in RunConstants, `rows` excludes them
-  std::uint64_t parsed_by = 0;    ///< see Partition::parsed_by; set only in RunConstants
+  /// The number of held-out rows; in RunConstants, these are not included in `rows`.
+  std::uint64_t test_rows = 0;
+  std::uint64_t parsed_by = 0;  ///< see Partition::parsed_by; set only in RunConstants
 
   friend bool operator==(const SegmentSummary&, const SegmentSummary&) = default;
 };
@@ -70,7 +71,7 @@ struct RunConstants {
   std::uint64_t rows = 0;               ///< training rows
   std::int32_t scale_exponent = 0;      ///< all values are multiplied by 2 to this power
   std::uint64_t train_fingerprint = 0;  ///< a hash of the training data
-  std::uint64_t test_fingerprint = 0;   ///< a hash of the test data, or 0 if there are none
+  std::uint64_t test_fingerprint = 0;   ///< a hash of the test data, or 0 if there is none
   LabelEncoding labels{};               ///< maps labels to the outputs of the model
   /// The index of the positive class in binary classification, or 1 for other tasks. It applies to
   /// the saved model, the metrics and the threshold. Training itself always treats the larger label
@@ -83,8 +84,8 @@ struct RunConstants {
   TargetStats target_stats{};  ///< location and spread of regression targets
   double mean_weight = 1.0;    ///< the mean sample weight of the rows
   double mean_squared_weight = 1.0;
-  /// The mean sample weight in each class, relative to the mean in all classes. Rows of weight 0
-  /// do not count. Empty unless the means clearly differ, as they do after downsampling.
+  /// The mean sample weight of each class, divided by the overall mean. Rows with zero weight are
+  /// ignored. Empty unless the class means clearly differ, as they do after downsampling.
   std::vector<double> sample_weight_by_class{};
   /// True if the sample weights might be observation counts, because they vary even within the
   /// class that has the smallest mean weight.
@@ -94,7 +95,8 @@ struct RunConstants {
   std::vector<float> preconditioner;
   /// Maps each feature index (the run's order) to its 0-based feature id in the input data.
   std::vector<std::uint32_t> feature_ids;
-  std::uint32_t array_columns = 0;  ///< the width of the input if it is an array, or 0
+  /// The number of columns if the input is an array, and 0 otherwise.
+  std::uint32_t array_columns = 0;
   /// The standardization factor of each feature, by feature index. It is applied in addition to
   /// 2^scale_exponent. Empty if the data are not standardized.
   std::vector<float> feature_scale{};
@@ -108,8 +110,8 @@ struct RunConstants {
   /// The statistics of each segment; empty if files_id is 0.
   std::vector<SegmentSummary> segments{};
   std::vector<ShardKey> shards{};  ///< the sorted shard keys; empty without --shard
-  /// The data statistics to store in the model, including the rows of the --init model. Empty with
-  /// --solver sgd.
+  /// The data statistics to store in the model. They also cover the rows that the --init model was
+  /// trained on. Empty if the run uses --solver sgd.
   DataProfile profile{};
   RareFeatures dropped{};  ///< the features removed by --min-count
   /// The number of additional features that --min-count 2 would remove.
@@ -121,8 +123,8 @@ struct RunConstants {
   /// Returns the factor by which the input values of feature `index` are multiplied for training.
   /// Multiplying a trained weight by this factor gives the weight for the unscaled input.
   [[nodiscard]] double total_scale(std::size_t index) const {
-    // Build 2^scale_exponent from its bits: a double has 52 bits of mantissa, and its exponent has
-    // the bias 1023. A call of std::ldexp() would dominate the loops over all features.
+    // Build 2^scale_exponent from its bits: a double has 52 bits of mantissa, and an exponent bias
+    // of 1023. Calling std::ldexp() would dominate the loops over all features.
     const auto scale =
         std::bit_cast<double>((static_cast<std::uint64_t>(scale_exponent) + 1023) << 52U);
     return is_standardized() ? scale * static_cast<double>(feature_scale[index]) : scale;
@@ -132,7 +134,7 @@ struct RunConstants {
   [[nodiscard]] double subtracted_mean(std::size_t index) const {
     return is_standardized() ? static_cast<double>(feature_mean[index]) : 0.0;
   }
-  /// Returns the index of the first feature in the trailing sequence of features with equal scales.
+  /// Returns the smallest index such that all features from that index onwards have the same scale.
   /// These are typically the rare features.
   [[nodiscard]] std::size_t find_uniform_tail() const {
     std::size_t first = feature_scale.size();
@@ -150,7 +152,7 @@ inline constexpr std::int32_t kMaxScaleExponent = 300;
 /// The maximum number of training rows in a run, and therefore in one shard.
 inline constexpr std::uint64_t kMaxRunRows = std::uint64_t{1} << 40U;
 
-/// The maximum number of segments with --split.
+/// The maximum number of input segments in a --split run.
 inline constexpr std::size_t kMaxSegments = 60'000;
 /// The maximum size of RunSpec::initial_members.
 inline constexpr std::size_t kMaxInitialMembers = 4096;
@@ -158,15 +160,16 @@ inline constexpr std::size_t kMaxInitialMembers = 4096;
 /// The model from which a run continues (--init); see continuation.hpp.
 struct InitialModel {
   LinearModel model;
-  std::uint64_t max_weight = UINT64_MAX;  ///< The value of --forget.
+  /// The limit on the total sample weight of the earlier rows, set by --forget.
+  std::uint64_t max_weight = UINT64_MAX;
 
   /// Returns the total sample weight of the model's rows, or `assumed` if that is unknown.
   [[nodiscard]] double trained_weight(double assumed) const {
     if (model.state) return model.state->profile.weight;
     return model.rows > 0 ? static_cast<double>(model.rows) : assumed;
   }
-  /// Returns the total sample weight that the model's earlier rows have in an update, limited by
-  /// --forget. `new_weight` is the total sample weight of the new rows.
+  /// Returns the total sample weight given to the model's earlier rows in an update, after applying
+  /// the --forget limit. `new_weight` is the total sample weight of the new rows.
   [[nodiscard]] double weigh(double new_weight) const {
     return std::min(trained_weight(new_weight), static_cast<double>(max_weight));
   }
@@ -203,14 +206,14 @@ struct RunSpec {
   [[nodiscard]] bool has_test_rows() const {
     return constants.test_fingerprint != 0 || settings.holdout > 0;
   }
-  /// Returns true if each partition has its own held-out rows. These are never sent or compared, so
-  /// RunConstants::test_fingerprint is 0.
+  /// Returns true if each partition has its own held-out rows. Such rows are never sent to other
+  /// nodes or compared between nodes, so RunConstants::test_fingerprint is 0.
   [[nodiscard]] bool has_private_test() const { return settings.holdout > 0 && is_read_in_parts(); }
   /// Returns the rule used to turn the model's scores into a predicted class.
   [[nodiscard]] DecisionRule decision_rule() const {
     return DecisionRule(settings.threshold, constants.positive);
   }
-  /// Returns the λ of the final model, given the result of the refinement or null.
+  /// Returns the λ of the final model. `solution` is the result of the refinement, and may be null.
   [[nodiscard]] double final_lambda(const Solution* solution) const {
     return settings.lambda * (solution != nullptr ? solution->lambda_ratio : 1.0);
   }
@@ -230,11 +233,13 @@ struct RunSpec {
   /// Returns the update limit of the run, the lower of --epochs and --updates, or 0 if neither is
   /// set.
   [[nodiscard]] double max_updates() const;
-  /// Returns how many members may train at the same time, or 10⁹ if there is no limit. The other
-  /// members stand by. Only short regression runs have a limit. Such a run would end before it had
-  /// corrected the errors caused by its first parallel steps (docs/internals/algorithm.md).
+  /// Returns the maximum number of members that may train concurrently, or 10⁹ if there is no
+  /// limit. The remaining members are on standby. Only short regression runs are limited, because
+  /// they would otherwise end before correcting the errors caused by their first parallel steps
+  /// (docs/internals/algorithm.md).
   [[nodiscard]] std::size_t max_trainers() const;
-  /// Returns the total sample weight of the rows of this run and of the --init model.
+  /// Returns the combined sample weight of this run's rows and the rows that the --init model was
+  /// trained on.
   [[nodiscard]] double learned_weight() const;
   /// Returns the layout of the replicated state for this run's features and outputs.
   [[nodiscard]] SumsLayout layout() const {
@@ -246,10 +251,10 @@ struct RunSpec {
   /// Returns the weights of the positive and negative rows of each output. An empty result means
   /// that all weights are 1.
   [[nodiscard]] std::vector<ClassWeight> class_weights() const;
-  /// Returns the factor by which the objective is divided for training, so that objectives that
-  /// differ only by a factor are trained identically. See UpdateRule::loss_scale.
+  /// Returns the divisor applied to the objective during training. It ensures that objectives that
+  /// differ only by a constant factor are trained identically. See UpdateRule::loss_scale.
   [[nodiscard]] double loss_scale() const;
-  /// Returns the centre and unit with which regression targets are normalized for training.
+  /// Returns the centre and unit used to normalize regression targets for training.
   [[nodiscard]] TargetScale target() const;
   /// Returns the constants of the formula that turns gradient sums into weights, converted to the
   /// scaled rows and losses that workers train on. The L2 strength is multiplied by c²/loss_scale()

@@ -14,7 +14,7 @@ struct TrainingSums {
   std::vector<double> column_moments{};  ///< See ColumnContributions.
   bool has_clamped_outliers = false;     ///< See RowBatch::has_clamped_outliers.
 
-  /// Adds the sums of the same model on other rows.
+  /// Adds `other`, which must have been computed for the same model on different rows.
   void add(const TrainingSums& other) {
     metrics += other.metrics;
     zero_loss += other.zero_loss;

@@ -61,10 +61,10 @@ class ProgressMeter {
   void add_rows(std::uint64_t rows);
   [[nodiscard]] StageProgress read() const;
 
-  /// Queues `note` for the display. Repeating a note has no effect.
+  /// Queues `note` for display. Duplicate notes are ignored.
   void post_note(std::string note);
-  /// Sets previews of the notes that are expected at the end of this stage. The display shows them
-  /// early if the stage takes a long time.
+  /// Sets preliminary versions of the notes that are expected at the end of this stage. The display
+  /// shows these previews if the stage takes a long time.
   void set_previews(std::vector<std::string> notes);
   /// Removes and returns the queued notes, preceded by the previews if `with_previews` is true. No
   /// note is returned twice.

@@ -20,7 +20,7 @@ struct ColumnScale {
   /// values.
   /// It is 0 for a constant column.
   double unit = 0.0;
-  double deviation = 0.0;               ///< The plain standard deviation.
+  double deviation = 0.0;               ///< The ordinary standard deviation, including outliers.
   double inlier_deviation = deviation;  ///< The standard deviation, excluding outliers.
   /// The minimum or the maximum, whichever is farther from the other values.
   double extreme = 0.0;

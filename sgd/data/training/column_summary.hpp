@@ -74,7 +74,8 @@ struct ColumnSummary {
   std::int32_t scale_exponent = 0;
   /// All features in training order, with the frequent features first.
   std::vector<FeatureSize> features{};
-  /// Entry statistics for the first elements of `features`. The remaining features are rare.
+  /// Entry statistics for the frequent features, which come first in `features`. Rare features have
+  /// no entry statistics.
   std::vector<EntryStats> entries{};
   /// Distributions of the frequent, non-constant features, sorted by index.
   std::vector<ColumnSketch> sketches{};

@@ -23,9 +23,9 @@ struct Encoding {
 
   FeatureIndex index{};
   LabelEncoding labels{};
-  /// The scale of each feature index. The last element has a mean of 0 and also applies to all
-  /// remaining features, so the table fits in the CPU cache no matter how many rare features there
-  /// are.
+  /// The scale for each feature index. Indices past the end of the table use the last element,
+  /// whose mean is 0. This lets the table fit in the CPU cache no matter how many rare features
+  /// there are.
   std::vector<Scale> scales{Scale{}};
   /// The mean and the mean square of the sample weights, over all training rows.
   double mean_weight = 1.0;
@@ -58,8 +58,8 @@ struct EncodedRows {
 /// soon as it is converted, so the rows are not stored twice; see row_sorter.hpp.
 ///
 /// Fails in the same cases as encode_labels(). Also fails if a training row has a class or a
-/// feature that is not in `encoding`, except for features dropped by --min-count. Throws like
-/// RowStore::allocate().
+/// feature that is not in `encoding`, except for features dropped by --min-count. Throws the same
+/// exceptions as RowStore::allocate().
 [[nodiscard]] Result<EncodedRows> encode_rows(Batches batches, const Encoding& encoding,
                                               RowStore& store, const EncodeOptions& options = {});
 

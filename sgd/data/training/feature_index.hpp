@@ -35,7 +35,7 @@ class FeatureIndex {
   [[nodiscard]] std::uint32_t size() const { return static_cast<std::uint32_t>(features_.size()); }
   /// Returns the 0-based source feature with the given `index`. REQUIRES: index < size().
   [[nodiscard]] std::uint32_t to_feature(std::uint32_t index) const { return features_[index]; }
-  /// Returns the largest feature that has an index, plus one. This is the largest 1-based id.
+  /// Returns one more than the largest indexed feature, which equals the largest 1-based id.
   [[nodiscard]] std::uint32_t id_count() const {
     return ids_.empty() ? static_cast<std::uint32_t>(indices_.size()) : ids_.back() + 1;
   }
@@ -59,7 +59,8 @@ class FeatureIndex {
 
  private:
   static constexpr std::uint32_t kWordBits = 32;
-  /// A bitmap of which of kWordBits consecutive ids are in ids_, and the position of the first one.
+  /// One word of the bitmap, covering kWordBits consecutive ids. `bits` marks the ids that are
+  /// present, and `first_slot` is the position in ids_ of the first such id.
   struct BitmapWord {
     std::uint32_t bits;
     std::uint32_t first_slot;
@@ -69,26 +70,28 @@ class FeatureIndex {
   [[nodiscard]] static FeatureIndex build(Features features, std::size_t max_bytes,
                                           unsigned threads);
 
-  // Each function builds one layout for features_, whose ids are below `table_size`. A table is
-  // best for dense ids, a bitmap for hashed ids, and a binary search within ranges for very sparse
-  // ids.
+  // Each of the following functions builds one lookup structure for features_. All ids must be less
+  // than `table_size`. A table is best for dense ids, a bitmap for hashed ids, and a binary search
+  // within ranges for very sparse ids.
   void build_table(std::size_t table_size, unsigned threads);
   void build_bitmap(std::size_t table_size);
   void build_ranges(std::size_t table_size);
 
-  /// Returns the position of `feature` in ids_, or a position past the end if it has none.
+  /// Returns the position of `feature` in ids_, or a position past the end if it is not found.
   [[nodiscard]] std::size_t find_slot(std::uint32_t feature) const;
   /// Implements find_slot() for the bitmap layout.
   [[nodiscard]] std::uint32_t find_bitmap_slot(std::uint32_t feature) const;
-  /// Returns find_bitmap_slot() of each of `features`.
+  /// Calls find_bitmap_slot() for each element of `features`, and returns the results.
   [[nodiscard]] Array<std::uint32_t> find_bitmap_slots(Features features) const;
 
   Array<std::uint32_t> features_;  ///< The source feature for each index.
-  /// The indexed features in ascending order. Empty unless a table over all ids would be too large.
+  /// The ids of the indexed features, in ascending order. Filled in only if a direct lookup table
+  /// over all ids would be too large.
   std::vector<std::uint32_t> ids_;
   /// A bitmap of the ids. If it is not empty, it is used instead of searching ids_.
   Array<BitmapWord> bitmap_;
-  /// For each value of `id >> range_shift_`, the first position in ids_. Used to narrow the search.
+  /// Element i is the position in ids_ where the ids with `id >> range_shift_ == i` begin. Used to
+  /// narrow the binary search.
   std::vector<std::uint32_t> range_starts_;
   int range_shift_ = 0;
   /// The index of each feature. If ids_ is empty, this array is indexed by feature. Otherwise, it

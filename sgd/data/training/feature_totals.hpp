@@ -9,8 +9,8 @@
 
 namespace hogwild::sgd {
 
-/// Holds the totals of one feature over all rows. A row with the sample weight 0 adds nothing to
-/// the totals, but its features still count as occurring.
+/// Holds the totals of one feature over all rows. A row with zero sample weight adds nothing to the
+/// totals, but its features are still recorded as present.
 struct FeatureTotal {
   static constexpr std::uint32_t kAbsent = UINT32_MAX;
   static constexpr unsigned kKeyBits = 31;

@@ -25,9 +25,9 @@ struct RareFeatures {
 [[nodiscard]] RareFeatures count_rare_features(const ColumnSummary& columns,
                                                std::uint32_t min_count);
 
-/// Removes the features that occur fewer than `min_count` times from `columns`, and returns how
-/// much was removed. The other features keep their order. ColumnSummary::max_norm becomes an upper
-/// bound.
+/// Removes the features that occur fewer than `min_count` times from `columns`, and returns the
+/// number of features and nonzeros removed. The other features keep their order.
+/// ColumnSummary::max_norm becomes an upper bound.
 RareFeatures drop_rare_features(std::uint32_t min_count, ColumnSummary& columns);
 
 /// Subtracts the `held_out` rows from the feature counts in `columns`. Other statistics are

@@ -27,7 +27,8 @@ class RowSampler {
   /// rows with a positive sample weight. About `copied_rows` rows will be copied.
   RowSampler(const RowSelection& rows, std::uint64_t candidates, std::uint64_t copied_rows);
 
-  /// Copies the sampled rows of the batch `index`. Calls for different batches may overlap.
+  /// Copies the sampled rows from batch number `index`. May be called concurrently for different
+  /// batches.
   void copy_batch(std::size_t index);
   /// Returns about `count` rows in their original order, or all rows if there are fewer. Only the
   /// entries and sample weights of the returned rows are available.

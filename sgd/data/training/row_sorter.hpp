@@ -67,7 +67,8 @@ struct RecordFormat {
   }
 };
 
-/// The size of a sort's runs and buckets, and how many of them may be processed concurrently.
+/// Specifies the sizes of the runs and buckets in a sort, and how many may be processed
+/// concurrently.
 struct SortPlan {
   std::uint64_t piece_bytes = 0;
   unsigned threads = 1;
@@ -106,9 +107,10 @@ class RowSorter {
     RunWriter(RowSorter& sorter, std::size_t run)
         : sorter_(sorter), run_(run), sizes_(sorter.bucket_count_) {}
 
-    /// Counts a row with the given number of `entries`. Its labels are at index `row` in `labels`.
+    /// Records the size of a row with the given number of `entries`. The row's labels are at index
+    /// `row` in `labels`.
     void count(std::uint64_t key, std::size_t entries, const RowLabels& labels, std::size_t row);
-    /// Allocates space for the counted rows. Throws like RowStore::allocate().
+    /// Allocates space for the counted rows. Throws the same exceptions as RowStore::allocate().
     void allocate();
     /// Writes a row that was passed to count(). The caller must fill in its entries.
     [[nodiscard]] Entries add(std::uint64_t key, std::size_t entries, const RowLabels& labels,
@@ -126,8 +128,9 @@ class RowSorter {
   RowSorter(const RecordFormat& format, std::size_t run_count, std::size_t bucket_count,
             std::uint64_t expected_bytes, RowStore& scratch);
 
-  /// Returns all rows sorted by key and allocated in `store`, and advances `progress` by the number
-  /// of rows. Throws like RowStore::allocate(). REQUIRES: all runs have been written.
+  /// Returns all rows, sorted by key. Allocates them in `store`, and advances `progress` by the
+  /// number of rows. Throws the same exceptions as RowStore::allocate().
+  /// REQUIRES: all runs have been written.
   [[nodiscard]] SortedRows finish(RowStore& store, unsigned threads, ProgressMeter* progress) &&;
 
  private:

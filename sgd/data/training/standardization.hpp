@@ -22,17 +22,18 @@ inline constexpr double kRareFraction = 0.01;
 inline constexpr std::uint32_t kMaxSparseTableColumns = 4096;
 
 /// Returns true if sparse numeric rows look like word frequencies, which need no scaling. This is
-/// the case if there are very many `features` or if the rows are normalized. The mean squared norm
-/// of normalized rows may be well below 1, because some rows may be empty.
+/// the case if the number of `features` is very large, or if the rows are normalized. The mean
+/// squared norm of normalized rows may be well below 1, because some rows may be empty.
 [[nodiscard]] constexpr bool look_like_text(std::size_t features, double mean_squared_norm) {
   return features > kMaxSparseTableColumns ||
          (mean_squared_norm > 0.5 && mean_squared_norm < kUnitRowNorm * kUnitRowNorm);
 }
 
-/// A feature with outliers, an isolated value or too little precision; see ColumnScale.
+/// Describes a feature that has outliers or an isolated value, or whose values have insufficient
+/// precision; see ColumnScale.
 struct OutlierFeature {
   std::uint32_t index = 0;
-  float ratio = 1.0F;       ///< The standard deviation divided by the unit.
+  float ratio = 1.0F;       ///< The standard deviation divided by ColumnScale::unit.
   float extreme = 0.0F;     ///< The most extreme value, in the units of the input.
   float gap = 0.0F;         ///< See ColumnScale::gap.
   bool is_blurred = false;  ///< True if the spread is close to the limit of float precision.
@@ -52,7 +53,8 @@ struct Standardization {
   std::vector<float> mean;
   /// The scale of each feature index. Empty if the rows are left unchanged.
   std::vector<float> factor;
-  /// The scale of all features that are not rescaled individually, a power of two.
+  /// The scale factor shared by all features that are not rescaled individually. Always a power of
+  /// two.
   float common_factor = 1.0F;
   std::vector<OutlierFeature> outliers{};
 
@@ -62,7 +64,7 @@ struct Standardization {
 
 /// Options for fit_standardization().
 struct StandardizationOptions {
-  /// If false, nothing is centred, and columns are divided by at least their root mean square.
+  /// If false, no column is centred, and each column's divisor is at least its root mean square.
   bool has_intercept = true;
   /// If set, only features with an id below this value are numeric columns. If unset, all features
   /// are numeric columns unless the rows look like text; see docs/reference/learning.md, "Column

@@ -6,9 +6,9 @@
 //   fit_standardization()  chooses the feature scales from the summary of all rows
 //   encode_rows()          applies the resulting Encoding to the batches, and shuffles the rows
 //
-// Nothing is converted before all decisions are made, so no step has to be undone. The result
-// depends only on the rows, and not on threads, memory limits or the file format. All nodes that
-// load the same data therefore agree on row numbers and feature indices.
+// Conversion starts only after all encoding decisions have been made, so no step has to be undone.
+// The result depends only on the rows, and not on threads, memory limits or the file format. All
+// nodes that load the same data therefore agree on row numbers and feature indices.
 //
 // Workers read the result through TrainingRows, which may load its segments on first access.
 
@@ -75,15 +75,16 @@ class TrainingRows {
   /// Returns the number of feature indices (weights per output), including any that no row uses.
   [[nodiscard]] std::uint32_t feature_count() const { return feature_count_; }
 
-  /// The result of load(): the loaded rows, and the position of the requested row in them. A
-  /// segment that fits neither on disk nor in memory stays loaded only while a Lease refers to it.
+  /// The result of load(): the loaded rows, and the position of the requested row in them. If there
+  /// is no room to cache a segment on disk or in memory, it stays loaded only while a Lease refers
+  /// to it.
   struct Lease {
     std::shared_ptr<const TrainingRows> rows;
     std::uint64_t row = 0;
   };
-  /// Returns the non-lazy rows that contain `row`, and its position in them, after loading its
-  /// segment if necessary. Returns nullopt if the load was cancelled. The result must not outlive
-  /// this object.
+  /// Loads the segment that contains `row` if necessary, and returns the loaded rows together with
+  /// the position of `row` within them. Returns nullopt if the load was cancelled. The result must
+  /// not outlive this object.
   [[nodiscard]] std::optional<Lease> load(std::uint64_t row, const CancelCheck& is_cancelled) const;
   /// Returns the feature indices of `row`.
   [[nodiscard]] std::span<const std::uint32_t> features(std::uint64_t row) const {
@@ -116,7 +117,8 @@ class TrainingRows {
   /// Returns an order-independent hash of the nonzeros of `row`.
   /// REQUIRES: the rows are not lazy.
   [[nodiscard]] std::uint64_t hash_features(std::uint64_t row) const;
-  /// Returns the byte in which ValidationRows caches its hash of `row`. It is initially 0.
+  /// Returns a reference to the byte that ValidationRows uses to cache the hash of `row`. It is
+  /// initially 0.
   /// REQUIRES: the rows are not lazy.
   [[nodiscard]] std::atomic_ref<std::uint8_t> cached_hash(std::uint64_t row) const {
     return std::atomic_ref(short_hashes_.get()[row]);
@@ -132,9 +134,9 @@ class TrainingRows {
   /// Returns the target of each row, or an empty span if there are several outputs.
   [[nodiscard]] std::span<const float> targets() const { return labels_->targets(); }
 
-  /// Returns the sums from evaluating the --init model on the input that these rows came from, or
-  /// null. The sums are stored with the rows, because a node that takes over a segment must also
-  /// report the sums for that segment.
+  /// Returns the sums obtained by evaluating the --init model on the original input for these rows.
+  /// May return null. The sums are stored with the rows, because a node that takes over a segment
+  /// must also report the sums for that segment.
   [[nodiscard]] const TrainingSums* initial_sums() const { return initial_sums_.get(); }
   void set_initial_sums(std::shared_ptr<const TrainingSums> sums) {
     initial_sums_ = std::move(sums);
@@ -151,7 +153,8 @@ class TrainingRows {
   std::shared_ptr<const RowLabels> labels_;
   std::shared_ptr<const TrainingSums> initial_sums_;
   std::uint64_t row_count_;
-  /// A cached hash (1 to 255) of each row's features, or 0 if not computed yet. Null if lazy.
+  /// A cache of one-byte hashes of each row's features. A hash is between 1 and 255; 0 means that
+  /// it has not been computed yet. Null if the rows are loaded lazily.
   std::shared_ptr<std::uint8_t> short_hashes_;
   std::uint64_t nonzeros_;
   std::uint32_t feature_count_;

@@ -39,7 +39,9 @@ class Moments {
 /// A value that represents one or more rows.
 struct WeightedValue {
   double value = 0.0;
-  double weight = 0.0;  ///< The total sample weight of these rows, or their fraction of all rows.
+  /// The weight of the rows that this value represents, either as a total sample weight or as a
+  /// fraction of all rows.
+  double weight = 0.0;
 
   friend bool operator==(const WeightedValue&, const WeightedValue&) = default;
 };
@@ -48,8 +50,8 @@ struct WeightedValue {
 /// concatenating them.
 using ValueSketch = std::vector<WeightedValue>;
 
-/// Compresses a stream of values to a sketch with the same weight, mean, variance and range, and
-/// similar tails.
+/// Compresses a stream of values into a sketch. The sketch preserves the total weight, mean,
+/// variance and range of the values, and approximates the tails of their distribution.
 ///
 /// The values are binned by the logarithm of their distance from an approximate median. Each bin is
 /// replaced by two values that preserve its first three moments, as in Gaussian quadrature. The
@@ -71,7 +73,7 @@ class SketchBuilder {
       add_end({value, sample_weight});
     }
   }
-  /// Returns the sketch of the values so far. It is not sorted.
+  /// Returns an unsorted sketch of the values added so far.
   [[nodiscard]] ValueSketch finish() const;
 
  private:

@@ -18,7 +18,7 @@ namespace hogwild::sgd {
 /// Thread safety: not thread-safe.
 class NpyArray {
  public:
-  /// Converts `count` elements, which lie `stride` bytes apart, to consecutive numbers.
+  /// Converts `count` elements spaced `stride` bytes apart, and stores the results contiguously.
   template <class Number>
   using Converter = void (*)(const char* elements, std::size_t stride, std::size_t count,
                              Number* out);

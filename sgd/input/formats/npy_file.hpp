@@ -13,11 +13,11 @@ namespace hogwild::sgd {
 struct NpyPaths {
   std::string values{};   ///< the feature values, with shape (rows, columns)
   std::string labels{};   ///< the labels, with shape (rows,) or (rows, 1); may be empty
-  std::string weights{};  ///< the sample weights, with the shape of the labels; may be empty
+  std::string weights{};  ///< the sample weights, with the same shape as the labels; may be empty
 };
 
-/// Splits a DATA argument of the form `X.npy[,y.npy[,weights.npy]]`. Returns nullopt if the last
-/// path in `text` neither ends in `.npy` nor refers to a file in NumPy format.
+/// Splits a DATA argument of the form `X.npy[,y.npy[,weights.npy]]`. Returns nullopt unless the
+/// last path in `text` ends in `.npy` or refers to a file in NumPy format.
 [[nodiscard]] std::optional<NpyPaths> parse_npy_paths(const std::string& text);
 
 /// Returns a Source that reads the arrays in `paths` as dense batches. Column j becomes feature j,

@@ -31,9 +31,9 @@ struct RowFileHeader {
   std::uint16_t has_checksums = 1;
   std::uint8_t has_weights = 0;
   std::uint8_t has_groups = 0;
-  /// Identifies the encoded rows of a run when one node sends them to another. It is 0 if the rows
-  /// have the original ids and values from the input. The features of encoded rows need not be
-  /// sorted.
+  /// When one node sends a run's encoded rows to another, this field identifies those rows. It is 0
+  /// if the rows still have their original ids and values. In encoded rows, the features need not
+  /// be sorted.
   std::uint64_t encoded_id = 0;
   std::uint32_t dense_columns = 0;  ///< The number of columns in a dense row, or 0 for sparse rows.
   std::uint32_t blocks = 0;
@@ -84,7 +84,8 @@ class RowFileImage {
     std::uint32_t group;
   };
 
-  /// Divides the given numbers of `rows` and `entries` into blocks, and returns the block sizes.
+  /// Splits a data set with the given number of `rows` and `entries` into blocks, and returns the
+  /// block sizes.
   [[nodiscard]] std::vector<RowBlockSize> divide_into_blocks(std::uint64_t rows,
                                                              std::uint64_t entries) const;
   /// Builds the head of the file, and computes the first row and the offset of each block.
@@ -92,7 +93,7 @@ class RowFileImage {
   /// Returns the bytes of one part of the file. Part 0 is the head, and part i is block i − 1.
   [[nodiscard]] Bytes make_part(std::size_t part) const;
 
-  /// Returns a row, and appends its labels to the vector.
+  /// A callback that returns the given row and appends its labels to `labels`.
   std::function<Row(std::uint64_t row, std::vector<double>& labels)> get_row_;
   RowFileHeader header_;
   Bytes head_;

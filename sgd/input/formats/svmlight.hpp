@@ -1,7 +1,7 @@
 #pragma once
 
-// sgd/input/formats/ has one reader, and where needed a writer, for each format that already
-// consists of numeric features. CSV and plain text need feature extraction; see sgd/table/.
+// sgd/input/formats/ contains a reader for each format that stores numeric features directly, and
+// writers for some of these formats. CSV and plain text need feature extraction; see sgd/table/.
 //
 //   svmlight         parses and writes svmlight/LIBSVM text in memory
 //   svmlight_source  reads one or more such files, which may be compressed
@@ -31,12 +31,13 @@ inline constexpr const char* kWeightHint =
 ///   id      = 1 … 2³¹ − 1, in any order, but unique within a line; qid is ignored
 ///   number  = [+|-] digits [. digits] [e[+|-]digits], and ".5", "1."
 ///
-/// Spaces and tabs separate tokens and may indent a line. Lines end in LF or CRLF, which the last
-/// line may omit. A row may omit features or labels; blank and comment lines are skipped. Numbers
-/// round to the nearest float, exactly as in std::from_chars. Underflow gives 0; overflow fails.
+/// Tokens are separated by spaces or tabs, and leading whitespace is allowed. Lines end in LF or
+/// CRLF; the final line ending is optional. A row may omit its features or its labels. Blank lines
+/// and comment lines are skipped. Numbers are rounded to the nearest float, exactly as in
+/// std::from_chars. Underflow yields 0, and overflow is an error.
 ///
-/// The features of each row are sorted. An error reports the first invalid line, counted from the
-/// start of `text`, and uses `name` as the file name.
+/// The features of each row are sorted. On failure, the error gives the number of the first invalid
+/// line, counted from the start of `text`, with `name` as the file name.
 [[nodiscard]] Result<RowBatch> parse_svmlight_lines(const TextBuffer& text,
                                                     const std::string& name);
 

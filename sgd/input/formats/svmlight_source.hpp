@@ -14,8 +14,8 @@ namespace hogwild::sgd {
 using ChunkParser = std::function<Result<RowBatch>(const TextBuffer&, const std::string& name)>;
 
 /// Returns a Source that reads the svmlight `files`; see list_text_segments() for `is_divided`. If
-/// FILE.weight exists, it provides the sample weights for FILE. The weights are stored subject to
-/// the limits in `storage`.
+/// FILE.weight exists, it provides the sample weights for FILE. `storage` limits the space used to
+/// hold the weights.
 [[nodiscard]] std::unique_ptr<Source> open_svmlight(const std::vector<std::string>& files,
                                                     bool is_divided,
                                                     ChunkParser parse = parse_svmlight_lines,

@@ -30,16 +30,16 @@ inline constexpr std::string_view kDivergedWarning =
 /// Returns the advice to show if there is not enough memory for the refinement of `spec`.
 [[nodiscard]] std::string describe_memory_shortage(const RunSpec& spec);
 
-/// Returns true if the refinement ended before it had found the optimum, or the best λ.
+/// Returns true if the refinement stopped before finding the optimum or the best λ.
 [[nodiscard]] bool is_far_from_optimum(const EvaluationReport& result);
 
 /// Returns a warning that lists the `metrics` on which the model is no better than a constant
 /// prediction, or nullopt if there are none.
 [[nodiscard]] std::optional<std::string> describe_poor_metrics(const Metrics& metrics);
 
-/// Returns one line of warnings and remedies for the final model of the job `spec`, or nullopt if
-/// nothing is wrong. `result` is the final evaluation, and `reason` is why training stopped. The
-/// line contains no values from the data.
+/// Returns a single line of warnings and suggested fixes for the final model of the job `spec`, or
+/// nullopt if nothing is wrong. `result` is the final evaluation, and `reason` is why training
+/// stopped. The line contains no values from the data.
 [[nodiscard]] std::optional<std::string> advise(const RunSpec& spec, const EvaluationReport& result,
                                                 std::span<const HistoryPoint> history,
                                                 StopReason reason);

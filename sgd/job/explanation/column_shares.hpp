@@ -9,15 +9,16 @@
 // the increase in squared error when the column is removed. Duplicate columns would each get a
 // share of 0, so they are removed together and reported as one entry.
 //
-// Under other losses, a change of the score matters more in some rows than in others: a
-// classifier's score can move from −10 to −40 without changing a prediction. Each row and class is
-// therefore weighted by the curvature of the loss, in the means as well as in the covariances.
+// For losses other than least squares, a change in the score matters more for some rows than for
+// others: a classifier's score can move from −10 to −40 without changing the prediction. Both the
+// means and the covariances therefore weight each row and class by the curvature of the loss.
 //
 // Two simpler measures were rejected. The plain variance of a contribution would rank two nearly
 // equal columns with opposite weights above all others. The covariance of a contribution with the
 // score can be negative for a useful column.
 //
-// The covariances are a sum over all partitions, because one node's rows may not be representative.
+// The covariances are summed over all partitions, because one node's rows may not be
+// representative.
 
 #include <cstdint>
 #include <optional>
@@ -39,7 +40,7 @@ class ColumnContributions {
   ColumnContributions(const RunSpec& spec, const Weights& weights,
                       const TermStatistics* statistics);
 
-  /// Returns the number of sums in the moments, or 0 if the run has fewer than two named columns.
+  /// Returns the length of the moments array, or 0 if the run has fewer than two named columns.
   [[nodiscard]] std::size_t moment_count() const;
   /// Estimates the moments of the shuffled rows in `span` from a sample, and adds them to
   /// `moments`. The sample is spread over all rows of the run, regardless of how they are divided.

@@ -4,7 +4,8 @@
 // model: the mean score of each column and cross (this file), and their importance
 // (column_shares.hpp).
 //
-// The means are the amounts that the rule of sgd/model/decomposition.hpp moves between the terms:
+// The decomposition in sgd/model/decomposition.hpp uses these means to shift score between terms.
+// They are computed and applied in three steps:
 //
 //   MomentAccumulator     sums the features, and the levels of each pair, over the training rows
 //   measure_terms()  applies the final weights to the total, on one node
@@ -75,17 +76,19 @@ class MomentAccumulator {
   void add_decoded_row(const DecodedRow& row, double sample_weight, std::span<double> sums) const;
 
   TermLayout layout_;
-  std::optional<RunRowDecoder> decoder_;  ///< Set only if there are pairs.
+  std::optional<RunRowDecoder> decoder_;  ///< Set only if the term layout contains pairs.
   std::size_t pair_count_ = 0;
-  /// For each feature index, 1 if the feature is a cell in a pair of two indicators.
+  /// One flag per feature index. The flag is 1 if the feature is a cell in the cross of two
+  /// indicators.
   std::vector<std::uint8_t> is_cell_;
-  /// For each such cell, the indices of the moments to which its rows contribute.
+  /// For each cell flagged in is_cell_, the indices of the moments that rows in that cell
+  /// contribute to.
   std::vector<std::array<std::uint32_t, 4>> cell_moments_;
   std::vector<double> sums_;
 };
 
 /// Returns the term statistics for the model with these `weights`, except for the column shares.
-/// `sums` are the total of MomentAccumulator::sums() over all partitions of the run `spec`.
+/// `sums` is the total of MomentAccumulator::sums() over all partitions of the run `spec`.
 [[nodiscard]] TermStatistics measure_terms(const RunSpec& spec, const Weights& weights,
                                            std::span<const float> sums);
 
@@ -105,8 +108,8 @@ class RunTerms {
   /// Returns the term of each feature index.
   [[nodiscard]] std::vector<std::uint32_t> list_feature_terms() const;
 
-  /// Adds Decomposition::impute() to the `scores` of the loaded `rows` in `span`, which have the
-  /// shape [rows, outputs].
+  /// Applies Decomposition::impute() to the loaded `rows` in `span`, and adds the results to
+  /// `scores`, which has the shape [rows, outputs].
   void impute(const TrainingRows& rows, RowSpan span, std::span<double> scores) const;
   /// Calls Decomposition::move_effects() for `row`.
   void move_effects(const TrainingRows& rows, std::uint64_t row, RunRowDecoder::Buffer& buffer,
@@ -118,9 +121,9 @@ class RunTerms {
   const RunSpec& spec_;
   const Weights& weights_;
   const TermLayout layout_{*spec_.recipe};
-  FeatureIndex index_;  ///< Maps feature ids to indices. Empty without crosses.
+  FeatureIndex index_;  ///< Maps feature ids to indices. Empty if the model has no crosses.
   const Decomposition decomposition_;
-  /// Decodes the rows. Unset if no values are imputed and no effects are moved.
+  /// The row decoder. Unset if neither impute() nor move_effects() has any work to do.
   std::optional<RunRowDecoder> decoder_;
 };
 

@@ -38,7 +38,7 @@ struct OmittedOption {
   friend bool operator==(const OmittedOption&, const OmittedOption&) = default;
 };
 
-/// The options and the rows of one command line.
+/// The options and the input data specified by one command line.
 struct Job {
   JobOptions options{};
   /// True if the options define a complete job, in which case an unset option must also be unset in
@@ -47,7 +47,7 @@ struct Job {
   /// Identifies the job's rows. Unset while the node has no training rows.
   std::optional<RowIdentity> rows{};
   std::vector<OmittedOption> omitted{};  ///< The options that abridge() has replaced by hashes.
-  /// If the job is defined, a nonzero hash of JobOptions::reading_options().
+  /// A nonzero hash of JobOptions::reading_options(). Set only if `is_defined` is true.
   std::uint64_t reading_key = 0;
 
   /// Returns the loss, if it was set by the user or can be derived from the rows.
@@ -58,7 +58,8 @@ struct Job {
   friend bool operator==(const Job&, const Job&) = default;
 };
 
-/// Returns the job defined by a node with the `given` options and these `rows`.
+/// Returns the job that a node defines when it has the options `given` and the data identified by
+/// `rows`.
 [[nodiscard]] Job define_job(const JobOptions& given, std::optional<RowIdentity> rows);
 /// Returns the requirements that a joining node places on a job: the options set by its user, and
 /// the identity of its rows.
@@ -81,18 +82,20 @@ struct JobConflict {
   std::string value{};  ///< The option's value in this job, or empty if unset.
   std::string other_value{};  ///< The option's value in the other job, or empty if unset.
 
-  /// Returns an error message for the node whose job has `value`. `source` describes where the
-  /// other value comes from, such as "on node-1". The message may quote class names.
+  /// Formats the conflict as an error message for the node whose option is set to `value`. `source`
+  /// describes where the other value comes from, such as "on node-1". The message may quote class
+  /// names.
   [[nodiscard]] std::string describe(std::string_view source) const;
 };
 
-/// Returns nullopt if a node with `job` can take part in the `other` job. Otherwise returns the
-/// difference that is most likely the root cause of the others. A node without --seed accepts any
-/// seed. The TableOptions of `job` must be compatible with the recipe of `other`, if it has one.
+/// Checks whether a node started with `job` can join the job `other`, and returns nullopt if it
+/// can. Otherwise, returns the difference that is most likely to be the root cause of the mismatch.
+/// A node without --seed accepts any seed. The TableOptions of `job` must be compatible with the
+/// recipe of `other`, if it has one.
 [[nodiscard]] std::optional<JobConflict> find_conflict(const Job& job, const Job& other);
 
-/// Encodes or decodes `job`, depending on the direction of `codec`. If the job is not defined, only
-/// that flag is encoded.
+/// Encodes or decodes `job`, depending on the direction of `codec`. If Job::is_defined is false,
+/// only that flag is encoded.
 void code(Codec& codec, Job& job);
 
 }  // namespace hogwild::sgd

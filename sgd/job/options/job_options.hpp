@@ -29,14 +29,16 @@ struct LambdaOption {
 /// Options that control how tables and text are converted to rows. Each field is unset or empty
 /// unless the user specified it. RecipeOptions and CsvOptions describe the fields.
 struct TableOptions {
-  std::optional<InputFormat> format{};  ///< Overrides the file name extension.
+  /// If set, overrides the format implied by the file extension.
+  std::optional<InputFormat> format{};
   std::optional<std::string> label{};
   std::vector<std::string> classes{};
   std::vector<DeclaredColumn> columns{};
   std::vector<std::string> crosses{};
   std::optional<bool> has_splines{};
   std::optional<bool> has_char_ngrams{};
-  std::optional<bool> has_auto_features{};  ///< Changes the defaults of other options.
+  /// If set, changes the default values of other table options.
+  std::optional<bool> has_auto_features{};
   std::optional<unsigned> hash_bits{};
   std::optional<unsigned> ngrams{};
   std::optional<char> delimiter{};
@@ -134,7 +136,7 @@ inline constexpr std::uint64_t kDefaultSeed = 1;
 
 /// Returns the settings for `options`, using the default value for each unset option.
 [[nodiscard]] RunSettings resolve_settings(const JobOptions& options);
-/// Returns the settings for reading a table whose rows need no labels.
+/// Returns the settings for reading a table when labels are not required.
 [[nodiscard]] RecipeOptions resolve_recipe_options(const TableOptions& table);
 /// Returns the settings for reading the training and test rows of a job.
 [[nodiscard]] RecipeOptions resolve_recipe_options(const JobOptions& options);

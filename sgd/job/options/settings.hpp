@@ -17,7 +17,8 @@ namespace hogwild::sgd {
 /// The period of a recurring action, measured either in updates (trained rows) or in milliseconds.
 struct Interval {
   bool in_updates = false;
-  /// The length, in updates if `in_updates` is true, and in milliseconds otherwise.
+  /// The length of the interval. The unit is updates if `in_updates` is true, and milliseconds
+  /// otherwise.
   std::uint64_t amount = 0;
 
   /// Formats the interval as on the command line: `200i` for updates, `5ms` for time.
@@ -68,19 +69,21 @@ struct RunSettings {
   /// run is planned, this is a number, because reports must not contain class names.
   std::string positive{};
   ClassWeightSetting class_weight{};
-  std::vector<float> labels{};  ///< the labels that the user declared, ascending; may be empty
-  /// Identifies the --init model and --forget. Empty if training starts from zero weights.
+  std::vector<float> labels{};  ///< the user-declared labels in ascending order; may be empty
+  /// A string that identifies the --init model and the --forget setting. Empty if training starts
+  /// from zero weights.
   std::string init{};
-  bool is_forced = false;     ///< true to update the --init model even if the rows contradict it
-  double epochs = 0;          ///< stop after this many passes of the cluster over the rows
+  /// If true, the --init model is updated even if the new rows contradict it.
+  bool is_forced = false;
+  double epochs = 0;          ///< stop after the cluster has made this many passes over the rows
   double max_time_s = 0;      ///< stop this long after the run's first update
   std::uint64_t updates = 0;  ///< stop after this many updates on all nodes together
   double min_loss = 0;        ///< stop when the test loss falls below this value
   bool is_lambda_automatic = false;  ///< true if apply_defaults() chooses `lambda`
   Refinement refinement = Refinement::kNone;
-  /// The period between evaluations.
+  /// The interval between evaluations.
   Interval loss_interval{.in_updates = false, .amount = 1000};
-  /// The period between deltas, or the length of a round in synchronous mode.
+  /// The interval between delta broadcasts. In synchronous mode, this is the length of a round.
   Interval broadcast_interval{.in_updates = false, .amount = 5};
   std::uint32_t expect = 1;     ///< the number of members to wait for before starting
   std::uint64_t seed = 0;       ///< seeds the order in which rows are sampled
@@ -94,21 +97,21 @@ struct RunSettings {
   [[nodiscard]] bool is_sync() const { return mode == Mode::kSync; }
   /// Returns true if each member trains only on the partitions that it owns.
   [[nodiscard]] bool divides_rows() const { return is_sharded || is_split; }
-  /// Returns true if the statistics of a segment depend on the number of its first row. The row
-  /// number determines which rows are held out, and held-out rows must not count towards
-  /// --min-count.
+  /// Returns true if a segment's statistics depend on the row number at which the segment starts.
+  /// This can happen because row numbers determine which rows are held out, and held-out rows must
+  /// not count towards --min-count.
   [[nodiscard]] bool needs_segment_starts() const {
     return is_split && holdout > 0 && min_count > 1;
   }
-  /// Returns true if a limit sets the length of SGD. With --solver auto, --max-time is only an
-  /// upper bound, and does not set the length.
+  /// Returns true if one of the stopping limits determines how long SGD runs. With --solver auto,
+  /// --max-time does not count as such a limit, because it is only an upper bound.
   [[nodiscard]] bool has_length() const {
     return epochs > 0 || updates > 0 || (solver == SolverKind::kSgd && max_time_s > 0);
   }
   /// Returns true if --min-loss may end SGD before its limit.
   [[nodiscard]] bool stops_on_test_loss() const { return min_loss > 0; }
-  /// Returns true if rounds are synchronous and measured in updates instead of time. The same seed
-  /// and members then give the same model, bit for bit.
+  /// Returns true if the run uses synchronous rounds whose length is measured in updates rather
+  /// than time. Given the same seed and members, such a run produces a bit-identical model.
   [[nodiscard]] bool is_reproducible() const { return is_sync() && broadcast_interval.in_updates; }
   /// Returns all settings as (option name, value) pairs for reports, in a fixed order.
   [[nodiscard]] std::vector<std::pair<std::string, std::string>> items() const;

@@ -11,7 +11,8 @@ namespace hogwild::sgd {
 /// Properties of a run's final model, used as input to has_diverged().
 struct FinalModel {
   double objective = 0;  ///< The mean loss on all training rows, plus the regularization.
-  /// The number of rows that SGD trained on, on all nodes together, counting repeats.
+  /// The total number of rows processed by SGD across all nodes. A row is counted each time it is
+  /// processed.
   std::uint64_t updates = 0;
   bool is_refined = false;  ///< True if the refinement ran to completion.
 };

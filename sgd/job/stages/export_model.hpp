@@ -27,12 +27,12 @@ struct ModelState {
   /// The term statistics from the final evaluation, or null.
   std::shared_ptr<const TermStatistics> terms{};
 
-  /// Returns the weights of the model in the run `spec`, whose update rule is `rule`.
+  /// Returns the model's weights. `spec` describes the run, and `rule` is its update rule.
   [[nodiscard]] Weights weights(const RunSpec& spec, const UpdateRule& rule) const;
 };
 
 /// Like the overload above, but converts a ModelState. `rule` is the update rule of the run `spec`.
-/// With --init, returns the initial model until the refinement has produced a solution.
+/// If the run uses --init, returns the initial model until the refinement has produced a solution.
 [[nodiscard]] LinearModel to_linear_model(ModelState state, const RunSpec& spec,
                                           const UpdateRule& rule,
                                           const FeatureIndex* order = nullptr,

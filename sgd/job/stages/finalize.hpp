@@ -9,11 +9,13 @@ namespace hogwild::sgd {
 /// Holds the resources and the callbacks of finish_training().
 struct EvaluationOptions {
   PassResources resources{};
-  /// Returns true once --max-time is reached, which ends the refinement. May be empty.
+  /// A callback that returns true once the --max-time limit is reached, which ends the refinement.
+  /// May be empty.
   CancelCheck is_out_of_time{};
-  Reducer sum{};  ///< Computes sums over all partitions. Empty if this process computes them alone.
-  /// The last pass or the refined model saved by a previous coordinator, used to resume. May be
-  /// null.
+  /// Computes sums over all partitions. If empty, this process computes the sums by itself.
+  Reducer sum{};
+  /// The state to resume from, which is either the last pass or the refined model saved by a
+  /// previous coordinator. May be null.
   const ReduceRequest* resume = nullptr;
 };
 
@@ -43,9 +45,9 @@ struct EvaluationOptions {
 [[nodiscard]] HistoryPoint make_history_point(const EvaluationReport& report, double t_seconds,
                                               std::uint64_t updates);
 
-/// Sets the training loss and accuracy of `point` to their means over the rows trained on between
-/// `before` and `after`. Both arguments are values of SumsSnapshot::scalars. Does nothing if there
-/// were no such rows. Also does nothing with --init, because the SGD model is not used then.
+/// Sets the training loss and accuracy of `point` to the averages over the rows processed between
+/// two snapshots. `before` and `after` are the SumsSnapshot::scalars of these snapshots. Does
+/// nothing if no rows were processed, or if the run uses --init (which discards the SGD model).
 void set_progressive_metrics(const RunSpec& spec, std::span<const std::int64_t> before,
                              std::span<const std::int64_t> after, HistoryPoint& point);
 

@@ -5,7 +5,7 @@
 
 namespace hogwild::sgd {
 
-/// A view of the inputs of a job that one process holds. Any of them may be null.
+/// A view of the job inputs held by one process. Any of the pointers may be null.
 struct JobRows {
   /// The training rows. With --shard, this is only the local shard.
   const TrainingRows* train = nullptr;

@@ -16,15 +16,15 @@ namespace hogwild::sgd {
 
 /// The reason why a job was not completed as specified.
 enum class Shortfall : std::uint8_t {
-  kInterrupted,    ///< A signal or a failure ended the run before its limit.
+  kInterrupted,    ///< A signal or a failure ended the run before it reached its stopping limit.
   kDiverged,       ///< The model fits the training rows far worse than an untrained model.
-  kOverflowed,     ///< A gradient sum grew too large, so the run stopped before its limit.
+  kOverflowed,     ///< The run stopped early because a gradient sum grew too large.
   kRowsMissing,    ///< Some of the job's rows were not used in training.
   kStepSkipped,    ///< A planned step after SGD, such as the refinement, was not done.
   kUpdateRefused,  ///< The new rows would damage the --init model; see update_check.hpp.
 };
 
-/// Whether a job was completed as specified, and if not, why.
+/// Records whether a job was completed as specified and, if it was not, the reason.
 struct Outcome {
   std::optional<Shortfall> shortfall{};
 

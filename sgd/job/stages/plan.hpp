@@ -1,7 +1,7 @@
 #pragma once
 
 // sgd/job/stages/ implements the steps of a job before, during and after SGD. `train`, `local`,
-// `node` and the simulator all call them, and differ only in who runs the epochs.
+// `node` and the simulator all share these steps, and differ only in how the epochs are run.
 //
 //   derive_spec()       derives the constants of a RunSpec from the data summaries (this file)
 //   plan_job()          completes that spec with the defaults (this file)
@@ -30,8 +30,8 @@ namespace hogwild::sgd {
     const RunSettings& settings, const LocalData& data,
     std::span<const std::shared_ptr<const DataSummary>> summaries);
 
-/// Completes `spec`, a result of derive_spec(), with the defaults.
-/// Returns a message for the user if the data or the settings make a run impossible.
+/// Fills in the default settings of `spec`, which must come from derive_spec(). Returns a message
+/// for the user if the data or the settings make a run impossible.
 [[nodiscard]] std::expected<RunSpec, std::string> plan_job(RunSpec spec);
 
 }  // namespace hogwild::sgd

@@ -24,7 +24,7 @@ namespace hogwild::sgd {
 enum class ReduceKind : std::uint8_t {
   kReading,     ///< Members parse their segments and keep the rows in memory. There is no result.
   kStatistics,  ///< The DataSummary used to plan the job. Computed by the loader.
-  kUpdateTest,  ///< The TrainingSums of the --init model, if the rows are read in parts.
+  kUpdateTest,  ///< The TrainingSums of the --init model. Used if no member reads all rows.
   kPass,        ///< One pass of the refinement.
   kMoments,     ///< The sums of a MomentAccumulator, if the job has a recipe.
   kMetrics,     ///< The TrainingSums, and the results on private test rows.
@@ -37,8 +37,8 @@ struct ReduceRequest {
   std::shared_ptr<const SolverPass> pass{};  ///< For kPass, the pass to compute.
   /// The model to evaluate for kMetrics. Its pass count is 0 unless it was refined.
   std::shared_ptr<const Solution> model{};
-  /// For kMetrics, the means and the unseen features of a final model with a recipe.
-  /// Otherwise null.
+  /// If `kind` is kMetrics and the final model has a recipe, this holds the model's term means and
+  /// unseen features. Otherwise, it is null.
   std::shared_ptr<const TermStatistics> terms{};
   /// For kStatistics, the statistics collected so far from shards that are jointly fitting a
   /// recipe.
@@ -47,7 +47,7 @@ struct ReduceRequest {
   /// RunSettings::needs_segment_starts() is true and an earlier reduction has counted the rows.
   std::vector<std::uint64_t> segment_starts{};
 
-  /// Returns true if the request has weights, from which a refinement could resume.
+  /// Returns true if the request contains weights from which a refinement could resume.
   [[nodiscard]] bool has_weights() const { return pass || model; }
   /// Returns the number of passes that the refinement has requested so far, or 0 if unknown.
   [[nodiscard]] std::uint64_t passes() const {
@@ -56,8 +56,8 @@ struct ReduceRequest {
   }
 };
 
-/// The answer to a ReduceRequest for some partitions. Only the fields for the request's kind are
-/// filled in.
+/// The answer to a ReduceRequest, covering a subset of the partitions. Only the fields relevant to
+/// the request's kind are filled in.
 struct ReduceAnswer {
   PassSums pass{};
   std::vector<float> moments{};
@@ -66,18 +66,19 @@ struct ReduceAnswer {
   /// The summaries of disjoint partitions.
   std::vector<std::shared_ptr<const DataSummary>> summaries{};
 
-  /// Adds `other`, which answers the same request for other partitions.
+  /// Merges `other` into this answer. `other` must answer the same request for different
+  /// partitions.
   void add(ReduceAnswer other);
 };
 
-/// A function that returns the total over all partitions of a job, or nullopt if the sum has
-/// failed.
+/// A function that computes the requested sum over all partitions of a job. It returns nullopt on
+/// failure.
 using Reducer = std::function<std::optional<ReduceAnswer>(ReduceRequest)>;
 
 /// Answers `request` for `partitions` of the job `spec`, whose update rule is `rule`. Returns
 /// nullopt if the rows are missing or unreadable. Cancelling `resources` stops refinement passes
-/// and the loading of rows. If `is_abandoned` returns true, every kind of sum is stopped. In a
-/// reproducible run, the result does not depend on the number of threads.
+/// and the loading of rows. If `is_abandoned` returns true, the computation stops regardless of the
+/// kind of request. In a reproducible run, the result does not depend on the number of threads.
 /// REQUIRES: `partitions` are in ascending order, and this process is one of their readers.
 [[nodiscard]] std::optional<ReduceAnswer> answer_reduction(
     const ReduceRequest& request, const RunSpec& spec, const UpdateRule& rule, const JobRows& rows,
@@ -85,8 +86,9 @@ using Reducer = std::function<std::optional<ReduceAnswer>(ReduceRequest)>;
     const CancelCheck& is_abandoned = {});
 
 /// Returns the metric sums for the model `weights` on the `test` rows. May throw UnreadableRows.
-/// With --split, only the held-out rows of `partitions` count. If `is_final`, the result includes
-/// the detailed metrics. If `terms` is not null, unseen values are imputed as in prediction.
+/// With --split, only the held-out rows of `partitions` are included. If `is_final` is true, the
+/// result includes the detailed metrics. If `terms` is not null, unseen values are imputed as in
+/// prediction.
 [[nodiscard]] MetricSums sum_test_metrics(const Weights& weights, const RunSpec& spec,
                                           const UpdateRule& rule, const TrainingRows& test,
                                           std::span<const Partition> partitions, bool is_final,

@@ -12,17 +12,18 @@
 
 namespace hogwild::sgd {
 
-/// Turns an evaluation that blocks for each sum into steps that an event loop can drive.
+/// Wraps a blocking evaluation, which waits for each sum it requests, so that an event loop can run
+/// it one step at a time.
 ///
 /// It works like a coroutine: the evaluation runs on its own thread, but only while advance() is
 /// being called. This keeps execution deterministic, and lets the solver be written as
 /// straight-line code.
 ///
-/// Thread safety: one thread at a time.
+/// Thread safety: must be used by only one thread at a time.
 class StepwiseEvaluation {
  public:
   using Body = std::function<EvaluationReport(const Reducer&)>;
-  /// The sum that the evaluation needs next, or its result.
+  /// Either a request for the next sum that the evaluation needs, or the evaluation's final result.
   using Step = std::variant<ReduceRequest, EvaluationReport>;
 
   explicit StepwiseEvaluation(Body body) : body_(std::move(body)) {}

@@ -17,7 +17,7 @@ enum class StopReason : std::uint8_t {
   kMaxTime,
   kMinLoss,
   kOverflow,
-  kInterrupted,  ///< A signal or a failure has ended the last process.
+  kInterrupted,  ///< The last process was terminated by a signal or a failure.
   kDataMissing,  ///< The run timed out waiting for a node that can read one of the partitions.
   kRequested,    ///< A user requested the stop.
   kSumLimit,     ///< The gradient sums reached their limit; see SharedSums::is_full().
@@ -28,9 +28,10 @@ enum class StopReason : std::uint8_t {
 
 /// The training progress of a job.
 struct JobProgress {
-  std::uint64_t updates = 0;       ///< Number of updates, excluding repeated work.
-  double elapsed_s = 0;            ///< The time that counts towards --max-time.
-  bool must_finish_epoch = false;  ///< True if an epoch within --epochs still has untrained rows.
+  std::uint64_t updates = 0;  ///< Number of updates, excluding repeated work.
+  double elapsed_s = 0;       ///< The time that counts towards --max-time.
+  /// True if some rows have not been trained on yet in one of the epochs requested by --epochs.
+  bool must_finish_epoch = false;
 };
 
 /// Returns the reason why the job `spec` should stop, or nullopt if it should continue. `history`
@@ -46,7 +47,8 @@ struct JobProgress {
 /// limit.
 [[nodiscard]] std::uint64_t count_sgd_work(const RunSpec& spec);
 
-/// Returns true if `point` has a test loss, or for regression an RMSE, of at most --min-loss.
+/// Returns true if the test loss of `point` (the RMSE for regression) is at or below the --min-loss
+/// threshold.
 [[nodiscard]] bool meets_min_loss(const RunSettings& settings, const HistoryPoint& point);
 
 }  // namespace hogwild::sgd

@@ -30,12 +30,12 @@ namespace hogwild::sgd {
 
 // The functions below require that `spec` has an initial model.
 
-/// Returns the weights of the initial model in the order and the units of the run.
+/// Returns the initial model's weights, converted to the run's feature order and units.
 [[nodiscard]] Weights import_weights(const RunSpec& spec);
 /// Adds the summary of the initial model's rows to `problem`. `weights` is the result of
 /// import_weights(). The penalty groups keep their relative penalties from the initial model,
-/// unless λ is chosen automatically by the evidence. Removes the model's score factor from
-/// `weights`, because the solver works on unscaled weights.
+/// unless λ is chosen automatically by maximizing the evidence. Removes the model's score factor
+/// from `weights`, because the solver works on unscaled weights.
 void add_earlier_rows(const RunSpec& spec, Weights& weights, Problem& problem);
 /// Updates the `moments` of the new rows to include the earlier rows too. If the initial model
 /// stores no moments, its rows are assumed to resemble the new rows.

@@ -12,7 +12,8 @@
 
 namespace hogwild::sgd {
 
-/// Applies the --init model to the new rows of an update, with the Predictor of `hogwild predict`.
+/// Applies the --init model to the new rows of an update, using the same Predictor as `hogwild
+/// predict`.
 ///
 /// The encoded training rows cannot be used for this test, because training uses all values as they
 /// are. Prediction, in contrast, imputes unknown categories, and clamps dates and curves to roughly
@@ -30,18 +31,18 @@ class InitialModelTester {
   [[nodiscard]] Result<TrainingSums> measure(Batches& batches, unsigned threads,
                                              ProgressMeter* progress = nullptr) const;
 
-  /// If a single row causes most of `total_loss`, returns a message that describes this row. The
+  /// If a single row accounts for most of `total_loss`, returns a message describing that row. The
   /// message contains values from the data.
   /// REQUIRES: measure() has returned `total_loss` for these `batches`.
   [[nodiscard]] std::optional<std::string> describe_worst_row(Batches& batches,
                                                               double total_loss) const;
 
  private:
-  /// A callback for the weighted loss of one row of a batch.
+  /// A callback that receives the weighted loss of one row in a batch.
   using LossVisitor = std::function<void(std::size_t row, double loss)>;
 
   [[nodiscard]] Result<TrainingSums> measure_batch(RowBatch& batch, const LossVisitor& visit) const;
-  /// Converts one of RowPrediction::scores to the score that the loss of the run expects.
+  /// Converts an element of RowPrediction::scores to the score expected by the run's loss function.
   [[nodiscard]] double to_training_score(double prediction) const;
   /// Describes the numeric value in `row` that has the largest effect on the scores, or returns ""
   /// if there is none.

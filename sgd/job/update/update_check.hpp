@@ -13,9 +13,9 @@
 //   1. judge_update() finds grossly wrong predictions, or an outlier hidden by clamping.
 //   2. contradicts_model() confirms the problem on the unclamped rows.
 //
-// Because the summary has so little curvature, even valid rows can destroy a small classifier if
-// most of them belong to a class that had few rows. is_skewed_update() detects this from the class
-// sizes alone.
+// Because the summary of the earlier rows has so little curvature, even valid rows can destroy a
+// small classifier if most of them belong to a class that had few rows. is_skewed_update() detects
+// this from the class sizes alone.
 
 #include <string>
 
@@ -32,8 +32,8 @@ namespace hogwild::sgd {
 /// Returns true if `sums` show that the initial model of `spec` is grossly wrong on the new rows.
 [[nodiscard]] bool contradicts_model(const RunSpec& spec, const TrainingSums& sums);
 
-/// Returns true if the update `spec` adds too many rows of a rare or new class, compared with the
-/// other classes. The updated model would predict the rare or new class far too often.
+/// Returns true if the update `spec` adds a disproportionate number of rows to a rare or new class.
+/// After such an update, the model would predict that class far too often.
 [[nodiscard]] bool is_skewed_update(const RunSpec& spec);
 
 /// Returns a message that explains why the update `spec` was refused and what to do about it. The

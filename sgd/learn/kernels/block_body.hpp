@@ -2,8 +2,8 @@
 
 // Implementations of the BlockKernels, templated on the precision and the vector register size.
 //
-// A product with sparse rows is limited by memory latency, so it is fast only if many loads are in
-// flight at the same time. The branch at the end of a row is often mispredicted, which discards
+// Sparse matrix multiplication is limited by memory latency, so it is fast only if many loads are
+// in flight at the same time. The branch at the end of a row is often mispredicted, which discards
 // those loads. For single-output models, the loops that miss the cache therefore run over all
 // entries of a block without regard to row boundaries, and separate loops map entries to rows. For
 // multi-output models, the loops prefetch across row boundaries.
@@ -41,8 +41,8 @@ struct SingleOutput {
   static constexpr std::size_t kStride = 2 * kLanes;
   static_assert(kStride <= SparseBlock::kScratchPadding);
 
-  /// Returns the sum of `count` terms, two vectors at a time. It may read up to kStride − 1
-  /// elements past the end, and masks them out instead of branching.
+  /// Returns the sum of `count` terms, processing two vectors at a time. May read up to kStride − 1
+  /// elements past the end; the extra elements are masked out to avoid a branch.
   static T sum_terms(const T* terms, std::size_t count) {
     // 16 masks of all ones, followed by 16 zeros. The masks starting at index 16 − n keep the first
     // n terms.
@@ -96,7 +96,7 @@ struct SingleOutput {
       }
     }
 
-    // This loop misses the cache, but now has no branch at the ends of the rows.
+    // This loop incurs cache misses, but it does not need to branch at row boundaries.
 #pragma GCC unroll 4
     for (std::size_t k = 0; k < entries; ++k) sums[x.features[k]] += x.values[k] * by_entry[k];
   }

@@ -55,7 +55,7 @@ struct BlockKernels {
   void (*evaluate_classes)(Loss loss, double width, const ClassBlock<T>& block);
 };
 
-/// The BlockKernels of one instruction set in both precisions.
+/// The single- and double-precision BlockKernels for one instruction set.
 struct BlockKernelTable {
   BlockKernels<float> floats;
   BlockKernels<double> doubles;

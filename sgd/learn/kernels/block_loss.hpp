@@ -12,10 +12,10 @@
 
 namespace hogwild::sgd {
 
-/// Options that define the loss of a row, excluding its sample weight.
+/// Options that define the per-row loss, before the sample weight is applied.
 struct RowLossOptions {
   Loss loss = Loss::kLogistic;
-  double width = 0.0;          ///< The width of the loss, if it has one.
+  double width = 0.0;          ///< The width parameter, for losses that have one.
   std::uint64_t features = 0;  ///< Feature count, for one_vs_rest_weight().
   /// The class weights of each output, or empty if all are 1.
   std::span<const ClassWeight> class_weight{};
@@ -37,8 +37,8 @@ class BlockLoss {
   /// have no output are ignored. The results are meaningless for a multiclass row whose class has
   /// no output; use evaluate_unseen_class() for such a row.
   void evaluate(const RowLabels& labels, std::size_t first, std::size_t count, const T* scores);
-  /// Returns the multiclass loss of one row whose class has no output. That class has the score 0,
-  /// and no term in the one-vs-rest sum.
+  /// Returns the multiclass loss for a row whose class has no corresponding model output. Such a
+  /// class is given a score of 0, and does not contribute a term to the one-vs-rest sum.
   [[nodiscard]] T evaluate_unseen_class(std::span<const T> scores) const;
 
   /// Returns the losses, one per row.

@@ -12,7 +12,7 @@ struct DenseBlock {
   std::size_t columns;
 };
 
-/// The two matrix products of a linear model with a block X of dense rows. All arrays are in
+/// The two matrix products that a linear model needs for a block X of dense rows. All arrays are in
 /// row-major order. The results depend only on the arguments and the instruction set.
 template <class Scalar>
 struct DenseProducts {
@@ -26,7 +26,7 @@ struct DenseProducts {
                          Scalar* sums);
 };
 
-/// The dense products in both precisions, compiled for one instruction set.
+/// The single- and double-precision dense matrix products, compiled for one instruction set.
 struct DenseKernels {
   DenseProducts<float> floats;
   DenseProducts<double> doubles;

@@ -6,7 +6,7 @@
 //   exchange_tile   rounds the worker's new gradients to integers, adds them to the node's pending
 //                   delta, and rebuilds one tile of the local model from the shared sums.
 //
-// A worker alternates between the two. The rows between two exchanges are called a window.
+// A worker alternates between these two loops. The rows between two exchanges are called a window.
 // WindowParams is the input of a window, WindowStats its output, and LocalModelView the model being
 // updated. The kernels take no locks. They allocate memory only the first time they process dense
 // rows, and for very large products.
@@ -55,7 +55,7 @@ namespace hogwild::sgd {
 /// same instruction set. Nodes exchange integers, so nodes with different instruction sets still
 /// agree.
 enum class InstructionSet : std::uint8_t {
-  kPortable,  ///< Any CPU. Builds with the thread sanitizer use only this variant.
+  kPortable,  ///< Runs on any CPU. ThreadSanitizer builds use only this variant.
   kAvx2,      ///< AVX2 and FMA (x86-64-v3).
 };
 
@@ -72,9 +72,9 @@ enum class InstructionSet : std::uint8_t {
 /// The parameters that stay constant while a worker trains on one window, the rows between two
 /// exchanges with the shared state (docs/internals/algorithm.md, "The worker").
 struct WindowParams {
-  double lookahead = 1.0;  ///< The worker's look-ahead s, by which it scales its gradients.
-  /// The divisor δ + λ·t of all weights at the start of the window, where δ is its initial value
-  /// and t the number of updates so far.
+  double lookahead = 1.0;  ///< The worker's look-ahead s, a multiplier applied to its gradients.
+  /// The common divisor of all weights at the start of the window. It equals δ + λ·t, where δ is
+  /// the initial divisor and t is the number of updates so far.
   double denominator = 1.0;
   double lambda = 0.0;      ///< The L2 strength λ.
   std::vector<float> bias;  ///< Each output's intercept at the start of the window.
@@ -82,8 +82,9 @@ struct WindowParams {
   std::vector<float> bias_step;
   std::vector<ClassWeight> class_weight;  ///< The class weights of each output.
   float inverse_mean_weight = 1.0F;       ///< The reciprocal of the mean sample weight.
-  double threshold = 0.0;                 ///< The L1 threshold, `l1` times the updates so far.
-  double l1 = 0.0;                        ///< The L1 strength λ₁; 0 disables thresholding.
+  /// The L1 threshold, which is `l1` times the number of updates so far.
+  double threshold = 0.0;
+  double l1 = 0.0;  ///< The L1 strength λ₁; 0 disables thresholding.
   /// The decay factor for the window's first row, before it is clamped by decay_after().
   double decay = 1.0;
   double decay_decrement = 0.0;  ///< The decrease in `decay` per row.
@@ -100,10 +101,10 @@ struct WindowParams {
   explicit WindowParams(std::uint32_t outputs)
       : bias(outputs), bias_step(outputs), class_weight(outputs) {}
 
-  /// The minimum decay factor, which applies to the last rows of a run. With a smaller factor,
-  /// their gradients would be rounded to zero, and a one-epoch run would not learn from every row.
-  /// The value was chosen by hand. With a minimum of 0, one epoch ignored about 30 of 20,000 rows
-  /// (commit 974aaf8).
+  /// The minimum decay factor, which applies to the last rows of a run. With a smaller factor, the
+  /// gradients of those rows would be rounded to zero, and a one-epoch run would not learn from
+  /// every row. The value was chosen by hand. With a minimum of 0, one epoch ignored about 30 of
+  /// 20,000 rows (commit 974aaf8).
   static constexpr double kMinDecay = 1.0 / 32;
 
   /// Returns the decay factor for the next row's gradient, after `updates` rows of the window have
@@ -119,8 +120,8 @@ struct WindowParams {
 /// the window, and `step` is its step size. `lookahead` scales the worker's gradients to
 /// approximate the updates of the other workers.
 ///
-/// The clamp matters for imbalanced classes. Early in a run, nearly all rows of all workers push
-/// the intercept the same way, and later steps are too small to undo an overshoot.
+/// The clamp matters for imbalanced classes. Early in a run, nearly every row on every worker
+/// pushes the intercept in the same direction, and later steps are too small to undo an overshoot.
 [[nodiscard]] constexpr float bias_increment(double sum, float step, float lookahead) {
   return std::clamp(lookahead * step * static_cast<float>(sum), -1.0F, 1.0F);
 }
@@ -198,9 +199,11 @@ struct TileExchange {
 /// The result of merging one tile (kTileSize weights) of a worker's model with
 /// Kernels::exchange_tile.
 struct TileResult {
-  bool has_changed;     ///< True if the node's unpublished sums have changed.
-  bool has_more;        ///< True if a gradient was too large to merge in one call.
-  bool has_overflowed;  ///< True if a shared plus pending sum is outside ±SharedSums::kMaxSum.
+  bool has_changed;  ///< True if the node's unpublished sums have changed.
+  bool has_more;     ///< True if a gradient was too large to merge in one call.
+  /// True if the total of a shared sum and its pending sum exceeds SharedSums::kMaxSum in
+  /// magnitude.
+  bool has_overflowed;
 };
 
 struct BlockKernelTable;
