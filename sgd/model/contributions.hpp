@@ -13,12 +13,12 @@
 
 namespace hogwild::sgd {
 
-/// Returns an error message if contributions cannot be computed for `model` because it has no
-/// recipe.
+/// Returns an error message if `model` has no recipe, which is required to compute contributions.
 [[nodiscard]] std::expected<void, std::string> validate_contribution_support(
     const LinearModel& model);
 
-/// Splits the scores of a model with a recipe into per-term contributions; see decomposition.hpp.
+/// Splits a model's scores into per-term contributions; see decomposition.hpp. The model must have
+/// a recipe.
 ///
 /// A row's score is the sum of its *contributions*, in this order: one for each column that has
 /// features, one for each pair, the logarithm of the exposure (if the recipe has an exposure), and
@@ -26,7 +26,7 @@ namespace hogwild::sgd {
 /// Thread safety: all methods are const, and may be called concurrently with separate `scratch`.
 class ModelTerms {
  public:
-  /// `index` must be built from the features of `model`. Both must outlive this object.
+  /// `index` must be built from the features of `model`. Both arguments must outlive this object.
   ModelTerms(const LinearModel& model, const FeatureIndex& index);
   ModelTerms(const ModelTerms&) = delete;  // The decomposition refers to this object.
 
@@ -42,9 +42,10 @@ class ModelTerms {
   /// Adds the result of Decomposition::impute() for `row` to its `scores`, one per output.
   void impute(const RowMatrix& rows, std::size_t row, DecodedRow& scratch,
               std::span<double> scores) const;
-  /// Computes the `contributions` of `row`, in row-major order with shape [outputs, names].
-  /// REQUIRES: `rows` has RowBatch::term_entries, because a hashed feature does not identify its
-  /// term.
+  /// Computes the contributions of `row` and writes them to `contributions`, in row-major order
+  /// with shape [outputs, names].
+  /// REQUIRES: RowBatch::term_entries is filled in for `rows`, because the term of a hashed feature
+  /// cannot be determined from its id.
   void split(const RowBatch& rows, std::size_t row, DecodedRow& scratch,
              std::vector<double>& contributions) const;
 
@@ -61,11 +62,13 @@ class ModelTerms {
   const Decomposition decomposition_;
 
   std::vector<std::string> names_;
-  std::vector<std::size_t> positions_;  ///< For each term with features, its index in `names_`.
-  std::vector<double> constants_;       ///< The contributions of a row without features.
+  /// Maps each term that has features to its index in `names_`.
+  std::vector<std::size_t> positions_;
+  std::vector<double> constants_;  ///< The contributions of a row without features.
 
-  /// The mark of each feature that belongs to a column; see assign_marks(). The last element is 0
-  /// and applies to all other features. Empty if the model does not impute any values.
+  /// A marker value for each column feature, used to detect rows that need imputation; see
+  /// assign_marks(). All other features map to the last element, which is 0. Empty if the model
+  /// does not impute any values.
   std::vector<std::uint32_t> marks_;
   std::uint32_t usual_marks_ = 0;
 };

@@ -33,7 +33,7 @@ class Decomposition {
  public:
   /// Returns the weight of a feature for an output, in the units of the input.
   using WeightLookup = std::function<double(std::uint32_t feature, std::size_t output)>;
-  /// A callback that receives an amount to add to a term's contribution to an output.
+  /// A callback that adds `amount` to the contribution of `term` for the given `output`.
   using Sink = std::function<void(std::size_t term, std::size_t output, double amount)>;
 
   /// `means` has the shape [slots, outputs], or is empty if the means have not been computed yet.
@@ -45,17 +45,19 @@ class Decomposition {
   [[nodiscard]] double mean(std::size_t slot, std::size_t output) const {
     return means_.empty() ? 0.0 : means_[slot * outputs_ + output];
   }
-  /// Returns the part of a pair's score that is attributed to the column of `side` at `level`.
+  /// Returns the part of a pair's score that is attributed to one of its two columns. `side`
+  /// selects the column, and `level` is the column's level.
   [[nodiscard]] double compute_effect(const TableSide& side, SideLevel level,
                                       std::size_t output) const {
     return level.multiplier * mean(side.level_slot(level.index), output) - mean(side.slot, output);
   }
-  /// Returns the score of the cell at `levels` minus the table's mean. For a pair, the effects of
-  /// both sides are subtracted too. REQUIRES: `table` is not hashed.
+  /// Returns the residual of the cell at `levels`, which is the cell's score minus the table's
+  /// mean. For a pair, the effects of both sides are also subtracted. REQUIRES: `table` is not
+  /// hashed.
   [[nodiscard]] double compute_rest(const CrossTable& table, const CellLevels& levels,
                                     std::size_t output) const;
-  /// Returns the total effect reassigned from all crosses to `lane` of `column`, at the given
-  /// `value`.
+  /// Returns the total effect that all crosses transfer to the given `lane` of `column`, when that
+  /// lane has the given `value`.
   [[nodiscard]] double sum_cross_effects(std::size_t column, std::size_t lane,
                                          const CrossValue& value, std::size_t output) const;
 
@@ -63,8 +65,8 @@ class Decomposition {
   /// unseen category is treated as the average category, and a missing number is replaced by its
   /// column's substitute value.
   void impute(const DecodedRow& row, const Sink& add) const;
-  /// Calls `add` with the amounts that reassign effects from the pairs in `row` to their columns.
-  /// The amounts sum to 0.
+  /// Reassigns effects from the pairs in `row` to their columns, by calling `add` with each
+  /// adjustment. The adjustments sum to 0.
   void move_effects(const DecodedRow& row, const Sink& add) const;
   /// Calls `add` with the means that are moved from the terms to the intercept.
   void list_means(const Sink& add) const;

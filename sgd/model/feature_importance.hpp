@@ -18,10 +18,11 @@ struct FeatureInfo {
   /// A description of each feature. Empty if the model has no recipe. Some hashed features have no
   /// name and no term.
   std::vector<FeatureDescription> features{};
-  /// The root mean square of each feature's values, measured relative to the mean if the feature
-  /// was centred in training.
+  /// The root mean square of each feature's values. If the feature was centred in training, its
+  /// mean is subtracted first.
   std::vector<double> spread{};
-  std::vector<double> frequency{};     ///< For a category, the fraction of rows that have it.
+  /// For each categorical feature, holds the fraction of rows that are in that category.
+  std::vector<double> frequency{};
   std::vector<std::string> classes{};  ///< The class names. Element i is the name of label i + 1.
 };
 
@@ -41,7 +42,8 @@ struct FeatureInfo {
 /// docs/reference/formats.md, "Weight tables", also describes the lines for dates and crosses.
 [[nodiscard]] std::string to_weights_csv(const LinearModel& model, const FeatureInfo& info = {},
                                          unsigned threads = 1);
-/// Returns the number of hashed features that to_weights_csv() cannot name using only `model`.
+/// Returns the number of hashed features whose names to_weights_csv() cannot determine from `model`
+/// alone.
 [[nodiscard]] std::size_t count_unnamed_features(const LinearModel& model);
 
 /// The influence of one feature on one class, or of one whole CSV column on the predictions.
@@ -49,11 +51,12 @@ struct FeatureImportance {
   /// The display name. It is a column name, a word, `COLUMN=VALUE`, `COLUMN:word`, or a column name
   /// preceded by "higher", "lower", "later" or "earlier".
   std::string name{};
-  /// The favoured class, or "more" or "less" for regression. It is empty for a whole column.
+  /// The class that the feature favours. For regression, it is "more" or "less". Empty if this
+  /// entry describes a whole column.
   std::string label{};
-  /// The size of the influence. For a whole column, this is its ColumnShare. For a feature, it is
-  /// the absolute weight times the spread. The spread of very frequent words is capped, so that
-  /// they do not outrank informative words.
+  /// The magnitude of the influence. For a whole column, this is the column's ColumnShare. For a
+  /// feature, it is the absolute value of the weight times the feature's spread. The spread of very
+  /// frequent words is capped, so that they do not outrank informative words.
   double effect = 0.0;
 
   friend bool operator==(const FeatureImportance&, const FeatureImportance&) = default;

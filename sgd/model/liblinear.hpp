@@ -9,8 +9,9 @@ namespace hogwild::sgd {
 /// numbers are exact. liblinear-predict can use the result if the labels are integers; for a
 /// multilabel model, it prints only one label.
 ///
-/// Returns the first error from `write`. The format also stores zeros, so the function fails
-/// without writing anything if the model would need more than 2²⁸ numbers.
+/// Returns the first error from `write`, if any. The format stores zero weights explicitly, so the
+/// output can be very large. If it would contain more than 2²⁸ numbers, the function fails without
+/// writing anything.
 [[nodiscard]] WriteResult write_liblinear(const LinearModel& model, const ByteSink& write);
 
 }  // namespace hogwild::sgd

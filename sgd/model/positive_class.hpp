@@ -19,18 +19,21 @@ namespace hogwild::sgd {
 inline constexpr std::string_view kPositiveRequirement =
     "--positive requires two classes and exactly one label per row";
 
-/// Returns the index of the class `given` in the two `labels`, or an error message that lists both
-/// classes. `names` holds the class names for labels 1, 2, …, if there are any.
+/// Returns the index of the class `given` within `labels`, which holds the two class labels. If
+/// there is no such class, returns an error message that lists both classes. `names` holds the
+/// class names for labels 1, 2, …, and may be empty.
 [[nodiscard]] std::expected<std::uint32_t, std::string> find_given_positive(
     std::string_view given, std::span<const float> labels, std::span<const std::string> names);
 
-/// Returns the error message for a threshold that could refer to either of the two `labels`.
+/// Returns the error message used when it is unclear which of the two `labels` a threshold applies
+/// to.
 [[nodiscard]] std::string describe_ambiguous_threshold(std::span<const float> labels,
                                                        std::span<const std::string> names);
 
-/// Sets the `positive` class and the `threshold` of a trained `model`. Both are optional. Changing
-/// the positive class negates the scores and turns a stored threshold P into 1 − P. If the values
-/// are not valid for the model, returns an error message and leaves the model unchanged.
+/// Sets the positive class and the decision threshold of a trained `model`. Both `positive` and
+/// `threshold` are optional. Changing the positive class negates the scores and turns a stored
+/// threshold P into 1 − P. If the values are not valid for the model, returns an error message and
+/// leaves the model unchanged.
 [[nodiscard]] std::expected<void, std::string> set_decision(
     const std::optional<std::string>& positive, std::optional<double> threshold,
     LinearModel& model);

@@ -11,7 +11,8 @@
 
 namespace hogwild::sgd {
 
-/// The format of a prediction table. CSV output uses the input's delimiter, unless that is a tab.
+/// The format of a prediction table. CSV output uses the same delimiter as the input, unless the
+/// input is tab-separated.
 enum class TableFormat : std::uint8_t { kCsv, kTsv };
 
 /// Returns true if the predictions of `model` can be appended to its input as columns.
@@ -21,13 +22,15 @@ enum class TableFormat : std::uint8_t { kCsv, kTsv };
 
 /// The settings of predict_source().
 struct PredictionOptions {
-  /// The table format, if the output should be a table. The table contains the kept input columns,
+  /// If set, the output is a table in this format. The table contains the retained input columns,
   /// the prediction, and then any scores, probabilities and contributions. The prediction column is
-  /// named after the label column, with the prefix `predicted_`. It uses the decimal separator of
-  /// the first input file.
-  /// REQUIRES: can_predict_table(); the source is a table that keeps its records.
+  /// named after the label column, with the prefix `predicted_`. The decimal separator is taken
+  /// from the first input file.
+  /// REQUIRES: can_predict_table() is true, and the source is a table that retains its records.
   std::optional<TableFormat> table{};
-  bool is_converted = false;  ///< True if numeric rows are known to come from the model's recipe.
+  /// True if the input consists of numeric rows that are known to have been produced by the model's
+  /// recipe.
+  bool is_converted = false;
   ReadOptions reading{};
   PredictionFormat format = PredictionFormat::kLabels;
   /// How many of the most likely labels to report. If it is set, `format` must be kProbabilities.
@@ -38,8 +41,8 @@ struct PredictionOptions {
 /// `name` identifies the input in error messages. Each thread holds only one batch in memory.
 /// Warnings are added to Source::findings().
 ///
-/// Returns an error if the input is invalid or incompatible with the model, if it has neither rows
-/// nor columns, or if `write` fails.
+/// Returns an error if the input is invalid, is incompatible with the model, or has neither rows
+/// nor columns. Also returns an error if `write` fails.
 /// REQUIRES: if the source is a table, it was opened with the model's recipe and
 /// TableUse::kPredict.
 [[nodiscard]] Result<PredictionStats> predict_source(Source& source, const std::string& name,
@@ -47,8 +50,9 @@ struct PredictionOptions {
                                                      const PredictionOptions& options,
                                                      const ByteSink& write);
 
-/// Like predict_source(), but predicts a single `batch` and returns the output. The output is CSV
-/// if can_predict_table() is true. REQUIRES: in that case, RowBatch::kept is set.
+/// Like predict_source(), but processes a single `batch` and returns the output as a string. The
+/// output is CSV if can_predict_table() is true.
+/// REQUIRES: RowBatch::kept is set if the output is CSV.
 [[nodiscard]] Result<std::string> predict_batch(const RowBatch& batch, const Predictor& predictor,
                                                 PredictionFormat format, TopCount top);
 

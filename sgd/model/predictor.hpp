@@ -34,28 +34,31 @@
 
 namespace hogwild::sgd {
 
-/// The statistics of a prediction pass, which compare the predictions with the rows' true labels.
+/// Statistics collected during prediction by comparing the predictions with the true labels.
 struct PredictionStats {
-  std::uint64_t rows = 0;            ///< Number of rows predicted.
-  std::uint64_t labelled = 0;        ///< Number of rows that have a true label.
-  std::uint64_t unknown_labels = 0;  ///< Occurrences of labels that were not seen in training.
-  /// Metric sums over the labelled rows, or over all rows for a multilabel model.
+  std::uint64_t rows = 0;      ///< Number of rows predicted.
+  std::uint64_t labelled = 0;  ///< Number of rows that have a true label.
+  /// The number of occurrences of labels that were not seen in training.
+  std::uint64_t unknown_labels = 0;
+  /// The sums used to compute metrics. Only labelled rows are included, except that a multilabel
+  /// model includes all rows.
   MetricSums metrics{};
 
   /// Adds the statistics of additional rows that were predicted with the same model.
   void add(const PredictionStats& other, unsigned threads);
 };
 
-/// Selects what a Predictor writes for each row: the label alone, or also scores or probabilities.
-/// kBinaryScores writes only RowPrediction::scores and any contributions, as little-endian doubles.
+/// Selects what a Predictor writes for each row: only the label, the label and scores, or the label
+/// and probabilities. kBinaryScores writes only RowPrediction::scores and any contributions, as
+/// little-endian doubles.
 enum class PredictionFormat : std::uint8_t { kLabels, kScores, kProbabilities, kBinaryScores };
 
 /// How many of the most likely labels to report per row (at least 1). If unset, all labels are
 /// reported without ranking.
 using TopCount = std::optional<std::size_t>;
 
-/// Returns an error message if `model` cannot predict probabilities. Only a model trained with the
-/// logistic loss can.
+/// Returns an error message if `model` cannot predict probabilities. Probabilities require a model
+/// that was trained with the logistic loss.
 [[nodiscard]] std::expected<void, std::string> validate_probability_support(
     const LinearModel& model);
 
@@ -64,8 +67,8 @@ using TopCount = std::optional<std::size_t>;
 
 /// The prediction for one row. The spans are valid only during the callback that receives them.
 struct RowPrediction {
-  /// The predicted labels, as indices of LinearModel::labels: exactly one for classes, any number
-  /// for a multilabel model, and none for regression.
+  /// The predicted labels, as indices into LinearModel::labels. There is exactly one for binary and
+  /// multiclass models, any number for multilabel models, and none for regression.
   std::span<const std::uint32_t> labels;
   /// The score of each output. For regression, this is the prediction.
   std::span<const double> scores;
@@ -73,9 +76,9 @@ struct RowPrediction {
   std::span<const double> probabilities;
   /// The result of ModelTerms::split(); empty unless the rows have RowBatch::term_entries.
   std::span<const double> contributions;
-  /// If a TopCount was given, the most likely labels, best first. Ties keep the model's order. The
-  /// predicted class always comes first, even if a threshold selected the less likely of two
-  /// classes.
+  /// If a TopCount was given, holds the most likely labels in descending order of probability. Tied
+  /// labels are listed in the model's label order. The predicted class always comes first, even if
+  /// a threshold selected the less likely of two classes.
   std::span<const std::uint32_t> top;
 
   /// Returns how many elements of `values` (the scores or the probabilities) should be reported.
@@ -111,8 +114,8 @@ class Predictor {
   /// A callback that receives the prediction for each row, in row order.
   using Visitor = std::function<void(const RowPrediction&)>;
 
-  /// Creates a predictor for `model`, which must outlive it. If `names` is not empty, these class
-  /// names are written instead of the labels 1, 2, ….
+  /// Creates a predictor for `model`, which must outlive the predictor. If `names` is not empty,
+  /// the output uses these class names instead of the numeric labels 1, 2, ….
   explicit Predictor(const LinearModel& model, std::span<const std::string> names = {});
   Predictor(const Predictor&) = delete;  // `terms_` refers to a member.
 
@@ -126,7 +129,8 @@ class Predictor {
   /// Appends a line for each result of predict() to `lines`.
   [[nodiscard]] Result<PredictionStats> predict_lines(const RowBatch& rows, PredictionFormat format,
                                                       std::string& lines, TopCount top = {}) const;
-  /// Predicts `rows`, with probabilities if the model has them. Ignores labels and weights.
+  /// Calls `visit` with the prediction for each of `rows`, including probabilities if the model
+  /// supports them. The labels and weights of the rows are ignored.
   void for_each_prediction(const RowBatch& rows, const Visitor& visit, TopCount top = {}) const;
 
   [[nodiscard]] const LinearModel& model() const { return model_; }

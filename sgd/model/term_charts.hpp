@@ -11,7 +11,7 @@ namespace hogwild::sgd {
 
 /// One data series of a chart: the contributions to one model output.
 struct ChartSeries {
-  std::string label{};           ///< The class that the output favours. Empty for a regression.
+  std::string label{};           ///< The class that positive scores favour. Empty for regression.
   std::vector<double> scores{};  ///< The score of each cell, in row-major order.
 };
 
@@ -22,13 +22,13 @@ struct TermChart {
   std::string term{};
   std::vector<ChartAxis> axes{};  ///< The chart's one or two axes.
   std::vector<ChartSeries> series{};
-  /// Sorted indices of the cells of a pair that did not occur in training. Their scores are not
-  /// supported by any data.
+  /// If the chart shows a pair, holds the sorted indices of the cells that never occurred in
+  /// training. The scores of these cells are not supported by any data.
   std::vector<std::uint64_t> unseen_cells{};
 };
 
-/// Computes the charts for the terms of `model`, ordered by column share and then by chart height.
-/// Text columns and terms without weights are not charted.
+/// Computes the charts for the terms of `model`, ordered by column importance (ColumnShare) and
+/// then by chart height. Text columns and terms without weights are not charted.
 ///
 /// The size of the result is bounded. There are at most about 40 charts, and each includes only the
 /// first outputs and the most important levels. Levels are ranked using the frequencies in `info`,

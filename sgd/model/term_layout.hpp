@@ -24,10 +24,10 @@ namespace hogwild::sgd {
 /// The number of CrossValue lanes for a date: one for the trend, and one per calendar part.
 inline constexpr std::size_t kDateLanes = 1 + kCalendarParts.size();
 
-/// The maximum number of categories for which an unseen value is treated as the average category.
-/// In a column with more categories, most are rare. An unseen value then resembles a rare category
-/// more than the average one. It therefore keeps a weight of 0, because the penalty shrinks the
-/// weights of rare categories towards 0.
+/// If a column has at most this many categories, an unseen value is treated as the average
+/// category. In a column with more categories, most categories are rare, so an unseen value
+/// resembles a rare category more than the average one. The unseen value then has a weight of 0,
+/// because the penalty shrinks the weights of rare categories towards 0.
 /// Test: test_a_new_value_among_many_rare_ones_counts_like_them.
 inline constexpr std::size_t kMaxAveragedCategories = 300;
 
@@ -57,18 +57,20 @@ struct TableSide {
   std::uint32_t level_count = 1;
   /// True if the side has a single level, which represents the standardized value.
   bool is_slope = false;
-  /// For a pair, the slot that holds the side's mean effect. It is followed by one slot per level.
+  /// If the table is a pair, this slot holds the side's mean effect, and is followed by one slot
+  /// per level.
   std::size_t slot = 0;
 
   [[nodiscard]] std::size_t column() const { return factor->column; }
   [[nodiscard]] std::size_t level_slot(std::size_t level) const { return slot + 1 + level; }
   [[nodiscard]] SideLevel find_level(const CrossValue& value) const;
 
-  /// Returns the number of moments: one per level, one for the constant 1, and for a slope, one for
-  /// its square.
+  /// Returns the number of moments. There is one per level and one for the constant 1. A slope has
+  /// an additional moment for its square.
   [[nodiscard]] std::size_t moment_count() const { return level_count + (is_slope ? 2U : 1U); }
   [[nodiscard]] std::size_t constant_moment() const { return level_count; }
-  /// Returns the index of the moment for the square of `level`. An indicator is its own square.
+  /// Returns the index of the moment that holds the square of `level`. An indicator (0 or 1) equals
+  /// its square, so only a slope needs a separate moment.
   [[nodiscard]] std::size_t squared_moment(std::size_t level) const {
     return is_slope ? level_count + 1 : level;
   }
@@ -77,11 +79,13 @@ struct TableSide {
 /// A group of mutually exclusive cells of a cross: each row falls in at most one cell. A cross has
 /// several tables only if it involves a whole date, because a date has several lanes.
 struct CrossTable {
-  CrossFeatures features{};        ///< The features of the whole cross.
-  std::uint32_t width = 1;         ///< The number of levels of the whole second factor.
+  CrossFeatures features{};  ///< The features of the cross that this table belongs to.
+  /// The number of levels of the second factor, counted over all its lanes.
+  std::uint32_t width = 1;
   std::vector<TableSide> sides{};  ///< The table's one or two sides.
-  std::size_t slot = 0;            ///< The slot of the table's mean.
-  std::size_t first_moment = 0;    ///< For a pair, its start offset in RowMoments::pairs.
+  std::size_t slot = 0;            ///< The slot that holds the table's mean.
+  /// If the table is a pair, this is the offset of its moments in RowMoments::pairs.
+  std::size_t first_moment = 0;
 
   [[nodiscard]] bool is_hashed() const { return features.count == 0; }
   /// Returns true if the table is not hashed and combines two columns, or two lanes of one date.
@@ -94,7 +98,8 @@ struct CrossTable {
     return features.first + (sides[0].first_level + i) * width +
            (sides.size() == 2 ? sides[1].first_level + j : 0);
   }
-  /// Returns the index in RowMoments::pairs of the product of the moments `i` and `j` of the sides.
+  /// Returns the index in RowMoments::pairs for the product of moment `i` of the first side and
+  /// moment `j` of the second side.
   [[nodiscard]] std::size_t find_moment(std::size_t i, std::size_t j) const {
     return first_moment + i * sides[1].moment_count() + j;
   }
@@ -107,12 +112,15 @@ struct FeatureOrigin {
 
   Kind kind = Kind::kHashed;
   std::uint8_t lane = 0;
-  std::uint32_t term = 0;   ///< The feature's term. It is unknown for kHashed.
-  std::uint32_t index = 0;  ///< The CrossValue::position of an indicator, or the cell of a cross.
+  /// The index of the feature's term. Not meaningful if `kind` is kHashed.
+  std::uint32_t term = 0;
+  /// For an indicator, this is its CrossValue::position. For a feature of a cross, it is the index
+  /// of the cell.
+  std::uint32_t index = 0;
 };
 
-/// Divides the terms of a recipe into the parts of a Decomposition, and numbers their *slots*,
-/// which are the rows of LinearModel::term_means. Takes O(terms) time and memory.
+/// Divides the terms of a recipe into the parts used by Decomposition, and assigns each part its
+/// *slots*. A slot is a row of LinearModel::term_means. Takes O(terms) time and memory.
 class TermLayout {
  public:
   /// `recipe` must outlive this object.
@@ -120,14 +128,14 @@ class TermLayout {
 
   [[nodiscard]] const Recipe& recipe() const { return recipe_; }
   [[nodiscard]] const FeatureLayout& features() const { return features_; }
-  /// Returns the tables of all crosses, in their order.
+  /// Returns the tables of all crosses, ordered by cross.
   [[nodiscard]] std::span<const CrossTable> tables() const { return tables_; }
   [[nodiscard]] std::size_t slot_count() const { return first_slots_.back(); }
   /// Returns the size of RowMoments::pairs.
   [[nodiscard]] std::size_t pair_moment_count() const { return pair_moments_; }
 
-  /// Returns the first slot of `term`: the slot of a column's first lane, or of a cross's first
-  /// table.
+  /// Returns the first slot of `term`. For a column, this is the slot of its first lane. For a
+  /// cross, it is the slot of its first table.
   [[nodiscard]] std::size_t first_slot(std::size_t term) const { return first_slots_[term]; }
   /// Returns the number of lanes of `column`, or 0 if it has no features. Each lane has one slot.
   [[nodiscard]] std::size_t count_lanes(std::size_t column) const {
@@ -135,7 +143,8 @@ class TermLayout {
   }
   /// If `term` is a cross within a single column, returns that column. Otherwise returns `term`.
   [[nodiscard]] std::size_t find_owner(std::size_t term) const;
-  /// Returns the term and the meaning of the feature with this id. Takes O(log terms) time.
+  /// Returns the term that `feature` belongs to, and what the feature represents. Takes O(log
+  /// terms) time.
   [[nodiscard]] FeatureOrigin locate(std::uint32_t feature) const;
 
  private:
@@ -157,9 +166,9 @@ class DecodedRow {
 
   /// Starts the next row.
   void clear();
-  /// Adds a nonzero feature. Callers omit features that were not seen in training. If a column had
-  /// no missing values in training, a missing number therefore looks the same as the column's
-  /// substitute value.
+  /// Adds a nonzero feature. Callers omit features that were not seen in training. As a result, if
+  /// a column had no missing values in training, a missing number is indistinguishable from the
+  /// column's substitute value.
   void add(const FeatureOrigin& origin, double value) {
     TermValue& term = terms_[origin.term];
     switch (origin.kind) {
@@ -183,8 +192,7 @@ class DecodedRow {
 
   /// Returns the row's level on each side of `table`.
   [[nodiscard]] CellLevels find_levels(const CrossTable& table) const;
-  /// Returns true if the row has a feature for an unhashed cell of the cross that `table` belongs
-  /// to.
+  /// Returns true if the row activates an unhashed cell of the cross that contains `table`.
   [[nodiscard]] bool has_cell(const CrossTable& table) const {
     return terms_[table.features.term].indices[0].has_value();
   }
@@ -198,13 +206,14 @@ class DecodedRow {
   [[nodiscard]] bool has_unseen_category(std::size_t column) const;
 
  private:
-  /// The threshold used to distinguish hashed categories from words. A category has the value 1, up
-  /// to rounding. A text is normalized to unit length, so if it has several words, each has a
-  /// smaller value.
+  /// The threshold used to distinguish hashed categories from hashed words. A category feature has
+  /// the value 1, up to rounding. Text features are normalized to unit length, so the words of a
+  /// multi-word text have smaller values.
   static constexpr double kMinHashedCategoryValue = 0.999;
 
   struct TermValue {
-    std::array<std::optional<std::uint32_t>, kDateLanes> indices{};  ///< FeatureOrigin::index
+    /// The FeatureOrigin::index of the row's feature in each lane, if there is one.
+    std::array<std::optional<std::uint32_t>, kDateLanes> indices{};
     float standardized = 0.0F;
     bool is_missing = false;
   };

@@ -18,9 +18,9 @@
 
 namespace hogwild::sgd {
 
-/// Returns a suitable number of rows per block: large enough to fill vector registers and to reuse
-/// the weights of several outputs, but small enough for the block to stay in the CPU cache for a
-/// second product.
+/// Returns a suitable number of rows per block. A block should be large enough to fill vector
+/// registers and to reuse the weights of several outputs, but small enough to stay in the CPU cache
+/// for a second matrix product.
 [[nodiscard]] std::size_t choose_block_rows(const RowMatrix& rows, std::size_t outputs);
 
 /// A block X of consecutive rows. Thread safety: not thread-safe.
@@ -35,8 +35,9 @@ class RowBlock {
   void assign(const RowMatrix& rows, std::size_t first, std::size_t count);
   /// Replaces each value of the block by its square. The RowMatrix does not change.
   void square();
-  /// Sets `scores` (rows, outputs) to X·W + b. `weights` (features, outputs) is W, and `bias`
-  /// (outputs) is b. Column j of dense rows is multiplied by the weights of feature j.
+  /// Computes scores = X·W + b. W is `weights`, with the shape (features, outputs), and b is
+  /// `bias`, with one element per output. `scores` has the shape (rows, outputs). For dense rows,
+  /// column j is multiplied by the weights of feature j.
   void score(const T* weights, std::span<const T> bias, T* scores);
 
  private:
@@ -53,7 +54,8 @@ class RowBlock {
   SparseBlock sparse_{};
   DenseBlock<T> dense_{};
   // Buffers.
-  std::vector<T> scratch_;  ///< The scratch space of sparse products, or converted dense values.
+  /// Scratch space, used for sparse products or to hold converted dense values.
+  std::vector<T> scratch_;
   std::vector<float> squares_;
 };
 
@@ -78,7 +80,8 @@ void for_each_scored_row(const RowMatrix& rows, std::span<const double> weights,
   }
 }
 
-/// Adds the rows of `matrix` (rows, totals.size()) to `totals`.
+/// Adds the sum of each column of `matrix` to the corresponding element of `totals`. `matrix` has
+/// the shape (rows, totals.size()).
 /// REQUIRES: `rows` is small, such as the size of one block.
 template <class T>
 void add_column_totals(const T* matrix, std::size_t rows, std::span<double> totals);
@@ -94,10 +97,12 @@ void add_column_totals(const T* matrix, std::size_t rows, std::span<double> tota
 template <class T>
 class ColumnAccumulator {
  public:
-  /// Creates an accumulator that overwrites `sums` (1 + features, outputs).
+  /// Creates an accumulator that uses `sums` as its storage and overwrites the contents. `sums` has
+  /// the shape (1 + features, outputs).
   ColumnAccumulator(Array<T> sums, std::size_t outputs);
 
-  /// Adds the rows of `block`, with `factors` (rows, outputs).
+  /// Accumulates the rows of `block`, multiplied by `factors`. `factors` has the shape (rows,
+  /// outputs).
   void add(RowBlock<T>& block, const T* factors);
   /// Returns the sums. The sums for the leading column of ones are 0 unless `has_ones` is true.
   [[nodiscard]] Array<T> finish(bool has_ones) &&;
@@ -108,10 +113,14 @@ class ColumnAccumulator {
   void carry_sparse_sums(std::size_t features);
 
   std::size_t outputs_;
-  Array<T> sums_;                ///< The sums of sparse rows.
-  std::vector<T> dense_sums_;    ///< The sums of dense rows, with the shape (outputs, columns).
-  std::vector<double> carried_;  ///< finish() adds these to the leading elements of `sums_`.
-  std::size_t recent_rows_ = 0;  ///< The number of rows since the last carry.
+  Array<T> sums_;  ///< The sums accumulated from sparse rows.
+  /// The sums accumulated from dense rows, with the shape (outputs, columns).
+  std::vector<T> dense_sums_;
+  /// The partial sums that have been moved into doubles. finish() adds them to the leading elements
+  /// of `sums_`.
+  std::vector<double> carried_;
+  /// The number of rows added since the partial sums were last moved into doubles.
+  std::size_t recent_rows_ = 0;
   std::size_t carries_ = 0;
   bool has_sparse_rows_ = false;
 };

@@ -19,15 +19,16 @@
 //   scaled_square()         returns Σ x_j²·im_j for one row and output
 //   count_entries()         returns the number of values in the rows
 //
-// The long loops are not inlined, so that they are compiled once rather than once per loss.
+// The long loops are kept out of line so that they are compiled only once, not once per loss.
 //
 // Like kernel_table.hpp, this header must be included after the pragma that selects the target.
 
 namespace hogwild::sgd {
 namespace {
 
-/// The prefetch distance in rows. It exceeds the range of the hardware prefetcher. The value was
-/// chosen by hand: rows that are fetched much earlier may be evicted before they are used.
+/// The number of rows to prefetch ahead. This distance exceeds the range of the hardware
+/// prefetcher. The value was chosen by hand: rows that are fetched much earlier may be evicted
+/// before they are used.
 constexpr std::uint64_t kPrefetchRows = 20;
 /// The number of entries past the end of a row that a dot product may read.
 constexpr std::uint64_t kMaxOverread = 8;
@@ -138,15 +139,15 @@ class SparseGroups {
     }
   }
 
-  /// Returns Σ x_j·u_j for the values x of `row` and the worker's unnormalized weights u. With kL1,
-  /// each u_j is first moved towards 0 by threshold·inverse_scale_j (soft thresholding).
+  /// Returns Σ x_j·u_j for the values x of `row` and the worker's unnormalized weights u. If kL1 is
+  /// true, each u_j is first moved towards 0 by threshold·inverse_scale_j (soft thresholding).
   template <bool kL1>
   [[nodiscard]] float row_dot(std::uint64_t row, float threshold) const {
     const std::uint32_t* const feature = feature_ + start_[row];
     const float* const value = value_ + start_[row];
     const std::size_t size = start_[row + 1] - start_[row];
 
-    // The SIMD functions of the instruction set (Isa) read up to kMaxOverread entries past the row.
+    // The SIMD functions in Isa read up to kMaxOverread entries past the end of the row.
     if (start_[row + 1] + kMaxOverread <= start_[row_count_]) {
       if constexpr (kL1) {
         return Isa::soft_dot(feature, value, size, model_.u, model_.inverse_scale, threshold);
@@ -155,7 +156,8 @@ class SparseGroups {
       }
     }
 
-    // The last rows need a scalar loop, because the Isa functions would read past the arrays.
+    // The last rows use a scalar loop, because the SIMD functions would read past the end of the
+    // arrays.
     float sum = 0.0F;
     for (std::size_t i = 0; i < size; ++i) {
       const std::uint32_t j = feature[i];
@@ -166,8 +168,9 @@ class SparseGroups {
     return sum;
   }
 
-  /// Adds step·inverse_scale_j·x_j to the weight u_j for each feature j of `row`. With kMarkDirty,
-  /// flags each changed tile (kTileSize weights), so that the next merge can skip the other tiles.
+  /// Adds step·inverse_scale_j·x_j to the weight u_j for each feature j of `row`. If kMarkDirty is
+  /// true, also marks each changed tile (kTileSize weights) as dirty, so that the next merge can
+  /// skip the other tiles.
   ///
   /// The loop reads four entries before it writes any. This is safe because a row has no duplicate
   /// features. Without this reordering, each load would wait for the CPU to rule out aliasing with
@@ -246,7 +249,8 @@ class SparseGroups {
   std::uint32_t* active_;
 };
 
-/// Trains on dense rows, with one matrix product for the scores of a group and one for its update.
+/// Trains on dense rows. Each group of rows needs one matrix product to compute the scores, and
+/// another to update the weights.
 template <class Isa>
 class DenseGroups {
  public:
@@ -312,8 +316,8 @@ class DenseGroups {
     return {value_ + group.first * columns_, group.count, columns_};
   }
 
-  /// Sets the buffer (outputs, columns) to stepᵀ·X, and flags all tiles. Returns false and does
-  /// nothing if all steps are 0.
+  /// Computes stepᵀ·X into the buffer, which has the shape (outputs, columns), and marks all tiles
+  /// as dirty. Returns false and does nothing if all steps are 0.
   bool sum_steps(RowRange group, const float* step) const {
     const std::size_t cells = columns_ * outputs_;
     if (std::all_of(step, step + group.count * outputs_, [](float x) { return x == 0.0F; })) {

@@ -21,9 +21,9 @@ namespace {
 struct ScoreTerms {
   float loss;
   float gradient;      ///< The derivative of `loss` with respect to the score.
-  float error = 0.0F;  ///< 1 if the score selects the wrong class.
-  /// A weight that has been factored out of `loss` and `gradient`. The sample weight is multiplied
-  /// by it.
+  float error = 0.0F;  ///< 1 if the score predicts the wrong class, and 0 otherwise.
+  /// A weight that has been factored out of `loss` and `gradient`, and is applied as an extra
+  /// factor on the sample weight.
   float implicit_weight = 1.0F;
 };
 
@@ -74,7 +74,8 @@ inline ScoreTerms evaluate_target(float target, float score, const WindowParams&
   }
 }
 
-/// Returns `sample_weight`, limited so that the step of `row` cannot overshoot. `denominator` is d.
+/// Returns `sample_weight`, capped so that the step for `row` cannot overshoot. `denominator` is
+/// the denominator d of the update rule.
 ///
 /// A heavily weighted row should behave like repeated copies of the row, whose updates would stop
 /// at the optimal score (Karampatziakis and Langford 2011). Steps shrink over time, so later in a

@@ -29,7 +29,7 @@ template <class LossType>
   const auto classes = static_cast<std::uint32_t>(params.bias.size());
   const float class_weight = params.class_weight[label].positive;
 
-  // The limit applies to the weighted gradients, so it is divided by the class weight here.
+  // The clipping limit applies to the weighted gradients, so divide it by the class weight.
   float loss = 0.0F;
   evaluate_classes(Clipped<LossType>{{}, params.max_gradient / class_weight},
                    ClassBlock<float>{.rows = 1,
@@ -42,8 +42,8 @@ template <class LossType>
                                      .curvatures = stats.scratch.data()});
   stats.loss[label] += static_cast<double>(sample_weight * (class_weight * loss));
 
-  // One loop without branches weights the gradients, and counts the classes that score higher than
-  // the true class. Ties are broken in favour of the lower class index.
+  // A single branch-free loop applies the weight to the gradients and counts the classes that score
+  // higher than the true class. Ties are broken in favour of the lower class index.
   const float true_score = scores[label];
   std::uint32_t better_classes = 0;
   for (std::uint32_t c = 0; c < classes; ++c) {
@@ -52,7 +52,8 @@ template <class LossType>
         (scores[c] > true_score) | ((scores[c] == true_score) & (c < label)) ? 1U : 0U;
   }
 
-  // The error rate is averaged over the outputs, so a misclassified row counts for each output.
+  // The error rate is averaged over the outputs, so a misclassified row is counted as an error for
+  // every output.
   if (better_classes == 0) return;
   for (double& errors : stats.errors) errors += double{sample_weight};
 }
@@ -81,10 +82,9 @@ template <class LossType>
 
 /// Computes the SGD step of one `row` for each output, and adds the row to `stats`.
 ///
-/// The weights are stored as u = d·w, so that a growing denominator d applies the L2 penalty. On
-/// entry, `scores` holds Σ x_j·u_j, and on return it holds the actual scores. `steps` receives
-/// −s·gradient. The look-ahead s counts the row s times, to approximate the updates of the other
-/// workers.
+/// The weights are stored as u = d·w, so that increasing the denominator d applies the L2 penalty.
+/// On entry, `scores` holds Σ x_j·u_j, and on return it holds the actual scores. `steps` is set to
+/// −s·gradient. Multiplying by the look-ahead s approximates the updates of the other workers.
 template <class LossType, class Groups>
 inline void compute_row_steps(const TrainingRows& rows, const Groups& groups, std::uint64_t row,
                               const WindowParams& params, float* __restrict scores,
@@ -94,16 +94,16 @@ inline void compute_row_steps(const TrainingRows& rows, const Groups& groups, st
   const bool is_multiclass = !rows.labels().is_multilabel();
   const std::uint32_t true_class = is_multiclass ? rows.positives(row)[0] : 0;
 
-  // `params` holds the value of d at the worker's last merge. Each row since then has added
-  // λ·s·decay.
+  // `params` holds the value of d at the worker's last merge. Each row since then has increased d
+  // by λ·s·decay.
   const double denominator_growth = params.lambda * params.lookahead;
   const auto inverse_denominator =
       static_cast<float>(1.0 / (params.denominator + denominator_growth * stats.decayed_updates));
 
-  // All gradients of the row are multiplied by decay · sample weight, where the decay falls from 1
-  // near the end of the run. A large sample weight is capped here, so that the step cannot
-  // overshoot the row's best score. For validation rows, which must not be trained on, the factor
-  // is 0.
+  // All gradients of the row are multiplied by decay · sample weight. The decay factor is 1 for
+  // most of the run, and decreases near the end. A large sample weight is capped here, so that the
+  // step cannot overshoot the row's optimal score. The multiplier is 0 for validation rows, which
+  // must not be trained on.
   const double decay = params.decay_after(stats.updates);
   const float sample_weight =
       rows.weights().empty() ? 1.0F : rows.weights()[row] * params.inverse_mean_weight;

@@ -17,12 +17,14 @@ inline __m128 load_four(const float* u, const std::uint32_t* feature) {
   return _mm_insert_ps(three, _mm_load_ss(u + feature[3]), 0x30);
 }
 
-/// Returns Σ value[i]·u(i) over `size` entries, where load(i) returns u(i), …, u(i + 3).
+/// Returns Σ value[i]·u(i) for i in [0, size). load(i) must return u(i), …, u(i + 3).
 ///
-/// Four scalar loads and three inserts are faster than a gather instruction. From the L1 cache they
-/// take 0.26 ns per entry, compared with 0.40 to 0.48 ns for gathers of any width (Zen 4, 3.5 GHz).
-/// From the L2 cache all take 0.53 ns. Intel's gathers are no faster.
-/// REQUIRES: kMaxOverread entries after the last one are readable and hold valid feature indices.
+/// Four scalar loads and three inserts are faster than a gather instruction. If the weights are in
+/// the L1 cache, scalar loads take 0.26 ns per entry, compared with 0.40 to 0.48 ns for gathers of
+/// any width (Zen 4, 3.5 GHz). If they are in the L2 cache, all variants take 0.53 ns. Intel's
+/// gathers are no faster.
+/// REQUIRES: the kMaxOverread entries after the last one are readable and hold valid feature
+/// indices.
 template <typename LoadFour>
 inline float dot_by_fours(const float* value, std::size_t size, const LoadFour& load) {
   __m128 even = _mm_setzero_ps();

@@ -16,12 +16,13 @@
 namespace hogwild::sgd {
 namespace {
 
-/// The maximum number of units that one exchange adds to a cell. A larger gradient takes several
-/// exchanges, because nodes reject deltas with huge values (sgd/replica/delta.hpp).
+/// The maximum number of fixed-point units that one exchange adds to a cell. A larger gradient is
+/// spread over several exchanges, because nodes reject deltas with huge values
+/// (sgd/replica/delta.hpp).
 constexpr float kMaxMergeUnits = 1 << 22;
 
-/// Rounds `units` to the nearest integer between −kMaxMergeUnits and kMaxMergeUnits. NaN becomes
-/// the lower bound, so the result can always be cast to an integer.
+/// Rounds `units` to the nearest integer and clamps it to ±kMaxMergeUnits. NaN is mapped to the
+/// lower bound, so the result can always be cast to an integer.
 inline float round_to_merge(float units) {
   const float above_min = units > -kMaxMergeUnits ? units : -kMaxMergeUnits;
   const float clamped = above_min < kMaxMergeUnits ? above_min : kMaxMergeUnits;
@@ -39,12 +40,12 @@ inline float round_to_merge(float units) {
 ///   W   `unsent`: the sums that this node has yet to publish, also as multiples of kUnit
 ///   P   the worker's new gradients, which move into W here; `start` is u without them
 ///
-/// The two look-aheads scale W and P up, to stand in for the concurrent updates of other workers.
-/// With kHasOverlap, the look-aheads are reduced for features that are rare on the other nodes. The
-/// reduction becomes part of `inverse_scale`, so the SGD loop applies it at no cost.
+/// The two look-aheads scale up W and P to approximate the concurrent updates of other workers. If
+/// kHasOverlap is true, the look-aheads are reduced for features that are rare on the other nodes.
+/// The reduction is folded into `inverse_scale`, so the SGD loop applies it at no extra cost.
 ///
-/// The arrays of `tile` are passed again as restricted pointers, and no branch depends on the data,
-/// so that the compiler can vectorize the loop.
+/// To let the compiler vectorize the loop, the arrays of `tile` are also passed as separate
+/// __restrict pointers, and no branch depends on the data.
 template <bool kHasOverlap>
 inline TileResult exchange_arrays(const TileExchange& tile, float* __restrict u,
                                   float* __restrict start, float* __restrict inverse_scale,
@@ -63,8 +64,8 @@ inline TileResult exchange_arrays(const TileExchange& tile, float* __restrict u,
   std::int32_t is_any_clamped = 0;
   std::uint32_t overflow_bits = 0;
   for (std::uint32_t i = 0; i < kTileSize; ++i) {
-    // Training has added (old look-ahead)·P·inverse_scale to u. Recover P, and round it to at most
-    // ±kMaxMergeUnits whole units.
+    // Training has added (old look-ahead)·P·inverse_scale to u. Recover P, round it to a whole
+    // number of units, and clamp it to ±kMaxMergeUnits.
     const float gradient = (u[i] - start[i]) / inverse_scale[i] * inverse_old_lookahead;
     const float units = round_to_merge(gradient * kInverseUnit);
     const auto merged = static_cast<std::int32_t>(units);
@@ -81,7 +82,7 @@ inline TileResult exchange_arrays(const TileExchange& tile, float* __restrict u,
     const std::uint32_t sum = new_unsent + static_cast<std::uint32_t>(shared[i]);
     overflow_bits |= sum ^ (sum << 1U);
 
-    // The feature's look-ahead is 1 + (s_cluster − 1)·overlap, or s_cluster times this factor.
+    // The feature's look-ahead is 1 + (s_cluster − 1)·overlap, which equals s_cluster·reduction.
     const float reduction = kHasOverlap ? overlap[i] + (1.0F - overlap[i]) * own_share : 1.0F;
 
     // Rebuild u with the weight's new step size. The rounding remainder stays in P.

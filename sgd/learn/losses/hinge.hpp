@@ -12,8 +12,8 @@ struct HingeLoss {
       .targets = LabelKind::kClasses,
       .width = WidthKind::kCorner,
       .is_smooth = false,
-      // The factor is kept at 1. If the signal is weak, a stronger penalty would let the intercept
-      // move to ±1, and the model would then always predict the majority class.
+      // The factor is deliberately 1. If the signal is weak, a stronger penalty would let the
+      // intercept move to ±1, and the model would then always predict the majority class.
       // Test: test_one_node_matches_the_accuracy_of_scikit_learn[hinge-wide].
       .logistic_l2_factor = 1.0,
       .liblinear_solver = "L2R_L1LOSS_SVC_DUAL"};
@@ -22,15 +22,16 @@ struct HingeLoss {
   /// 2007).
   double width = 0.0;
 
-  /// Evaluates the smoothed hinge. With gap = 1 − m, the loss is 0 before the corner, (gap +
-  /// width/2)²/(2·width) within the corner, and gap beyond it.
+  /// Evaluates the smoothed hinge loss. Let gap = 1 − m. The loss is 0 if gap ≤ −width/2, equals
+  /// gap if gap ≥ width/2, and is (gap + width/2)²/(2·width) in between.
   template <class T>
   [[nodiscard]] constexpr Derivatives<T> evaluate(T target, T score) const {
     const auto half = static_cast<T>(width / 2);
     const auto curvature = static_cast<T>(width > 0.0 ? 1.0 / width : 0.0);
     const T gap = 1 - target * score;
 
-    // The fraction of the full slope rises linearly from 0 to 1 across the corner.
+    // `share` is the fraction of the full slope. It rises linearly from 0 to 1 across the smoothed
+    // corner.
     const T share = gap <= -half ? 0 : gap < half ? (gap + half) * curvature : 1;
     return {.value = gap < half ? half * share * share : gap,
             .gradient = -target * share,

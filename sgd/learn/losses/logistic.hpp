@@ -12,8 +12,8 @@ struct LogisticLoss {
       .purpose = "logistic regression; gives probabilities, but is slower",
       .targets = LabelKind::kClasses,
       .link = Link::kLogit,
-      // The curvature is at most 1/4, so this value gives the largest step that cannot move a row
-      // away from its optimal margin. With a value of 1, a single epoch would barely change the
+      // The curvature is at most 1/4, so this value gives the largest step that never leaves a row
+      // further from its optimal margin. With a value of 1, a single epoch would barely change the
       // weights of rare features.
       .initial_denominator = 0.125,
       .liblinear_solver = "L2R_LR"};

@@ -84,8 +84,8 @@ constexpr decltype(auto) visit_loss(Loss loss, double width, const Visit& visit)
 /// Returns true if `loss` is a regression loss, and false if it is a classification loss.
 [[nodiscard]] constexpr bool is_regression(Loss loss) { return traits(loss).is_regression(); }
 
-/// Returns true if `loss` has a continuous gradient. Multiclass hinge losses never do, because the
-/// maximum over classes is not differentiable.
+/// Returns true if `loss` has a continuous gradient. This is never the case for a multiclass hinge
+/// loss, because the maximum over classes is not differentiable.
 [[nodiscard]] constexpr bool is_smooth(Loss loss, bool is_multiclass) {
   return traits(loss).is_smooth && !(is_multiclass && traits(loss).width == WidthKind::kCorner);
 }
@@ -108,7 +108,8 @@ constexpr decltype(auto) visit_loss(Loss loss, double width, const Visit& visit)
   return is_multilabel ? "multilabel" : "classification";
 }
 
-/// Lists the losses whose traits satisfy `is_suitable`, as in "--loss squared or --loss huber".
+/// Formats the losses whose traits satisfy `is_suitable` as a list, for example "--loss squared or
+/// --loss huber".
 template <class Predicate>
 [[nodiscard]] std::string list_losses(const Predicate& is_suitable) {
   std::string text;
@@ -129,7 +130,8 @@ template <class Predicate>
 /// limit.
 inline constexpr std::uint64_t kMaxSmallModelParameters = 512;
 
-/// Returns true if a model with this many features and outputs is small.
+/// Returns true if a model with the given numbers of features and outputs is small (see
+/// kMaxSmallModelParameters).
 [[nodiscard]] constexpr bool is_small_model(std::uint64_t features, std::uint64_t outputs) {
   return (features + 1) * outputs <= kMaxSmallModelParameters;
 }

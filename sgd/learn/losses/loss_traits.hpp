@@ -34,10 +34,11 @@ inline constexpr std::array<std::string_view, 3> kLinkNames{"identity", "logit",
 /// The meaning of a loss type's `width` field, if it has one.
 enum class WidthKind : std::uint8_t {
   kNone,
-  /// The range of margins over which the refinement rounds the corners of a hinge. A width of 0
-  /// gives the original, unsmoothed loss.
+  /// The width is the range of margins over which the refinement smooths the corner of a hinge
+  /// loss. A width of 0 gives the original, unsmoothed loss.
   kCorner,
-  /// The residual above which the loss grows only linearly, making it robust to outliers.
+  /// The width is the residual above which the loss grows only linearly. This makes the loss robust
+  /// to outliers.
   kResidual,
 };
 
@@ -45,12 +46,13 @@ enum class WidthKind : std::uint8_t {
 /// for a specific Loss.
 struct LossTraits {
   std::string_view name;     ///< The value of --loss.
-  std::string_view alias{};  ///< Another value that --loss accepts, or empty.
+  std::string_view alias{};  ///< An alternative name accepted by --loss. May be empty.
   std::string_view purpose;  ///< The description shown in the help text for --loss.
-  LabelKind targets;         ///< The valid targets.
+  LabelKind targets;         ///< The kind of target that the loss accepts.
   Link link = Link::kIdentity;
   WidthKind width = WidthKind::kNone;
-  bool is_smooth = true;      ///< True if the single-score loss has a continuous gradient.
+  /// True if the loss has a continuous gradient in its single-score (non-multiclass) form.
+  bool is_smooth = true;
   bool is_quadratic = false;  ///< True if the curvature is the same for all scores and targets.
   /// True if the gradient grows in proportion to the error. SGD then clips it.
   bool has_linear_gradient = false;
@@ -60,16 +62,17 @@ struct LossTraits {
   /// δ, the divisor of the weights before the first update.
   /// The initial SGD step size is 1/δ.
   double initial_denominator = 1.0;
-  /// The L2 strength for this classification loss that is equivalent to a strength of 1 for the
-  /// logistic loss. A hinge loss has no likelihood, so the refinement of a small model chooses λ
-  /// for the logistic loss, and multiplies that λ by this factor.
+  /// The factor that converts an L2 strength for the logistic loss into the equivalent strength for
+  /// this classification loss. A hinge loss has no likelihood, so the refinement of a small model
+  /// chooses λ for the logistic loss and multiplies it by this factor.
   double logistic_l2_factor = 1.0;
   /// The `solver_type` of an equivalent LIBLINEAR model, or empty if there is none.
   std::string_view liblinear_solver{};
 
   [[nodiscard]] constexpr bool is_regression() const { return sgd::is_regression(targets); }
   [[nodiscard]] constexpr bool has_probabilities() const { return link == Link::kLogit; }
-  /// Returns true if the loss is half the deviance of positive predictions; see MetricSums.
+  /// Returns true if the loss uses the log link. Predictions are then positive, and the loss is
+  /// half the deviance; see MetricSums.
   [[nodiscard]] constexpr bool has_log_link() const { return link == Link::kLog; }
   [[nodiscard]] constexpr bool is_robust() const { return width == WidthKind::kResidual; }
 };

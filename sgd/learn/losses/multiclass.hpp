@@ -62,7 +62,8 @@ void evaluate_softmax(const ClassBlock<T>& block) {
     for (std::size_t c = 0; c < classes; ++c) curvatures[first + c] = scores[c] - highest;
   }
 
-  // One loop over the whole block fills the vector registers even if there are few classes.
+  // A single loop over the whole block makes full use of the vector registers, even if there are
+  // few classes.
   for (std::size_t i = 0; i < size; ++i) odds[i] = vector_math::exp(curvatures[i]);
 
   for (std::size_t row = 0, first = 0; row < block.rows; ++row, first += classes) {
@@ -106,7 +107,7 @@ T find_best_rival(const T* __restrict scores, std::size_t classes, std::uint32_t
   };
   const T best = vector_math::max(classes, rival_score);
 
-  // The plain maximum depends only on the first class that attains it.
+  // Without smoothing, the maximum depends only on the first class with the highest score.
   if (temperature == 0) {
     std::size_t rival = 0;
     while (rival + 1 < classes && rival_score(rival) != best) ++rival;
@@ -148,7 +149,7 @@ void evaluate_rivals(const MarginLoss& loss, const ClassBlock<T>& block) {
       return loss.evaluate(static_cast<std::uint32_t>(c) == label ? T{1} : T{-1}, scores[c]);
     };
 
-    // Compute the loss. `shares` temporarily uses the gradient array.
+    // Compute the loss. The gradient array serves as temporary storage for `shares`.
     T* const shares = gradients;
     const T rival_score = find_best_rival(scores, classes, label, temperature, shares);
     const Derivatives<T> margin_loss = loss.evaluate(T{1}, scores[label] - rival_score);

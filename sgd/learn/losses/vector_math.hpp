@@ -25,7 +25,8 @@ struct Format {
 
   static constexpr int kFractionBits = std::numeric_limits<T>::digits - 1;
   static constexpr Bits kExponentBias = std::numeric_limits<T>::max_exponent - 1;
-  /// Between this number and twice this number, consecutive floating-point values are 1 apart.
+  /// In the range from this value to twice this value, consecutive floating-point numbers are
+  /// exactly 1 apart.
   static constexpr T kFirstInteger = static_cast<T>(Bits{1} << kFractionBits);
   /// The constant ln 2, split into two parts so that multiplying the high part by an exponent is
   /// exact.
@@ -58,8 +59,8 @@ template <std::floating_point T>
   return x * x * sum_exp_series<2, 2>(x);
 }
 
-/// Returns e^x, or 0 below Format::kMinExpArgument, or NaN for NaN.
-/// REQUIRES: x is at most 88 for a float, and 709 for a double.
+/// Returns e^x. The result is 0 if x is less than Format::kMinExpArgument, and NaN if x is NaN.
+/// REQUIRES: x is at most 88 for a float, or at most 709 for a double.
 template <std::floating_point T>
 [[nodiscard]] constexpr T exp(T x) {
   using F = Format<T>;
@@ -111,16 +112,16 @@ template <std::floating_point T>
   return k * F::kLn2High + (series + k * F::kLn2Low);
 }
 
-/// Returns ln(1 + x), or NaN for NaN. REQUIRES: x is finite and not negative.
+/// Returns ln(1 + x). A NaN argument gives NaN. REQUIRES: x is finite and not negative.
 template <std::floating_point T>
 [[nodiscard]] constexpr T log1p(T x) {
   const T sum = 1 + x;
   return log(sum) + (x - (sum - 1)) / sum;  // The second term restores the digits that `sum` lost.
 }
 
-/// Returns `result` combined with term(0), …, term(count − 1), in eight interleaved sequences. A
-/// single sequence could not be vectorized, because the compiler is not allowed to reorder its
-/// operations.
+/// Reduces term(0), …, term(count − 1) with `combine`, using `result` as the initial value. Uses
+/// eight independent accumulators. A loop with a single accumulator could not be vectorized,
+/// because the compiler is not allowed to reorder its operations.
 template <class T, class Term, class Combine>
 [[nodiscard]] constexpr T reduce(std::size_t count, T result, const Term& term,
                                  const Combine& combine) {
@@ -145,14 +146,15 @@ template <class T, class Term, class Combine>
   return result;
 }
 
-/// Returns the sum of term(i) for i below `count`, in the precision of the terms.
+/// Returns the sum of term(i) for i in [0, count). The sum has the same precision as the terms.
 template <class Term>
 [[nodiscard]] constexpr auto sum(std::size_t count, const Term& term) {
   using T = std::remove_cvref_t<decltype(term(count))>;
   return reduce(count, T{0}, term, [](T a, T b) { return a + b; });
 }
 
-/// Returns the maximum of term(i) for i below `count`, or −∞ if `count` is 0. May ignore NaN.
+/// Returns the maximum of term(i) for i in [0, count), or −∞ if `count` is 0. NaN terms may be
+/// ignored.
 template <class Term>
 [[nodiscard]] constexpr auto max(std::size_t count, const Term& term) {
   using T = std::remove_cvref_t<decltype(term(count))>;

@@ -49,7 +49,8 @@ struct MetricOptions {
   /// The class weights of each output, or empty if all are 1. They affect only the loss.
   std::span<const ClassWeight> class_weight{};
   DecisionRule decision{};
-  /// True to compute the detailed metrics too, using MetricSums::add_scores() or add_to_sample().
+  /// If true, the detailed metrics are also computed, using MetricSums::add_scores() or
+  /// add_to_sample().
   bool is_detailed = false;
   /// Optional callback that may modify the scores of a span of rows. `scores` has the shape [rows,
   /// outputs]. It is called concurrently from several threads.
@@ -72,8 +73,9 @@ struct MetricOptions {
 [[nodiscard]] double penalty(const Weights& weights, const UpdateRule& rule,
                              double lambda_ratio = 1.0, double score_factor = 1.0);
 
-/// Returns the mean loss of the model that a run without --init starts from: all weights are 0, and
-/// the intercept is rule.target.centre. Reads only the labels and weights of the rows.
+/// Returns the mean loss of the initial model of a run without --init. In that model, all weights
+/// are 0 and the intercept is rule.target.centre. Reads only the labels and sample weights of the
+/// rows.
 /// REQUIRES: the rows are training rows, so that each label has an output.
 [[nodiscard]] double zero_model_loss(const TrainingRows& rows, RowSpan span, const UpdateRule& rule,
                                      unsigned threads = 1);

@@ -29,12 +29,12 @@ struct EvaluationRequest {
 
 /// The metrics of a model, in response to an EvaluationRequest. Unknown values are NaN.
 struct EvaluationReport {
-  std::uint64_t number = 0;  ///< EvaluationRequest::number of the request.
+  std::uint64_t number = 0;  ///< A copy of EvaluationRequest::number.
   double test_loss = kUnknown;
   double test_accuracy = kUnknown;
-  double test_rmse = kUnknown;  ///< Only for regression.
-  double test_r2 = kUnknown;    ///< Only for regression.
-  double objective = kUnknown;  ///< The regularized training loss. Only in a final evaluation.
+  double test_rmse = kUnknown;  ///< Set only for regression.
+  double test_r2 = kUnknown;    ///< Set only for regression.
+  double objective = kUnknown;  ///< The regularized training loss. Set only in a final evaluation.
   /// The test metrics. Only a final evaluation includes the detailed metrics.
   Metrics metrics{};
   /// True if a final evaluation found that training diverged. The run then fails.
@@ -43,16 +43,17 @@ struct EvaluationReport {
   UpdateTest update_test{};
   /// True if the model has been checked for divergence on the training rows.
   bool is_checked = false;
-  /// The result of the refinement, or null. If set, this model was evaluated instead of the state
-  /// in the request. Set only in a final evaluation.
+  /// The refined model, or null. If it is not null, the metrics describe this model rather than the
+  /// state in the request. Set only in a final evaluation.
   std::shared_ptr<const Solution> solution{};
-  // The metrics on all training rows. Only in a final evaluation.
+  // The metrics over all training rows. Set only in a final evaluation.
   double train_loss = kUnknown;
   double train_accuracy = kUnknown;
   double train_rmse = kUnknown;
   /// Statistics about the model's terms, or null if the run has no recipe.
   std::shared_ptr<const TermStatistics> terms{};
-  /// True if --max-time cut the refinement short. Other members learn this from the stop reason.
+  /// True if the refinement was interrupted by --max-time. Other nodes get this information from
+  /// the stop reason.
   bool is_out_of_time = false;
   bool lacks_memory = false;  ///< True if the refinement was skipped due to insufficient memory.
 };

@@ -14,8 +14,8 @@ inline constexpr double kUnknown = std::numeric_limits<double>::quiet_NaN();
 /// One evaluation of the model during a run, which is one row of `val_stats.csv`. Metrics that were
 /// not measured are NaN.
 struct HistoryPoint {
-  double t_seconds = 0.0;     ///< wall time since training began
-  std::uint64_t updates = 0;  ///< rows trained on so far, by all nodes together
+  double t_seconds = 0.0;     ///< The wall-clock time since training began.
+  std::uint64_t updates = 0;  ///< The number of rows trained on so far, summed over all nodes.
   /// The progressive training loss since the previous point: the mean loss of each row, measured
   /// just before the model was updated with it.
   double train_loss = kUnknown;
@@ -24,11 +24,11 @@ struct HistoryPoint {
   double train_accuracy = kUnknown;
   double test_loss = kUnknown;
   double test_accuracy = kUnknown;
-  double test_rmse = kUnknown;  ///< regression only
-  double test_r2 = kUnknown;    ///< regression only
-  /// The number of passes made by the refinement. Only the last point can have a nonzero value.
-  /// Such a point describes the refined model, evaluated on all training rows. The point before it
-  /// describes the model at the end of SGD.
+  double test_rmse = kUnknown;  ///< Set only for regression.
+  double test_r2 = kUnknown;    ///< Set only for regression.
+  /// The number of passes made by the refinement. It can be nonzero only in the last point. In that
+  /// case, the last point describes the refined model, evaluated on all training rows, and the
+  /// previous point describes the model at the end of SGD.
   std::uint64_t exact_passes = 0;
 };
 
@@ -40,9 +40,10 @@ inline constexpr std::size_t kMaxHistoryPoints = 100'000;
 /// …
 [[nodiscard]] double next_milestone_epoch(double epoch);
 
-/// Returns true if a point measured after `updates` updates may be appended to the history
-/// `points`. Once the history is half full, each point must have 0.02 % more updates than the
-/// previous one. This leaves room for the run to become 20,000 times as long.
+/// Returns true if a new point may be appended to the history `points`. `updates` is the update
+/// count of the new point. Once the history is half full, the update count must grow by at least
+/// 0.02 % from one point to the next. The remaining capacity is then enough for a run that is
+/// 20,000 times as long.
 [[nodiscard]] bool can_add_history_point(std::span<const HistoryPoint> points,
                                          std::uint64_t updates);
 

@@ -57,8 +57,8 @@ struct MetricSums {
   double correct = 0.0;
   std::vector<LabelCounts> labels{};  ///< The counts for each label of the model.
   std::vector<double> confusion{};    ///< Like Metrics::confusion, without the unseen classes.
-  /// Weighted counts of rows with an unseen label, keyed by label and predicted class (0 for
-  /// multilabel data).
+  /// Weighted counts of the rows whose label was not seen in training, keyed by (label, predicted
+  /// class). For multilabel data, the predicted class is always 0.
   std::map<std::pair<float, std::uint32_t>, double> unseen{};
   double log_loss = 0.0;
   double log_loss_weight = 0.0;
@@ -73,7 +73,8 @@ struct MetricSums {
   double target_mean = 0.0;
   double target_scatter = 0.0;            ///< The sum of squared deviations from `target_mean`.
   std::optional<DevianceSum> deviance{};  ///< Set only for the log link.
-  /// The candidates for Metrics::predictions, each with a random key. The lowest keys are kept.
+  /// The candidate rows for Metrics::predictions. Each is given a random key, and the candidates
+  /// with the lowest keys are kept.
   std::vector<std::pair<double, PredictedValue>> sample{};
 
   /// Returns empty sums for a model with `label_count` labels, which is 0 for regression.
@@ -81,9 +82,9 @@ struct MetricSums {
 
   /// Adds the true and predicted labels of one classification row.
   void add_labels(const ClassifiedRow& row);
-  /// Adds `row` to the log loss, the ranking metrics and the curves. These are not updated by
-  /// add_labels(). `outputs` holds one score per label, or only the score of the second class in
-  /// binary classification. This function may overwrite `outputs`.
+  /// Adds `row` to the log loss, the ranking metrics and the curves, which add_labels() does not
+  /// update. `outputs` holds one score per label. For binary classification, it holds only the
+  /// score of the second class. This function may overwrite `outputs`.
   void add_scores(const ClassifiedRow& row, std::span<double> outputs, bool has_probabilities);
   /// Adds the target and prediction of one regression row.
   void add_value(double target, double prediction, double sample_weight);
@@ -92,17 +93,17 @@ struct MetricSums {
   /// Makes the most recently added row a candidate for `sample`. Its chance of being kept is
   /// proportional to its sample weight.
   void add_to_sample(double target, double prediction, double sample_weight);
-  /// Adds `other`, the sums for different rows under the same model. Either side may be
-  /// default-constructed. If there are millions of scores, `threads` threads are used to reduce
-  /// them to quantiles.
+  /// Adds `other`, which must hold the sums for different rows evaluated with the same model.
+  /// Either object may be default-constructed. If there are millions of scores, they are reduced to
+  /// quantiles, and `threads` is the number of threads used for this.
   void add(const MetricSums& other, unsigned threads);
   MetricSums& operator+=(const MetricSums& other) {
     add(other, /*threads=*/1);
     return *this;
   }
-  /// Prepares the sums for sending to another node: drops the sample, which contains raw labels,
-  /// and reduces the scores to quantiles. The ROC AUC and the average precision change by about
-  /// 0.001 at most.
+  /// Prepares the sums to be sent to another node. Drops the sample, because it contains raw
+  /// labels, and reduces the scores to quantiles. This changes the ROC AUC and the average
+  /// precision by at most about 0.001.
   void summarize();
 
   friend bool operator==(const MetricSums&, const MetricSums&) = default;

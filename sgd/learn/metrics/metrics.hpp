@@ -42,7 +42,7 @@ using PredictedValue = std::array<double, 2>;
 struct LabelCounts {
   double actual = 0;          ///< Rows that have the label.
   double predicted = 0;       ///< Rows for which the label was predicted.
-  double true_positives = 0;  ///< Rows that have the label and for which it was predicted.
+  double true_positives = 0;  ///< Rows in which the label was correctly predicted.
 
   friend bool operator==(const LabelCounts&, const LabelCounts&) = default;
   LabelCounts& operator+=(const LabelCounts& other) {
@@ -57,7 +57,7 @@ struct LabelCounts {
 /// counts are 0.
 [[nodiscard]] double compute_f1(const LabelCounts& counts);
 
-/// The mean deviance per unit of weight, which includes the exposure.
+/// The mean deviance per unit of sample weight. The sample weight includes the exposure.
 struct Deviance {
   double model = 0.0;
   double baseline = 0.0;  ///< The deviance of always predicting the mean rate.
@@ -73,7 +73,7 @@ struct RegressionScores {
   /// R² = 1 − (rmse / null_rmse)², or 0 if the targets are constant. Predicting the mean gives 0.
   double r2 = 0.0;
   double null_rmse = 0.0;  ///< The RMSE of a baseline that always predicts the mean target.
-  /// The mean target, relative to the LabelEncoding::offset of the rows.
+  /// The mean target minus the LabelEncoding::offset of the rows.
   double mean_target = 0.0;
   std::optional<Deviance> deviance{};  ///< Set only for the log link.
 
@@ -82,8 +82,8 @@ struct RegressionScores {
 
 /// Returns the fraction of a label's predictions that were correct, or 0 if it was never predicted.
 [[nodiscard]] double compute_precision(const LabelCounts& counts);
-/// Returns the recall: the fraction of the rows with a label for which that label was predicted.
-/// Returns 0 if no row has the label.
+/// Returns the recall of a label: the fraction of its occurrences that were correctly predicted.
+/// Returns 0 if the label never occurs.
 [[nodiscard]] double compute_recall(const LabelCounts& counts);
 
 /// Quality metrics for a model on a set of rows. A row with sample weight 3 counts as three rows in
@@ -95,7 +95,8 @@ struct RegressionScores {
 struct Metrics {
   std::uint64_t rows = 0;  ///< The number of rows whose sample weight is not 0.
   double weight = 0.0;     ///< The total sample weight of the rows.
-  double correct = 0.0;    ///< The weighted count of rows with exactly the right labels.
+  /// The weighted number of rows whose predicted labels exactly match the true labels.
+  double correct = 0.0;
   /// The mean of the loss that training minimizes, without the regularization penalty.
   double mean_loss = 0.0;
   bool is_multilabel = false;
@@ -105,16 +106,16 @@ struct Metrics {
   /// as class j. It is empty for multilabel data and for more than kMaxConfusionClasses classes.
   std::vector<double> confusion{};
   /// The area under the ROC curve: the probability that a positive row scores higher than a
-  /// negative row, with ties counted as ½. It is NaN unless there are two classes and both have
-  /// rows.
+  /// negative row, with ties counted as ½. It is NaN unless there are two classes and both occur in
+  /// the rows.
   double roc_auc = std::numeric_limits<double>::quiet_NaN();
   /// The average precision. For each row of the `positive` class, the precision is computed among
   /// all rows that rank at least as high, and the results are averaged. It is NaN unless there are
-  /// two classes and the positive class has rows.
+  /// two classes and at least one row is positive.
   double average_precision = std::numeric_limits<double>::quiet_NaN();
-  /// The log loss: the mean of −ln P(true label), with P clipped at 2⁻⁵². It is NaN if the model
-  /// does not predict probabilities. The mean is over the rows of known classes, and for multilabel
-  /// data also over the labels.
+  /// The log loss, which is the mean of −ln P(true label) with P clipped at 2⁻⁵². It is NaN if the
+  /// model does not predict probabilities. The mean is taken over the rows whose class is known to
+  /// the model. For multilabel data, it is also averaged over the labels.
   double log_loss = std::numeric_limits<double>::quiet_NaN();
   RegressionScores regression{};  ///< The regression metrics; unused for classification.
   /// A histogram of the predicted probabilities, for binary classification only. It has one bin per
@@ -128,7 +129,8 @@ struct Metrics {
 
   [[nodiscard]] bool is_regression() const { return rows > 0 && labels.empty(); }
 
-  /// Returns true if the model has exactly two classes, even if the rows contain others.
+  /// Returns true if the model has exactly two classes. The evaluated rows may contain additional
+  /// classes.
   [[nodiscard]] bool is_binary() const {
     return !is_multilabel && labels.size() == unseen.size() + 2;
   }
@@ -138,17 +140,18 @@ struct Metrics {
   /// −Σ p·ln p. It is computed over the same rows and labels as `log_loss`, and is NaN if
   /// `log_loss` is NaN.
   [[nodiscard]] double constant_log_loss() const;
-  /// Returns the mean recall of the L classes that have rows. A constant prediction scores 1/L.
+  /// Returns the mean recall over the L classes that occur in the rows. A constant prediction
+  /// scores 1/L.
   [[nodiscard]] double balanced_accuracy() const;
   /// Returns the fraction of correct rows. Returns 0 if there are no rows, and NaN for regression.
   [[nodiscard]] double accuracy() const;
   /// Returns the model's error rate divided by the error rate of always predicting the majority
-  /// class. For regression, returns 1 − R², or the ratio of the deviances if they are available. A
-  /// perfect model scores 0. Returns 1 for multilabel data or if there are no rows.
+  /// class. For regression, returns the ratio of the deviances if they are available, and 1 − R²
+  /// otherwise. A perfect model scores 0. Returns 1 if the data is multilabel or there are no rows.
   [[nodiscard]] double relative_error() const;
-  /// Returns true if a constant prediction is as good as the model, as measured by
-  /// relative_error(). A model that detects a rare class counts as better, even if its accuracy is
-  /// lower. Returns false for multilabel data.
+  /// Returns true if the model is no better than a constant prediction, as measured by
+  /// relative_error(). A model that detects a rare class is considered better than the constant
+  /// prediction, even if the model's accuracy is lower. Returns false for multilabel data.
   [[nodiscard]] bool is_no_better_than_guessing() const;
   /// Returns the unweighted mean precision of all classes that occur or are predicted.
   [[nodiscard]] double macro_precision() const;

@@ -14,7 +14,7 @@
 
 namespace hogwild::sgd {
 
-/// Returns the probability 1 / (1 + e^−score). No score causes an overflow.
+/// Returns the probability 1 / (1 + e^−score). Does not overflow for any score.
 [[nodiscard]] inline double sigmoid(double score) {
   const double odds = std::exp(-std::abs(score));
   return (score > 0.0 ? 1.0 : odds) / (1.0 + odds);
@@ -64,9 +64,9 @@ class DecisionRule {
       : min_score_(threshold ? std::log(*threshold / (1.0 - *threshold)) : 0.0),
         positive_(positive) {}
 
-  /// Sets `labels` to the ascending indices of the predicted labels. A single score decides between
-  /// the classes 0 and 1. With more classes, the highest score wins, and ties are broken in favour
-  /// of the first class.
+  /// Sets `labels` to the indices of the predicted labels, in ascending order. If there is only one
+  /// score, it selects either class 0 or class 1. With more classes, the class with the highest
+  /// score is predicted, and ties are broken in favour of the first class.
   void predict(std::span<const double> scores, bool is_multilabel,
                std::vector<std::uint32_t>& labels) const {
     labels.resize(is_multilabel ? 0 : 1);

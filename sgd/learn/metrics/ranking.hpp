@@ -26,8 +26,8 @@ struct RankingMetrics {
   std::optional<double> average_precision{};
 };
 
-/// Returns the ranking metrics for the scores of the `positives` and the `negatives`. Higher scores
-/// indicate the positive class, unless `are_reversed` is true.
+/// Computes the ranking metrics from the scores of the positive and the negative rows. Higher
+/// scores indicate the positive class, unless `are_reversed` is true.
 /// REQUIRES: no score is NaN.
 [[nodiscard]] RankingMetrics measure_ranking(ValueSketch positives, ValueSketch negatives,
                                              bool are_reversed, unsigned threads);
@@ -37,8 +37,8 @@ struct RankingMetrics {
 /// for the average precision.
 void reduce_to_quantiles(ValueSketch& scores, std::size_t count);
 
-/// A parallel version of reduce_to_quantiles() for millions of `scores`. About `count` scores
-/// remain.
+/// A parallel version of reduce_to_quantiles() for inputs with millions of scores. Reduces `scores`
+/// to approximately `count` elements.
 void reduce_many_scores(ValueSketch& scores, std::size_t count, unsigned threads);
 
 }  // namespace hogwild::sgd

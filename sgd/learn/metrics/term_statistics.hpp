@@ -8,26 +8,27 @@
 
 namespace hogwild::sgd {
 
-/// The importance of one term of a table, measured as the relative cost of removing it from the
-/// model. Terms that can substitute for each other are measured as one group.
+/// The importance of one term in a model of tabular data, measured as the relative cost of removing
+/// the term from the model. Terms that can substitute for each other are measured as one group.
 struct ColumnShare {
   std::string name{};
   double share = 0.0;
   std::vector<std::uint32_t> terms{};  ///< The recipe terms that `name` refers to.
 
-  /// Returns true if the share is between 0 and 1, and all terms are below `term_count`.
+  /// Returns true if `share` is between 0 and 1 and every index in `terms` is less than
+  /// `term_count`.
   [[nodiscard]] bool is_valid(std::size_t term_count) const {
     return share >= 0.0 && share <= 1.0 && (terms.empty() || std::ranges::max(terms) < term_count);
   }
   friend bool operator==(const ColumnShare&, const ColumnShare&) = default;
 };
 
-/// The maximum number of ColumnShares per model. The time needed to measure a row is quadratic in
-/// this number.
+/// The maximum number of ColumnShares per model. Computing them takes time quadratic in this number
+/// for each row.
 inline constexpr std::size_t kMaxColumnShares = 129;
 
-/// Weighted means over the training rows of a table or of text. These means can leak information
-/// about individual rows.
+/// Weighted means over the training rows, for tabular or text data. These means can leak
+/// information about individual rows.
 struct RowMoments {
   /// The mean of each feature of the run, in the units of the input.
   std::vector<float> features{};

@@ -7,7 +7,7 @@ namespace hogwild::sgd {
 
 /// Summary metrics for a set of predictions. Metrics that do not apply to the task are NaN.
 struct PredictionQuality {
-  /// The mean loss. For a model with probabilities, class weights are ignored.
+  /// The mean loss. Class weights are ignored if the model predicts probabilities.
   double loss = kUnknown;
   double accuracy = kUnknown;
   double rmse = kUnknown;
@@ -18,10 +18,11 @@ struct UpdateTest {
   PredictionQuality model{};
   /// Metrics of the best constant prediction. The loss is unknown for hinge and Huber losses.
   PredictionQuality best_constant{};
-  /// True if the predictions are implausible, or if outliers were clamped, which may hide
-  /// implausible values.
+  /// True if the predictions are implausible. Also true if outliers were clamped, because clamping
+  /// may hide implausible values.
   bool is_suspicious = false;
-  /// True if training on the rows would damage the model, so the model is left unchanged.
+  /// True if the update was rejected because training on the new rows would degrade the model. The
+  /// model is then left unchanged.
   bool is_refused = false;
 };
 

@@ -32,10 +32,12 @@ struct ClassWeightSetting {
 
   /// Returns true if no class weights were given.
   [[nodiscard]] bool empty() const { return !is_balanced && by_label.empty(); }
-  /// Returns `balanced`, a list such as `-1=1,1=5` sorted by label text, or "" if empty().
+  /// Formats the setting as `balanced`, or as a list such as `-1=1,1=5` that is sorted by label
+  /// text. Returns "" if the setting is empty.
   [[nodiscard]] std::string to_string() const;
-  /// Adds `balanced` or a list LABEL=WEIGHT,… to this setting. If `text` is invalid or conflicts
-  /// with earlier entries, returns an error message and changes nothing.
+  /// Parses `text`, which is either `balanced` or a list of the form LABEL=WEIGHT,…, and adds it to
+  /// this setting. If `text` is invalid or conflicts with earlier entries, returns an error message
+  /// and leaves the setting unchanged.
   [[nodiscard]] std::expected<void, std::string> add(std::string_view text);
   /// Parses the output of to_string(). Returns the error message of add() if `text` is invalid.
   [[nodiscard]] static std::expected<ClassWeightSetting, std::string> parse(std::string_view text);

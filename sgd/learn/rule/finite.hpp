@@ -4,7 +4,7 @@
 
 namespace hogwild::sgd {
 
-/// Returns true if none of `values` is infinite or NaN. Unlike std::all_of(), it is vectorized.
+/// Returns true if all `values` are finite. Unlike std::all_of(), this function is vectorized.
 [[nodiscard]] bool are_finite(std::span<const float> values);
 [[nodiscard]] bool are_finite(std::span<const double> values);
 

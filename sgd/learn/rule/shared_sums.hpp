@@ -41,8 +41,9 @@ struct SumsSnapshot {
 /// them. SharedSums::install() replaces this object, so readers should hold it only briefly.
 class GradientSums {
  public:
-  /// Returns a counter that increases after each change to `tile`, a group of kTileSize consecutive
-  /// gradient sums. Sums that are read after this call are at least as recent as the counter.
+  /// Returns the version of `tile`, a group of kTileSize consecutive gradient sums. The version
+  /// increases after each change to the tile. Sums that are read after this call are at least as
+  /// recent as the returned version.
   [[nodiscard]] std::uint32_t version(std::uint32_t tile) const {
     return std::atomic_ref(versions_[tile]).load(std::memory_order_acquire);
   }
@@ -60,8 +61,9 @@ class GradientSums {
 
 /// Holds the replicated state of a run: integer gradient sums, intercepts and counters.
 ///
-/// Integer addition commutes, so nodes that applied the same deltas hold the same cells and the
-/// same digest, in any order of arrival. compute_weights() derives the model from the cells.
+/// Integer addition is commutative, so nodes that have applied the same deltas hold the same cells
+/// and the same digest, regardless of the order in which the deltas arrived. compute_weights()
+/// derives the model from the cells.
 ///
 /// Thread safety: only the network thread may modify the sums or read the digest. Any thread may
 /// call scalar(), updates() and gradient_sums(). The result may be stale, which has the same
@@ -105,7 +107,8 @@ class SharedSums {
   /// Returns a checksum of all cells, Σ digest_weight(cell)·value mod 2⁶⁴. It is linear, so it does
   /// not depend on the order of additions. Network thread only.
   [[nodiscard]] std::uint64_t digest() const { return digest_; }
-  /// Returns the index of the latest sum that exceeded ±kMaxSum, or -1. Network thread only.
+  /// Returns the index of the sum that most recently exceeded ±kMaxSum, or -1 if none has. Network
+  /// thread only.
   [[nodiscard]] std::int64_t overflowed_index() const { return overflowed_index_; }
   /// Returns true if SGD must stop because, in a long run, a sum has grown beyond half of kMaxSum.
   /// This is not an error: with a fixed penalty, a sum grows in proportion to the number of updates
@@ -125,9 +128,10 @@ class SharedSums {
   [[nodiscard]] SumsSnapshot snapshot() const {
     return {scalars_, {gradients_->data(0), gradients_->data(0) + layout_.sum_count()}};
   }
-  /// Like snapshot(), but copies only about `max_bytes` per call, and returns nullopt until the
-  /// copy is complete. Additions between the calls also update the part that is already copied, so
-  /// the result equals the cells at the time of the last call. Network thread only.
+  /// An incremental version of snapshot(). Each call copies about `max_bytes` bytes, and returns
+  /// nullopt until the copy is complete. Deltas that are added between calls are also applied to
+  /// the partial copy, so the result matches the cells at the time of the last call. Network thread
+  /// only.
   [[nodiscard]] std::optional<SumsSnapshot> try_snapshot(std::size_t max_bytes);
   /// Replaces all cells with `snapshot`. The gradient sums are moved rather than copied if their
   /// vector has a capacity of SumsLayout::padded_sum_count(). Network thread only.

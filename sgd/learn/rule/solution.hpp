@@ -17,8 +17,8 @@ inline constexpr double kMaxPenaltyScale = 1e6;
   return scale >= kMinPenaltyScale && scale <= kMaxPenaltyScale;
 }
 
-/// Returns true if `factor` is a valid Solution::score_factor. The solver stays far below the
-/// limit.
+/// Returns true if `factor` is a valid Solution::score_factor. The factors that the solver produces
+/// are far below the upper limit.
 [[nodiscard]] constexpr bool is_score_factor(double factor) { return factor >= 1 && factor <= 100; }
 
 /// A second-order Taylor expansion of the mean loss of a set of rows, around a given model. It is
@@ -27,14 +27,16 @@ inline constexpr double kMaxPenaltyScale = 1e6;
 ///
 ///     loss + slopes·d + ½·Σ (spreads_i·z_i)² + ½·zᵀ·head·z
 ///
-/// z equals d, except that Σ centres_i·d_i, summed over the weights of an output, is added to that
-/// output's intercept. The vectors are in parameter order: first the intercepts, and then the
-/// weights as in Weights::w.
+/// z equals d, except that each output's intercept is increased by Σ centres_i·d_i, summed over the
+/// weights of that output. The vectors are in parameter order: the intercepts come first, followed
+/// by the weights in the order of Weights::w.
 struct LossExpansion {
-  double unit = 1.0;   ///< The divisor applied to regression parameters and residuals.
-  double width = 1.0;  ///< The width of a Huber loss, or of the corners of a hinge.
+  double unit = 1.0;  ///< The divisor applied to regression parameters and residuals.
+  /// The width parameter of a Huber loss, or the smoothing width of a hinge loss.
+  double width = 1.0;
   double loss = 0.0;
-  double squared_slope = 0.0;  ///< The mean of ℓ′² of the first output.
+  /// The mean squared derivative ℓ′² of the loss, for the first output.
+  double squared_slope = 0.0;
   /// The gradient of the loss. May be empty if it can be derived from the weights.
   std::vector<float> slopes{};
   std::vector<float> spreads{};
@@ -42,14 +44,15 @@ struct LossExpansion {
   std::uint32_t head_size = 0;  ///< The number of leading parameters included in `head`.
   /// The lower triangle of the matrix `head` in the formula above, stored row by row.
   std::vector<double> head{};
-  /// The penalty scale of each group of weights, relative to the model's λ. The gradient of this
-  /// penalty cancels the slopes. Missing scales default to 1.
+  /// The penalty scale of each group of weights, which adjusts the model's λ for that group. The
+  /// gradient of the resulting penalty cancels `slopes`. Missing scales default to 1.
   std::vector<double> penalty_scales{};
 
   /// Returns true if all numbers are finite, and the sizes match a model with the given number of
   /// `parameters`.
   [[nodiscard]] bool is_valid(std::size_t parameters) const;
-  /// Like is_valid(), but does not check `slopes`. Used for expansions that omit them.
+  /// Like is_valid(), but does not check `slopes`. Used for expansions that are stored without
+  /// slopes.
   [[nodiscard]] bool is_valid_except_slopes(std::size_t parameters) const;
   friend bool operator==(const LossExpansion&, const LossExpansion&) = default;
 };
@@ -65,8 +68,8 @@ struct Solution {
   /// The penalty and the expansion refer to the weights without this factor.
   double score_factor = 1.0;
   std::uint64_t passes = 0;  ///< The total number of passes over the rows, of any kind.
-  /// A proven upper bound on (objective − minimum)/objective, if it is tight enough to be useful.
-  /// Unset for non-smooth losses and for unregularized models.
+  /// A proven upper bound on (objective − minimum)/objective. Unset if the bound is too loose to be
+  /// useful, the loss is not smooth, or the model is unregularized.
   std::optional<double> gap{};
   /// True if the solver converged. It is false if the pass limit was reached, or if `is_cancelled`
   /// or `is_lambda_at_bound` is true.

@@ -28,12 +28,14 @@ class SumsLayout {
   /// The number of 64-bit cells per output: gradient norm, intercept, loss and errors.
   static constexpr std::uint32_t kScalarsPerOutput = 4;
   static constexpr std::uint32_t kUpdatesCell = 0;  ///< The cell that counts updates.
-  /// The cell that sums 1 − decay over the trained rows. It grows only during the final decay.
+  /// The cell that accumulates 1 − decay for each row trained on. It increases only during the
+  /// final decay phase.
   static constexpr std::uint32_t kDiscountCell = 1;
   /// The number of 64-bit cells that are not specific to an output. These cells come first.
   static constexpr std::uint32_t kCommonScalars = 2;
 
-  /// Creates the layout for a model with `features` features and `outputs` scores per row.
+  /// Creates the layout for a model with the given numbers of features and outputs (scores per
+  /// row).
   constexpr SumsLayout(std::uint32_t features, std::uint32_t outputs)
       : features_(features), outputs_(outputs) {}
 
@@ -59,11 +61,12 @@ class SumsLayout {
   /// Returns the total number of cells, including both scalars and gradient sums.
   [[nodiscard]] constexpr std::uint32_t cell_count() const { return scalar_count() + sum_count(); }
 
-  /// Returns the index of the cell that holds the gradient norm of `output`, minus 1.
+  /// Returns the index of the cell that holds G − 1, where G is the gradient norm of `output`.
   [[nodiscard]] static constexpr std::uint32_t gradient_norm_cell(std::uint32_t output) {
     return kCommonScalars + kScalarsPerOutput * output;
   }
-  /// Returns the index of the cell that holds the intercept of `output` times its gradient norm.
+  /// Returns the index of the cell that holds the product of the intercept and the gradient norm of
+  /// `output`.
   [[nodiscard]] static constexpr std::uint32_t bias_cell(std::uint32_t output) {
     return gradient_norm_cell(output) + 1;
   }
@@ -75,8 +78,8 @@ class SumsLayout {
   [[nodiscard]] static constexpr std::uint32_t errors_cell(std::uint32_t output) {
     return gradient_norm_cell(output) + 3;
   }
-  /// Returns true if the value of `cell` never decreases. This is false for intercepts and gradient
-  /// sums.
+  /// Returns true if `cell` is a counter, whose value never decreases. Returns false for intercepts
+  /// and gradient sums.
   [[nodiscard]] constexpr bool is_counter(std::uint32_t cell) const {
     if (cell < kCommonScalars) return true;
     return cell < scalar_count() && cell != bias_cell((cell - kCommonScalars) / kScalarsPerOutput);

@@ -7,7 +7,8 @@ namespace hogwild::sgd {
 
 /// The ratio of the standard deviation to the median absolute deviation of a normal distribution.
 inline constexpr double kMadToStddev = 1.4826;
-/// The Huber width, in standard deviations, that keeps 95 % of the efficiency of least squares.
+/// The Huber width, in standard deviations, at which the estimator is 95 % as efficient as least
+/// squares.
 inline constexpr double kHuberTuningConstant = 1.345;
 
 /// The location and spread of regression targets. All fields are 0 for classification.
@@ -26,10 +27,11 @@ struct TargetStats {
 /// The normalization of regression targets. Training uses (y − centre) / unit instead of y, so that
 /// its step sizes do not depend on the magnitude of the targets.
 struct TargetScale {
-  double centre = 0.0;  ///< The offset, which is exactly representable as a 32-bit float.
-  double unit = 1.0;    ///< The divisor, which is always positive.
-  /// For the log link, the mean curvature when every row predicts the mean target. The exact solver
-  /// divides the loss by it. Always positive.
+  /// The offset subtracted from the targets. It is exactly representable as a 32-bit float.
+  double centre = 0.0;
+  double unit = 1.0;  ///< The divisor applied to the targets. Always positive.
+  /// For the log link, this is the mean curvature of the loss when the prediction for every row is
+  /// the mean target. The exact solver divides the loss by this value. Always positive.
   double rate = 1.0;
 };
 

@@ -47,7 +47,8 @@ inline constexpr double kSumUnit = 1.0 / 64.0;                ///< Unit of a gra
 inline constexpr double kGradientNormUnit = 1.0 / (1 << 24);  ///< Unit of a gradient norm.
 inline constexpr double kDiscountUnit = 1.0 / 256.0;          ///< Unit of the discount.
 inline constexpr double kLossUnit = 1.0 / 256.0;              ///< Unit of the summed training loss.
-inline constexpr double kBiasUnit = 1.0 / (1 << 20);  ///< Unit of an intercept times its norm.
+/// Unit of the product of an intercept and its gradient norm.
+inline constexpr double kBiasUnit = 1.0 / (1 << 20);
 
 /// Converts `units`, the value of SumsLayout::gradient_norm_cell(), to the gradient norm G.
 [[nodiscard]] constexpr double to_gradient_norm(double units) {
@@ -70,22 +71,23 @@ inline constexpr double kBiasUnit = 1.0 / (1 << 20);  ///< Unit of an intercept 
 struct UpdateRule {
   Loss loss = Loss::kHinge;
   bool has_bias = false;  ///< True if the model has an intercept.
-  /// The L2 strength λ, converted to the scaled training rows.
+  /// The L2 strength λ, adjusted for the scaling of the training rows.
   double lambda = 1e-4;
-  double delta = 1.0;  ///< The divisor of all weights before the first update.
+  /// The initial denominator δ of the weight formula. See initial_denominator().
+  double delta = 1.0;
   /// The preconditioner sv: each feature's root mean square. Larger values give smaller steps.
   std::vector<float> preconditioner;
-  double l1 = 0.0;  ///< The L1 strength λ₁, converted to the scaled training rows.
+  double l1 = 0.0;  ///< The L1 strength λ₁, adjusted for the scaling of the training rows.
   /// The class weights of each output. If empty, all class weights are 1.
   std::vector<ClassWeight> class_weight{};
-  /// The factor by which training divides the objective, so that objectives that differ only by a
-  /// factor take the same steps. `lambda` and `l1` are already divided by it. For classification,
-  /// it is the largest weighted −ℓ′ at margin 0. For regression, it is the square of `target.unit`.
-  /// With the log link, it is `target.rate`·mean(y²)/mean(y)², which is 1 for rare events and the
-  /// typical count for large counts.
+  /// Training divides the objective by this value, so that the steps do not depend on the overall
+  /// scale of the objective. `lambda` and `l1` have already been divided by it. For classification,
+  /// the value is the largest weighted −ℓ′ at margin 0. For regression, it is the square of
+  /// `target.unit`. With the log link, it is `target.rate`·mean(y²)/mean(y)², which is 1 for rare
+  /// events, and the typical count when counts are large.
   double loss_scale = 1.0;
   TargetScale target{};  ///< The normalization of regression targets.
-  /// The number of updates after which the run ends, or 0 to disable the final decay.
+  /// The total number of updates in the run. A value of 0 disables the final decay.
   double total_updates = 0.0;
   double epoch_updates = 1.0;  ///< The total number of training rows across all nodes.
   /// Validation rows, which SGD skips. May be null.
@@ -94,8 +96,9 @@ struct UpdateRule {
   [[nodiscard]] std::uint32_t feature_count() const {
     return static_cast<std::uint32_t>(preconditioner.size());
   }
-  /// Returns the number of updates at the end of the run over which the decay factor decreases. The
-  /// decay averages out the noise from individual rows. Returns 0 if `total_updates` is 0.
+  /// Returns the length of the final decay phase, in updates. The decay factor decreases during
+  /// this phase, which averages out the noise from individual rows. Returns 0 if `total_updates` is
+  /// 0.
   [[nodiscard]] double decay_updates() const { return total_updates / 10.0; }
   /// Returns δ + λ·t, the part of the weight formula's denominator that is common to all features.
   /// It grows during training, so steps become smaller. `weighted_updates` comes from
@@ -110,24 +113,24 @@ struct UpdateRule {
 
 /// Returns δ, the initial denominator of the update rule. The initial step size is 1/δ.
 ///
-/// With a quadratic loss, δ grows with the number of training `nodes`. Each node multiplies its
-/// steps by `nodes` to approximate the updates of the other nodes. Without a larger δ, these steps
-/// could overshoot, and each overshoot would cause an even larger step.
+/// With a quadratic loss, δ increases with `nodes`, the number of training nodes. Each node
+/// multiplies its steps by `nodes` to approximate the updates of the other nodes. Without a larger
+/// δ, these steps could overshoot, and each overshoot would cause an even larger step.
 [[nodiscard]] constexpr double initial_denominator(Loss loss, std::size_t nodes = 1) {
   return std::max(traits(loss).initial_denominator,
                   traits(loss).is_quadratic ? static_cast<double>(nodes) / 6 : 0.0);
 }
 
-/// Returns the staleness limit of a regression run: the number of updates that nodes may make
-/// without seeing each other's work. `updates` is the cluster's total so far. Classification
-/// tolerates more, because only some of its rows change the model.
+/// Returns the staleness limit of a regression run, which is the number of updates that nodes may
+/// make without seeing each other's work. `updates` is the cluster's total so far. Classification
+/// tolerates more staleness, because only some of its rows change the model.
 [[nodiscard]] constexpr double max_regression_staleness(double updates) {
   return std::max(256.0, updates / 64);
 }
 
-/// Returns each feature's root mean square, which training uses to scale down that feature's steps:
-/// √max(mean_square[j], 0.01/rows). mean_square[j] is the mean squared value of feature j over the
-/// `rows` training rows.
+/// Returns each feature's root mean square, √max(mean_square[j], 0.01/rows), which is used to scale
+/// down that feature's steps. mean_square[j] is the mean squared value of feature j, and `rows` is
+/// the number of training rows.
 [[nodiscard]] std::vector<float> compute_preconditioner(const std::vector<double>& mean_square,
                                                         std::size_t rows);
 

@@ -27,19 +27,19 @@ struct InputFeature {
   std::uint32_t id = 0;
   double scale = 1.0;
   double offset = 0.0;
-  double spread = 1.0;  ///< Roughly how far the input values lie from `offset`.
+  double spread = 1.0;  ///< The typical distance of the input values from `offset`.
 };
 
 /// Selects the validation rows, which SGD skips and the solver uses to evaluate each candidate λ.
 /// Thread safety: contains() may be called concurrently.
 class ValidationRows {
  public:
-  /// Creates a selector for approximately the fraction `share` of the rows. Before using it, call
-  /// add_feature() for each of the `feature_count` features.
+  /// `share` is the approximate fraction of rows to select, and `feature_count` is the number of
+  /// features. Call add_feature() once for each feature before using this object.
   ValidationRows(double share, std::size_t feature_count);
 
-  /// Registers the feature with the next index. Any features added beyond `feature_count` are
-  /// constant columns, whose value always equals their offset.
+  /// Registers the next feature, in index order. Once `feature_count` features have been added, any
+  /// additional ones are constant columns, whose value always equals their offset.
   void add_feature(const InputFeature& feature);
 
   [[nodiscard]] double share() const { return share_; }
@@ -60,7 +60,7 @@ class ValidationRows {
   }
 
  private:
-  /// Returns the arc of `row`, from 1 to 255, and caches it.
+  /// Computes and caches the number (1 to 255) of the arc that contains the hash of `row`.
   std::uint8_t find_arc(const TrainingRows& rows, std::uint64_t row) const;
   [[nodiscard]] std::uint32_t hash_value(std::size_t index, float value) const;
   [[nodiscard]] std::uint32_t hash_row(const RowMatrix& rows, std::uint64_t row) const;
@@ -73,7 +73,7 @@ class ValidationRows {
   std::vector<float> scales_;
   std::vector<float> offsets_;
   std::vector<std::uint32_t> frequencies_;
-  /// The result of hash_value() for a row that does not contain the feature.
+  /// For each feature, holds the result of hash_value() when the feature is absent from a row.
   std::vector<std::uint32_t> zero_hashes_;
 };
 

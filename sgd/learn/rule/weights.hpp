@@ -10,15 +10,16 @@
 
 namespace hogwild::sgd {
 
-/// A dense linear model that applies to the scaled training rows, and uses the run's feature
-/// indices.
+/// A dense linear model in the run's internal representation: it operates on the scaled training
+/// rows and uses the run's feature indices.
 ///
 /// The weights of a feature are adjacent, so that one pass over a row computes all its scores.
 struct Weights {
-  std::vector<double> w;           ///< Feature j, output c is at w[j·output_count() + c].
+  /// The weight of feature j for output c is w[j·output_count() + c].
+  std::vector<double> w;
   std::vector<double> bias = {0};  ///< The intercept of each output.
-  /// The scale by which the regression targets were divided during training. The Huber loss depends
-  /// on it. `w` and `bias` are already multiplied by it.
+  /// The scale by which the regression targets were divided during training. `w` and `bias` have
+  /// already been multiplied by this scale, but the Huber loss still depends on it.
   double unit = 1.0;
 
   [[nodiscard]] std::uint32_t output_count() const {
@@ -37,7 +38,7 @@ struct Weights {
 
 /// Converts `values` to doubles and multiplies them by `factor`.
 [[nodiscard]] std::vector<double> widen(std::span<const float> values, double factor);
-/// Inverts widen(). Returns nullopt if `values` cannot be restored exactly from floats.
+/// The inverse of widen(). Returns nullopt if the conversion to floats would be lossy.
 /// REQUIRES: factor > 0.
 [[nodiscard]] std::optional<std::vector<float>> try_narrow(std::span<const double> values,
                                                            double factor);

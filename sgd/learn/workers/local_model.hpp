@@ -17,23 +17,24 @@ namespace hogwild::sgd {
 struct ExchangeFactors {
   /// The worker's look-ahead s (see worker.hpp), which multiplies its unmerged gradients.
   float lookahead = 1.0F;
-  /// The node's look-ahead s_cluster, which multiplies the node's unpublished gradients to stand in
-  /// for the rest of the cluster. It is 0 in synchronous rounds.
+  /// The node's look-ahead s_cluster. The node's unpublished gradients are multiplied by it to
+  /// approximate the updates from the rest of the cluster. It is 0 in synchronous rounds.
   float cluster_lookahead = 1.0F;
   /// Same as `cluster_lookahead`, except that it is not set to 0 in synchronous rounds.
   float node_lookahead = 1.0F;
-  /// For each output, √(squared-gradient sum + 1)/UpdateRule::denominator(). Larger values reduce
-  /// the step size of frequent features.
+  /// The factor ρ for each output, defined as √(squared-gradient sum +
+  /// 1)/UpdateRule::denominator(). Larger values reduce the step size of frequent features.
   std::vector<float> rho;
 };
 
-/// The range of a wide model's rare weights that one exchange processes. The default range contains
-/// all rare weights.
+/// The range of rare weights that a single exchange processes in a wide model (see LocalModel). The
+/// default range contains all rare weights.
 ///
-/// Both fields are fractions of the rare weights. A slice wraps around from the last rare weight to
-/// the first, so consecutive slices sweep over the model repeatedly.
+/// Both fields are expressed as fractions of the number of rare weights. A slice wraps around from
+/// the last rare weight to the first, so consecutive slices sweep over the model repeatedly.
 struct RareSlice {
-  /// The start of the slice, at least 0. The integer part is the number of completed sweeps.
+  /// The start of the slice. It is never negative, and its integer part is the number of completed
+  /// sweeps.
   double start = 0.0;
   double size = 1.0;
 
@@ -41,8 +42,8 @@ struct RareSlice {
   [[nodiscard]] double end() const { return start + size; }
 };
 
-/// Selects what a merging worker does if another thread has locked a stripe of the PendingDelta:
-/// skip the stripe, or wait for the lock.
+/// Specifies whether a worker skips a PendingDelta stripe that another thread has locked, or waits
+/// for the lock.
 enum class WhenBusy : std::uint8_t { kSkip, kWait };
 
 /// One worker's private floating-point copy of the model, on which it trains without locks.
@@ -60,8 +61,8 @@ enum class WhenBusy : std::uint8_t { kSkip, kWait };
 /// output.
 class LocalModel {
  public:
-  /// Allocates the model. The first call to exchange() initializes it. `rule`, `kernels` and
-  /// `overlap` must outlive it. See WorkerContext for `overlap`.
+  /// Allocates the model, which is initialized by the first call to exchange(). `rule`, `kernels`
+  /// and `overlap` must outlive this object. See WorkerContext for the meaning of `overlap`.
   LocalModel(const UpdateRule& rule, SumsLayout layout, const Kernels& kernels,
              std::span<const float> overlap = {});
 
@@ -96,7 +97,7 @@ class LocalModel {
   struct TileState {
     std::uint32_t pending_version = 0;
     std::uint32_t shared_version = 0;
-    float drift = 0.0F;  ///< FactorTracker::drift when the tile was built.
+    float drift = 0.0F;  ///< The value of FactorTracker::drift when the tile was built.
     /// The largest preconditioner value in the tile. It never changes.
     float max_preconditioner = 0.0F;
   };
@@ -119,8 +120,8 @@ class LocalModel {
   void exchange_stripe(std::uint32_t stripe, PendingDelta& pending, const GradientSums& shared);
   [[nodiscard]] TileResult rebuild(std::uint32_t tile, PendingDelta& pending, std::uint32_t stripe,
                                    const GradientSums& shared);
-  /// Returns the value in `by_feature` for each of the kTileSize positions from `begin`. The result
-  /// may point into `buffer`.
+  /// Expands the per-feature array `by_feature` to one value per weight, for the kTileSize weights
+  /// starting at `begin`. The result may point into `buffer`.
   [[nodiscard]] const float* expand_to_tile(std::span<const float> by_feature, std::uint32_t begin,
                                             std::span<float> buffer) const;
   void rescale_stripe(std::uint32_t stripe, const PendingDelta& pending);
@@ -132,10 +133,12 @@ class LocalModel {
   std::span<const float> overlap_;
   /// True if the model has more than 2¹⁷ weights. In that case, only changed tiles are merged.
   bool is_wide_;
-  // One entry per position.
+  // These arrays have one entry per weight.
   Array<float> u_;
-  Array<float> u_start_;        ///< u without the worker's unmerged gradients.
-  Array<float> inverse_scale_;  ///< im = 1/(1 + ρ·sv), reduced by TileExchange::overlap.
+  Array<float> u_start_;  ///< The values of u, excluding the worker's unmerged gradients.
+  /// The step size factor im = 1/(1 + ρ·sv) of each weight, reduced according to
+  /// TileExchange::overlap.
+  Array<float> inverse_scale_;
   // One entry per tile.
   std::vector<std::uint8_t> is_dirty_;
   std::vector<TileState> tiles_;

@@ -32,7 +32,7 @@ class PendingDelta {
   explicit PendingDelta(SumsLayout layout);
 
   [[nodiscard]] const SumsLayout& layout() const { return layout_; }
-  /// Returns the number of stripes, the separately locked ranges of gradient sums.
+  /// Returns the number of stripes. A stripe is a range of gradient sums with its own lock.
   [[nodiscard]] std::uint32_t stripe_count() const { return stripe_count_; }
   /// Returns the index of the first gradient sum in `stripe`.
   [[nodiscard]] std::uint32_t stripe_begin(std::uint32_t stripe) const {
@@ -44,8 +44,9 @@ class PendingDelta {
   /// A lock on one stripe of the gradient sums. It converts to false if locking failed.
   using StripeLock = std::unique_lock<std::timed_mutex>;
 
-  /// Tries to lock `stripe` without blocking. The result is false if another thread holds the lock.
-  /// REQUIRES: the caller does not hold this lock.
+  /// Tries to lock `stripe` without blocking. The returned lock converts to false if another thread
+  /// holds the mutex.
+  /// REQUIRES: the caller has not already locked `stripe`.
   [[nodiscard]] StripeLock try_lock_stripe(std::uint32_t stripe) {
     StripeLock lock(mutexes_[stripe], std::try_to_lock);
     if (lock) may_have_changed_[stripe].store(true, std::memory_order_relaxed);
@@ -87,13 +88,13 @@ class PendingDelta {
 
   /// Drains all pending values, adds them to `shared`, and appends them to `out` in cell order.
   ///
-  /// Reads only the tiles that have changed. Waits up to 1 ms for each locked stripe, and then
-  /// leaves that stripe for the next call. The wait matters for small data sets, where hundreds of
-  /// epochs can pass between two calls. Publishing the new counters without the matching sums would
-  /// then change the model. Network thread only.
+  /// Reads only the tiles that have changed. If a stripe is locked, waits up to 1 ms for it, and
+  /// defers the stripe to the next call if it is still locked. The wait matters for small data
+  /// sets, where hundreds of epochs can pass between two calls. In that case, publishing the new
+  /// counters without the matching sums would change the model. Network thread only.
   ///
-  /// Pauses at the end of a stripe once it has drained `max_sums` gradient sums. The next call then
-  /// continues with the remaining stripes only.
+  /// Stops early, at the end of a stripe, once the number of drained gradient sums reaches
+  /// `max_sums`. The next call then processes only the remaining stripes.
   void collect(SharedSums& shared, std::vector<CellDelta>& out, std::size_t max_sums = SIZE_MAX);
   /// Returns true if the last collect() paused before reaching the last stripe. Network thread
   /// only.
@@ -102,8 +103,9 @@ class PendingDelta {
   /// the shared sums unchanged, because a synchronous round must not change them before its commit.
   /// Network thread only.
   void take(std::vector<CellDelta>& out);
-  /// Drains all pending values and adds them to `shared`. Unlike collect(), it builds no list to
-  /// send, which saves 16 bytes per cell on a node without peers. Network thread only.
+  /// Drains all pending values and adds them to `shared`. Unlike collect(), it does not build a
+  /// list of deltas to send. This saves 16 bytes per cell on a node without peers. Network thread
+  /// only.
   void publish_to(SharedSums& shared);
 
  private:
@@ -126,9 +128,9 @@ class PendingDelta {
   /// a drain reads it without the lock. Relaxed ordering is sufficient, because a missed flag is
   /// seen by the next drain, and the last drain happens after the workers have exited.
   std::vector<std::atomic<bool>> may_have_changed_;
-  // Written and read by any thread, relaxed.
+  // Written and read by any thread, with relaxed memory ordering.
   std::unique_ptr<std::atomic<std::int64_t>[]> merged_scalars_;
-  // Written by the network thread and read by any thread, relaxed.
+  // Written by the network thread and read by any thread, with relaxed memory ordering.
   std::unique_ptr<std::atomic<std::int64_t>[]> sent_scalars_;
   // Network thread only.
   std::uint32_t next_stripe_ = 0;                 ///< The stripe at which the next drain begins.

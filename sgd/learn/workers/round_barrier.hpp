@@ -12,24 +12,27 @@
 
 namespace hogwild::sgd {
 
-/// Removes and returns up to `max_rows` rows from the first of `ranges`, which must not be empty.
+/// Removes and returns up to `max_rows` rows from the first range in `ranges`.
+/// REQUIRES: `ranges` is not empty.
 [[nodiscard]] RowRange take_front(std::deque<RowRange>& ranges, std::uint64_t max_rows);
 
 /// Divides the rows of a synchronous round among a node's workers, and detects when all are done.
 ///
-/// The network thread opens a round, and each worker gets an equal, consecutive share of its rows.
-/// A worker trains until its share is done or the round is closed, merges its gradients, and then
-/// waits for the next round. Each row is either trained once or returned by untrained_rows().
+/// When the network thread opens a round, its rows are divided into equal, contiguous parts, one
+/// per worker. A worker trains until it runs out of rows or the round is closed. It then merges its
+/// gradients and waits for the next round. Each row is either trained on once or returned by
+/// untrained_rows().
 ///
 /// Thread safety: only the network thread may call open(), close(), stop() and untrained_rows().
 /// Each worker calls wait_for_round() and next() with its own index, and then finish().
 class RoundBarrier {
  public:
-  /// The maximum number of rows that a worker trains between two checks for the end of the round.
-  /// The value was chosen by hand: larger batches need fewer checks, but delay the end of a round.
+  /// The maximum number of rows that a worker processes before it checks whether the round has
+  /// ended. The value was chosen by hand: larger batches need fewer checks, but delay the end of a
+  /// round.
   static constexpr std::uint32_t kMaxBatchRows = 256;
 
-  /// Creates a barrier for `workers` threads. The last worker to finish each round calls
+  /// `workers` is the number of worker threads. In each round, the last worker to finish calls
   /// `on_finished`.
   RoundBarrier(std::uint32_t workers, std::function<void()> on_finished);
 
@@ -38,11 +41,11 @@ class RoundBarrier {
   void open(std::span<const RowRange> rows);
   /// Ends the round early. Each worker stops after its current batch of rows.
   void close() { is_closed_.store(true, std::memory_order_relaxed); }
-  /// Closes the current round and makes the workers exit once they have merged their gradients.
+  /// Closes the current round. Each worker exits after it has merged its gradients.
   void stop();
-  /// Returns true from open() until all workers have called finish().
+  /// Returns true if a round has been opened and not all workers have called finish() yet.
   [[nodiscard]] bool is_running() const {
-    // Acquire: the caller then sees everything that the workers wrote.
+    // Acquire ordering makes all of the workers' writes visible to the caller.
     return running_.load(std::memory_order_acquire) > 0;
   }
   /// Returns the rows that were left untrained in the last round, in order.
@@ -52,8 +55,8 @@ class RoundBarrier {
   // ── Worker threads ──
   /// Blocks until a new round starts. Returns false after stop(), when the worker should exit.
   [[nodiscard]] bool wait_for_round(std::uint32_t worker);
-  /// Returns the next batch of at most kMaxBatchRows rows for `worker`, or nullopt if its share is
-  /// done or the round is closed.
+  /// Returns the next batch of at most kMaxBatchRows rows for `worker`. Returns nullopt if the
+  /// worker has no rows left or the round is closed.
   [[nodiscard]] std::optional<RowRange> next(std::uint32_t worker);
   /// Reports that the calling worker has merged all its gradients of this round.
   void finish();

@@ -24,7 +24,8 @@ class RowQueue {
   /// exit immediately.
   enum class State : std::uint8_t { kOpen, kClosed, kStopped };
 
-  /// Creates an open queue for `capacity` ranges. REQUIRES: `capacity` is a power of two.
+  /// Creates an open queue that can hold up to `capacity` ranges.
+  /// REQUIRES: `capacity` is a power of two.
   explicit RowQueue(std::size_t capacity);
 
   /// Appends `range`, or returns false if the queue is full. REQUIRES: range.count is in [1, 2²⁰).
@@ -36,10 +37,12 @@ class RowQueue {
   /// Empties the queue, opens it, and resets its counters. REQUIRES: no consumer is running.
   void reopen();
 
-  /// Removes and returns the oldest range, or nullopt if the queue is empty or stopped. Lock-free.
+  /// Removes and returns the oldest range. Returns nullopt if the queue is empty or stopped.
+  /// Lock-free.
   [[nodiscard]] std::optional<RowRange> pop();
-  /// Blocks while the queue is open and empty, and may wake spuriously. Returns false if the
-  /// consumer should exit, because the queue is stopped, or closed and empty.
+  /// Blocks while the queue is open and empty. May wake spuriously. Returns false if the consumer
+  /// should exit, which is the case once the queue has been stopped, or has been closed and
+  /// drained.
   [[nodiscard]] bool wait();
 
   /// Returns the number of ranges pushed since construction or reopen().
@@ -56,7 +59,8 @@ class RowQueue {
 
   // Fixed after construction.
   std::size_t mask_;
-  std::unique_ptr<std::atomic<std::uint64_t>[]> slots_;  ///< Each slot holds first << 20 | count.
+  /// Each slot holds a range, packed as (first << 20) | count.
+  std::unique_ptr<std::atomic<std::uint64_t>[]> slots_;
   // Different threads write these counters frequently, so each counter has its own cache line.
   alignas(64) std::atomic<std::uint64_t> head_{0};
   alignas(64) std::atomic<std::uint64_t> tail_{0};

@@ -75,7 +75,8 @@ struct WorkerContext {
   WorkerControl& control;
   const Kernels& kernels;
   std::uint32_t workers = 1;  ///< The number of worker threads on this node.
-  /// The source of rows in synchronous mode, where it replaces `queue`. Null in asynchronous mode.
+  /// In synchronous mode, workers take their rows from this barrier instead of `queue`. Null in
+  /// asynchronous mode.
   RoundBarrier* barrier = nullptr;
   /// The overlap of each feature, from 0 to 1. It measures how common the feature is on the other
   /// nodes compared with this node; see measure_feature_overlap(). If empty, all overlaps are 1.
@@ -96,9 +97,9 @@ struct WorkerContext {
 /// factor σ′ of CoCoA+ (Ma et al. 2015).
 class Worker {
  public:
-  /// Creates worker number `index`, which uses the shared objects in `context`. The index
-  /// determines where in the weights the worker starts merging, so that workers rarely contend for
-  /// the same lock.
+  /// Creates the worker with the given `index`, using the shared objects in `context`. The index
+  /// determines the position at which the worker starts merging weights, so that workers rarely
+  /// contend for the same lock.
   /// REQUIRES: index < context.workers.
   Worker(const WorkerContext& context, std::uint32_t index);
 
@@ -184,8 +185,8 @@ class Worker {
   bool has_skipped_stripe_ = false;     ///< True if the last exchange skipped a locked stripe.
   RareSlice slice_;                     ///< The rare weights included in the last exchange.
   std::uint64_t updates_at_slice_ = 0;  ///< SharedSums::updates() when `slice_` was chosen.
-  float node_lookahead_ = 1.0F;         ///< The value of WorkerControl::lookahead that is in use.
-  /// The sweep position at which `node_lookahead_` is next refreshed.
+  float node_lookahead_ = 1.0F;         ///< A cached copy of WorkerControl::lookahead.
+  /// `node_lookahead_` is refreshed when the sweep over the rare weights reaches this position.
   double lookahead_due_at_ = 0.0;
   LocalModel model_;
   ExchangeFactors factors_;

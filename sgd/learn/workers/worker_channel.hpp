@@ -16,8 +16,9 @@ struct WorkerChannel {
   /// The capacity of `queue`, in row ranges.
   static constexpr std::size_t kQueueCapacity = 1024;
 
-  /// Creates the channel for `workers` threads and a state with the given `layout`. `has_rounds`
-  /// selects synchronous rounds. Workers call `wake` when they need the network thread.
+  /// Creates a channel. `workers` is the number of worker threads, and `layout` describes the
+  /// replicated state. If `has_rounds` is true, training uses synchronous rounds. Workers call
+  /// `wake` to wake the network thread.
   WorkerChannel(SumsLayout layout, std::uint32_t workers, bool has_rounds,
                 const std::function<void()>& wake)
       : pending(layout),

@@ -16,8 +16,8 @@ struct WorkerControl {
   /// The node's look-ahead s_cluster (see worker.hpp): the training rate of the whole cluster
   /// divided by this node's rate, or 1 for a single node. Written by the network thread.
   std::atomic<float> lookahead{1.0F};
-  /// Upper limit on the look-ahead that a worker uses to estimate how close the run is to its end.
-  /// Written by the network thread.
+  /// An upper limit on the look-ahead, applied when a worker estimates how close the run is to
+  /// completion. Written by the network thread.
   std::atomic<float> max_progress_lookahead{std::numeric_limits<float>::infinity()};
   /// The number of updates in the cluster that duplicated earlier work, for example during a
   /// network partition. These updates do not advance the end-of-run decay. The network thread
@@ -52,7 +52,7 @@ struct WorkerControl {
   }
 };
 
-/// Returns the node's look-ahead, increased for network latency.
+/// Returns the node's look-ahead, increased to compensate for network latency.
 ///
 /// Like unpublished deltas, deltas in flight are invisible to this node. The other nodes'
 /// contribution, lookahead − 1, is therefore multiplied by 1 + latency_s/(3·interval_s). This
