@@ -23,7 +23,8 @@ namespace hogwild::sgd {
 /// Memory comes from a pool, so a log in steady state does not allocate. Not thread-safe.
 class DeltaLog {
  public:
-  /// The memory charged per datagram on top of its size, for index entries and pool rounding.
+  /// The overhead added to the size of each datagram, to account for index entries and rounding by
+  /// the pool allocator.
   static constexpr std::size_t kOverheadBytes = 160;
 
   /// Returns true if the datagram with this origin and sequence number should be evicted last.
@@ -63,8 +64,8 @@ class DeltaLog {
 
   std::size_t max_bytes_;
   PinPredicate is_pinned_;
-  /// The log size at which evict() runs again, if pinned datagrams are keeping the log over its
-  /// limit.
+  /// If pinned datagrams keep the log over its limit, evict() does not run again until the log
+  /// reaches this size.
   std::size_t next_eviction_bytes_ = 0;
   std::size_t bytes_ = 0;
   std::pmr::unsynchronized_pool_resource pool_;

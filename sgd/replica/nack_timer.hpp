@@ -55,11 +55,11 @@ class NackTimer {
   void stop();
 
  private:
-  /// An unanswered NACK. It requests the missing deltas after the previous NACK's `last_seq`, up to
-  /// its own `last_seq`.
+  /// A NACK that has not been answered yet. It covers the missing deltas whose sequence numbers are
+  /// greater than the previous NACK's `last_seq` and at most this NACK's `last_seq`.
   struct PendingNack {
     std::uint64_t last_seq = 0;
-    std::uint64_t resume_after = 0;   ///< the next retry starts after this number
+    std::uint64_t resume_after = 0;   ///< the next retry starts after this sequence number
     std::uint64_t missing_count = 0;  ///< the number of deltas in the last request
     std::uint32_t retries = 0;
     std::chrono::nanoseconds interval{};
@@ -87,7 +87,8 @@ class NackTimer {
   LastProgress last_progress_;
   std::uint64_t highest_known_ = 0;
   std::uint64_t last_requested_seq_ = 0;  ///< gaps up to this number have been requested
-  std::uint64_t last_reorder_seq_ = 0;    ///< gaps up to this number are due at reorder_deadline_
+  /// Gaps up to this sequence number will be requested at reorder_deadline_.
+  std::uint64_t last_reorder_seq_ = 0;
   Instant reorder_deadline_ = Instant::max();
   Instant next_deadline_ = Instant::max();
 };

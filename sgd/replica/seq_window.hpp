@@ -55,12 +55,14 @@ class SeqWindow {
   /// order. Numbers past the window are omitted.
   [[nodiscard]] std::vector<SeqRange> missing_ranges(std::uint64_t last, std::size_t max_ranges,
                                                      std::uint64_t after = 0) const;
-  /// Returns how many numbers up to `last` were not received, including numbers past the window.
+  /// Returns the number of missing sequence numbers up to `last`, including those beyond the
+  /// window.
   /// REQUIRES: last >= highest().
   [[nodiscard]] std::uint64_t missing_count(std::uint64_t last) const;
 
  private:
-  /// Returns the ranges in (after, last] past the cumulative ack whose bit equals `is_received`.
+  /// Returns the received ranges if `is_received` is true, and the missing ranges otherwise. Only
+  /// numbers in (after, last] that are above the cumulative ack are considered.
   [[nodiscard]] std::vector<SeqRange> find_ranges(std::uint64_t after, std::uint64_t last,
                                                   bool is_received, std::size_t max_ranges) const;
 

@@ -22,7 +22,7 @@ namespace hogwild::sgd {
 /// Uses one byte per block of each stored epoch. Not thread-safe.
 class BlockCounts {
  public:
-  /// The maximum number of blocks per epoch. With more blocks, counting is disabled.
+  /// The maximum number of blocks per epoch. Counting is disabled if an epoch has more blocks.
   static constexpr std::uint64_t kMaxBlocksPerEpoch = std::uint64_t{1} << 26U;
 
   /// Creates empty counts. If `blocks_per_epoch` is 0, counting is disabled.
@@ -37,9 +37,10 @@ class BlockCounts {
   /// The increment for a leftover block, which one member trained on in place of the assigned
   /// member.
   static constexpr std::uint8_t kLeftover = 16;
-  /// Records training on the block with this block_index(). `increment` is a sum of kAssigned and
-  /// kLeftover values. Returns the block's epoch, or nullopt if counting is disabled or the epoch
-  /// is evicted or implausibly far ahead. Training in an evicted epoch still counts in visits().
+  /// Records a visit to the block whose block_index() is `index`. `increment` is a sum of kAssigned
+  /// and kLeftover values. Returns the block's epoch. Returns nullopt if counting is disabled, or
+  /// if the epoch has been evicted or is implausibly far ahead. Visits in an evicted epoch are
+  /// still included in visits().
   std::optional<std::uint64_t> add(std::uint64_t index, std::uint64_t increment);
   /// Returns true if any member has trained on block `position` in `epoch`, or if that epoch has
   /// been evicted.
@@ -64,8 +65,8 @@ class BlockCounts {
   /// Returns the progress in the newest epoch, or the start of the next epoch if the newest one is
   /// complete.
   [[nodiscard]] Progress progress() const;
-  /// Closes all epochs before `epoch`, so no more training on them is expected. Keeps the counts of
-  /// only the last 8 closed epochs.
+  /// Closes all epochs before `epoch`, meaning that no more training is expected in them. Counts
+  /// are kept only for the last 8 closed epochs.
   void close_before(std::uint64_t epoch);
   /// Records that all members have reached `epoch`. Closes the earlier epochs that are complete or
   /// more than 32 epochs old. No more training is expected on a closed epoch.
@@ -85,12 +86,12 @@ class BlockCounts {
 
   /// The number of times that blocks were trained on (visited), in both closed and open epochs.
   struct Visits {
-    std::uint64_t first = 0;  ///< visits to a block that had not been trained on in that epoch
-    std::uint64_t extra = 0;  ///< all other visits, which repeated work
+    std::uint64_t first = 0;  ///< first visits to a block within an epoch
+    std::uint64_t extra = 0;  ///< all other visits, which duplicated earlier work
   };
-  /// Returns the numbers of first and extra visits. For evicted epochs only the total is known, so
-  /// their visits count as extra once there are more visits than blocks.
-  /// Takes O(stored epochs) time.
+  /// Returns the numbers of first and extra visits. Only the total number of visits is known for
+  /// evicted epochs, so any visits in excess of the number of blocks are counted as extra. Takes
+  /// O(stored epochs) time.
   [[nodiscard]] Visits visits() const;
 
   /// Encodes or decodes `counts`, depending on the direction of `codec`.
@@ -98,8 +99,8 @@ class BlockCounts {
 
  private:
   struct Epoch {
-    /// One byte per block. The low 4 bits count kAssigned, the high 4 bits count kLeftover. Both
-    /// saturate at 15.
+    /// The visit counters, one byte per block. The low 4 bits count kAssigned visits, and the high
+    /// 4 bits count kLeftover visits. Both counters saturate at 15.
     std::vector<std::uint8_t> counters;
     std::uint64_t trained = 0;   ///< blocks trained on at least once
     std::uint64_t repeated = 0;  ///< blocks trained on at least twice

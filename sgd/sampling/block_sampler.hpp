@@ -50,8 +50,8 @@ class BlockSampler {
   /// all members agree on; the order of keys determines the order of partitions.
   using Participants = std::map<std::uint64_t, Participant>;
 
-  /// Creates a sampler over `rows` training rows for the member with the key `self`. All members
-  /// must use the same `rows` and `seed`.
+  /// Creates a sampler for the member whose key is `self`. `rows` is the number of training rows.
+  /// All members must use the same `rows` and `seed`.
   /// REQUIRES: rows > 0.
   BlockSampler(std::uint64_t rows, std::uint64_t seed, std::uint64_t self);
 
@@ -100,8 +100,9 @@ class BlockSampler {
     std::uint64_t index = 0;     ///< encodes the epoch and the block's position in it
     std::uint8_t increment = 0;  ///< BlockCounts::kAssigned or BlockCounts::kLeftover
   };
-  /// Returns the blocks that were trained since the previous call, sorted by index. All results of
-  /// next() count as trained, except for the most recent `unfinished` ones.
+  /// Returns the blocks that have been trained on since the previous call, sorted by index.
+  /// `unfinished` is the number of blocks most recently returned by next() that are still pending.
+  /// All earlier blocks count as trained.
   [[nodiscard]] std::vector<FinishedBlock> take_finished(std::uint64_t unfinished);
 
   /// Returns the earliest epoch in which this member still has assigned blocks to train on or to
@@ -148,7 +149,7 @@ class BlockSampler {
   std::uint64_t epoch_ = 0;
   Partition partition_;                   ///< this member's blocks in epoch_
   std::uint64_t partition_position_ = 0;  ///< the number of blocks visited in partition_
-  std::uint64_t order_key_ = 0;           ///< seeds permute_index() in epoch_
+  std::uint64_t order_key_ = 0;           ///< the seed used by permute_index() for epoch_
   std::uint64_t leftover_epoch_ = 0;      ///< the first epoch with unclaimed leftovers
   std::deque<Block> queued_;              ///< requeued and leftover blocks; served first
   std::deque<Block> taken_;               ///< blocks returned by next(), but not yet reported

@@ -53,8 +53,9 @@ class PartitionSampler {
   /// If the cluster finishes no block for this long, idle members train on all missing blocks. This
   /// keeps the run going when a worker hangs, or when members have different member lists.
   static constexpr std::chrono::seconds kStallTimeout{30};
-  /// For text input, the time added to kStallTimeout for each row of the largest partition. A
-  /// worker may read 32 partitions, at about 200,000 rows per second, before it reports any work.
+  /// For text input, kStallTimeout is extended by this amount for each row of the largest
+  /// partition. A worker may have to read 32 partitions, at about 200,000 rows per second, before
+  /// it reports any work.
   static constexpr std::chrono::microseconds kReadTimePerRow{160};
   /// The amount of page cache needed to stream one segment from disk. The kernel reads ahead in
   /// each of the segment's arrays, usually by up to a megabyte.
@@ -68,8 +69,8 @@ class PartitionSampler {
                    bool is_shuffled, std::uint64_t seed, std::uint64_t self);
 
   /// Limits how far this member may run ahead of the cluster. The fraction of its own rows that it
-  /// has finished may not exceed the cluster's progress through the epoch, plus a margin of `rows`
-  /// rows.
+  /// has finished may exceed the cluster's progress through the epoch only by a margin. `rows` is
+  /// that margin, in rows.
   /// REQUIRES: this member can read only one partition.
   void limit_lead(double rows);
   /// Sets the memory available for rows to `memory_bytes`. `total_bytes` is the total size of the
@@ -88,8 +89,8 @@ class PartitionSampler {
   /// Requeues blocks that were not trained on, so that next() can return them again.
   /// REQUIRES: `rows` were returned by next() in this order, and are not finished.
   void requeue(std::span<const RowRange> rows);
-  /// Records that `rows` more rows were trained on. Returns the blocks that are now complete,
-  /// sorted by index.
+  /// Records that more rows have been trained on; `rows` is their number. Returns the blocks that
+  /// are now complete, sorted by index.
   [[nodiscard]] std::vector<BlockSampler::FinishedBlock> take_finished(std::uint64_t rows);
 
   /// Returns the number of blocks per epoch. Blocks never span two partitions.
@@ -108,13 +109,15 @@ class PartitionSampler {
     bool is_readable = false;
     bool is_owned = false;
   };
-  /// The next block of one owned partition. The cursor with the lowest position is served first.
+  /// Points to the next block of a partition that this member owns. The cursor with the lowest
+  /// position is served first.
   struct Cursor {
     double position = 0;
     std::size_t slot = 0;
     std::uint64_t step = 0;  ///< The number of blocks that the cursor has passed.
     double group = 0;
-    double offset = 0;  ///< A random offset between 0 and 1.
+    /// A random value between 0 and 1 that is added to `step` when computing `position`.
+    double offset = 0;
 
     friend auto operator<=>(const Cursor&, const Cursor&) = default;
   };
@@ -150,13 +153,15 @@ class PartitionSampler {
   std::size_t scheduled_blocks_ = 0;  ///< the value of queued_blocks_ after schedule_blocks()
   std::optional<BlockCounts::Progress> progress_;
   Instant progress_at_{};
-  std::size_t queued_blocks_ = 0;        ///< the candidate blocks in cursors_ and requeued_
+  /// The number of candidate blocks in cursors_ and requeued_.
+  std::size_t queued_blocks_ = 0;
   std::vector<Cursor> cursors_;          ///< a min-heap, ordered by position
   std::uint64_t rotation_ = 0;           ///< the block offset at which each cursor starts
   std::vector<std::uint64_t> requeued_;  ///< requeued blocks; served first, in LIFO order
   std::vector<bool> is_taken_;           ///< true for each block that next() returned in this epoch
   std::deque<TakenBlock> taken_;         ///< blocks returned by next(), but not yet finished
-  std::uint64_t trained_rows_ = 0;       ///< trained rows that do not yet complete a block
+  /// The number of trained rows not yet counted towards a finished block.
+  std::uint64_t trained_rows_ = 0;
 };
 
 }  // namespace hogwild::sgd

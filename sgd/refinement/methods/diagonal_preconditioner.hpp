@@ -49,9 +49,11 @@ class DiagonalPreconditioner final : public Preconditioner {
   double damping_ = 0.0;
   /// The mask of free parameters, or null if all are free.
   const float* is_free_ = nullptr;
-  /// The factorized head of the Hessian, if it has a head.
+  /// The factorized head of the Hessian. Unset if there is no head.
   std::optional<RegularizedHessian> head_;
-  std::vector<float> intercepts_;  ///< A vector's intercepts, repeated to fill a tile.
+  /// Scratch space in which the intercepts of a vector are repeated so that they line up with the
+  /// weights of a tile.
+  std::vector<float> intercepts_;
 };
 
 }  // namespace hogwild::sgd

@@ -15,7 +15,8 @@
 
 namespace hogwild::sgd {
 
-/// The covariance of the columns, as its leading eigenvectors and a diagonal matrix for the rest.
+/// A low-rank approximation of the column covariance matrix. It consists of the leading
+/// eigenvectors, plus a diagonal matrix for the remaining variance.
 struct ColumnCovariance {
   /// The column means, with the shape (features, 1). All 0 if the covariance is not centred.
   Eigen::MatrixXd mean{};
@@ -57,10 +58,12 @@ class KroneckerPreconditioner final : public Preconditioner {
   Eigen::VectorXd curvatures_;  ///< The mean ℓ″ of each output.
   double l2_ = 0.0;
   // The result of solve_into_buffer(), and its temporaries.
-  Eigen::MatrixXd intercepts_;  ///< (outputs, 1)
-  Eigen::MatrixXd weights_;     ///< (outputs, features)
-  Eigen::MatrixXd scratch_;     ///< (outputs, features)
-  Eigen::MatrixXd leading_;     ///< (outputs, rank)
+  Eigen::MatrixXd intercepts_;  ///< The intercepts of the result, with shape (outputs, 1).
+  Eigen::MatrixXd weights_;     ///< The weights of the result, with shape (outputs, features).
+  /// A temporary for matrix products, with shape (outputs, features).
+  Eigen::MatrixXd scratch_;
+  /// The projection onto the leading eigenvectors, with shape (outputs, rank).
+  Eigen::MatrixXd leading_;
 };
 
 }  // namespace hogwild::sgd

@@ -21,8 +21,9 @@ namespace hogwild::sgd {
 struct LaplacePrior {
   static constexpr int kNotInHead = -1;
 
-  double rows = 0.0;         ///< The number of earlier rows.
-  Eigen::VectorXd origin{};  ///< The parameters of the model.
+  double rows = 0.0;  ///< The number of earlier rows.
+  /// The parameters of the earlier model, around which the loss is approximated.
+  Eigen::VectorXd origin{};
   Eigen::VectorXd slopes{};
   /// True if the fields below were measured on the earlier rows. If false, assume_similar_to()
   /// fills them in.
@@ -38,18 +39,18 @@ struct LaplacePrior {
   /// curvature as the new rows. `point` and `hessian` describe the new rows at `origin`.
   void assume_similar_to(const LossPoint& point, const LossHessian& hessian);
   /// Sets `gradient` to (1 − new_share) times the gradient of the earlier rows at `parameters`.
-  /// Also mixes the earlier rows into the loss and the mean squared gradient of `point`.
+  /// Also updates the loss and the mean squared gradient in `point` to include the earlier rows.
   template <class T>
   void compute_gradient(std::span<const T> parameters, std::span<T> gradient, double new_share,
                         LossPoint& point) const;
   /// Returns the parameters that are optimal for the earlier rows alone, with the penalty `l2`.
   /// `scales` are the values of MeanLoss::scales().
-  /// REQUIRES: is_measured.
+  /// REQUIRES: `is_measured` is true.
   [[nodiscard]] Eigen::VectorXd find_minimum(double l2, const Eigen::VectorXd& scales,
                                              const Problem& problem) const;
-  /// Turns `hessian`, a mean over the new rows of `problem`, into the mean over all rows.
-  /// REQUIRES: `hessian` is not centred yet. `intercept_entries` contains the entry (i, intercept
-  /// of i) for each element i of its diagonal.
+  /// Converts `hessian` from a mean over the new rows of `problem` to a mean over all rows.
+  /// REQUIRES: `hessian` is not centred yet. For each parameter i, `intercept_entries` contains the
+  /// Hessian entry that couples i with the intercept of the same output.
   void mix_into(LossHessian& hessian, std::span<float> intercept_entries,
                 const Problem& problem) const;
 };

@@ -8,8 +8,8 @@
 
 namespace hogwild::sgd {
 
-/// L-BFGS (Nocedal 1980): improves on a Preconditioner by using the last few steps. The parameters
-/// are floats.
+/// L-BFGS (Nocedal 1980), which uses the last few steps to refine the Hessian approximation of a
+/// Preconditioner. The parameters are stored as floats.
 ///
 /// The usual two-loop recursion sweeps over the weights four times for each pair. Here the
 /// recursion runs on the small matrix of the pairs' dot products (Chen, Wang and Zhou 2014). The
@@ -18,7 +18,8 @@ namespace hogwild::sgd {
 /// ParameterTiles.
 class Lbfgs : public SearchDirection {
  public:
-  /// Keeps up to `max_pairs` pairs, and begins with `pairs`. `loss` must outlive this object.
+  /// Creates an optimizer that stores up to `max_pairs` correction pairs. `pairs` is the initial
+  /// history. `loss` must outlive this object.
   Lbfgs(MeanLoss& loss, std::unique_ptr<Preconditioner> preconditioner, std::size_t max_pairs,
         double l2, CorrectionPairs pairs = {});
 
@@ -45,15 +46,16 @@ class Lbfgs : public SearchDirection {
   }
 
  protected:
-  /// Writes a tile of the gradient to `gradient`, which has an element for each parameter.
+  /// A callback that writes one tile of the gradient to `gradient`, an array with one element per
+  /// parameter.
   using LoadGradient = std::function<void(ParameterTile tile, float* gradient)>;
   /// A callback that may modify a tile of `step`, and returns the slope of the objective along that
   /// tile.
   using FinishStep = std::function<double(ParameterTile tile, float* step)>;
 
-  /// Computes the step −H⁻¹·gradient, where H is the prepared preconditioner, corrected by the
-  /// pairs. `is_free` is an optional mask that holds 1 for each parameter that may move, and 0 for
-  /// the others.
+  /// Computes the step −H⁻¹·gradient, where H is the prepared preconditioner, updated with the
+  /// correction pairs. `is_free` is an optional mask that holds 1 for each parameter that may move,
+  /// and 0 for the others.
   [[nodiscard]] ProposedStep compute_step(const LoadGradient& load, const FinishStep& finish,
                                           const float* is_free = nullptr);
 
@@ -69,7 +71,7 @@ class Lbfgs : public SearchDirection {
   [[nodiscard]] Preconditioner& preconditioner() const { return *preconditioner_; }
 
  private:
-  /// One number for each pair.
+  /// A vector with one coefficient per correction pair.
   using Coefficients = Eigen::Matrix<double, kMaxCorrectionPairs, 1>;
 
   void adapt_pairs_to_l2();
@@ -80,9 +82,9 @@ class Lbfgs : public SearchDirection {
                                               std::span<const double> y_dot_r);
   [[nodiscard]] double divide_by_curvature(double value, std::size_t pair);
   [[nodiscard]] double measure_scale(const float* is_free) const;
-  /// Returns the change of the parameters in the step `pair`.
+  /// Returns the parameter change s of the correction pair with index `pair`.
   [[nodiscard]] const float* s(std::size_t pair) const;
-  /// Returns the change of the gradient in the step `pair`.
+  /// Returns the gradient change y of the correction pair with index `pair`.
   [[nodiscard]] const float* y(std::size_t pair) const;
   /// Returns the cached dot product s(step_pair)·y(change_pair).
   [[nodiscard]] double& product(std::size_t step_pair, std::size_t change_pair) {

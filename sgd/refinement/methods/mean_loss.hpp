@@ -16,8 +16,9 @@ namespace hogwild::sgd {
 struct WeightSums {
   double squared_norm = 0.0;  ///< ‖w‖²
   double l1_norm = 0.0;       ///< ‖w·scale‖₁, or 0 if there is no L1 term.
-  double slope = 0.0;         ///< g·w
-  double excess = 0.0;        ///< Σ max(0, |g_j| − l1·scale_j)²
+  double slope = 0.0;         ///< The dot product g·w.
+  /// The squared gradient in excess of the L1 strength: Σ max(0, |g_j| − l1·scale_j)².
+  double excess = 0.0;
 };
 
 /// The mean loss and its gradient at one point. Regularization is not included.
@@ -27,13 +28,16 @@ struct LossPoint {
   PassVector gradient{};  ///< The gradient, in the same precision as the parameters.
   WeightSums weights{};
   double loss = 0.0;
-  double mean_squared_gradient = 0.0;  ///< The mean of ℓ′² of the first output.
-  Eigen::VectorXd mean_curvatures{};   ///< The mean of ℓ″ of each output.
-  double validation_loss = 0.0;        ///< The mean validation loss, measured at `score_factor`.
-  /// The best score factor, or 1 unless LossFunction::tries_score_factors is set.
+  /// The mean squared derivative of the loss (ℓ′²) for the first output.
+  double mean_squared_gradient = 0.0;
+  /// The mean second derivative of the loss (ℓ″) for each output.
+  Eigen::VectorXd mean_curvatures{};
+  double validation_loss = 0.0;  ///< The mean validation loss, measured at `score_factor`.
+  /// The best score factor if LossFunction::tries_score_factors is set, and 1 otherwise.
   double score_factor = 1.0;
   bool is_overconfident = false;  ///< True if smaller scores would lower the validation loss.
-  double validation_rows = 0.0;   ///< Number of validation rows, or 0 if no training rows remain.
+  /// The number of validation rows. Set to 0 if no rows are left for training.
+  double validation_rows = 0.0;
 };
 
 /// The Hessian of the mean loss. The *head* consists of the intercepts and the weights of the most
@@ -47,9 +51,9 @@ struct LossHessian {
   /// The diagonal of the Hessian, with one entry per parameter, or empty if there is no tail. The
   /// tail's entries are computed for centred columns.
   Array<float> diagonal{};
-  /// The column centre for each parameter, or empty if there is no tail. For a weight in the tail,
-  /// this is the mean of its column, with each row weighted by the curvature of the weight's
-  /// output. For other parameters, it is 0.
+  /// The offsets used to centre the columns, one per parameter. Empty if there is no tail. For a
+  /// weight in the tail, the offset is the mean of its column, with each row weighted by the
+  /// curvature of the corresponding output. For all other parameters, the offset is 0.
   Array<float> centres{};
 
   /// Rescales the Hessian for a change of variables in which each parameter is divided by its entry
@@ -57,11 +61,12 @@ struct LossHessian {
   void rescale(const Eigen::VectorXd& factors);
 };
 
-/// The weighted means of x, of its squares, and of directions·x·xᵀ, over a sample of the rows x.
+/// Weighted means over a sample of rows. For each row x, the averaged quantities are x, its
+/// element-wise square, and directions·x·xᵀ.
 struct ColumnMoments {
   Eigen::VectorXd values{};
   Eigen::VectorXd squares{};
-  Eigen::MatrixXd products{};  ///< (directions, features)
+  Eigen::MatrixXd products{};  ///< The mean of directions·x·xᵀ, with shape (directions, features).
 };
 
 /// Returns a copy of `vector` in double precision.
@@ -98,18 +103,20 @@ class MeanLoss {
 
   [[nodiscard]] const LossFunction& function() const { return request_.function; }
   void set_function(const LossFunction& function) { request_.function = function; }
-  /// Returns the factor that multiplies the loss of the rows and its derivatives. It does not apply
-  /// to the prior.
+  /// Returns the factor by which the loss on the rows and its derivatives are multiplied. The
+  /// factor is not applied to the prior.
   [[nodiscard]] double row_factor() const { return row_factor_; }
   void set_row_factor(double factor) { row_factor_ = factor; }
-  /// Adds Problem::prior to all later results. Makes two passes if its curvature is unknown.
+  /// Includes Problem::prior in all subsequent results. If the prior's curvature is unknown, this
+  /// takes two passes.
   void include_prior();
 
   /// Returns the loss and its gradient at `parameters`.
   [[nodiscard]] LossPoint evaluate(PassVector parameters);
   /// Returns the Hessian at `parameters`, limited to the parts selected by PassRequest::hessian.
   [[nodiscard]] LossHessian compute_hessian(const PassVector& parameters);
-  /// Returns the median absolute residual of a regression, or nullopt if no row was measured.
+  /// Returns the median absolute residual of a regression model, or nullopt if the pass included no
+  /// rows.
   [[nodiscard]] std::optional<double> find_median_residual(const PassVector& parameters);
   /// Returns the column moments of the first or second sample of rows. `directions` has the shape
   /// (directions, features).
@@ -126,7 +133,7 @@ class MeanLoss {
   }
   /// Replaces the scales. REQUIRES: all weights of a feature have the same scale.
   void set_scales(Eigen::VectorXd scales) { scales_ = std::move(scales); }
-  /// Converts `point` to new scales. The new scales are the ones used to evaluate `point`,
+  /// Converts `point` to new scales, which are the scales that `point` was evaluated with,
   /// multiplied by `factors`.
   [[nodiscard]] LossPoint rescale(LossPoint point, const Eigen::VectorXd& factors) const;
   /// Converts `parameters` from model weights to this function's scaled parameters.

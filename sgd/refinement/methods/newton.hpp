@@ -9,15 +9,16 @@
 
 namespace hogwild::sgd {
 
-/// Newton's method: the step is −H⁻¹·g, for the full Hessian H. With an L1 term, it is the step to
-/// the minimum of the quadratic approximation plus that term (Lee, Sun and Saunders 2014).
+/// Newton's method. The step is −H⁻¹·g, where H is the full Hessian. If there is an L1 term, the
+/// step minimizes the sum of the quadratic approximation and the L1 term (Lee, Sun and Saunders
+/// 2014).
 ///
-/// If H is as expensive as several passes, or is estimated from a sample of the rows, it is reused
-/// for several steps with BFGS corrections. The parameters are doubles.
+/// If computing H costs as much as several passes, or if H is estimated from a sample of the rows,
+/// H is reused for several steps with BFGS corrections. The parameters are stored as doubles.
 class Newton final : public SearchDirection {
  public:
-  /// Creates the method. `sample` is the PassRequest::hessian of `loss`, and its head must include
-  /// all parameters. Both references must outlive this object.
+  /// Creates the optimizer. `sample` must be the PassRequest::hessian used by `loss`, and its head
+  /// must include all parameters. `problem` and `loss` must outlive this object.
   Newton(const Problem& problem, MeanLoss& loss, const HessianSample& sample, double l2);
 
   [[nodiscard]] ProposedStep propose(const LossPoint& point) override;
@@ -41,7 +42,7 @@ class Newton final : public SearchDirection {
   void forget_steps() { steps_.clear(); }
 
  private:
-  /// The changes of the parameters and of the gradient of the loss in one step.
+  /// The change in the parameters and in the loss gradient during one step.
   struct Step {
     Eigen::VectorXd parameters;
     Eigen::VectorXd gradient;
@@ -55,8 +56,8 @@ class Newton final : public SearchDirection {
   // Fixed after construction.
   const Problem& problem_;
   MeanLoss& loss_;
-  Eigen::Index weight_count_;  ///< The number of parameters after the intercepts.
-  bool is_exact_;              ///< True if the Hessian comes from all rows.
+  Eigen::Index weight_count_;  ///< The number of parameters, excluding the intercepts.
+  bool is_exact_;              ///< True if the Hessian is computed from all rows.
   double hessian_cost_;        ///< Multiplications needed to compute and factorize the Hessian.
   // The curvature.
   double l2_;

@@ -11,8 +11,8 @@ namespace hogwild::sgd {
 /// Source: two-metric projection (Schmidt 2010).
 class OrthantLbfgs final : public Lbfgs {
  public:
-  /// Both references must outlive this object. See Lbfgs for the other arguments.
-  /// REQUIRES: the scales of `loss` do not change any more.
+  /// `problem` and `loss` must outlive this object. See Lbfgs for the other arguments.
+  /// REQUIRES: the scales of `loss` do not change after this call.
   OrthantLbfgs(const Problem& problem, MeanLoss& loss, std::size_t max_pairs, double l2,
                CorrectionPairs pairs = {});
 

@@ -11,7 +11,8 @@
 
 namespace hogwild::sgd {
 
-/// A range of consecutive parameters: either all intercepts, or all weights of some features.
+/// A range of consecutive parameters. It contains either all the intercepts, or all the weights for
+/// a range of features.
 struct ParameterTile {
   std::size_t first;
   std::size_t size;
@@ -59,7 +60,9 @@ class ParameterTiles {
   std::size_t tile_size_;
   unsigned threads_;
   ArrayPool pool_;
-  mutable std::vector<double> sums_;  ///< The totals, and then the sums of each thread's task.
+  /// Scratch space for sum(). The first row holds the totals, and each remaining row holds the
+  /// partial sums of one task.
+  mutable std::vector<double> sums_;
 };
 
 }  // namespace hogwild::sgd

@@ -16,8 +16,8 @@ class Preconditioner {
   /// Prepares M for a step from `point`. Makes passes over the rows only if nothing has been
   /// measured yet.
   virtual void prepare(const LossPoint& point, double l2) = 0;
-  /// If the measurements depend on the point, discards them so that prepare() repeats them. Returns
-  /// true if they were discarded.
+  /// Discards the measurements if they depend on the current point, so that prepare() recomputes
+  /// them. Returns true if they were discarded.
   virtual bool discard() { return false; }
   /// Rescales M for a change of variables in which each parameter is divided by its entry in
   /// `factors`.

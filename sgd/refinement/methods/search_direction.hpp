@@ -44,8 +44,8 @@ class SearchDirection {
   virtual bool discard_preconditioner() { return false; }
   /// Returns the parameters of `point` plus `length` times the step that was last proposed for it.
   [[nodiscard]] virtual PassVector advance(const LossPoint& point, double length) = 0;
-  /// Records the step of the last advance(). `was_predicted` is true if the step decreased the
-  /// objective by the predicted amount.
+  /// Records the step taken by the last call to advance(). `was_predicted` is true if the step
+  /// decreased the objective by the predicted amount.
   virtual void update(const LossPoint& before, const LossPoint& after, bool was_predicted) = 0;
 
   /// Changes the L2 strength. The curvature estimate for the loss remains valid.

@@ -35,20 +35,21 @@ struct ScaledLoss {
 };
 
 /// Returns the most probable score factor, given the total `sums` of a gradient pass. A prior keeps
-/// the factor near Problem::score_factor unless the validation rows are clear evidence against it.
-/// REQUIRES: the pass had LossFunction::tries_score_factors, and at least one validation row.
+/// the factor near Problem::score_factor unless the validation rows clearly favour another value.
+/// REQUIRES: the pass was run with LossFunction::tries_score_factors set, and included at least one
+/// validation row.
 [[nodiscard]] ScaledLoss choose_score_factor(std::span<const double> sums, const Problem& problem);
 
 /// Extrapolates the score factor to a model that is trained on all rows. `factor` is the best
-/// factor found while the fraction `unseen_share` of the rows was held out.
+/// factor found during validation, and `unseen_share` is the fraction of rows that were held out.
 [[nodiscard]] double extrapolate_score_factor(double factor, double unseen_share);
 
 /// Returns the logarithms of the positive `class_priors`, shifted to a mean of 0.
 [[nodiscard]] std::vector<double> to_log_priors(std::span<const double> class_priors);
 
-/// Applies the score `factor` to the `weights` of a classifier; 1/`factor` undoes it. `log_priors`
-/// has one element per class, or is empty if the whole score is scaled. The weights are rounded to
-/// floats, which take half the space in a message.
+/// Applies the score factor `factor` to the `weights` of a classifier. Calling this again with
+/// 1/`factor` undoes the change. `log_priors` has one element per class, or is empty if the whole
+/// score is scaled. The weights are rounded to floats, which take half the space in a message.
 void scale_scores(double factor, std::span<const double> log_priors, Weights& weights);
 
 }  // namespace hogwild::sgd

@@ -22,7 +22,7 @@ class BlockAccumulator {
   virtual ~BlockAccumulator() = default;
 
   virtual void add(const LoadedBlock& block) = 0;
-  /// Returns the sums, in the precision in which they were computed. Call it once.
+  /// Returns the sums, in the precision in which they were computed. May be called only once.
   [[nodiscard]] virtual PassSums finish() = 0;
 };
 
@@ -31,7 +31,8 @@ class BlockAccumulator {
 enum class Sweep : std::uint8_t { kGradient, kDiagonal, kHead, kCovariance, kResiduals, kCensus };
 
 /// Returns an accumulator for one `sweep` of `request`. All arguments must outlive the accumulator.
-/// REQUIRES: the vectors of `request` have the precision of PassRequest::computes_in_floats.
+/// REQUIRES: the vectors in `request` have the precision selected by
+/// PassRequest::computes_in_floats.
 [[nodiscard]] std::unique_ptr<BlockAccumulator> make_block_accumulator(
     Sweep sweep, const PassRequest& request, const Problem& problem,
     const PassResources& resources);

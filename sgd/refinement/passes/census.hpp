@@ -25,13 +25,15 @@ struct Census {
   /// are counted only if the data are a frequency table. Such a table is recognized by its integer
   /// weights, and by rows that have equal features but different labels.
   double effective_sample_size = 1.0;
-  bool has_repeats = false;      ///< True if many equal rows are independent observations.
+  /// True if many rows have identical features but are independent observations rather than
+  /// duplicates.
+  bool has_repeats = false;
   bool has_frequencies = false;  ///< True if the sample weights count towards the sample size.
   /// True if the rows look like a table of frequencies, or of rates with one row for each label.
   bool is_aggregated = false;
 };
 
-/// Returns the number of sums in the census of a problem of this `size`.
+/// Returns the number of sums that a census pass computes for a problem of the given `size`.
 [[nodiscard]] std::size_t count_census_sums(const ProblemSize& size);
 /// Adds the rows in `span` to `sums`. REQUIRES: `rows` are not lazy.
 void add_to_census(const TrainingRows& rows, RowSpan span, const ProblemSize& size, double* sums);

@@ -19,8 +19,8 @@ constexpr std::size_t packed_index(std::size_t a, std::size_t b) {
   return triangle_size(std::max(a, b)) + std::min(a, b);
 }
 
-/// With LossFunction::tries_score_factors, a pass evaluates the score factors kScoreFactorRatio^k,
-/// for k from 0 to kScoreFactorCount − 1.
+/// If LossFunction::tries_score_factors is set, a pass evaluates the score factors
+/// kScoreFactorRatio^k, for k from 0 to kScoreFactorCount − 1.
 inline constexpr double kScoreFactorRatio = 1.5;
 inline constexpr std::size_t kScoreFactorCount = 4;
 
@@ -33,11 +33,13 @@ struct GradientLayout {
     kSquaredGradient,  ///< The sum of ℓ′² for the first output.
     kValidationWeight,
     kValidationRows,  ///< The number of validation rows with a positive sample weight.
-    kValidationLoss,  ///< The validation loss at each score factor, starting with 1.
+    /// The start of the validation losses. There is one loss per score factor, and the first factor
+    /// is 1.
+    kValidationLoss,
     /// The derivative of the validation loss with respect to ln(score factor), at each score
     /// factor.
     kOverconfidence = kValidationLoss + kScoreFactorCount,
-    /// The first of the sums of ℓ″, one for each output.
+    /// The start of the sums of ℓ″. There is one sum per output.
     kCurvatures = kOverconfidence + kScoreFactorCount,
   };
 };
@@ -45,9 +47,9 @@ struct GradientLayout {
 /// The layout of the scalar sums in a PassKind::kCurvature pass. The pass also returns two vectors,
 /// the sums of ℓ″·x and of ℓ″·x².
 ///
-/// The head has a block for each pair of leading columns: the sum of x_a·x_b times the row's
-/// Hessian with respect to its scores. Both the matrix of pairs and each block are stored as packed
-/// lower triangles.
+/// The head contains one block for each pair (a, b) of leading columns. The block is the sum over
+/// all sampled rows of x_a·x_b times the Hessian of the row's loss with respect to its scores. The
+/// matrix of blocks is stored as a packed lower triangle, and so is each block.
 struct CurvatureLayout {
   enum : std::uint8_t { kDiagonalWeight, kHeadWeight, kHead };
 };
@@ -70,12 +72,12 @@ struct ResidualLayout {
   static constexpr double kMinExponent = -20;
   static constexpr std::size_t kCount = 1280;
 
-  /// Returns the position of `residual` among the bins, from 0 to kCount − 2.
+  /// Returns the fractional bin index of `residual`, which is between 0 and kCount − 2.
   [[nodiscard]] static double to_bin(double residual) {
     const double bin = kBinsPerOctave * (std::log2(std::abs(residual)) - kMinExponent);
     return bin < kCount - 2 ? std::max(bin, 0.0) : kCount - 2;
   }
-  /// Returns the absolute residual at the position `bin`. It is the inverse of to_bin().
+  /// Returns the absolute residual at the fractional index `bin`. This is the inverse of to_bin().
   [[nodiscard]] static double to_residual(double bin) {
     return std::exp2(bin / kBinsPerOctave + kMinExponent);
   }

@@ -41,7 +41,7 @@ class PassVector {
   [[nodiscard]] double operator[](std::size_t index) const {
     return has_floats() ? view<float>()[index] : view<double>()[index];
   }
-  /// Returns the elements. REQUIRES: they have the type T.
+  /// Returns the elements. REQUIRES: the element type is T.
   template <class T>
   [[nodiscard]] std::span<const T> view() const {
     return std::get<std::span<T>>(values_);
@@ -52,7 +52,8 @@ class PassVector {
   /// Returns true if no element is infinite or NaN.
   [[nodiscard]] bool is_finite() const;
 
-  /// Adds `term`, in place unless a copy shares the elements.
+  /// Adds `term` to this vector. The addition is done in place unless the elements are shared with
+  /// a copy.
   /// REQUIRES: `term` has the same size and precision, and no other thread has a copy of this
   /// vector.
   void add(const PassVector& term);
@@ -65,9 +66,9 @@ class PassVector {
 };
 
 /// Encodes or decodes `vector`, including its precision. `max_size` must be a trusted limit derived
-/// from the run, because a short message can describe a very long vector. Only large models use
-/// floats, and these are encoded sparsely (sgd/refinement/passes/sparse_floats.hpp). A decoded
-/// vector takes its memory from `pool`.
+/// from the run, because a short message can describe a very long vector. Float vectors, which only
+/// large models use, are encoded sparsely (sgd/refinement/passes/sparse_floats.hpp). A decoded
+/// vector is allocated from `pool`.
 void code(Codec& codec, PassVector& vector, std::size_t max_size, const ArrayPool& pool);
 
 /// Returns the element-wise sum of `terms`, as floats or as doubles. The additions are done in

@@ -38,19 +38,19 @@ struct ProblemSize {
   [[nodiscard]] double hessian_cost_per_row(std::uint64_t columns) const;
 };
 
-/// Describes weights that depend on the class of a row. See sgd/job/class_dispersion.hpp.
+/// Describes sample weights that depend on a row's class. See sgd/job/class_dispersion.hpp.
 struct ClassSampling {
   /// True if the weights suggest that only a sample of the dominant class was kept.
   bool is_downsampled = false;
-  /// True if the sample weights might be observation counts instead. The census decides whether
-  /// they are.
+  /// True if the sample weights might be observation counts rather than the result of downsampling.
+  /// The census determines which is the case.
   bool may_have_counts = false;
   /// The factor that the sample weights contribute to Problem::class_dispersion.
   double dispersion_factor = 1.0;
 };
 
-/// Defines the objective: the weighted mean loss + l2/2·‖w‖² + l1·‖w‖₁, for normalized targets.
-/// It is the same on all nodes.
+/// Defines the objective, which is the weighted mean loss + l2/2·‖w‖² + l1·‖w‖₁ on normalized
+/// targets. All nodes use the same definition.
 struct Problem {
   ProblemSize size{};  ///< The size of the problem, including the rows of all nodes.
   Loss loss = Loss::kLogistic;
@@ -62,8 +62,8 @@ struct Problem {
   /// The amount of weighted classification loss that corresponds to one nat; see
   /// compute_class_dispersion().
   double class_dispersion = 1.0;
-  /// The part of each class's score that a score factor does not scale; see temperature.hpp. Empty
-  /// unless the model is multiclass and has intercepts.
+  /// The log prior of each class. This part of the score is not multiplied by the score factor; see
+  /// temperature.hpp. Empty unless the model is multiclass and has intercepts.
   std::vector<double> log_priors{};
   double mean_weight = 1.0;  ///< The mean sample weight.
   TargetScale target{};
@@ -71,19 +71,21 @@ struct Problem {
   double l1 = 0.0;
   /// True if the solver chooses the L2 strength, using `l2` as the starting value. The search
   /// ignores `l1`.
-  /// REQUIRES: a positive `l2`.
+  /// REQUIRES: `l2` is positive.
   bool chooses_l2 = false;
-  double min_revised_l2 = 0.0;  ///< revise_l2() does not lower `l2` below this.
+  double min_revised_l2 = 0.0;  ///< The lower bound on `l2` in revise_l2().
   bool is_update = false;       ///< True if solve() is given a LaplacePrior.
-  bool has_groups = false;      ///< True if the rows have groups, and so are not independent.
-  /// True for a small classifier with so few rows that it could separate them for any labelling.
-  /// See separation.hpp.
+  /// True if the rows belong to groups, and are therefore not independent.
+  bool has_groups = false;
+  /// True if the model is a small classifier and there are so few rows that it could separate them
+  /// regardless of their labels. See separation.hpp.
   bool is_few_shot = false;
   ClassSampling sampling{};
   /// The validation rows that L2Selection::kValidation uses to choose `l2`. May be null.
   std::shared_ptr<const ValidationRows> validation{};
-  /// The summary of the --init model's rows, or null. These rows are included in the mean loss,
-  /// although no pass reads them. Only solve() reads this and the remaining fields.
+  /// A summary of the rows that the --init model was trained on, or null. These rows are included
+  /// in the mean loss, although no pass reads them. This field and the fields below are used only
+  /// by solve().
   std::shared_ptr<const LaplacePrior> prior{};
   double new_share = 1.0;  ///< The new rows' fraction of the total sample weight.
   /// The width of the loss. Unset if the solver chooses the width.

@@ -20,7 +20,8 @@ namespace hogwild::sgd {
 
 /// Encodes `values`, or decodes values.size() floats into it. The encoding is lossless.
 void code_sparse(Codec& codec, std::span<float> values);
-/// Writes or reads a vector of exactly `count` floats. REQUIRES: `count` is a trusted number.
+/// Writes or reads a vector of exactly `count` floats.
+/// REQUIRES: `count` comes from a trusted source.
 void code_sparse(Codec& codec, std::vector<float>& values, std::size_t count);
 
 }  // namespace hogwild::sgd

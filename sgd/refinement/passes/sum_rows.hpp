@@ -15,11 +15,11 @@ struct PassResources {
   /// A callback that returns true to cancel the sum, leaving the results incomplete. Once it has
   /// returned true, it must keep returning true. May be empty. Any thread may call it.
   CancelCheck is_cancelled{};
-  ArrayPool pool{};  ///< Allocates the vectors.
+  ArrayPool pool{};  ///< The pool from which vectors are allocated.
   /// If true, sums are bit-identical for any number of threads. If false, float sums may vary with
   /// the number of threads, because the rows are then divided into one range per thread.
   bool is_reproducible = false;
-  ProgressMeter* progress = nullptr;  ///< If not null, reports the rows processed.
+  ProgressMeter* progress = nullptr;  ///< If not null, is updated as rows are processed.
 };
 
 /// Returns the sums of `request` over the `spans` of `rows`. Throws UnreadableRows.

@@ -28,18 +28,19 @@ struct EvidenceEstimate {
   bool is_at_bound = false;  ///< True if λ was clamped to its lower bound.
 };
 
-/// Returns an L2 strength with a higher evidence than `l2`. Callers refit and repeat until the
-/// value settles. `point` is near the minimum of the objective for `l2`, `hessian` is the Hessian
-/// there, and `sample_size` is Census::effective_sample_size.
-/// REQUIRES: the loss has probabilities, or is a regression loss.
+/// Returns an L2 strength with higher evidence than `l2`. The caller should refit and repeat until
+/// the value converges. `point` must be near the minimum of the objective for `l2`, `hessian` is
+/// the Hessian at that point, and `sample_size` is Census::effective_sample_size.
+/// REQUIRES: the loss is either probabilistic or a regression loss.
 [[nodiscard]] EvidenceEstimate maximize_evidence(const Problem& problem, const LossPoint& point,
                                                  const RegularizedHessian& hessian, double l2,
                                                  double sample_size);
 
 /// The result of predict_hidden_signal().
 struct HiddenSignal {
-  double l2 = 0.0;  ///< The L2 strength that the linear terms need.
-  /// The step that moves the parameters of the Hessian's head to their optimum for `l2`.
+  double l2 = 0.0;  ///< The L2 strength at which the linear terms can fit the signal.
+  /// The step that moves the parameters in the head of the Hessian to their optimal values for
+  /// `l2`.
   Eigen::VectorXd step{};
   double min_gain = 0.0;  ///< Minimum decrease in mean loss that confirms the signal.
 };
@@ -62,15 +63,15 @@ struct ScaleEstimate {
   double gain = 0.0;  ///< The estimated increase in the log posterior of the scales, in nats.
 };
 
-/// Returns improved `scales` (see SolverState) for the Problem::penalty_groups. The scales are
-/// relative to the common strength `l2`. The other arguments and the requirements are the same as
-/// for maximize_evidence(). Makes no pass.
+/// Returns improved `scales` (see SolverState) for Problem::penalty_groups. The scales are relative
+/// to the common strength `l2`. The other arguments and the requirements are the same as for
+/// maximize_evidence(). Does not make a pass over the data.
 [[nodiscard]] ScaleEstimate revise_scales(const Problem& problem, const LossPoint& point,
                                           RegularizedHessian hessian, double l2, double sample_size,
                                           std::span<const double> scales);
 
-/// Works like revise_scales() for a model whose Hessian is too large. It assumes that the weights
-/// are independent, and uses the effective `shares` estimated by a Preconditioner.
+/// A variant of revise_scales() for models whose Hessian is too large to compute. It assumes that
+/// the weights are independent, and uses the effective `shares` estimated by a Preconditioner.
 [[nodiscard]] ScaleEstimate revise_wide_scales(const Problem& problem, const LossPoint& point,
                                                const Eigen::VectorXd& shares, double l2,
                                                double sample_size, std::span<const double> scales);

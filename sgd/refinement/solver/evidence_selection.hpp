@@ -12,9 +12,10 @@ void select_common_penalty(Fit& fit);
 /// Runs SolverStage::kGroupPenalties, which chooses a penalty for each group of features.
 void select_group_penalties(Fit& fit);
 
-/// Switches the method for choosing λ from validation to the evidence, if rows that appeared to be
-/// downsampled are actually a table of counts. Validation works badly on such a table, because it
-/// holds out all observations of a cell together. Call this before running any stage.
+/// Switches the method for choosing λ from validation to evidence maximization if rows that
+/// appeared to be downsampled turn out to be a table of counts. Validation works badly on such a
+/// table, because it holds out all observations of a cell together. Call this before running any
+/// stage.
 /// Test: test_counted_rows_get_the_model_of_single_rows.
 void use_evidence_for_aggregated_rows(Fit& fit);
 

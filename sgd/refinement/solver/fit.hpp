@@ -21,7 +21,7 @@ inline constexpr int kMaxRevisions = 30;
   return a > factor * b || b > factor * a;
 }
 
-/// Estimates the loss of the all-zero model, without a pass.
+/// Estimates the loss of the all-zero model without making a pass over the data.
 [[nodiscard]] double estimate_zero_loss(const Problem& problem);
 /// Returns the amount of loss that corresponds to one nat (one unit of log likelihood), for a model
 /// with the given `validation_loss`.
@@ -59,7 +59,7 @@ class Fit {
   // ── Measurements ──
   [[nodiscard]] const LossPoint& point() const { return minimizer_.point(); }
   [[nodiscard]] LossPoint evaluate_zero_model();
-  /// Returns Census::effective_sample_size. Only the first call makes a pass.
+  /// Returns Census::effective_sample_size. Only the first call makes a pass over the data.
   [[nodiscard]] double effective_sample_size();
 
   // ── Parts ──

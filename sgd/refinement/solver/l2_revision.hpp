@@ -1,6 +1,6 @@
 #pragma once
 
-// Revises λ in a run with --init when the evidence cannot be used.
+// Revises λ in runs that use --init, for cases where λ cannot be chosen by maximizing the evidence.
 //
 // The earlier rows are no longer available, but the quadratic approximation of their loss
 // (LaplacePrior) can predict the model that they would have produced with a different λ. These
@@ -17,14 +17,14 @@ namespace hogwild::sgd {
 
 /// The result of revise_l2().
 struct RevisedL2 {
-  double l2 = 0.0;            ///< The revised L2 strength for all rows, like Problem::l2.
+  double l2 = 0.0;            ///< The revised value of Problem::l2, which applies to all rows.
   double score_factor = 1.0;  ///< The best score factor for `parameters`; see temperature.hpp.
   PassVector parameters{};    ///< The optimum for the earlier rows alone, given `l2`.
 };
 
-/// Halves Problem::l2 repeatedly while the loss on the new rows decreases. The smaller the fraction
-/// of new rows, the fewer halvings are allowed. Makes two passes if λ is unchanged. The returned
-/// parameters are floats if `has_floats`.
+/// Halves Problem::l2 repeatedly as long as the loss on the new rows decreases. The smaller the
+/// fraction of new rows, the fewer halvings are allowed. Makes two passes if λ is unchanged. The
+/// returned parameters are floats if `has_floats` is true.
 /// REQUIRES: Problem::prior is measured, and `loss` does not include the earlier rows yet.
 [[nodiscard]] RevisedL2 revise_l2(const Problem& problem, MeanLoss& loss, bool has_floats);
 

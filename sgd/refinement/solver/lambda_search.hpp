@@ -8,7 +8,8 @@
 
 namespace hogwild::sgd {
 
-/// The result of training with one λ, which equals the initial λ times LambdaSearch::kFactor^step.
+/// The result of training with one value of λ. That value is the initial λ times
+/// LambdaSearch::kFactor^step.
 struct LambdaTrial {
   std::int32_t step = 0;
   double loss = 0.0;              ///< The mean loss of the validation rows.
@@ -36,8 +37,8 @@ class LambdaSearch {
   static constexpr std::int32_t kFirstStep = 1;
   static constexpr std::size_t kMaxTrials = 2 * kMaxStep + 1;
 
-  /// Creates a search from the `trials` so far. `noise` is the decrease in validation loss that can
-  /// occur by chance in one step.
+  /// Creates a search from the `trials` completed so far. `noise` is how much the validation loss
+  /// can decrease by chance in one step.
   /// REQUIRES: `trials` is not empty.
   LambdaSearch(std::vector<LambdaTrial> trials, double noise);
 
@@ -71,8 +72,8 @@ class LambdaSearch {
 /// Test: a_trial_that_has_lost_ends_after_two_steps.
 [[nodiscard]] bool has_trial_lost(std::span<const double> losses, double best_loss);
 
-/// Returns the position of the minimum of the parabola through three values at −1, 0 and 1, limited
-/// to ±0.5. Returns 0 if the parabola has no minimum.
+/// Fits a parabola through the three values, placed at −1, 0 and 1, and returns the position of its
+/// minimum, clamped to ±0.5. Returns 0 if the parabola has no minimum.
 [[nodiscard]] double interpolate_minimum(double before, double middle, double after);
 
 }  // namespace hogwild::sgd

@@ -14,7 +14,8 @@ namespace hogwild::sgd {
 ///
 /// The caller may change F between calls of minimize(), which then continues from the current x.
 ///
-/// Functions that make passes may throw whatever MeanLoss does. Thread safety: not thread-safe.
+/// Functions that make passes propagate any exception thrown by MeanLoss.
+/// Thread safety: not thread-safe.
 class Minimizer {
  public:
   /// Creates a minimizer. Call move_to() before using it. All references must outlive this object,
@@ -41,7 +42,7 @@ class Minimizer {
 
   [[nodiscard]] const LossPoint& point() const { return point_; }
   [[nodiscard]] const MinimizerState& state() const { return state_; }
-  /// Returns F at `point`.
+  /// Returns the value of the objective F at `point`.
   [[nodiscard]] double objective(const LossPoint& point) const;
   /// Returns the reference value for relative tolerances. This is the new rows' contribution to the
   /// objective. The linear part of a robust loss is excluded, because it reflects only how extreme
@@ -49,7 +50,8 @@ class Minimizer {
   [[nodiscard]] double scale() const;
   /// Returns the penalty as a fraction of scale().
   [[nodiscard]] double penalty_share() const { return (objective(point_) - point_.loss) / scale(); }
-  /// Returns a bound on how far the objective is above its minimum, or NaN if there is none.
+  /// Returns an upper bound on how far the objective is above its minimum, or NaN if no bound is
+  /// available.
   [[nodiscard]] double gap() const;
   [[nodiscard]] bool is_smooth() const;
 

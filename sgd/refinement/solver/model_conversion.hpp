@@ -8,8 +8,8 @@
 
 namespace hogwild::sgd {
 
-/// Returns the intercepts and weights of `model` as floats or doubles, or zeros if any value is not
-/// finite.
+/// Returns the intercepts and weights of `model` as a vector of floats or doubles. If any value is
+/// not finite, returns a vector of zeros instead.
 [[nodiscard]] PassVector to_parameters(const Weights& model, const Problem& problem, bool to_floats,
                                        const ArrayPool& pool = {});
 

@@ -19,7 +19,8 @@ inline constexpr double kNearGap = 0.01;
 /// does not matter, because even the exact minimum is only an estimate from a sample of rows
 /// (Bottou and Bousquet 2008).
 inline constexpr double kInvisibleGain = 1e-3;
-/// An objective below this is rounding noise, since normalized losses start near 1.
+/// Objective values below this threshold are treated as rounding noise, since normalized losses
+/// start near 1.
 inline constexpr double kNegligibleLoss = 1e-14;
 
 /// Selects a SearchDirection; see sgd/refinement/methods/.
@@ -31,20 +32,21 @@ enum class L2Selection : std::uint8_t {
   kEvidence,  ///< Maximizes the evidence (evidence.hpp). Requires Newton's method.
   /// Minimizes the validation loss (lambda_search.hpp). Requires Problem::validation.
   kValidation,
-  /// Validates on the new rows of an update (l2_revision.hpp). Requires Problem::prior.
+  /// Uses the new rows of an update as validation rows (l2_revision.hpp). Requires Problem::prior.
   kNewRows,
 };
 
 /// Stopping criteria for Minimizer::minimize(). Gains and gaps are fractions of the objective.
 struct Tolerance {
-  double min_gain = 0.0;           ///< Stop if the next step is predicted to gain at most this.
-  double max_gap = kGapTolerance;  ///< Stop if the optimality gap is at most this.
+  /// Stop if the predicted gain of the next step is at most this value.
+  double min_gain = 0.0;
+  double max_gap = kGapTolerance;  ///< Stop if the optimality gap is at most this value.
   std::uint64_t max_passes = 0;    ///< Stop after this many passes.
   /// If true, the first step is taken unless its gain is below kGapTolerance.
   bool forces_step = false;
   /// If set, stop once the validation loss is unlikely to beat this value; see has_trial_lost().
   std::optional<double> best_validation_loss{};
-  /// True if λ is larger than in the best trial, so the steps will shrink the weights.
+  /// True if λ is larger than in the best trial, in which case the steps will shrink the weights.
   bool shrinks_weights = false;
 };
 
@@ -55,18 +57,21 @@ struct SolverPlan {
   HessianSample hessian{};
   std::size_t max_pairs = 0;        ///< Number of steps in the L-BFGS history.
   bool computes_in_floats = false;  ///< True to compute the passes in single precision.
-  bool starts_from_zero = false;    ///< True to ignore the SGD model.
-  std::size_t fold_count = 1;       ///< Number of validation folds used to choose λ.
-  bool ends_lost_trials = false;    ///< True to end a trial early if has_trial_lost() returns true.
-  bool scales_scores = false;       ///< True to choose a score factor with λ; see temperature.hpp.
-  /// The stopping criteria for trial fits of an L2 strength or a loss width.
+  /// If true, the solver ignores the SGD model and starts from zero weights.
+  bool starts_from_zero = false;
+  std::size_t fold_count = 1;     ///< Number of validation folds used to choose λ.
+  bool ends_lost_trials = false;  ///< True to end a trial early if has_trial_lost() returns true.
+  /// If true, a score factor is chosen together with λ; see temperature.hpp.
+  bool scales_scores = false;
+  /// The stopping criteria for the trial fits that evaluate a candidate L2 strength or loss width.
   Tolerance trial{};
   Tolerance last{};  ///< The stopping criteria for the final fit.
   /// The minimum increase in log evidence per observation that justifies more passes.
   double min_evidence_gain = 0.0;
   /// Relative decreases of the objective below this value are lost to rounding.
   double resolution = 0.0;
-  double first_corner_width = 1.0;  ///< Initial smoothing width of a hinge's corner.
+  /// The initial width over which the corner of a hinge loss is smoothed.
+  double first_corner_width = 1.0;
   /// The width of a robust loss is final once a revision changes it by less than this factor.
   double min_width_factor = 1.0;
 
@@ -74,20 +79,21 @@ struct SolverPlan {
   [[nodiscard]] bool has_floats() const { return method != Method::kNewton; }
 };
 
-/// Returns the plan for `problem`. All nodes compute the same plan, with two exceptions: the L-BFGS
-/// variant, and whether an update scales its scores. These two choices are correct only on nodes
-/// that have Problem::prior.
+/// Returns the plan for `problem`. All nodes compute the same plan, except for the choice of L-BFGS
+/// variant and whether an update scales its scores. These two settings are valid only on nodes
+/// where Problem::prior is set.
 [[nodiscard]] SolverPlan plan_solver(const Problem& problem);
 
-/// Returns true if the solver may switch from the planned L2Selection to the evidence. It switches
-/// if the census finds that the rows are aggregated rather than downsampled.
+/// Returns true if the solver may switch from the planned L2Selection to evidence maximization. The
+/// switch happens if the census finds that the rows are aggregated rather than downsampled.
 [[nodiscard]] bool may_return_to_evidence(const Problem& problem);
 
 /// Returns the method that the solver uses if it has to choose the L2 strength for `problem`.
 [[nodiscard]] L2Selection plan_selection(const Problem& problem);
 
-/// Returns the peak memory of solve() and of sum_rows() on two threads, excluding the rows.
-/// Additional threads are not counted, because each needs less memory than an SGD worker has freed.
+/// Returns the peak memory usage of solve() plus sum_rows() running on two threads, excluding the
+/// rows. Additional threads are not counted, because each one uses less memory than a finished SGD
+/// worker has freed.
 [[nodiscard]] std::uint64_t estimate_solver_bytes(const Problem& problem);
 
 }  // namespace hogwild::sgd

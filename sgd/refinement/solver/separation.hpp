@@ -17,11 +17,12 @@
 
 namespace hogwild::sgd {
 
-/// Returns true if lowering λ further than in `trial` would give nearly the same model for `loss`.
+/// Returns true if using a smaller λ than in `trial` would give nearly the same model. `loss` is
+/// the loss function being minimized.
 [[nodiscard]] bool has_hard_margin(Loss loss, const LambdaTrial& trial);
 
-/// Returns true if additional rows must be phased in gradually, given that they add `added_loss` to
-/// the minimized `objective`.
+/// Returns true if additional rows must be phased in gradually. `objective` is the minimized
+/// objective, and `added_loss` is the amount by which the rows would increase it.
 [[nodiscard]] bool must_phase_in(const Fit& fit, double objective, double added_loss);
 
 /// Reduces the weight of the new rows if the --init model separates its earlier rows perfectly. The

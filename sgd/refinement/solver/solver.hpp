@@ -46,12 +46,13 @@ using PassFunction = std::function<std::optional<PassSums>(const SolverPass&)>;
 
 /// The optional arguments of solve().
 struct SolveOptions {
-  /// If not null, the solver continues from this pass of an earlier call, which may have run on
-  /// another node. REQUIRES: it passes is_valid().
+  /// If not null, the solver resumes from this pass of an earlier call, which may have run on
+  /// another node.
+  /// REQUIRES: is_valid() returns true for the pass.
   const SolverPass* resume = nullptr;
   /// The number of threads used between passes. It does not affect the result.
   unsigned threads = 1;
-  /// Allocates the vectors. Sharing this pool with the local passes saves memory.
+  /// The pool from which vectors are allocated. Sharing it with the local passes saves memory.
   ArrayPool pool{};
 };
 

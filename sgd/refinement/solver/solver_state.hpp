@@ -14,7 +14,7 @@ namespace hogwild::sgd {
 
 /// The stages of solve(), in order. The starting stage depends on the L2Selection.
 enum class SolverStage : std::uint8_t {
-  kRevision,  ///< Revises the L2 strength, for L2Selection::kNewRows.
+  kRevision,  ///< Revises the L2 strength. Used only with L2Selection::kNewRows.
   // For L2Selection::kEvidence.
   kCommonPenalty,   ///< Chooses one L2 strength for all weights.
   kGroupPenalties,  ///< Chooses an L2 strength for each of the Problem::penalty_groups.
@@ -42,13 +42,14 @@ struct Descent {
 struct MinimizerState {
   /// The history of the current call to minimize(), if one is in progress.
   std::optional<Descent> descent{};
-  std::uint64_t accepted_pass = 0;  ///< The last pass whose parameters a line search accepted.
-  /// True if a predicted gain was once far larger than an earlier prediction; see
-  /// choose_min_gain().
+  /// The number of the last pass at which the line search accepted a step.
+  std::uint64_t accepted_pass = 0;
+  /// True if a predicted gain has jumped far above an earlier prediction, which shows that small
+  /// predictions are unreliable; see choose_min_gain().
   bool was_misled = false;
 };
 
-/// The best SolverState::scales so far in SolverStage::kPenaltyRatios.
+/// The best values of SolverState::scales found so far during SolverStage::kPenaltyRatios.
 struct AcceptedScales {
   std::vector<double> scales{};
   double validation_loss = 0.0;
@@ -74,13 +75,13 @@ struct SolverState {
   double score_factor = 1.0;
   bool is_l2_at_bound = false;
   std::vector<LambdaTrial> trials{};  ///< The trials of λ on the current fold.
-  /// The best LambdaTrial::step for each earlier fold, excluding folds without rows.
+  /// The best LambdaTrial::step found on each earlier fold. Empty folds are omitted.
   std::vector<double> best_step_by_fold{};
   MinimizerState minimizer{};
 };
 
-/// One pass of solve(). Contains the request, and the state that solve() needs to resume from the
-/// request's parameters. Copies share the large vectors.
+/// One pass of solve(). It contains the request and the state needed to resume solve() at the
+/// request's parameters. Copies of this object share the large vectors.
 struct SolverPass {
   PassRequest request{};
   SolverState state{};
@@ -91,7 +92,7 @@ struct SolverPass {
 /// Encodes or decodes `pass`, allocating vectors from `pool`. After decoding, the caller must check
 /// it with is_valid().
 void code(Codec& codec, SolverPass& pass, const ProblemSize& size, const ArrayPool& pool = {});
-/// Returns true if `pass` is safe to pass to sum_rows() and to solve().
+/// Returns true if `pass` can safely be used as input to sum_rows() and solve().
 [[nodiscard]] bool is_valid(const SolverPass& pass, const Problem& problem);
 
 }  // namespace hogwild::sgd

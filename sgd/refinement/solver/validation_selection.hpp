@@ -1,6 +1,7 @@
 #pragma once
 
-// Chooses λ by cross-validation. LambdaSearch proposes the candidates, and this file fits them.
+// Chooses λ by cross-validation. LambdaSearch proposes the candidates, and the functions in this
+// file fit a model for each candidate.
 
 #include "sgd/refinement/solver/fit.hpp"
 

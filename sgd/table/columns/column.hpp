@@ -89,11 +89,11 @@ struct Column {
 
   // ── Fitting ──
 
-  /// Fits the column's parameters to `sample`, which has `documents` rows.
+  /// Fits the column's parameters to `sample`. `documents` is the number of rows in the sample.
   void fit(const ColumnSample& sample, std::uint64_t documents);
   /// Returns true if the current scale() is unsuitable for `numbers` and must be refitted.
   [[nodiscard]] bool is_scale_off(const NumberStats& numbers, bool has_intercept) const;
-  /// Sets the scale() from `numbers`. Without an intercept, numbers are not centred.
+  /// Fits scale() to `numbers`. If `has_intercept` is false, the numbers are not centred.
   void fit_scale(const NumberStats& numbers, bool has_intercept);
   /// Returns true if `stats` suggests that the column has the wrong kind or format. This is the
   /// case if more than a fifth of the values are misfits. Each kind can add its own conditions.
@@ -115,7 +115,8 @@ struct Column {
   void forget_range();
   /// Clears the parameters that depend on the local machine rather than on the data.
   void forget_local_state();
-  /// Clears the hashes of training values. Only --init needs them, and they may leak data.
+  /// Clears the hashes of the training values. They are needed only for --init, and could leak
+  /// training data.
   void forget_values();
   /// Returns true if the column is ignored only because there was too little data to infer its
   /// kind; see take_up_columns().
@@ -124,7 +125,7 @@ struct Column {
   // ── Describing ──
 
   [[nodiscard]] FeatureCounts count_features() const;
-  /// Returns the scaling of a kDimension feature. `dimension` is relative to the column's first
+  /// Returns the scaling of a kDimension feature. `dimension` is the offset from the column's first
   /// feature.
   [[nodiscard]] FeatureScale find_dimension_scale(std::uint32_t dimension) const;
   /// Returns the role of the column's hashed features, or nullopt if it has none.
@@ -133,7 +134,8 @@ struct Column {
   void describe_features(const ColumnFeatures& first, std::span<FeatureDescription> features) const;
   /// Returns the name of each category or calendar value; see CrossValue::position.
   [[nodiscard]] std::vector<std::string> list_levels() const;
-  /// Returns the extra lines that a reader of the weight table needs to reproduce the scores.
+  /// Returns the additional weight table lines that are needed to reproduce the scores from that
+  /// table.
   [[nodiscard]] std::vector<ScoreLine> list_score_lines(const ColumnFeatures& first) const;
   /// Returns one chart per CrossValue lane, in lane order. The charts add up to the column's
   /// contribution to the score. A column with a scale() is evaluated at the sorted `numbers`.
@@ -143,16 +145,19 @@ struct Column {
   [[nodiscard]] std::vector<double> list_knots() const;
   /// Returns one warning for each type of unparsable value in `stats`.
   [[nodiscard]] std::vector<std::string> describe_invalid(const ColumnStats& stats) const;
-  /// Returns a warning about the novel values in `stats`. REQUIRES: there is at least one.
+  /// Returns a warning about the novel values in `stats`.
+  /// REQUIRES: `stats` contains at least one novel value.
   [[nodiscard]] std::string describe_novel(const ColumnStats& stats) const;
-  /// Returns the error for a `text` that parse() rejects. REQUIRES: the column has a scale().
+  /// Returns the error message for a `text` that parse() has rejected.
+  /// REQUIRES: the column has a scale().
   [[nodiscard]] std::string format_invalid(std::string_view text) const;
   /// Formats a result of parse() for a message, with about the precision of a float.
   [[nodiscard]] std::string format_number(double number) const;
-  /// Formats a result of parse() for the name of a feature. Numbers keep all their digits, and
-  /// times are exact to the second.
+  /// Formats a result of parse() for use in a feature name. Numbers are printed with full
+  /// precision, and times to the second.
   [[nodiscard]] std::string format_exactly(double number) const;
-  /// Returns a valid value for an example request, or "" if any number or text is valid.
+  /// Returns a valid value to use in an example request, or "" if the column accepts any number or
+  /// any text.
   [[nodiscard]] std::string format_example() const;
   /// Returns a word for the direction of a change, such as "higher", or "" if the column has no
   /// scale().

@@ -32,14 +32,15 @@ namespace hogwild::sgd {
 /// NumericColumn.
 enum class TableUse : std::uint8_t {
   kFit,  ///< Training rows on which the recipe is being fitted.
-  /// All training rows, converted with an existing recipe. Its ranges are widened afterwards.
+  /// The full training set, converted with an existing recipe. The recipe's ranges are widened
+  /// afterwards.
   kTrain,
   kTrainShare,  ///< Part of the training rows (as with --split). The recipe must not change.
   kTest,        ///< Rows on which a model is evaluated.
-  kPredict,     ///< Rows to predict. Every record produces a row, even an empty record.
+  kPredict,     ///< Rows to predict. Every record produces a row, even if the record is empty.
 };
 
-/// Returns true if rows of this `use` are training rows.
+/// Returns true if `use` denotes training rows.
 [[nodiscard]] constexpr bool is_training(TableUse use) { return use <= TableUse::kTrainShare; }
 
 /// Provides an encoder with one column of a batch, and collects the statistics, unexpected values
@@ -51,8 +52,8 @@ class ColumnInput {
   /// result is 0.
   using Locator = std::function<Occurrences(std::size_t row)>;
 
-  /// Creates an input that accumulates into `stats`, which must outlive it and be sized for all
-  /// columns.
+  /// Creates an input that accumulates statistics in `stats`. `stats` must outlive this object and
+  /// have an entry for every column.
   ColumnInput(TableUse use, char decimal_separator, Locator locate, TableStats& stats)
       : use_(use),
         decimal_separator_(decimal_separator),
@@ -83,8 +84,8 @@ class ColumnInput {
   [[nodiscard]] bool is_trained(std::size_t row) const {
     return is_training(use_) && (sample_weights_.empty() || sample_weights_[row] != 0.0F);
   }
-  /// Returns is_missing(text) for a non-empty `text`. While fitting, also records how the missing
-  /// value is spelled.
+  /// Returns is_missing(text). `text` must not be empty. During fitting, also records how the
+  /// missing value is spelled.
   [[nodiscard]] bool check_missing(std::string_view text);
 
   // ── Reports ──
@@ -92,15 +93,16 @@ class ColumnInput {
   /// Adds `numbers`, which has one element per row, to the column's statistics. Rows for which
   /// is_trained() is false are skipped. See NumberStats::calendar for `calendar`.
   void measure(std::span<const double> numbers, std::uint64_t calendar = 0);
-  /// Appends the non-missing `numbers` of the rows that pass is_trained() to `collected`.
+  /// Appends `numbers` to `collected`, skipping missing values and rows for which is_trained() is
+  /// false.
   void collect(std::span<const double> numbers, std::vector<double>& collected) const;
   /// Records that the category in `row` was hashed.
   void count_unlisted(std::size_t row) { stats_.unlisted[index_] += is_trained(row) ? 1U : 0U; }
-  /// Counts the value of `row` in `occurrences`.
+  /// Records the value in `row` as one more occurrence in `occurrences`.
   void count(Occurrences& occurrences, std::size_t row) const {
     if (occurrences.count++ == 0) describe_first(row, occurrences);
   }
-  /// Counts the value of `row` in a member of the column's UnexpectedValues.
+  /// Records the value in `row` in the given field of the column's UnexpectedValues.
   void count(Occurrences UnexpectedValues::*member, std::size_t row) {
     count(stats_.unexpected[index_].*member, row);
   }

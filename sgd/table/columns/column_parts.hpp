@@ -32,14 +32,14 @@ struct ColumnTraits {
 
   std::string_view name;  ///< The name used in options, model files and messages.
   Presence presence = Presence::kAlways;
-  bool can_cross = false;  ///< True if it may be one of the two columns of a cross.
-  /// True if the column can have a curve, or one level per distinct number.
+  bool can_cross = false;  ///< True if the column can be one of the two inputs of a cross.
+  /// True if the column can be encoded as a curve, or with one level per distinct number.
   bool is_quantity = false;
   bool has_numbers = false;  ///< True if the values are used to detect a file's decimal separator.
   /// True if the recipe lists the column's values, in which case shards must exchange those values.
   bool lists_values = false;
-  bool reads_lists = false;   ///< True if its values may be lists.
-  bool is_weight = false;     ///< True if it multiplies the sample weight of a row.
+  bool reads_lists = false;   ///< True if the column's values may be lists.
+  bool is_weight = false;     ///< True if the column's value multiplies the row's sample weight.
   bool is_group = false;      ///< True if the column identifies groups of related rows.
   bool needs_counts = false;  ///< True if the column requires a loss function for count data.
   /// Replaces the default error text if a table is missing the column.
@@ -51,7 +51,8 @@ struct ColumnTraits {
   [[nodiscard]] constexpr bool has_features() const { return is_input() && !is_weight; }
 };
 
-/// A column's unhashed feature counts, excluding the two features of a NumberScale.
+/// The number of unhashed features of each type in a column. The two features of a NumberScale are
+/// not included.
 struct FeatureCounts {
   std::uint32_t calendar = 0;
   std::uint32_t listed = 0;  ///< The number of categories, basis functions or embedding dimensions.
@@ -67,7 +68,7 @@ struct ColumnFeatures {
 
 /// Describes what a feature represents.
 enum class FeatureRole : std::uint8_t {
-  kWord,   ///< A term of a text. Also used for features whose column is unknown.
+  kWord,   ///< A term from a text column. Also used for features whose column is unknown.
   kValue,  ///< The standardized value of a number or a date.
   kTrend,  ///< The linear part of a curve. Its sign alone does not indicate the curve's direction.
   kCurve,  ///< A basis function of a curve.
@@ -85,10 +86,12 @@ struct FeatureScale {
 
 /// The name and the origin of one feature.
 struct FeatureDescription {
-  /// Display name: `COLUMN`, `COLUMN=VALUE`, `COLUMN:word` or `COLUMN~INDEX`. It may not be unique.
+  /// The display name, which is not necessarily unique: `COLUMN`, `COLUMN=VALUE`, `COLUMN:word` or
+  /// `COLUMN~INDEX`.
   std::string name{};
   FeatureRole role = FeatureRole::kWord;
-  /// An index into Recipe::columns, or the number of columns plus an index into Recipe::crosses.
+  /// The term that the feature belongs to. For a column, this is its index in Recipe::columns. For
+  /// a cross, it is its index in Recipe::crosses plus the number of columns.
   std::optional<std::uint32_t> term{};
 };
 
@@ -112,7 +115,7 @@ enum class AxisKind : std::uint8_t {
   kTimes,       ///< Times of day on a continuous scale, measured as a fraction of a day.
 };
 
-/// One value on an axis. The default is the missing value.
+/// One value on a chart axis. A default-constructed level represents the missing value.
 struct ChartLevel {
   std::string name{};
   std::optional<double> position{};  ///< Sort key of the level. Unset for categories.
@@ -120,7 +123,7 @@ struct ChartLevel {
 
 /// The column values at which a chart plots the score.
 struct ChartAxis {
-  std::string name{};  ///< The column, or a part of it such as `date@hour`.
+  std::string name{};  ///< The name of the column, or of a component such as `date@hour`.
   AxisKind kind = AxisKind::kCategories;
   std::string unit{};
   std::vector<ChartLevel> levels{};
@@ -134,14 +137,16 @@ struct ColumnPoint {
   CrossValue value{};
 };
 
-/// Describes the chart of one lane of a column. compute_term_charts() applies a model to it.
+/// Describes the chart for one lane of a column. compute_term_charts() evaluates a model at the
+/// chart's points.
 struct ChartPlan {
   ChartAxis axis{};
   std::vector<ColumnPoint> points{};  ///< One point for each of ChartAxis::levels.
 };
 
-/// The range of numbers or dates observed in one column of some training rows. For a categorical
-/// column, it only indicates that the rows contain values that are not listed in the recipe.
+/// The range of numbers or dates observed in one column over a set of training rows. For a
+/// categorical column, this object only indicates that the rows contain values that are not listed
+/// in the recipe.
 struct ObservedRange {
   NumberRange range{};
   std::uint64_t calendar = 0;  ///< See NumberStats::calendar.
@@ -155,7 +160,7 @@ class NameProposals {
   /// Creates a collector that does not request any names.
   NameProposals() = default;
   /// Creates a collector that adds proposals to `votes` for the buckets not marked in `is_decided`.
-  /// Both arguments must outlive it.
+  /// Both arguments must outlive this object.
   NameProposals(std::span<const std::atomic<bool>> is_decided, NameVotes& votes)
       : is_decided_(is_decided), votes_(&votes) {}
 
@@ -183,17 +188,19 @@ struct EncoderSetup {
   unsigned hash_bits;
   unsigned ngrams;
   bool has_char_ngrams;
-  char decimal_separator;  ///< The training data's decimal separator, used to spell categories.
-  bool is_crossed;         ///< If true, the encoder calls FeatureBlock::add_cross_values().
-  bool collects_numbers;   ///< If true, ColumnEncoder::observe() collects numbers.
+  /// The decimal separator of the training data, used to format category names.
+  char decimal_separator;
+  bool is_crossed;        ///< If true, the encoder calls FeatureBlock::add_cross_values().
+  bool collects_numbers;  ///< If true, ColumnEncoder::observe() collects numbers.
   const TermWeights& term_weights;
-  /// Two sorted lists of features that are used only for prediction. The first holds the features
-  /// that have a weight in the model. The second holds the features that occurred in training but
-  /// have no weight. If the lists are set, novel values are reported.
+  /// Two sorted feature lists, used only for prediction. `weighted_features` lists the features
+  /// that have a weight in the model. `unweighted_features` lists the features that occurred in
+  /// training but have no weight. If the lists are set, the encoder reports novel values.
   std::optional<std::span<const std::uint32_t>> weighted_features;
   std::span<const std::uint32_t> unweighted_features;
 
-  /// Returns true during prediction if `feature` did not occur in the model's training rows.
+  /// Returns true if `feature` did not occur in the model's training rows. Always returns false
+  /// except during prediction.
   [[nodiscard]] bool is_unseen(std::uint32_t feature) const {
     return weighted_features && !std::ranges::binary_search(*weighted_features, feature) &&
            !std::ranges::binary_search(unweighted_features, feature);
@@ -208,8 +215,8 @@ class ColumnEncoder {
 
   /// Adds the features of `input` to `block`, and reports statistics and errors to `input`.
   virtual void encode(ColumnInput& input, FeatureBlock& block, NameProposals& names) const = 0;
-  /// Reports to `input` like encode(), and collects the data that Column::fit() needs in `values`.
-  /// Implementations do not have to add features to `block`.
+  /// Reports statistics and errors to `input`, as encode() does. Also stores the data needed by
+  /// Column::fit() in `values`. Implementations do not have to add features to `block`.
   virtual void observe(ColumnInput& input, FeatureBlock& block, ColumnValues& /*values*/) const {
     NameProposals none;
     encode(input, block, none);
