@@ -27,8 +27,8 @@
 // in parallel, nodes can read different parts of a file, and memory use does not grow with the
 // input.
 //
-// Unless a recipe is given, open_table() fits one on a sample. If the statistics of all rows then
-// contradict it, Source::confirm() corrects the recipe, and the caller reads the rows again.
+// Unless a recipe is given, open_table() fits one on a sample. If the statistics of all rows later
+// contradict the recipe, Source::confirm() corrects it, and the caller reads the rows again.
 
 #include <memory>
 #include <string>
@@ -54,24 +54,26 @@ struct SourceOptions {
   /// The options for fitting a recipe. If a recipe is given and there is no `extension`, only `csv`
   /// and `needs_labels` are used.
   RecipeOptions fitting{};
-  TableUse use = TableUse::kTrain;  ///< The purpose of the rows. Never kFit.
+  TableUse use = TableUse::kTrain;  ///< What the rows will be used for. Must not be kFit.
   bool keeps_records = false;       ///< If true, RowBatch::kept is filled in.
   bool keeps_terms = false;         ///< If true, RowBatch::term_entries is filled in.
   bool finds_names = false;         ///< If true, SourceFindings::names is filled in.
   unsigned threads = 1;             ///< The number of threads used for fitting.
-  /// Storage limits for svmlight weights and for buffering a large pipe. Pipes are buffered because
-  /// fitting reads the input more than once.
+  /// Storage limits for svmlight weights and for buffering large piped input. Piped input is
+  /// buffered because fitting reads it more than once.
   StorageLimits storage{};
   ProgressMeter* progress = nullptr;  ///< Reports progress while a pipe is being copied.
   std::optional<std::span<const std::uint32_t>> model_features{};  ///< See ConversionOptions.
-  /// A recipe that the caller has fitted on this input. It is used if `recipe` is null, and unlike
-  /// `recipe` it does not require the input to have any particular keys.
+  /// A recipe that the caller has already fitted on this input. It is used only if `recipe` is
+  /// null. Unlike `recipe`, it does not require the input to have any particular keys.
   SharedRecipe fitted_recipe{};
   /// Selects which undecided columns are assigned a kind when an update reads its training rows.
   Extension extension = Extension::kNone;
-  /// For the training rows of an update, the recipe used to compute RowBatch::rows_as_predicted.
+  /// When the training rows of an update are read, this recipe is used to compute
+  /// RowBatch::rows_as_predicted.
   SharedRecipe initial_recipe{};
-  std::vector<std::string> kept_columns{};  ///< The columns for `keeps_records`, or empty for all.
+  /// The columns to keep if `keeps_records` is true. If empty, all columns are kept.
+  std::vector<std::string> kept_columns{};
 };
 
 /// Returns a Source that reads the CSV, Parquet, frame or text files that `path` expands to. The

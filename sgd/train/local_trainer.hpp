@@ -18,7 +18,7 @@ using ClockReader = std::function<Instant()>;
 struct LocalProgress {
   double train_s = 0;          ///< The wall time since the trainer was created.
   std::uint64_t updates = 0;   ///< Total rows trained on.
-  std::uint64_t nonzeros = 0;  ///< Total nonzero values in those rows.
+  std::uint64_t nonzeros = 0;  ///< Total nonzero values in the rows trained on.
   bool is_done = false;        ///< True if training has ended, for any reason.
   /// True if training ended because the accumulated gradients overflowed.
   bool has_overflowed = false;
@@ -28,8 +28,9 @@ struct LocalProgress {
 /// Trains a model on one machine, with the same worker threads as a node but without a cluster.
 /// Call train_to_next_evaluation() until it reports is_done, and evaluate snapshot() in between.
 ///
-/// No worker runs between two calls, so snapshots are exact. With one thread and the same
-/// instruction set, the same seed gives the same model, bit for bit. Not thread-safe.
+/// No workers run between calls, so snapshots are exact. With one thread and the same instruction
+/// set, the same seed produces a bit-identical model.
+/// Thread safety: not thread-safe.
 class LocalTrainer {
  public:
   /// Prepares to train on `rows`, using the seed and limits in `spec`. `rule` computes the weights

@@ -33,8 +33,8 @@ enum class Interrupt : std::uint8_t {
   kAtOnce,
 };
 
-/// Receives progress reports from train(), and may interrupt it. The default implementation ignores
-/// the reports and never interrupts.
+/// Receives progress reports from train(), and can interrupt training. The default implementation
+/// ignores the reports and never interrupts.
 class TrainingObserver {
  public:
   virtual ~TrainingObserver() = default;
@@ -43,8 +43,8 @@ class TrainingObserver {
   [[nodiscard]] virtual Interrupt check_interrupt() const { return Interrupt::kNone; }
   /// Called after each evaluation, with all evaluations so far.
   virtual void on_evaluation(std::span<const HistoryPoint> /*history*/) {}
-  /// Called from the exception handler for `error`. If this function returns instead of rethrowing,
-  /// check_interrupt() must request an interrupt from then on.
+  /// Called from the catch block that handles `error`. If this function returns instead of
+  /// rethrowing, all later calls to check_interrupt() must request an interrupt.
   virtual void on_failure(const std::exception& /*error*/) { throw; }
 };
 

@@ -13,9 +13,9 @@
 namespace hogwild::sgd {
 
 /// Returns how many worker threads a node should use to train on `rows`, from 1 to `max_workers`.
-/// `nodes` is the number of nodes that train the run `spec`. Fewer than `max_workers` are used if
-/// additional workers would have too little work to speed up training, or would make the model
-/// worse.
+/// `nodes` is the number of nodes taking part in the run described by `spec`. The result is less
+/// than `max_workers` if additional workers would have too little work to speed up training, or
+/// would make the model worse.
 [[nodiscard]] unsigned choose_worker_count(const TrainingRows& rows, const RunSpec& spec,
                                            std::size_t nodes, unsigned max_workers);
 
@@ -30,9 +30,9 @@ using WorkerSetup = std::function<void(std::size_t worker)>;
 /// and is_running().
 class WorkerPool {
  public:
-  /// Creates `context.workers` workers, but starts no threads. `context` refers to the rows, the
-  /// model state and the queue that they share. The last worker to exit calls `on_all_exited` on
-  /// its own thread, unless that function is empty.
+  /// Creates `context.workers` workers, but starts no threads. `context` refers to the rows, model
+  /// state and queue that the workers share. If `on_all_exited` is not empty, the last worker to
+  /// exit calls it from that worker's thread.
   WorkerPool(const WorkerContext& context, std::function<void()> on_all_exited,
              WorkerSetup set_up_worker);
   /// Stops the workers and waits for them to exit.

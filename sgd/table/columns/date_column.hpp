@@ -20,7 +20,8 @@ struct DateColumn {
 
   NumberScale scale{};
   DateOrder order = DateOrder::kBySeparator;
-  /// True if all dates so far are valid as both day/month and month/day.
+  /// True if the order is only a guess, because all dates so far are valid both as day/month and as
+  /// month/day.
   bool is_order_guessed = false;
   unsigned first_year = kDefaultFirstYear;  ///< The earliest year that a two-digit year can denote.
   bool is_time_of_day = false;
@@ -37,7 +38,8 @@ struct DateColumn {
   /// Converts `time` to days in the local time of `zone`. Returns nullopt if `time` has a different
   /// type than the column.
   [[nodiscard]] std::optional<double> convert(const WrittenTime& time) const;
-  /// Parses `text` and converts it, or returns nullopt if it is missing or invalid.
+  /// Parses `text` and passes the result to convert(). Returns nullopt if the value is missing or
+  /// invalid.
   [[nodiscard]] std::optional<double> parse(std::string_view text, char decimal_separator) const;
 
   [[nodiscard]] std::unique_ptr<ColumnEncoder> make_encoder(const EncoderSetup& setup) const;

@@ -24,8 +24,8 @@ struct FeatureEntry {
 /// A column's value in one row, as used by crosses. Each column has one lane of CrossValues, and a
 /// date column has an additional lane for each of kCalendarParts.
 struct CrossValue {
-  /// The value in the column's unit, or an index into Column::list_levels(). NaN if the value is
-  /// missing or not listed.
+  /// Either the value itself, in the column's unit, or an index into Column::list_levels(). NaN if
+  /// the value is missing or is not listed in the recipe.
   double position = std::numeric_limits<double>::quiet_NaN();
   /// The feature value: the standardized number, or 1 for a category. It is 0 if there is no
   /// feature.
@@ -47,8 +47,9 @@ struct EntryLists {
 /// Sorts the hashed entries of one row, and sums entries that fall into the same bucket.
 ///
 /// A comparison sort would mispredict one branch per comparison. Instead, short rows are sorted by
-/// counting smaller keys. Longer rows are bucketed by the top bits of their keys, which leaves them
-/// almost sorted because hashes are uniform. Whole documents use a two-pass radix sort.
+/// counting, for each key, how many keys are smaller. Longer rows are bucketed by the top bits of
+/// their keys, which leaves them almost sorted because hashes are uniform. Whole documents use a
+/// two-pass radix sort.
 class EntrySorter {
  public:
   explicit EntrySorter(unsigned hash_bits) : hash_bits_(hash_bits) {}
@@ -90,7 +91,7 @@ struct NameVotes {
 /// Thread safety: not thread-safe.
 class FeatureBlock {
  public:
-  /// Creates a block whose hash bucket 0 is the feature `first_hashed`.
+  /// Creates a block. `first_hashed` is the feature index of hash bucket 0.
   FeatureBlock(std::uint32_t first_hashed, unsigned hash_bits)
       : first_hashed_(first_hashed), sorter_(hash_bits) {}
 
@@ -107,11 +108,13 @@ class FeatureBlock {
   [[nodiscard]] std::span<FeatureEntry> add_lane(std::uint32_t order);
   /// Adds a lane for hash buckets.
   [[nodiscard]] std::span<FeatureEntry> add_hashed_lane();
-  /// Adds empty lists for hash buckets. The caller must append one list per row, sorted by bucket.
+  /// Adds an empty EntryLists for hashed features, and returns it. The caller must append one list
+  /// per row, sorted by bucket.
   [[nodiscard]] EntryLists& add_hashed_lists();
   /// Adds a lane for the values that `column` contributes to crosses.
   [[nodiscard]] std::span<CrossValue> add_cross_values(std::size_t column);
-  /// Returns a copy of `category` for a CrossValue.
+  /// Copies `category` into storage owned by this block, and returns a view of the copy for use in
+  /// a CrossValue.
   [[nodiscard]] std::string_view keep(std::string_view category) {
     return category_pool_.add() = category;
   }
@@ -137,7 +140,7 @@ class FeatureBlock {
   void reserve(std::size_t entries);
   /// Returns the rows of all batches.
   [[nodiscard]] RowMatrix take_rows() &&;
-  /// Returns the largest feature index in any batch plus one, or 0 if there are no features.
+  /// Returns one more than the largest feature index in any batch, or 0 if there are no features.
   [[nodiscard]] std::uint32_t feature_count() const { return feature_count_; }
 
  private:
@@ -173,9 +176,9 @@ class FeatureBlock {
   Pool<std::vector<FeatureEntry>> lane_pool_;
   Pool<EntryLists> list_pool_;
   Pool<std::string> category_pool_;
-  /// Pairs of a column index and its lane.
+  /// The CrossValue lanes, each paired with the index of its column.
   Pool<std::pair<std::size_t, std::vector<CrossValue>>> cross_pool_;
-  /// Pairs of a sort order and a lane.
+  /// The lanes for unhashed features, each paired with its sort order.
   std::vector<std::pair<std::uint32_t, const FeatureEntry*>> lanes_;
   std::vector<const FeatureEntry*> hashed_lanes_;
   std::vector<const EntryLists*> hashed_lists_;

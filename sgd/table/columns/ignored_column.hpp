@@ -25,7 +25,7 @@ struct IgnoredColumn {
   [[nodiscard]] static std::uint32_t shorten(std::uint64_t hash) {
     return static_cast<std::uint32_t>(hash >> 32U);
   }
-  /// Adds the value with `hash` to `value_hashes`, if it is among the kMaxHashes smallest.
+  /// Inserts `hash` into `value_hashes` if it is among the kMaxHashes smallest hashes.
   void remember(std::uint64_t hash);
   void forget_values() { value_hashes.clear(); }
   [[nodiscard]] bool is_undecided() const { return is_empty || !value_hashes.empty(); }

@@ -13,11 +13,12 @@ namespace hogwild::sgd {
 /// The logic shared by numeric and date columns: the feature (x − mean)/deviation, an indicator for
 /// a missing value, and the handling of unparsable values.
 ///
-/// The mean and the deviation only serve to bring numbers within the range and precision of a
-/// float. The scale used in the objective comes from fit_standardization(), as for every other
-/// format.
+/// The mean and the standard deviation are only used to keep numbers within the range and precision
+/// of a float. The scale used in the objective comes from fit_standardization(), as it does for
+/// every other input format.
 struct NumberScale {
-  double mean = 0.0;  ///< The mean to subtract from each value, or 0 if most values are 0.
+  /// The mean to subtract from each value. It is set to 0 if most values are 0.
+  double mean = 0.0;
   /// The standard deviation, or 0 if the column was constant; see divisor().
   double deviation = 0.0;
   bool is_lenient = false;  ///< If true, unparsable values count as missing instead of as errors.
@@ -27,20 +28,21 @@ struct NumberScale {
   /// process has seen all training rows.
   std::optional<NumberRange> range{};
 
-  /// Returns the divisor for standardization. It is 1 for a constant column, whose values may vary
-  /// in later training.
+  /// Returns the divisor for standardization. For a constant column it is 1, because the column's
+  /// values may vary in later training data.
   [[nodiscard]] double divisor() const { return deviation > 0.0 ? deviation : 1.0; }
   [[nodiscard]] FeatureScale to_feature_scale() const { return {mean, divisor()}; }
   [[nodiscard]] double standardize(double number) const { return (number - mean) / divisor(); }
-  /// Returns the chart point for `number`, or for a missing value. `first` locates the column's
-  /// features.
+  /// Returns the chart point for `number`, or for a missing value. `first` gives the ids of the
+  /// column's first features.
   [[nodiscard]] ColumnPoint make_point(const ColumnFeatures& first,
                                        std::optional<double> number) const {
     if (!number) return {.features = {{first.missing, 1.0}}};
     const double standardized = standardize(*number);
     return {{{first.value, standardized}}, {*number, static_cast<float>(standardized)}};
   }
-  /// Returns the range to plot: the training range if known, otherwise the mean ± two deviations.
+  /// Returns the range to plot. This is the training range if it is known, and otherwise the mean ±
+  /// two standard deviations.
   [[nodiscard]] NumberRange find_chart_range() const {
     return range.value_or(NumberRange{mean - 2.0 * deviation, mean + 2.0 * deviation});
   }
@@ -48,7 +50,7 @@ struct NumberScale {
   /// Returns true if `numbers`, after subtracting `centre`, are so much larger than expected that a
   /// float might not represent them accurately.
   [[nodiscard]] bool is_far_off(const NumberStats& numbers, double centre) const;
-  /// Sets the mean to `centre`, and the deviation from `numbers`.
+  /// Sets the mean to `centre`, and computes the standard deviation from `numbers`.
   void fit(const NumberStats& numbers, double centre);
   /// Records the range and the irregular values in `stats`. `is_complete` is true if `stats` was
   /// computed from all rows.
@@ -62,7 +64,7 @@ struct NumberScale {
     std::string type;    ///< The expected type, from describe_value_type().
     std::string value;   ///< A phrase for a valid value, such as "a number".
 
-    /// Returns the message for a `text` that is not a valid value.
+    /// Returns the error message for the invalid value `text`.
     [[nodiscard]] std::string format_invalid(std::string_view text) const;
   };
   /// Reports that the value in `row` of `input` has the unexpected type `found`. This is an error
@@ -73,8 +75,9 @@ struct NumberScale {
   /// value is treated as missing. `found` is the value's type, if it has one.
   void reject(ColumnInput& input, std::size_t row, const std::string& found,
               const Expectation& expected) const;
-  /// Adds the value and missing-value features for `numbers`, where NaN means missing, along with
-  /// their values for crosses. If `levels` is set, CrossValue::position is clamped to that range.
+  /// Adds the value features and missing-value indicators for `numbers`, where NaN means missing.
+  /// Also adds the CrossValues used by crosses. If `levels` is set, CrossValue::position is clamped
+  /// to that range.
   void encode(std::span<const double> numbers, const EncoderSetup& setup,
               const Expectation& expected, ColumnInput& input, FeatureBlock& block,
               std::optional<NumberRange> levels = {}) const;
@@ -82,15 +85,16 @@ struct NumberScale {
   friend bool operator==(const NumberScale&, const NumberScale&) = default;
 };
 
-/// A number counts as far outside a range if its distance from the range is this multiple of the
-/// range's width.
+/// A number is considered far outside a range if its distance from the range exceeds this multiple
+/// of the range's width.
 inline constexpr double kFarRangeWidths = 3.0;
-/// Clamping is reported if it moves a number by this fraction of the training range's width. The
-/// prediction then changes by the same fraction of the trend over the whole training range.
+/// Clamping is reported if it moves a number by more than this fraction of the training range's
+/// width. At that threshold, the prediction changes by the same fraction of the trend's total
+/// change over the training range.
 inline constexpr double kReportedClampWidths = 0.1;
 
-/// Increments `counter` for each of the `numbers` of `input` that lies outside `range`. Returns
-/// true if there is any such number. Counts nothing if the range has zero width.
+/// Increments `counter` in the statistics of `input` for each of `numbers` that lies outside
+/// `range`. Returns true if any number does. Counts nothing if the range has zero width.
 bool count_outside(std::span<const double> numbers, NumberRange range,
                    Occurrences UnexpectedValues::*counter, ColumnInput& input);
 

@@ -12,7 +12,8 @@
 
 namespace hogwild::sgd {
 
-/// The (hash bucket, df) pairs of a sample of texts, sorted by bucket. Other buckets have df = 0.
+/// The document frequencies (df) in a sample of texts, as (hash bucket, df) pairs sorted by bucket.
+/// Buckets that are not listed have df = 0.
 using DocumentFrequencies = std::vector<std::pair<std::uint32_t, std::uint32_t>>;
 
 /// The inverse document frequencies of the hash buckets, which all text columns share.
@@ -32,16 +33,17 @@ using DocumentFrequencies = std::vector<std::pair<std::uint32_t, std::uint32_t>>
 /// weight for it.
 class TermWeights {
  public:
-  /// Creates the weights for a table without text.
+  /// Creates empty weights, for a table that has no text columns.
   TermWeights() = default;
-  /// Computes the weights of 2^hash_bits buckets from the `frequencies` in a sample of `documents`
-  /// texts.
+  /// Computes the weights of 2^hash_bits buckets from the document `frequencies` of a sample.
+  /// `documents` is the number of texts in the sample.
   TermWeights(const DocumentFrequencies& frequencies, std::uint64_t documents, unsigned hash_bits);
 
   /// Returns the lower bound on a text's norm, for a column that averages `mean_terms` distinct
   /// terms per text.
   [[nodiscard]] float compute_min_norm(double mean_terms) const;
-  /// Turns the counts of the distinct `terms` of one text into normalized tf-idf values.
+  /// Converts term counts to normalized tf-idf values in place. `terms` holds the distinct terms of
+  /// one text.
   void weigh(std::span<FeatureEntry> terms, float min_norm) const;
 
  private:
@@ -61,7 +63,7 @@ struct TextColumn {
   /// True if a value may be a list, such as tokens or the turns of a chat. This is only allowed if
   /// the user declared the column as text, because lists often leak the label.
   bool reads_lists = false;
-  /// True if a single digit is a word. It is false only in models that predate this field.
+  /// True if a single digit counts as a word. It is false only in models that predate this field.
   bool keeps_digits = true;
 
   [[nodiscard]] std::unique_ptr<ColumnEncoder> make_encoder(const EncoderSetup& setup) const;

@@ -23,8 +23,8 @@
 
 namespace hogwild::sgd {
 
-/// The product of two factors, or a single factor with bins or values. In all methods, the
-/// `columns` argument is Recipe::columns.
+/// A cross is either the product of two factors, or a single factor whose view is kBins or kValues.
+/// In all methods, the `columns` argument is Recipe::columns.
 ///
 /// Cell i·n + j combines level i of the first factor with level j of the second, which has n
 /// levels. Each cell has its own feature. Products that involve a category or value not listed in
@@ -45,7 +45,7 @@ struct Cross {
   /// REQUIRES: the columns exist.
   [[nodiscard]] std::expected<void, std::string> validate(std::span<const Column> columns) const;
 
-  /// Returns the number of cells, or 0 if they are hashed.
+  /// Returns the number of cells, or 0 if the cells are hashed.
   [[nodiscard]] std::uint32_t count_listed_cells(std::span<const Column> columns) const;
   [[nodiscard]] bool has_hashed_features(std::span<const Column> columns) const;
 
@@ -54,7 +54,7 @@ struct Cross {
 
 /// The maximum total number of listed cells in a recipe's crosses.
 inline constexpr std::uint64_t kMaxRecipeCells = 1U << 30U;
-/// Returns the sum of Cross::count_listed_cells().
+/// Returns the sum of Cross::count_listed_cells() over `crosses`.
 [[nodiscard]] std::uint64_t count_listed_cells(std::span<const Cross> crosses,
                                                std::span<const Column> columns);
 /// Writes or reads `crosses` as a field of a model file, and validates them.

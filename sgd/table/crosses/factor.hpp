@@ -28,14 +28,14 @@ enum class FactorView : std::uint8_t {
 /// The names of the FactorView values in options and model files.
 inline constexpr std::array<std::string_view, 6> kFactorViewNames{"whole", "bins",    "values",
                                                                   "hour",  "weekday", "month"};
-/// The view of each entry of kCalendarParts.
+/// The FactorView that corresponds to each entry of kCalendarParts.
 inline constexpr std::array kCalendarViews{FactorView::kHour, FactorView::kWeekday,
                                            FactorView::kMonth};
 
 /// One side of a Cross: a column, viewed as a list of levels. In all methods, the `source` argument
 /// is that column.
 struct Factor {
-  /// The level of a value that the recipe does not list.
+  /// The level assigned to a value that is not listed in the recipe.
   static constexpr std::uint32_t kNoLevel = ~std::uint32_t{0};
 
   std::size_t column = 0;  ///< An index into Recipe::columns.
@@ -45,16 +45,18 @@ struct Factor {
   /// i is the lower bound of bin i + 1. The first and last bins are unbounded.
   std::vector<double> points{};
 
-  /// Parses `COLUMN` or `COLUMN@VIEW`, where COLUMN is among `names`. The result has no points.
+  /// Parses `COLUMN` or `COLUMN@VIEW`, where COLUMN must be one of `names`. The result's `points`
+  /// are left empty.
   [[nodiscard]] static std::optional<Factor> parse(std::string_view text,
                                                    std::span<const std::string> names);
   /// Formats the factor in the syntax that parse() accepts.
   [[nodiscard]] std::string format(const Column& source) const;
-  /// Returns the column kinds that support this view, or nullopt if `source` already supports it.
+  /// Returns nullopt if `source` supports this view. Otherwise, returns a description of the column
+  /// kinds that do, such as "numeric or date".
   [[nodiscard]] std::optional<std::string_view> find_expected_kinds(const Column& source) const;
 
-  /// Sets the points from a `sample` of the column. The sample must include the summaries that this
-  /// view needs; see NumberUses.
+  /// Computes `points` from a `sample` of the column. The sample must include the summaries that
+  /// this view needs; see NumberUses.
   void fit(const ColumnSample& sample);
 
   /// Returns true if the levels are defined by `points`, rather than by the column's own features.
@@ -72,7 +74,8 @@ struct Factor {
   /// Returns the index of the CrossValue lane that the factor reads. If has_slope() is true, the
   /// factor reads all lanes of its column instead.
   [[nodiscard]] std::size_t find_lane() const;
-  /// Returns the level of a CrossValue::position in that lane, or kNoLevel.
+  /// Returns the level for `position`, a CrossValue::position from the lane given by find_lane().
+  /// Returns kNoLevel if there is no such level.
   [[nodiscard]] std::uint32_t find_level(double position) const;
 
   friend bool operator==(const Factor&, const Factor&) = default;

@@ -47,20 +47,23 @@ struct CsvDialect {
 /// Thread safety: not thread-safe.
 class CsvReader {
  public:
-  /// Creates a reader for `text`, which must outlive it and starts on line `first_line`.
+  /// Creates a reader for `text`, which must outlive the reader. `first_line` is the line number of
+  /// the start of `text`.
   CsvReader(std::string_view text, CsvDialect dialect, std::uint64_t first_line = 1)
       : text_(text), dialect_(dialect), next_line_(first_line) {}
 
   /// Advances to the next record. Returns false at the end or on a syntax error; see status().
   [[nodiscard]] bool next();
-  /// Returns the syntax error that ended reading, without a file name, or success.
+  /// Returns the syntax error that stopped the reader, if any. The error does not include a file
+  /// name.
   [[nodiscard]] const Result<void>& status() const { return status_; }
 
-  /// Returns the fields of the current record. Their text is valid as long as this reader.
+  /// Returns the fields of the current record. Their text remains valid for the lifetime of this
+  /// reader.
   [[nodiscard]] std::vector<std::string_view>& fields() { return fields_; }
   /// Returns fields()[index] with its surrounding whitespace intact.
   [[nodiscard]] std::string_view read_untrimmed(std::size_t index);
-  /// Returns the text of the current record as it is in the input, without its line ending.
+  /// Returns the raw text of the current record, without its line ending.
   [[nodiscard]] std::string_view record() const { return record_; }
   /// Returns the line on which the current record starts.
   [[nodiscard]] std::uint64_t line() const { return line_; }
@@ -107,19 +110,19 @@ class CsvReader {
                                        std::size_t field_count);
 
 /// Guesses the delimiter from `head`, the start of a CSV file. The candidates are `preferred` (if
-/// not '\0'), tab, semicolon, bar and comma. Picks the candidate that splits the first lines into
-/// equal numbers of fields. If the first line contains no candidate, returns `preferred` or a
-/// comma.
+/// not '\0'), tab, semicolon, pipe and comma. Picks the candidate that splits each of the first
+/// lines into the same number of fields. If the first line contains no candidate, returns
+/// `preferred` if it is set, and a comma otherwise.
 [[nodiscard]] char detect_delimiter(std::string_view head, char preferred = '\0');
 
 /// Guesses the quoting style from `head`, which holds some records of a CSV file. `is_whole` is
-/// true if the file ends there. Standard quoting is the default. Another style is chosen only if
-/// that style fits the text, and standard quoting either fails or encounters quotes that are
-/// clearly stray.
+/// true if `head` extends to the end of the file. Standard quoting is the default. Another style is
+/// chosen only if it parses the text, and standard quoting either fails or encounters obviously
+/// stray quotes.
 [[nodiscard]] CsvDialect detect_quoting(std::string_view head, char delimiter, bool is_whole);
 
-/// Appends `field` to `out` as CSV. It is quoted if it contains a quote, a line break, `delimiter`,
-/// or any common delimiter (comma, semicolon, tab or bar).
+/// Appends `field` to `out` as CSV. The field is quoted if it contains a quote, a line break,
+/// `delimiter`, or any common delimiter (comma, semicolon, tab or pipe).
 void append_field(std::string_view field, std::string& out, char delimiter = ',');
 
 /// Prefixes `name` with an apostrophe if a spreadsheet would interpret it as a formula. Numbers and

@@ -47,16 +47,16 @@ class FeatureNames {
 
   /// Returns a collector that adds proposed names for undecided buckets to `votes`.
   [[nodiscard]] NameProposals collect_in(NameVotes& votes) const { return {is_decided_, votes}; }
-  /// Counts the votes of the next chunk. The result depends only on the order of the chunks.
+  /// Counts the votes from the next chunk. The result is deterministic for a given order of chunks.
   void add(const NameVotes& votes);
-  /// Returns the names that have won so far.
+  /// Returns the current winning name of each bucket that has votes.
   [[nodiscard]] HashedNames list() const;
 
  private:
   /// The vote on the name of one hash bucket.
   struct MajorityVote {
-    std::string candidate{};  ///< The leading name.
-    std::uint32_t term = 0;   ///< The column or cross of the candidate.
+    std::string candidate{};  ///< The name that currently leads the vote.
+    std::uint32_t term = 0;   ///< The column or cross that the candidate belongs to.
     std::uint8_t lead = 0;    ///< Votes for the candidate minus votes against it.
     std::uint8_t votes = 0;
   };
@@ -67,7 +67,7 @@ class FeatureNames {
   std::uint32_t first_hashed_;
   /// For each hash bucket, true if its name has been decided.
   std::vector<std::atomic<bool>> is_decided_;
-  /// For each bucket, its index in votes_ plus 1, or 0 if the bucket has no votes.
+  /// For each bucket, a one-based index into `votes_`, or 0 if the bucket has no votes.
   std::vector<std::uint32_t> vote_numbers_;
   std::vector<MajorityVote> votes_;
 };

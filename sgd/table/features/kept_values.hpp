@@ -13,7 +13,7 @@
 
 namespace hogwild::sgd {
 
-/// The text of a chunk's columns that are copied to the prediction output.
+/// Holds the text of the columns that are copied from one chunk to the prediction output.
 class KeptValues {
  public:
   /// Creates an empty table for the columns of `file` in `selection`, or for all columns if
@@ -21,7 +21,8 @@ class KeptValues {
   KeptValues(std::shared_ptr<const TableFile> file, std::vector<std::string> selection)
       : file_(std::move(file)), selection_(std::move(selection)) {}
 
-  /// Appends the values in `row` of `columns`, which are parallel to names().
+  /// Appends one row, taking the value at index `row` from each of `columns`. `columns` must be
+  /// parallel to names().
   void add_row(std::span<const ValueArray> columns, std::size_t row) {
     for (const ValueArray& column : columns) {
       column.append_text(row, file_->decimal_separator, text_);
@@ -35,7 +36,7 @@ class KeptValues {
   [[nodiscard]] const std::vector<std::string>& names() const {
     return is_selection() ? selection_ : file_->names;
   }
-  /// Returns the text in `row` of the column names()[column].
+  /// Returns the text at `row` and `column`, where `column` is an index into names().
   [[nodiscard]] std::string_view at(std::size_t row, std::size_t column) const {
     const std::size_t index = row * names().size() + column;
     return std::string_view(text_).substr(offsets_[index], offsets_[index + 1] - offsets_[index]);
@@ -44,8 +45,9 @@ class KeptValues {
  private:
   std::shared_ptr<const TableFile> file_;
   std::vector<std::string> selection_;
-  std::string text_;                     ///< All values, row by row.
-  std::vector<std::size_t> offsets_{0};  ///< The bounds of the values in `text_`.
+  std::string text_;  ///< All values, row by row.
+  /// The start offset of each value in `text_`, followed by the end offset of the last value.
+  std::vector<std::size_t> offsets_{0};
 };
 
 }  // namespace hogwild::sgd

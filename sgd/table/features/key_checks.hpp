@@ -18,18 +18,19 @@ inline constexpr std::string_view kTextKey = "text";
 /// Returns the keys that a model with `recipe` uses as inputs.
 [[nodiscard]] std::vector<std::string> list_input_keys(const Recipe& recipe);
 
-/// Returns an error message if `keys` is not empty, but contains none of the inputs of `recipe`.
+/// Returns an error message if `keys` contains none of the inputs of `recipe`. An empty `keys` is
+/// accepted.
 [[nodiscard]] std::expected<void, std::string> validate_keys(const Recipe& recipe,
                                                              const JsonKeys& keys);
 
-/// Returns a warning if some inputs of `recipe` are not among the `keys`.
+/// Returns a warning if any input of `recipe` is missing from `keys`.
 [[nodiscard]] std::optional<std::string> describe_absent_keys(const Recipe& recipe,
                                                               const JsonKeys& keys);
 
 /// Returns the `keys` that could produce features, but are not columns of `recipe`.
 [[nodiscard]] std::vector<std::string> list_late_keys(const Recipe& recipe, const JsonKeys& keys);
 
-/// Lists `keys` for a message. Each is quoted, and shortened if it is long.
+/// Formats `keys` as a list for use in a message. Each key is quoted, and long keys are truncated.
 [[nodiscard]] std::string format_keys(std::span<const std::string> keys);
 
 }  // namespace hogwild::sgd

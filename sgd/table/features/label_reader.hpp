@@ -24,11 +24,12 @@ struct ConversionOptions {
   std::vector<NumberUses> number_uses{};
   /// If true, no features are produced, and ConvertedChunk::positions is filled in.
   bool lists_positions = false;
-  /// For kPredict, the model's sorted features. If set, a category is recorded as novel if it is
-  /// neither in this list nor in Recipe::unweighted_features.
+  /// The model's sorted feature ids, used only for kPredict. If set, a category is recorded as
+  /// novel if its feature is neither in this list nor in Recipe::unweighted_features.
   std::optional<std::span<const std::uint32_t>> model_features{};
   bool keeps_records = false;  ///< If true, RowBatch::kept is filled in for a TableChunk.
-  std::vector<std::string> kept_columns{};  ///< The columns of RowBatch::kept, or empty for all.
+  /// The columns to store in RowBatch::kept. If empty, all columns are stored.
+  std::vector<std::string> kept_columns{};
 };
 
 /// Maps each class name to its index in Recipe::classes.
@@ -38,15 +39,15 @@ using ClassIndices = std::map<std::string_view, std::size_t, KeyLess>;
 /// Thread safety: not thread-safe.
 class LabelReader {
  public:
-  /// Creates a reader that accumulates into `stats`. All arguments must outlive it. `has_labels` is
-  /// true if the file has a label column.
+  /// Creates a reader that accumulates its statistics in `stats`. All arguments must outlive the
+  /// reader. `has_labels` is true if the file has a label column.
   LabelReader(const Recipe& recipe, const ClassIndices& classes, const ConversionOptions& options,
               bool has_labels, TableStats& stats);
   ~LabelReader();
 
   /// Reads the labels of `batch` from `input`, and reports errors to `input`. Sets `rows` to the
-  /// indices of the records that become rows, and appends each row's label, or kNoLabel, to
-  /// `labels`.
+  /// indices of the records that become rows. Appends each row's label to `labels`, using kNoLabel
+  /// for an unlabeled row.
   void read(const RecordBatch& batch, ColumnInput& input, std::vector<std::uint32_t>& rows,
             RowVector<double>& labels);
 

@@ -26,7 +26,7 @@
 
 namespace hogwild::sgd {
 
-/// The rows of one TableChunk, and what was observed while converting it.
+/// The rows converted from one TableChunk, and the statistics collected during the conversion.
 struct ConvertedChunk {
   RowBatch rows{};
   TableStats stats{};
@@ -38,7 +38,8 @@ struct ConvertedChunk {
   std::vector<JsonKey> json_keys{};  ///< See BatchReader::json_keys().
 };
 
-/// Applies a Recipe to batches of records. Create it once per recipe: it precomputes tables.
+/// Applies a Recipe to batches of records. The constructor precomputes lookup tables, so create
+/// only one converter per recipe.
 ///
 /// Columns are matched by name, in any order, and unknown columns are ignored. The label column and
 /// weight columns are optional.
@@ -56,9 +57,10 @@ class RowConverter {
   [[nodiscard]] Result<ConvertedChunk> convert(const TableChunk& chunk,
                                                const FeatureNames* names = nullptr,
                                                bool keeps_terms = false) const;
-  /// Converts all records of `reader` in the same way. Line numbers start at 1.
+  /// Like the overload above, but converts all records of `reader`. Line numbers start at 1.
   [[nodiscard]] Result<ConvertedChunk> convert(BatchReader& reader, bool keeps_terms = false) const;
-  /// Fails like convert() if a required column is missing from the file of `chunk`.
+  /// Checks that the file of `chunk` has all required columns. If not, returns the same error as
+  /// convert().
   [[nodiscard]] Result<void> validate_columns(const TableChunk& chunk) const;
 
   [[nodiscard]] const Recipe& recipe() const { return recipe_; }

@@ -31,13 +31,15 @@ struct Example {
 /// Describes how the values of a column parse as numbers. The `double` fields are row counts,
 /// scaled in the same way as ColumnProfile::filled_rows.
 struct NumberProfile {
-  double valid = 0.0;      ///< Numbers in any format, with or without `unit`, and booleans.
-  double plain = 0.0;      ///< The valid values without grouping, a currency or a unit.
-  double durations = 0.0;  ///< Values that parse_seconds() accepts.
-  std::string unit{};      ///< The unit of the first number, if most values have it.
+  double valid = 0.0;  ///< Counts booleans and numbers in any format, with or without `unit`.
+  /// Counts the valid values that have no thousands separator, currency symbol or unit.
+  double plain = 0.0;
+  double durations = 0.0;  ///< Counts the values that parse_seconds() accepts.
+  /// The unit of the first number. Set only if most values have the same unit.
+  std::string unit{};
   bool are_integers = true;
   bool has_leading_zero = false;
-  /// The common length of the values if they are all digit strings of equal length, otherwise 0.
+  /// If all values are digit strings of the same length, this is that length; otherwise it is 0.
   /// Unset if there are no values.
   std::optional<std::uint64_t> code_length{};
   // Used to detect row numbers. A pair consists of two consecutive valid values in the same part.
@@ -46,9 +48,8 @@ struct NumberProfile {
   std::uint64_t pairs_rising_by_one = 0;
   /// The range of the values. It is only updated while `is_ascending` and `are_integers` are true.
   NumberRange range = kEmptyRange;
-  /// The hash of the only distinct value that has `unit`. Set only if there is exactly one such
-  /// value, and it accounts for most valid values. Such a value is probably a name, such as 4G,
-  /// rather than a quantity.
+  /// If only one distinct value has `unit`, and that value accounts for most of the valid values,
+  /// this is its hash. Such a value is probably a name, such as 4G, rather than a quantity.
   std::optional<std::uint64_t> sole_value_with_unit{};
   Example first_invalid{};
 };
@@ -56,8 +57,9 @@ struct NumberProfile {
 /// Describes how the values of a column parse as dates in one DateOrder.
 struct DateProfile {
   double valid = 0.0;
-  double dated = 0.0;  ///< The valid values that are not just a time of day.
-  double zoned = 0.0;  ///< The valid values that have an offset.
+  /// The number of valid values that include a date, as opposed to only a time of day.
+  double dated = 0.0;
+  double zoned = 0.0;  ///< The number of valid values that have a UTC offset.
   /// The zone shared by all values with an offset, or "" if their zones differ.
   std::optional<std::string> zone{};
   NumberRange range = kEmptyRange;             ///< The range of the dates, in days.
@@ -70,7 +72,8 @@ struct DateProfile {
 /// Describes the words in the distinct values of a column.
 struct WordProfile {
   std::uint64_t spaces = 0;  ///< The number of spaces in all sampled values.
-  std::uint64_t terms = 0;   ///< The number of terms in the distinct values of each part.
+  /// The number of terms in each part's distinct values, summed over all parts.
+  std::uint64_t terms = 0;
   DistinctValues distinct_terms{};
 };
 
@@ -91,32 +94,33 @@ struct ColumnProfile {
   /// The minimum number of values needed to trust a pattern. With fewer values, patterns such as
   /// "no value repeats" arise by chance.
   static constexpr std::uint64_t kMinValuesForPatterns = 20;
-  /// Values that average more words than this are treated as text, unless there are few distinct
-  /// values.
+  /// A column whose values average more than this many words is treated as text, unless it has few
+  /// distinct values.
   static constexpr std::uint64_t kMaxCategoryWords = 3;
 
   std::array<TypeCounts, kWriterTypes> types{};
   /// Statistics of the lists and objects. The other fields do not count these values.
   NestingProfile nesting{};
   double rows = 0.0;         ///< The number of rows that the profile represents.
-  double filled_rows = 0.0;  ///< The number of these rows that have a value.
+  double filled_rows = 0.0;  ///< How many of those rows have a value in this column.
   std::uint64_t values = 0;  ///< The number of non-missing sampled values.
   MissingSpellings missing{};
   DistinctValues distinct{};
   NumberProfile numbers{};
   /// The date statistics for each DateOrder. kMonthFirst is only tried on request.
   std::array<DateProfile, 4> dates{};
-  bool do_orders_differ = false;  ///< True if reading the day first changes some date.
-  /// The total number of rows in the parts that probably use day-first dates, judging by their dot
-  /// separators or their decimal comma.
+  /// True if at least one date has a different meaning when it is read day-first.
+  bool do_orders_differ = false;
+  /// The total number of rows in parts whose dates are probably day-first, because the dates are
+  /// separated by dots or the part uses a decimal comma.
   double rows_hinting_day_first = 0.0;
   WordProfile words{};
   Example first{};
   Example first_ambiguous_date{};
 
   /// Returns the profile of `values`, which must be in input order. `rows` is the number of rows
-  /// that the values represent. Empty values may be omitted. `order` is an additional DateOrder to
-  /// try.
+  /// that the values represent. The caller may omit empty values. `order` is an additional
+  /// DateOrder to try.
   [[nodiscard]] static ColumnProfile from_values(std::span<const SampledValue> values, double rows,
                                                  std::optional<DateOrder> order = std::nullopt);
 

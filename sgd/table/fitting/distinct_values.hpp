@@ -28,7 +28,8 @@ struct DistinctValues {
   /// The values with the smallest hashes, sorted by hash. A part may choose not to send its hashes.
   std::vector<Entry> smallest{};
 
-  /// Returns the synopsis of one part, given the hash of each occurrence.
+  /// Returns the synopsis of one part. `hashes` holds the hash of every value in the part,
+  /// including repeats.
   [[nodiscard]] static DistinctValues from_hashes(const std::vector<std::uint64_t>& hashes);
   void merge(const DistinctValues& other);
 

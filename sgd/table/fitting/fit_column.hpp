@@ -10,7 +10,8 @@
 
 namespace hogwild::sgd {
 
-/// The subject of a note. Notes on one topic give the same advice, except for kOther.
+/// The subject of a note. Notes with the same topic give the same advice, unless the topic is
+/// kOther.
 enum class NoteTopic {
   kOther,
   kRareValues,
@@ -28,10 +29,11 @@ enum class NoteTopic {
 struct FittedColumn {
   /// The column with its name, kind and value format. Its statistics are not set yet.
   Column column{};
-  std::string note{};  ///< Explains a guess that the user may want to override, or is empty.
+  /// A note to the user that explains a guess they may want to override. Empty if there is none.
+  std::string note{};
   NoteTopic topic = NoteTopic::kOther;
-  /// True if the decision depended on how often values repeat, or might depend on it with more
-  /// rows. In that case, other shards need the profile's hashes.
+  /// True if the decision depended on how often values repeat, or if it might once more rows are
+  /// seen. In that case, other shards need the profile's hashes.
   bool needs_hashes = false;
 };
 

@@ -31,12 +31,13 @@ struct NestingProfile {
   void merge(const NestingProfile& other);
 
   [[nodiscard]] bool is_mostly_nested() const { return nested > 0 && 2 * nested >= values; }
-  /// Returns true if most values are lists of numbers, and some of these are shortened.
+  /// Returns true if most values are lists of numbers, and some of the lists are abbreviated with
+  /// "...".
   [[nodiscard]] bool has_shortened_arrays() const;
   /// Returns the most common list length, or nullopt if there are no numeric lists.
   [[nodiscard]] std::optional<std::uint32_t> find_usual_length() const;
-  /// Returns true if the column appears to be an embedding of the most common length. Lists of
-  /// other lengths are then errors.
+  /// Returns true if the column appears to hold embeddings whose length is find_usual_length(). In
+  /// that case, lists of any other length are errors.
   [[nodiscard]] bool is_embedding() const;
 };
 
@@ -48,8 +49,8 @@ void code(Codec& codec, NestingProfile& profile);
 [[nodiscard]] Result<TableFile> drop_unnamed_fields(TableFile file, const RecipeOptions& options,
                                                     std::vector<std::string>& notes);
 
-/// Returns true if `declared` ignores an object that contains `field`, as meta=ignored does for
-/// meta.url.
+/// Returns true if `declared` marks an object that contains `field` as ignored. For example,
+/// meta=ignored applies to meta.url.
 [[nodiscard]] inline bool ignores_object_of(const DeclaredColumn& declared,
                                             const std::string& field) {
   return declared.kind == ColumnKind::kIgnored && field.starts_with(declared.name + '.');

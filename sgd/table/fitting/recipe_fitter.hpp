@@ -29,8 +29,9 @@ namespace hogwild::sgd {
 
 /// Fits a Recipe on a sample of a table, and corrects it if the full data contradicts the sample.
 ///
-/// Call fit(). Then convert all rows with recipe() and pass their statistics to confirm(), and
-/// repeat that until it returns true. The result does not depend on the number of threads.
+/// Call fit() first. Then convert all rows with recipe() and pass their statistics to confirm().
+/// Repeat the conversion until confirm() returns true. The result does not depend on the number of
+/// threads.
 /// Thread safety: not thread-safe.
 class RecipeFitter {
  public:
@@ -43,9 +44,9 @@ class RecipeFitter {
   /// Errors: any error from profile_table() or fit_column(); an invalid cross; too many classes; a
   /// column that is declared numeric but contains no numbers.
   [[nodiscard]] Result<void> fit(const TableSample& sample, unsigned threads);
-  /// Checks the recipe against `stats`, the statistics of all rows. If they agree, records their
-  /// ranges and returns true. Otherwise corrects the recipe and returns false; the rows must then
-  /// be converted again. Fails like fit().
+  /// Checks the recipe against `stats`, the statistics of all rows. If the recipe is consistent
+  /// with them, records the column ranges and returns true. Otherwise, corrects the recipe and
+  /// returns false; the rows must then be converted again. Returns the same errors as fit().
   [[nodiscard]] Result<bool> confirm(const TableStats& stats);
   /// Sets the categories, knots and document frequencies from `sample`, which must be the sample
   /// passed to fit(). Call this whenever confirm() returns false, because column kinds may have
@@ -53,8 +54,8 @@ class RecipeFitter {
   [[nodiscard]] Result<void> observe_sample(const TableSample& sample, unsigned threads);
 
   /// With --auto-features, drops the curves if they are not worthwhile, and adds the crosses found
-  /// by search_crosses(). Call this after fit() and after observe_sample(), with the same `sample`.
-  /// Fails like draw_search_sample().
+  /// by search_crosses(). Call this after fit() and observe_sample(), with the same `sample`.
+  /// Returns the same errors as draw_search_sample().
   [[nodiscard]] Result<void> choose_auto_features(const TableSample& sample, TableReader& reader,
                                                   std::size_t segments, unsigned threads);
 
@@ -68,9 +69,9 @@ class RecipeFitter {
 
   /// Returns this shard's answer for round 1.
   [[nodiscard]] ShardStatistics share_profile() const;
-  /// Returns a fitter whose kinds and classes come from the merged statistics of `all` shards. If
-  /// the statistics include a sample summary, calling make_provisional_recipe() on the result
-  /// returns the common recipe. Fails like fit().
+  /// Returns a fitter whose column kinds and classes are derived from `all`, the merged statistics
+  /// of all shards. If the statistics include a sample summary, calling make_provisional_recipe()
+  /// on the result returns the common recipe. Returns the same errors as fit().
   [[nodiscard]] Result<RecipeFitter> adopt(const ShardStatistics& all) const;
   /// Returns this shard's summary of `sample` for round 2. `common` comes from adopt().
   [[nodiscard]] Result<SampleSummary> share_sample(const RecipeFitter& common,
@@ -78,7 +79,7 @@ class RecipeFitter {
                                                    unsigned threads) const;
 
   [[nodiscard]] const Recipe& recipe() const { return recipe_; }
-  /// Returns the options with which to convert rows for confirm().
+  /// Returns the conversion options to use for the rows whose statistics are passed to confirm().
   [[nodiscard]] ConversionOptions conversion_options() const;
   /// Returns a user-facing summary that lists the columns by kind.
   [[nodiscard]] std::vector<std::string> summary() const;
@@ -113,24 +114,25 @@ class RecipeFitter {
   TableProfile profile_;
   /// The decision for each of Recipe::columns. It does not include the fitted parameters.
   std::vector<FittedColumn> decisions_;
-  /// For each column whose kind was revised, values that may be missing from the sample.
+  /// The values that caused a column's kind to be revised, keyed by column name. They are stored
+  /// because the sample may not contain them.
   std::map<std::string, std::vector<std::string>> misfit_values_;
   /// Previous decisions, by column name.
   std::map<std::string, std::vector<Column>> earlier_decisions_;
   Recipe recipe_;
-  TableStats stats_;  ///< The latest statistics: of the sample, or of all rows.
+  TableStats stats_;  ///< The most recent statistics, computed from either the sample or all rows.
   /// The quantiles, histogram and categories of each column; kept only for --auto-features.
   std::vector<ColumnSample> column_summaries_;
   bool is_sample_complete_ = false;
   bool is_sample_spread_ = true;
-  /// The number of leading rows that the cross search sampled from. Unset if it sampled the whole
-  /// input.
+  /// If the cross search sampled only from the start of the input, this is the number of rows in
+  /// that prefix. Unset if it sampled the whole input.
   std::optional<std::uint64_t> searched_prefix_rows_;
   bool may_memorize_neighbours_ = false;  ///< See ChosenCrosses.
 };
 
-/// Fails if a column of `recipe` has so many invalid values in `stats` that its kind must be wrong.
-/// The error names the column. `options` must be the options used to fit the recipe.
+/// Fails if `stats` shows so many invalid values in a column of `recipe` that the column's kind
+/// must be wrong. The error names the column. `options` must be the options used to fit the recipe.
 [[nodiscard]] Result<void> validate_column_kinds(const Recipe& recipe, const TableStats& stats,
                                                  const RecipeOptions& options);
 

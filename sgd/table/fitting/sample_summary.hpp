@@ -14,8 +14,8 @@ namespace hogwild::sgd {
 
 /// Statistics of a sample whose column kinds are known, used to fit the column parameters.
 struct SampleSummary {
-  /// The sample's statistics. Only the numeric statistics and the presence of misfits are
-  /// serialized.
+  /// The sample's statistics. Serialization includes only the numeric statistics and whether there
+  /// were any misfits.
   TableStats stats{};
   std::vector<ColumnSample> columns{};  ///< One summary for each of Recipe::columns.
   std::uint64_t documents = 0;          ///< The number of rows that are not held out.
@@ -24,8 +24,8 @@ struct SampleSummary {
 };
 
 /// Summarizes `sample` using only the columns and classes of `recipe`. Words in the rows selected
-/// by `holdout` are not counted. The result does not depend on the number of threads. Fails like
-/// RowConverter::convert().
+/// by `holdout` are not counted. The result does not depend on the number of threads. Returns the
+/// same errors as RowConverter::convert().
 [[nodiscard]] Result<SampleSummary> summarize_sample(const TableSample& sample,
                                                      const Recipe& recipe,
                                                      ConversionOptions options,

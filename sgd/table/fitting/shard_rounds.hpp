@@ -22,11 +22,12 @@ struct CommonRecipe {
 
 /// Computes one shard's answers in the three rounds of shard_statistics.hpp. It does no I/O.
 ///
-/// A `request` holds the merged answers of the previous round. The functions fail if the request
-/// does not match this shard, or if the answer is too large to send.
+/// Each `request` argument holds the merged answers from the previous round. The methods fail if
+/// the request does not match this shard, or if the answer is too large to send.
 class ShardRounds {
  public:
-  /// `fitter` is the SourceFindings::fitter of the input `name`, after all its rows were read.
+  /// `name` identifies the input. `fitter` is the input's SourceFindings::fitter, taken after all
+  /// rows have been read.
   ShardRounds(std::string name, std::shared_ptr<const RecipeFitter> fitter)
       : name_(std::move(name)), fitter_(std::move(fitter)) {}
 

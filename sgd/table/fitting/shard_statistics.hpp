@@ -27,11 +27,12 @@ namespace hogwild::sgd {
 struct ShardStatistics {
   TableProfile profile{};
   std::optional<SampleSummary> sample{};
-  std::string recipe_hash{};  ///< In the answer of round 3, the result of hash_recipe().
-  std::uint64_t id = 0;       ///< Identifies a request. An answer has the id of its request.
+  std::string recipe_hash{};  ///< The result of hash_recipe(). Only set in the answer to round 3.
+  std::uint64_t id = 0;       ///< The request id. An answer carries the same id as its request.
 };
 
-/// Statistics shared by several messages. Null if the rows need no recipe, or already have one.
+/// A ShardStatistics that several messages can share. Null if the rows do not need a recipe, or
+/// already have one.
 using SharedShardStatistics = std::shared_ptr<const ShardStatistics>;
 
 /// Computes the next round's request from the `answers` to the current `request`. In round 1,

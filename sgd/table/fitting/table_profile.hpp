@@ -27,9 +27,11 @@ struct TableProfile {
 
   std::vector<std::string> names{};      ///< All named columns except the label.
   std::vector<ColumnProfile> columns{};  ///< The profile of each column in `names`.
-  std::vector<std::string> unnamed{};    ///< The numbers of the unnamed columns; not encoded.
-  std::vector<std::string> notes{};      ///< Notes about omitted nested fields; not encoded.
-  bool has_optional_columns = false;     ///< True for JSON, where other rows may have other keys.
+  /// The one-based positions of the unnamed columns. Not serialized.
+  std::vector<std::string> unnamed{};
+  std::vector<std::string> notes{};  ///< Notes about omitted nested fields. Not serialized.
+  /// True for JSON input, where different rows may have different keys.
+  bool has_optional_columns = false;
 
   /// The value for Recipe::label_unit, if the labels are regression targets.
   std::string label_unit{};
@@ -59,8 +61,8 @@ struct TableProfile {
 [[nodiscard]] std::expected<TableProfile, std::string> merge_profiles(
     std::span<const TableProfile* const> parts);
 
-/// Encodes or decodes `profile` without any examples, depending on the direction of `codec`.
-/// Decoding validates it.
+/// Encodes or decodes `profile`, depending on the direction of `codec`. Examples are omitted.
+/// Decoding validates the profile.
 void code(Codec& codec, TableProfile& profile);
 
 }  // namespace hogwild::sgd

@@ -17,7 +17,8 @@ namespace hogwild::sgd {
 /// The result of take_up_columns().
 struct ExtendedRecipe {
   Recipe recipe;
-  std::vector<std::string> notes{};  ///< One note for the user about each column with new evidence.
+  /// Notes for the user, one for each column that the new data provides information about.
+  std::vector<std::string> notes{};
 };
 
 /// Returns a copy of `recipe` in which each undecided column is assigned a kind, if `options`

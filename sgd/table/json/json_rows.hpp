@@ -31,11 +31,12 @@ namespace hogwild::sgd {
 /// A distinct key in a set of rows, and the value types seen for it.
 struct JsonKey {
   std::string name{};      ///< The path of keys from the row to the value, joined by dots.
-  bool is_nested = false;  ///< True for a field of an object within a row.
+  bool is_nested = false;  ///< True if the key belongs to an object nested inside a row.
   bool has_value = false;  ///< True if a boolean, number, string or list has been seen.
   bool has_object = false;
 
-  /// Returns false if the key merely holds an object, whose fields are the columns.
+  /// Returns true if the key is a column. A key that only holds objects is not a column, because
+  /// the objects' fields become columns instead.
   [[nodiscard]] bool is_column() const { return !name.empty() && (has_value || !has_object); }
   /// Merges in the types seen for the same key in other rows.
   void merge(const JsonKey& other) {
@@ -49,7 +50,7 @@ struct JsonKey {
 struct JsonField {
   enum class Type : std::uint8_t { kNull, kBoolean, kNumber, kString, kList, kObject };
 
-  /// An index into JsonRows::keys. The key's name is empty outside objects.
+  /// An index into JsonRows::keys. If the value is not inside an object, the key's name is empty.
   std::uint32_t key = 0;
   Type type = Type::kNull;
   // The position of the value's text in JsonRows::texts.
@@ -85,19 +86,21 @@ struct JsonRows {
   }
 };
 
-/// Parses the untrusted `text` into `rows`, which must be empty. Each line must be an object or
-/// blank. The text starts on `first_line` of `file`. On error, `rows` contains the preceding lines.
+/// Parses the untrusted `text` into `rows`, which must be empty. Each line must either be blank or
+/// hold an object. The text starts on line `first_line` of `file`. On error, `rows` contains the
+/// lines before the error.
 [[nodiscard]] Result<void> parse_json_lines(std::string_view text, const std::string& file,
                                             std::uint64_t first_line, JsonRows& rows);
 
-/// Parses the untrusted `body` of a request: an array with one element per row, or a sequence of
-/// objects such as JSON Lines. Returns a message if it is malformed or has no rows.
+/// Parses the untrusted `body` of a request. The body is either an array with one element per row,
+/// or a sequence of objects, as in JSON Lines. Returns an error message if the body is malformed or
+/// has no rows.
 [[nodiscard]] std::expected<JsonRows, std::string> parse_json_request(std::string_view body);
 
-/// The content of a list.
+/// The flattened contents of a JSON list.
 struct JsonList {
-  /// The strings, numbers and booleans at any depth, without the keys of objects. A null is stored
-  /// as an empty string.
+  /// All strings, numbers and booleans in the list, at any depth. Object keys are not included. A
+  /// null is stored as an empty string.
   std::vector<std::string> values{};
   bool is_nested = false;  ///< True if the list holds a list or an object.
 };

@@ -65,13 +65,15 @@ class PythonProcess : public std::enable_shared_from_this<PythonProcess> {
     Result<void> status_;
   };
 
-  /// Creates a process that has not started yet. `input` is the file name to use in errors.
+  /// Creates the object without starting the child process. `input` is the file name to use in
+  /// error messages.
   explicit PythonProcess(std::string input) : input_(std::move(input)) {}
   ~PythonProcess();
 
-  /// Runs the source code `program` with the `python3` on the PATH. Returns 0, or an errno value.
+  /// Runs `program`, which is Python source code, using the `python3` on the PATH. Returns 0 on
+  /// success, and an errno value on failure.
   [[nodiscard]] int start(std::string_view program);
-  /// Sends `message` to the child. The response reports any failure.
+  /// Sends `message` to the child. Any failure is reported through the returned Response.
   /// REQUIRES: a std::shared_ptr owns this process.
   [[nodiscard]] Response request(std::string_view message) const;
   /// Returns true if a request has detected that the child has exited.
@@ -80,15 +82,17 @@ class PythonProcess : public std::enable_shared_from_this<PythonProcess> {
  private:
   /// Creates a pair of connected Unix sockets. Returns false, and sets errno, on failure.
   [[nodiscard]] static bool connect(Descriptor& parent_end, Descriptor& child_end);
-  /// Terminates a child whose connection was lost, and returns an error explaining why it stopped.
+  /// Terminates the child after the connection to it was lost, and returns an error that explains
+  /// why the child stopped.
   [[nodiscard]] std::unexpected<DataError> ended_early_error() const;
 
   std::string input_;
   std::optional<pid_t> pid_;
   mutable std::atomic<bool> has_ended_ = false;
-  Descriptor control_;   ///< The socket over which the child receives the socket of each request.
+  Descriptor control_;   ///< The socket used to send each request's own socket to the child.
   Descriptor messages_;  ///< An anonymous file that captures the child's standard error.
-  Descriptor lifeline_;  ///< A pipe without data. When it closes, the kernel kills the child.
+  /// A pipe that carries no data. When it is closed, the kernel kills the child.
+  Descriptor lifeline_;
 };
 
 }  // namespace hogwild::sgd

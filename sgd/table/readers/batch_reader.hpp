@@ -23,7 +23,7 @@ class BatchReader {
   /// kNoField contains only missing values. The strings are valid for the lifetime of this reader.
   /// Returns false at the end of the input, or once all records before an error have been returned.
   [[nodiscard]] virtual bool read(std::span<const std::size_t> fields, RecordBatch& batch) = 0;
-  /// Returns the error that stopped reading, or success.
+  /// Returns the error that stopped the reader, if any.
   [[nodiscard]] virtual Result<void> status() const { return {}; }
   /// Returns the location of `field` in record `row` of the last batch. The `count` field of the
   /// result is 0.

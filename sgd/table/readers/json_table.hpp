@@ -23,21 +23,23 @@ namespace hogwild::sgd {
 /// Collects the distinct keys of many chunks, in bounded memory. Thread safety: not thread-safe.
 class JsonKeys {
  public:
-  /// The maximum number of top-level keys, and separately of nested fields. If there are more, the
-  /// keys are data rather than column names, as in an object that maps words to counts.
+  /// The maximum number of top-level keys. The same limit applies separately to nested fields. An
+  /// input with more keys is using them as data rather than as column names, as in an object that
+  /// maps words to counts.
   static constexpr std::size_t kMaxKeys = 20'000;
 
   /// Creates an empty set. The keys in `wanted` are exempt from the limit.
   explicit JsonKeys(std::set<std::string> wanted = {}) : wanted_(std::move(wanted)) {}
 
   void add(std::span<const JsonKey> keys);
-  /// Returns the key `name`, or null. The pointer is valid until the next add().
+  /// Returns the key called `name`, or null if there is none. The pointer is valid until the next
+  /// call to add().
   [[nodiscard]] const JsonKey* find(const std::string& name) const;
   /// Returns true if any row has the column `name`, even if its value is null.
   [[nodiscard]] bool has_column(const std::string& name) const;
   /// Returns the keys in the order of their first appearance.
   [[nodiscard]] std::span<const JsonKey> list() const { return keys_; }
-  /// Returns the names of the keys that are columns, in the same order.
+  /// Returns the names of the keys that are columns, in the same order as list().
   [[nodiscard]] std::vector<std::string> list_columns() const;
   /// Returns true if the number of top-level keys has reached the limit.
   [[nodiscard]] bool is_full() const { return flat_count_ >= kMaxKeys; }
@@ -75,8 +77,9 @@ class JsonBatchReader final : public BatchReader {
   bool is_request_ = false;
   bool has_true_lines_ = true;
   Result<void> status_;
-  std::vector<std::size_t> field_of_key_;  ///< For each of JsonRows::keys, a field or kNoField.
-  std::deque<std::string> rewritten_;      ///< Storage for numbers rewritten with a decimal comma.
+  /// Maps each of JsonRows::keys to its field index, or to kNoField.
+  std::vector<std::size_t> field_of_key_;
+  std::deque<std::string> rewritten_;  ///< Storage for numbers rewritten with a decimal comma.
   // The last batch.
   std::vector<std::vector<ValueArray*>> columns_of_field_;
   std::size_t first_ = 0;

@@ -23,13 +23,13 @@ class ArrowBatch;
 /// The field index that means "no such column".
 inline constexpr std::size_t kNoField = static_cast<std::size_t>(-1);
 
-/// The syntax and column names of one table or text file. A line of text is treated as a record
-/// with two unnamed fields: the label, which may be empty, and the text.
+/// The syntax and column names of one table file or plain text file. A line of plain text is
+/// treated as a record with two unnamed fields: the label, which may be empty, and the text.
 struct TableFile {
   std::string name{};  ///< The file name to use in messages.
   bool is_one_of_several = false;
   InputFormat format = InputFormat::kTable;
-  bool is_binary = false;  ///< True if each chunk is an ArrowBatch, and not text.
+  bool is_binary = false;  ///< True if each chunk is an ArrowBatch rather than text.
   bool is_json = false;    ///< True for JSON Lines, where each chunk may have different columns.
   CsvDialect dialect{};
   /// True until the first quote is seen and the quoting style is detected.
@@ -37,19 +37,20 @@ struct TableFile {
   char decimal_separator = '.';
   bool has_header = false;            ///< True if the file contains column names.
   std::size_t header_bytes = 0;       ///< The length of the text before the first record.
-  std::vector<std::string> header{};  ///< The header's fields as they are written.
+  std::vector<std::string> header{};  ///< The header fields, exactly as they appear in the file.
   /// The unique name of each column, or an empty string for an unnamed column.
   std::vector<std::string> names{};
   /// Maps each name to its index in `names`.
   std::unordered_map<std::string, std::size_t> fields{};
-  std::set<std::string> nested_names{};  ///< The `names` that are fields of objects, such as a.b.
+  /// The subset of `names` that refers to fields of nested objects, such as a.b.
+  std::set<std::string> nested_names{};
   bool has_bare_quotes = false;      ///< True if unquoted fields contain quotes, as in `5" pipe`.
   bool has_labeled_lines = false;    ///< Text only: true if the first lines have a label.
   std::vector<std::string> notes{};  ///< Guesses to report to the user.
   /// Values of the partition columns, which come from the file's path and are last in `names`.
   std::vector<std::string> partition_values{};
 
-  /// Returns the number of fields in the text of a record.
+  /// Returns the number of fields in a record, excluding the partition columns.
   [[nodiscard]] std::size_t width() const { return names.size() - partition_values.size(); }
   /// Returns the index of the field that holds the column `column_name`, or kNoField.
   [[nodiscard]] std::size_t find_field(const std::string& column_name) const {
@@ -75,7 +76,8 @@ struct TableHints {
                                               bool is_whole, const TableHints& hints,
                                               const TableFile* first = nullptr);
 
-/// Returns the description of the binary file `name`, taking the columns from its `first` batch.
+/// Returns the description of the binary file `name`. The columns are taken from `first`, the
+/// file's first batch.
 [[nodiscard]] TableFile describe_binary_table(std::string name, const ArrowBatch& first,
                                               const TableHints& hints);
 
@@ -92,14 +94,17 @@ void settle_quoting(std::string_view text, bool is_whole, TableFile& file);
 struct TableChunk {
   std::shared_ptr<const TableFile> file{};
   TextBuffer text{};
-  std::size_t header_bytes = 0;  ///< The length of the text to skip, at the start of a file.
+  /// The number of bytes to skip if the chunk is at the start of a file.
+  std::size_t header_bytes = 0;
   std::uint64_t first_line = 1;  ///< The line on which `text` starts.
   std::uint64_t line_count = 0;
-  /// True if `first_line` is counted from the start of the file, and not from the middle.
+  /// True if `first_line` is an absolute line number, rather than relative to some point within the
+  /// file.
   bool has_true_lines = true;
 };
 
-/// Returns all of `text` as one chunk, as if it were the file `name`. Fails like inspect_table().
+/// Returns all of `text` as one chunk, as if it were the file `name`. Returns the same errors as
+/// inspect_table().
 [[nodiscard]] Result<TableChunk> make_table_chunk(std::string name, TextBuffer text,
                                                   const TableHints& hints);
 
@@ -114,8 +119,8 @@ void detect_decimal_separator(std::span<const TableChunk> chunks, const TableHin
 
 /// Iterates over the records in a textual TableChunk. Each record has exactly one field per column.
 ///
-/// It skips repetitions of the header, as in concatenated files. It also skips blank lines, except
-/// in plain text and in single-column tables, where a blank line is a valid record.
+/// The cursor skips repeated header lines, which occur in concatenated files. It also skips blank
+/// lines, except in plain text and in single-column tables, where a blank line is a valid record.
 /// Thread safety: not thread-safe.
 class RecordCursor {
  public:
@@ -124,10 +129,12 @@ class RecordCursor {
 
   /// Advances to the next record. Returns false at the end or on an error; see status().
   [[nodiscard]] bool next();
-  /// Returns the error that ended reading (bad quotes or a wrong number of fields), or success.
+  /// Returns the error that stopped the cursor, if any: either malformed quoting or a wrong number
+  /// of fields.
   [[nodiscard]] const Result<void>& status() const { return status_; }
 
-  /// Returns the fields of the current record. Their text is valid as long as this cursor.
+  /// Returns the fields of the current record. Their text remains valid for the lifetime of this
+  /// cursor.
   [[nodiscard]] std::span<const std::string_view> fields() const { return fields_; }
   /// Returns fields()[index] with its surrounding whitespace intact.
   [[nodiscard]] std::string_view read_untrimmed(std::size_t index) {

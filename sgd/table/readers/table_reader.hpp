@@ -38,7 +38,8 @@ struct TableSample {
 /// Thread safety: read() may be called concurrently for different segments.
 class TableReader {
  public:
-  /// Returns the next chunk of a segment, or nullopt at its end or after an error.
+  /// A function that returns the next chunk of a segment. It returns nullopt at the end of the
+  /// segment or after an error.
   using ChunkStream = std::function<std::optional<TableChunk>()>;
   /// Consumes all chunks of a segment. For text input, `origin` is the segment's location.
   using Consumer = std::function<Result<void>(const ChunkStream& next, const TextSegment& origin)>;
@@ -46,7 +47,8 @@ class TableReader {
   /// Parameters for reading a segment.
   struct Request {
     const Recipe& recipe;
-    /// The columns that are needed, or null for all. A reader may leave the others empty.
+    /// The columns to read, or null to read all columns. A reader may leave the other columns
+    /// empty.
     const std::set<std::string>* columns;
     const ReadOptions& options;
   };
@@ -66,7 +68,7 @@ class TableReader {
 
   /// Returns notes for the user about the syntax that was guessed for the segments read so far.
   [[nodiscard]] virtual std::vector<std::string> list_guesses() const { return {}; }
-  /// Returns true if the column names are known from the segments read so far.
+  /// Returns true if the segments read so far have provided the column names.
   [[nodiscard]] virtual bool has_columns() const { return true; }
   /// Works like Source::fetch_version().
   [[nodiscard]] virtual Result<InputVersion> fetch_version() const { return InputVersion{}; }

@@ -14,7 +14,7 @@
 
 namespace hogwild::sgd {
 
-/// The files of one table or text, in order.
+/// The ordered list of files that make up one table or text input.
 struct TableInput {
   /// One file, with a display name for messages and the path used to read it.
   struct File {
@@ -26,8 +26,9 @@ struct TableInput {
   explicit TableInput(std::string path);
 
   /// Copies standard input and pipes to anonymous files, so that they can be sampled and read more
-  /// than once. Large inputs are spilled to disk if `storage` allows it, and the others stay in
-  /// memory. Throws std::system_error if the disk is full, or if a tmpfs would use too much memory.
+  /// than once. Large inputs are spilled to disk if `storage` allows it; otherwise, the copies stay
+  /// in memory. Throws std::system_error if the disk is full, or if a tmpfs would use too much
+  /// memory.
   [[nodiscard]] Result<void> make_seekable(const StorageLimits& storage, ProgressMeter* progress);
 
   std::string name;  ///< The path or pattern exactly as the user typed it.
@@ -53,7 +54,8 @@ class TableFileReader {
 
   /// Returns the next chunk, or nullopt at the end of the file or after an error.
   [[nodiscard]] std::optional<TableChunk> next();
-  /// Returns the first error from reading, decompressing or inspecting the file, or success.
+  /// Returns the first error that occurred while reading, decompressing or inspecting the file, if
+  /// any.
   [[nodiscard]] const Result<void>& status() const { return status_; }
   /// Returns the description of the file. It is null if opening failed.
   [[nodiscard]] const std::shared_ptr<const TableFile>& file() const { return file_; }

@@ -15,7 +15,8 @@ namespace hogwild::sgd {
 struct InputSchema {
   /// The input format. Set only for CSV and text, which are converted by a Recipe.
   std::optional<InputFormat> format{};
-  std::uint32_t array_columns = 0;  ///< The width of an array, or 0.
+  /// The number of columns if the input is an array, and 0 otherwise.
+  std::uint32_t array_columns = 0;
   std::uint32_t feature_count = 0;  ///< The highest one-based id, or 0 if it is unknown.
   /// The number of rows. It is used with `nonzeros` to detect sparse rows that are really a dense
   /// table.
@@ -38,7 +39,8 @@ struct InputSchema {
 };
 
 /// Checks that a model trained on the schema `trained` can read the schema `given`. If not, returns
-/// a message that describes both. Column names are checked later, when RowConverter looks them up.
+/// an error message that describes both schemas. Column names are checked later, when RowConverter
+/// looks them up.
 ///
 ///   trained on     accepts
 ///   CSV or text    the same format, and sparse rows if `is_converted` by its recipe

@@ -31,7 +31,7 @@
 
 namespace hogwild::sgd {
 
-/// The inputs that need a Recipe: `LABEL<TAB>TEXT` lines, or tables with named columns.
+/// The input formats that need a Recipe: `LABEL<TAB>TEXT` lines, and tables with named columns.
 enum class InputFormat : std::uint8_t { kText, kTable };
 
 /// The names of the InputFormat values in options, model files and messages.
@@ -51,8 +51,8 @@ struct DeclaredColumn {
   std::optional<unsigned> first_year{};
   std::optional<std::string> zone{};  ///< A time zone name; see TimeZone::load().
 
-  /// Returns true if `column` agrees with this declaration, or if an update could still make it
-  /// agree.
+  /// Returns true if `column` matches this declaration. An undecided column also matches, because a
+  /// later update can still assign it the declared kind.
   [[nodiscard]] bool matches(const Column& column) const;
 
   friend bool operator==(const DeclaredColumn&, const DeclaredColumn&) = default;
@@ -63,8 +63,8 @@ struct CsvOptions {
   char delimiter = '\0';
   std::optional<Quoting> quoting{};
   char decimal_separator = '\0';  ///< '.' or ','
-  /// Whether the file has a header. The default is the same as for the training data, or true if
-  /// there is no training data.
+  /// Whether the file has a header. Defaults to the setting used for the training data, or to true
+  /// if there is no training data.
   std::optional<bool> has_header{};
 };
 
@@ -84,13 +84,17 @@ struct RecipeOptions {
   /// The user's column declarations, which override the inferred kinds.
   std::vector<DeclaredColumn> columns{};
   std::vector<std::string> crosses{};  ///< The requested crosses; see Cross::parse().
-  bool has_splines = false;            ///< If true, numeric columns get knots.
-  /// Selects the test rows. Words in these rows are not used for fitting.
+  bool has_splines = false;            ///< If true, spline knots are fitted for numeric columns.
+  /// Selects the held-out test rows. Words in these rows are not used for fitting.
   std::optional<Holdout> holdout{};
-  bool has_char_ngrams = false;    ///< See CharacterTokenizer.
-  bool has_auto_features = false;  ///< If true, search_crosses() adds to `crosses`.
-  std::optional<Loss> loss{};      ///< The loss for search_crosses(), if it was given.
-  bool may_omit_curves = false;  ///< True if `has_splines` is only implied by `has_auto_features`.
+  bool has_char_ngrams = false;  ///< See CharacterTokenizer.
+  /// If true, the crosses found by search_crosses() are added to `crosses`.
+  bool has_auto_features = false;
+  /// The loss for search_crosses() to use, if the user specified one.
+  std::optional<Loss> loss{};
+  /// True if the user did not request splines explicitly, and `has_splines` is set only because
+  /// `has_auto_features` implies it. The curves may then be dropped.
+  bool may_omit_curves = false;
   /// True if other nodes have additional rows, which may contain other keys.
   bool is_shard = false;
   std::vector<std::string> late_keys{};  ///< JSON Lines keys that an earlier sample missed.
@@ -111,22 +115,25 @@ struct RecipeOptions {
 /// sorted and numbered from 1.
 struct Recipe {
   InputFormat format = InputFormat::kText;
-  unsigned hash_bits = 18;   ///< The number of bits in a hash bucket index, from 1 to 24.
-  unsigned ngrams = 1;       ///< The maximum number of words in a term, from 1 to 5.
-  bool has_splines = false;  ///< True if numeric columns get knots where their values allow it.
+  unsigned hash_bits = 18;  ///< The number of bits in a hash bucket index, from 1 to 24.
+  unsigned ngrams = 1;      ///< The maximum number of words in a term, from 1 to 5.
+  /// True if spline knots are fitted for numeric columns that have suitable values.
+  bool has_splines = false;
   /// True if texts are also split into character n-grams; see CharacterTokenizer.
   bool has_char_ngrams = false;
   bool has_auto_features = false;  ///< True if the cross search was used to extend `crosses`.
-  // The syntax of the training data, used as the default if a later file is ambiguous.
+  // The syntax of the training data. It is the default for later files whose syntax is ambiguous.
   char delimiter = ',';
   char decimal_separator = '.';
   bool has_header = true;  ///< If false, the columns are named 1, 2, ….
   /// The quoting style, if the user specified one. It overrides automatic detection.
   std::optional<Quoting> quoting{};
 
-  std::string label_column{};      ///< The name of a table's label column, if it had one.
-  std::size_t label_position = 0;  ///< How many of `columns` came before the label column.
-  std::string label_unit{};        ///< A suffix that regression targets may have.
+  std::string label_column{};  ///< The name of a table's label column, if it had one.
+  /// The position of the label column, given as the number of `columns` that preceded it.
+  std::size_t label_position = 0;
+  /// An optional unit suffix that is allowed on regression targets.
+  std::string label_unit{};
   /// The class names. Element i is the name of label i + 1. Empty if the labels are numeric.
   std::vector<std::string> classes{};
   /// A sorted list of strings, such as "NA", that are treated as a missing label. They are the
@@ -138,11 +145,12 @@ struct Recipe {
 
   std::uint64_t document_count = 0;  ///< The number of sampled training rows.
   DocumentFrequencies document_frequency{};
-  /// In a model, the sorted features that occurred in training but have no weight. Prediction uses
-  /// them to distinguish values that have no effect from values that were never seen in training.
+  /// The sorted ids of the features that occurred in training but have no weight in the model.
+  /// Prediction uses this list to distinguish values that have no effect from values that were
+  /// never seen in training.
   std::vector<std::uint32_t> unweighted_features{};
 
-  /// Returns true if all features are the unchanged values of numeric columns.
+  /// Returns true if every feature is simply the raw value of a numeric column.
   [[nodiscard]] bool is_plain_matrix() const;
   /// Returns true if `trait` is set for any column.
   [[nodiscard]] bool has_column(bool ColumnTraits::*trait) const;
@@ -189,7 +197,7 @@ void code(Codec& codec, SharedRecipe& recipe);
 /// The hash excludes observed statistics such as ranges, which continued training may widen.
 [[nodiscard]] std::string hash_recipe(const SharedRecipe& recipe);
 
-/// The range of values observed in one column of some training rows.
+/// The range of values observed in one column, over a set of training rows.
 struct ColumnRange {
   std::uint64_t column = 0;  ///< An index into Recipe::columns.
   ObservedRange seen{};
@@ -203,9 +211,10 @@ struct ColumnRange {
 void widen_ranges(const std::vector<ColumnRange>& ranges, Recipe& recipe);
 /// Widens the ranges in `recipe` to include the values of the training rows summarized in `stats`.
 void widen_ranges(const TableStats& stats, Recipe& recipe);
-/// Returns a copy of `recipe` with Column::forget_range() applied, or null if `recipe` is null.
+/// Returns a copy of `recipe` without the columns' training ranges (see Column::forget_range()).
+/// Returns null if `recipe` is null.
 [[nodiscard]] SharedRecipe copy_without_ranges(const SharedRecipe& recipe);
-/// Returns a copy of `recipe` with Column::forget_values() applied.
+/// Returns a copy of `recipe` without the hashes of training values; see Column::forget_values().
 [[nodiscard]] Recipe copy_without_values(Recipe recipe);
 /// Maps `features` from their ids in the recipe `from` to their ids in the recipe `to`. The new
 /// recipe may use columns that `from` ignores. The order of the ids is preserved.

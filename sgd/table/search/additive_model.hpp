@@ -41,7 +41,8 @@ class AdditiveModel {
   /// Adds a curve over `numbers`, where NaN means missing.
   /// REQUIRES: there are at least two `knots`, in ascending order.
   void add_curve(std::span<const double> numbers, std::span<const double> knots);
-  /// Updates all terms until the loss barely decreases. A sweep takes O(rows·terms·outputs) time.
+  /// Updates all terms repeatedly until the loss converges. Each sweep takes O(rows·terms·outputs)
+  /// time.
   void fit();
   /// Updates only the term that was added last.
   void fit_last_term();
@@ -71,7 +72,8 @@ class AdditiveModel {
   /// norm.
   struct Direction {
     std::vector<double> values{};
-    bool is_contrast = false;  ///< True if this component is only a small part of its column.
+    /// True if this component accounts for only a small fraction of the column's sum of squares.
+    bool is_contrast = false;
   };
   struct Output {
     std::vector<double> scores{};

@@ -11,7 +11,7 @@ namespace hogwild::sgd {
 /// REQUIRES: the factor has no slope, and `source` is its column.
 [[nodiscard]] Cells assign_cells(const Factor& factor, const Column& source,
                                  const SearchSample& sample);
-/// Returns a cell for each combination of `a` and `b`.
+/// Returns the product of `a` and `b`, which has one cell for each pair of their cells.
 /// REQUIRES: there are at most 2^16 combinations.
 [[nodiscard]] Cells combine_cells(const Cells& a, const Cells& b);
 
@@ -39,7 +39,8 @@ class GainEstimator {
   [[nodiscard]] double measure_significance(const Cells& cells) const;
 
  private:
-  /// Sums over units, scaled so that the average unit has curvature 1 and gains are in nats.
+  /// Sums over units. They are scaled so that the mean curvature per unit is 1 and gains are
+  /// measured in nats.
   struct alignas(16) Sums {
     float gradient = 0.0F;
     float curvature = 0.0F;
@@ -52,8 +53,8 @@ class GainEstimator {
     }
   };
 
-  /// Calls visit(cell, sums) for each unit and each cell that it occupies. `rows` has the per-row
-  /// sums.
+  /// Calls visit(cell, sums) for each unit and each cell that the unit occupies. `rows` holds the
+  /// per-row sums.
   void for_each_unit(const std::vector<Sums>& rows, const Cells& cells, const auto& visit) const;
 
   double dispersion_;

@@ -18,14 +18,15 @@ struct SearchSample {
   std::vector<double> labels{};
   /// The positive sample weight of each row. The mean is 1 unless `has_frequencies` is true.
   std::vector<double> sample_weights{};
-  /// True if the sample weights are frequency weights, which count units.
+  /// True if the sample weights are frequency weights, so that a weight is a count of units.
   bool has_frequencies = false;
   /// The CrossValue::position values, indexed by recipe column, lane and row. Some columns have no
   /// lanes.
   std::vector<std::vector<std::vector<double>>> positions{};
   /// The first row of each multi-row unit, followed by the total row count.
   std::vector<std::size_t> unit_starts{};
-  /// If the sample was drawn from only a prefix of the input, the number of rows in that prefix.
+  /// If the sample was drawn only from a prefix of the input, this is the number of rows in that
+  /// prefix.
   std::optional<std::uint64_t> prefix_rows{};
 
   [[nodiscard]] std::size_t row_count() const { return labels.size(); }

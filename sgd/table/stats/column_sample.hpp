@@ -20,7 +20,7 @@ inline constexpr std::size_t kMaxCategories = 10'000;
 /// The maximum number of dimensions in an embedding.
 inline constexpr std::uint32_t kMaxEmbeddingLength = 65'536;
 
-/// A column can be cut into at most this many bins.
+/// The maximum number of bins that a column can be divided into.
 inline constexpr unsigned kMaxBins = 256;
 
 /// Specifies which summaries of a numeric column are needed. A shard reveals only these summaries.
@@ -38,10 +38,11 @@ struct CategoryCount {
   double rows = 0.0;
 };
 
-/// Counts the rows of each category. Thread safety: not thread-safe.
+/// Counts the number of rows in each category.
+/// Thread safety: not thread-safe.
 class CategoryCounter {
  public:
-  /// Adds `rows` rows with the category `key`.
+  /// Adds `rows` to the count of the category `key`.
   void add(std::string_view key, double rows = 1.0);
   /// Returns the categories in order of first occurrence.
   [[nodiscard]] std::span<const CategoryCount> counts() const { return counts_; }
@@ -50,8 +51,8 @@ class CategoryCounter {
   [[nodiscard]] std::uint64_t& find_slot(std::uint64_t hash, std::string_view key);
 
   std::vector<CategoryCount> counts_;
-  /// A hash table with linear probing. Each slot packs the upper half of a hash with an index into
-  /// `counts_` plus 1.
+  /// A hash table with linear probing. Each slot packs the upper half of a hash together with a
+  /// one-based index into `counts_`.
   std::vector<std::uint64_t> slots_;
 };
 
@@ -73,12 +74,13 @@ struct ColumnSample {
   /// Up to kMaxCategories categories with their row counts, sorted by key.
   std::vector<CategoryCount> categories{};
   double terms = 0.0;  ///< The number of distinct terms per text, summed over all texts.
-  /// Up to kMaxBins ascending bins, each given by its lowest number and its number of rows.
+  /// A histogram with up to kMaxBins bins, in ascending order. Each bin is stored as its lowest
+  /// value and its row count.
   ValueSketch histogram{};
   ValueSketch frequent_values{};  ///< Up to kMaxCategories sorted numbers, with their row counts.
   std::vector<NumberStats> dimensions{};  ///< Statistics for each dimension of an embedding.
 
-  /// Returns the statistics of the `chunks` of one column, except for its terms.
+  /// Computes the statistics of one column from its `chunks`. The terms are not counted.
   [[nodiscard]] static ColumnSample from_values(std::span<const ColumnValues* const> chunks,
                                                 NumberUses uses);
   /// Merges the statistics in `parts`.

@@ -12,16 +12,19 @@ namespace hogwild::sgd {
 
 /// Adds up the TableStats of the segments of an input, which may arrive in any order.
 ///
-/// The statistics of a small file are larger than its rows, so consecutive segments are merged as
-/// early as possible. Thread safety: not thread-safe.
+/// The statistics of a small file take more memory than its rows, so consecutive segments are
+/// merged as early as possible.
+/// Thread safety: not thread-safe.
 class SegmentStats {
  public:
   /// Creates an empty accumulator. Normally, a segment is only merged after all earlier segments,
-  /// so that rounding does not depend on the order of arrival. If `expects_gaps` is true, any
-  /// adjacent segments are merged; the counts, ranges and first occurrences are still exact.
+  /// so that rounding does not depend on the order of arrival. If `expects_gaps` is true, adjacent
+  /// segments are merged without waiting for earlier ones. The counts, ranges and first occurrences
+  /// are still exact in that case.
   explicit SegmentStats(bool expects_gaps) : expects_gaps_(expects_gaps) {}
 
-  /// Adds the `stats` of all rows of `segment`, unless that segment has been added before.
+  /// Adds `stats`, which must cover all rows of `segment`. Does nothing if that segment has already
+  /// been added.
   void add(std::size_t segment, TableStats stats) {
     const auto next = runs_.upper_bound(segment);
     if (next != runs_.begin() && segment < std::prev(next)->second.end) return;
@@ -54,7 +57,7 @@ class SegmentStats {
   };
   using Runs = std::map<std::size_t, Run>;  ///< Keyed by first segment.
 
-  /// Merges the directly following runs into the run at `position`, unless that run is still
+  /// Merges the run at `position` with the runs that immediately follow it, unless it is still
   /// waiting for earlier segments.
   void extend(Runs::iterator position) {
     auto& [first, run] = *position;

@@ -24,16 +24,17 @@ namespace hogwild::sgd {
 
 class Codec;
 
-/// Counts the values of some kind in a table, and remembers the first one for a message.
+/// Counts the values in a table that meet some condition, and records the first one for use in
+/// messages.
 struct Occurrences {
   std::uint64_t count = 0;
   std::string value{};
-  /// The file of the first occurrence. Empty if the values are on other nodes.
+  /// The file that contains the first occurrence. Empty if the values were found on other nodes.
   std::string file{};
   TextPosition position{};
   /// True if the line number is known and is counted from the start of the file.
   bool has_true_line = false;
-  /// True if messages should name the file, because the input has several.
+  /// True if messages should include the file name, because the input consists of several files.
   bool is_file_named = false;
 
   /// Adds the occurrences of a later part of the input.
@@ -42,7 +43,7 @@ struct Occurrences {
   [[nodiscard]] std::string format_place() const;
   /// Returns `such as "VALUE" in PLACE`.
   [[nodiscard]] std::string format_example() const;
-  /// Returns an error at the first occurrence.
+  /// Returns an error that points to the location of the first occurrence.
   [[nodiscard]] std::unexpected<DataError> error(std::string reason) const {
     return error_at(file, has_true_line ? position : TextPosition{0, 0}, std::move(reason));
   }
@@ -60,7 +61,7 @@ struct NumberRange {
   [[nodiscard]] NumberRange widen(double margin) const { return {min - margin, max + margin}; }
   /// Returns true if `number` lies outside this range. Returns false for NaN.
   [[nodiscard]] bool excludes(double number) const { return number < min || number > max; }
-  /// Returns the nearest number in this range. NaN stays NaN.
+  /// Returns `number` clamped to this range. NaN is returned unchanged.
   [[nodiscard]] double clamp(double number) const { return std::clamp(number, min, max); }
 
   friend bool operator==(const NumberRange&, const NumberRange&) = default;
@@ -102,7 +103,7 @@ struct MissingSpellings {
 
   std::set<std::string, std::less<>> texts{};
 
-  /// Adds `text`, unless it is empty or too long, or the set is full.
+  /// Adds `text` to the set. Does nothing if `text` is empty or too long, or if the set is full.
   void add(std::string_view text);
   void merge(const MissingSpellings& other);
 };
@@ -111,10 +112,11 @@ struct MissingSpellings {
 struct UnexpectedValues {
   static constexpr std::size_t kMaxExamples = 1000;
 
-  /// Values that do not parse as the column's kind, and any values of a column that was empty.
+  /// Values that cannot be parsed as the column's kind. If the column was empty in training, all of
+  /// its values are counted here.
   Occurrences invalid{};
-  /// Values of another type. Times are used as written; all other such values are also counted in
-  /// `invalid`.
+  /// Values whose type differs from the column's type. Times are still used as written. All other
+  /// values counted here are also counted in `invalid`.
   Occurrences other_type{};
   std::uint64_t misfits = 0;  ///< The number of values counted in `invalid` or `other_type`.
   std::vector<std::string> examples{};  ///< The first few misfits. Only collected while fitting.
@@ -122,14 +124,14 @@ struct UnexpectedValues {
   /// New categories, and numbers or dates far outside the training range. Only counted during
   /// prediction.
   Occurrences novel{};
-  /// Values that were clamped significantly during prediction, because a curve or date trend does
-  /// not extend that far. They include the novel values of such a column.
+  /// Values that were clamped by a significant amount during prediction, because they lie beyond
+  /// the range of a curve or date trend. In such a column, this count includes the `novel` values.
   Occurrences clamped{};
-  /// Novel values that may be mistakes. After clamping, the predictions for these values look
+  /// Novel values that were clamped and may be data errors. Clamping makes their predictions look
   /// normal.
   Occurrences clamped_outliers{};
-  /// Missing numbers or dates in a column that had none in training. Only counted during
-  /// prediction.
+  /// Missing values in a numeric or date column that had no missing values in training. Only
+  /// counted during prediction.
   Occurrences novel_missing{};
   /// Local times whose UTC offset differs from the column's fixed offset. Only counted if the
   /// column has no named time zone.
@@ -141,7 +143,7 @@ struct UnexpectedValues {
   }
   /// Returns the number of values in the prediction input that the model has learnt nothing about.
   [[nodiscard]] std::uint64_t count_unknown() const {
-    // An invalid value counts as missing, so `novel_missing` includes it unless that count is 0.
+    // Invalid values are treated as missing, so if `novel_missing` is nonzero, it includes them.
     return out_of_reach().count + std::max(novel_missing.count, invalid.count);
   }
   /// Adds the values of a later part of the input.
@@ -184,8 +186,8 @@ struct TableStats {
   void merge(TableStats later);
 };
 
-/// Adds the `later` labels to `labels`. To bound memory use, new labels are dropped once their
-/// number exceeds the maximum number of classes.
+/// Merges the label counts in `later` into `labels`. To bound memory use, new labels are dropped
+/// once the number of labels exceeds the maximum number of classes.
 void merge_labels(const LabelOccurrences& later, LabelOccurrences& labels);
 
 /// Returns `column "NAME": 3 of 100 values PROBLEM, such as "VALUE" in line 7`.

@@ -1,6 +1,7 @@
 #pragma once
 
-// The binary form in which Python sends DataFrames and Parquet; python/hogwild/_arrow.py writes it.
+// The binary format that Python uses to send DataFrames and Parquet data. It is written by
+// python/hogwild/_arrow.py.
 //
 //   batch   ROWS COLUMNS column...
 //   column  name format WRITER_TYPE OFFSET validity offsets values
@@ -31,8 +32,8 @@ namespace hogwild::sgd {
 /// A validated view of a batch in Arrow's layout.
 class ArrowBatch {
  public:
-  /// A batch has at most this many rows. Columns without values take no bytes, so the size of a
-  /// batch in bytes does not limit its rows.
+  /// The maximum number of rows in a batch. A separate limit is needed because columns without
+  /// values take up no bytes, so a batch's size in bytes does not bound its row count.
   static constexpr std::uint64_t kMaxRows = std::uint64_t{1} << 20U;
 
   /// Checks all sizes and offsets in the untrusted `bytes`, which must outlive the result. Returns

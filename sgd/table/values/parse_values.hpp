@@ -27,10 +27,11 @@ namespace hogwild::sgd {
 /// "month" for "12 months". Returns an empty view unless `text` is a number followed by a unit.
 /// Hexadecimal ids such as 7801e8d9 and sizes such as 300x250 have no unit.
 [[nodiscard]] std::string_view find_unit(std::string_view text);
-/// Returns `text` without the trailing `unit` or its plural, or unchanged if it has neither.
+/// Strips a trailing `unit`, singular or plural, from `text`. Returns `text` unchanged if it does
+/// not end in the unit.
 [[nodiscard]] std::string_view strip_unit(std::string_view text, std::string_view unit);
 
-/// Returns 1 for "true" and 0 for "false", in any case, or else nullopt.
+/// Returns 1 for "true", 0 for "false", and nullopt otherwise. The comparison is case-insensitive.
 [[nodiscard]] std::optional<double> parse_boolean(std::string_view text);
 
 inline constexpr double kDaySeconds = 24 * 3600;
@@ -40,18 +41,21 @@ enum class DateOrder : std::uint8_t {
   kMonthFirst,
   kDayFirst,
   kYearFirst,
-  kBySeparator,  ///< The day comes first if dots separate the numbers, and otherwise the month.
+  /// The day comes first if the numbers are separated by dots. Otherwise, the month comes first.
+  kBySeparator,
 };
 /// The names of the DateOrder values that can appear in options and model files.
 inline constexpr std::array<std::string_view, 3> kDateOrderNames{"mdy", "dmy", "ymd"};
 /// The start of the 100-year window that POSIX uses for two-digit years.
 inline constexpr unsigned kDefaultFirstYear = 1969;
-/// The latest start of a 100-year window in which all years have four digits.
+/// The maximum value of `first_year`. It ensures that every year in the 100-year window has four
+/// digits.
 inline constexpr unsigned kMaxFirstYear = 9900;
 
 /// A date, a time of day, or both, as written in the input.
 struct WrittenTime {
-  /// Seconds since 1970-01-01. The time is in UTC if there is an offset, and otherwise as written.
+  /// Seconds since 1970-01-01. If the input has a UTC offset, the time is converted to UTC.
+  /// Otherwise, it is taken as written.
   double seconds = 0.0;
   bool has_date = false;
   std::optional<int> offset_seconds{};  ///< The UTC offset, positive if ahead of UTC.
@@ -60,7 +64,8 @@ struct WrittenTime {
 
   /// Returns the number of days since 1970-01-01 on a clock that is `offset` seconds ahead of UTC.
   [[nodiscard]] double to_days(double offset) const;
-  /// Returns the name of the zone, or else the offset as "-05:00". REQUIRES: there is an offset.
+  /// Returns the zone name if there is one, and otherwise the offset, such as "-05:00".
+  /// REQUIRES: there is an offset.
   [[nodiscard]] std::string format_zone() const;
 };
 
@@ -93,7 +98,8 @@ struct TimeZone {
   /// UTC offsets in seconds: the initial offset, and the offset after each transition.
   std::vector<double> offsets{0.0};
 
-  /// Returns the zone `name` with the system's rules up to 2100, or nullopt if it is unknown.
+  /// Loads the time zone `name` from the system, with its rules up to the year 2100. Returns
+  /// nullopt if the zone is unknown.
   [[nodiscard]] static std::optional<TimeZone> load(const std::string& name);
   /// Returns true if the name is just a fixed offset, which has no daylight saving rules.
   [[nodiscard]] bool is_offset() const { return name.starts_with('+') || name.starts_with('-'); }
@@ -103,15 +109,16 @@ struct TimeZone {
   friend bool operator==(const TimeZone&, const TimeZone&) = default;
 };
 
-/// Returns a phrase for the type of a time, such as "a date without a time zone".
+/// Returns a description of a time value's type, such as "a date without a time zone".
 [[nodiscard]] std::string describe_time_type(bool has_date, const std::optional<std::string>& zone);
-/// Returns a phrase for the type of the value `text`: the result of describe_time_type(), "a
-/// duration" or "a number". Returns "" for any other text.
+/// Returns a description of the type of `text`: "a number", "a duration", or the result of
+/// describe_time_type(). Returns "" if `text` is none of these.
 [[nodiscard]] std::string describe_value_type(std::string_view text,
                                               DateOrder order = DateOrder::kBySeparator);
 
-/// The range of calendar values for the hour, the weekday or the month. The calendar values number
-/// all hours, weekdays and months consecutively, and a date has one value in each range.
+/// The range of calendar values that represents hours, weekdays or months. Calendar values are a
+/// single consecutive numbering of all hours, weekdays and months. Each date has one value in each
+/// range.
 struct CalendarPart {
   unsigned first;
   unsigned count;
@@ -127,7 +134,8 @@ inline constexpr unsigned kCalendarValues = 43;
   if (value < kCalendarParts[1].first) return 0;
   return value < kCalendarParts[2].first ? 1 : 2;
 }
-/// Returns the calendar value of each of kCalendarParts for `days`, a result of parse_date().
+/// Returns the calendar values of `days`, one for each entry of kCalendarParts. `days` is a result
+/// of parse_date().
 [[nodiscard]] std::array<unsigned, kCalendarParts.size()> find_calendar_values(double days);
 /// Returns the name of a calendar value, such as "hour 14", "Monday" or "March".
 [[nodiscard]] const std::string& format_calendar_value(unsigned value);

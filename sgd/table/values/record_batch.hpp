@@ -24,8 +24,8 @@ namespace hogwild::sgd {
 enum class WriterType : std::uint8_t {
   kUntyped,     ///< A CSV field, or a column without a type.
   kString,      ///< Categories, texts or formatted values, but not plain numbers.
-  kCategory,    ///< Categories, whatever their values look like.
-  kNumberOrId,  ///< Numbers in a file, where they may also be ids or row numbers.
+  kCategory,    ///< Categorical values, regardless of what they look like.
+  kNumberOrId,  ///< Numbers read from a file. They may be quantities, ids or row numbers.
   kNumber,      ///< Numbers that a program has passed as features.
   kDuration,
   kTime,
@@ -45,7 +45,7 @@ struct ValueArray {
     kIntegers,
     kFloats,
     kDoubles,
-    kDurations,  ///< Durations in seconds. The following types are also in seconds.
+    kDurations,  ///< Durations in seconds. All of the types below are also stored in seconds.
     kDates,      ///< Dates, in seconds since 1970-01-01.
     /// Seconds since 1970-01-01, in UTC if there is a zone and otherwise in local time.
     kTimestamps,
@@ -56,9 +56,9 @@ struct ValueArray {
   WriterType writer_type = WriterType::kUntyped;
   /// The trimmed values of a kStrings array. A missing value is an empty string.
   std::vector<std::string_view> strings{};
-  /// The values of any other type of array. A missing value is NaN.
+  /// The values, if the type is not kStrings. A missing value is NaN.
   std::vector<double> numbers{};
-  /// The exact values of a kIntegers array, which may be rounded in `numbers`.
+  /// The exact values of a kIntegers array. The copies in `numbers` may be rounded.
   std::vector<std::int64_t> integers{};
   /// The time zone of a kTimestamps array, as a name or an offset. May be empty.
   std::string_view zone{};
@@ -94,14 +94,14 @@ struct ValueArray {
   void keep_rows(std::span<const std::uint32_t> rows);
 };
 
-/// Returns true for a `text` such as "[0.1 0.2 ... 0.9]", in which NumPy has left out numbers.
+/// Returns true if `text` is an array that NumPy has abbreviated, such as "[0.1 0.2 ... 0.9]".
 [[nodiscard]] bool is_shortened_array(std::string_view text);
 
 /// Formats the values in a ValueArray as text, reusing its buffers between calls.
 class TextFormatter {
  public:
-  /// Returns ValueArray::append_text() of each of `values`. The views are valid until the next
-  /// call, and as long as `values` does not change.
+  /// Formats each of `values` with ValueArray::append_text(). The returned views are invalidated by
+  /// the next call, or by any change to `values`.
   [[nodiscard]] std::span<const std::string_view> format(const ValueArray& values,
                                                          char decimal_separator);
 
@@ -111,14 +111,16 @@ class TextFormatter {
   std::vector<std::string_view> views_;
 };
 
-/// Consecutive records of a table, arranged by column. It is small enough for the CPU cache.
+/// A batch of consecutive table records, stored by column. It is small enough to fit in the CPU
+/// cache.
 struct RecordBatch {
   std::vector<ValueArray> columns{};
   /// The line on which each record starts. For a binary file, this is the row number.
   std::vector<std::uint64_t> lines{};
-  /// Sorted indices of the text records that contain no value.
+  /// Sorted indices of the records whose fields are all empty. Only set for text input.
   std::vector<std::uint32_t> blank_rows{};
-  std::vector<std::uint32_t> joined_rows{};  ///< Records that stray quotes may have joined.
+  /// Indices of the records that may consist of several rows merged by stray quotes.
+  std::vector<std::uint32_t> joined_rows{};
 
   [[nodiscard]] std::size_t row_count() const { return lines.size(); }
   /// Returns the recommended maximum number of rows for a batch with `columns` columns.

@@ -42,7 +42,7 @@ namespace hogwild::sgd {
   }
   hash ^= scramble(tail);  // has no effect if there is no tail
 
-  // Mix in the length, and let each bit affect all others (fmix32).
+  // Mix in the length, then apply the avalanche step (fmix32).
   hash ^= static_cast<std::uint32_t>(bytes.size());
   hash = (hash ^ hash >> 16U) * 0x85ebca6bU;
   hash = (hash ^ hash >> 13U) * 0xc2b2ae35U;
@@ -67,8 +67,9 @@ namespace hogwild::sgd {
 /// Thread safety: not thread-safe.
 class Tokenizer {
  public:
-  /// Creates a tokenizer whose terms have 1 to `ngrams` words, joined by spaces. If `keeps_digits`,
-  /// a single digit from 0 to 9 is a word too, as in the list of ids "3|17|25".
+  /// Creates a tokenizer whose terms consist of 1 to `ngrams` words, joined by spaces. If
+  /// `keeps_digits` is true, a single digit from 0 to 9 also counts as a word, as in the id list
+  /// "3|17|25".
   explicit Tokenizer(unsigned ngrams, bool keeps_digits = true)
       : ngrams_(ngrams), keeps_digits_(keeps_digits) {}
 
@@ -95,7 +96,8 @@ class Tokenizer {
 
  private:
   void split(std::string_view text);
-  /// Consumes a run of characters of a script without spaces, and writes its pairs to `out`.
+  /// Consumes a run of characters in a script that is written without spaces, and writes each pair
+  /// of adjacent characters to `out`.
   void split_into_pairs(std::string_view& text, char*& out);
 
   unsigned ngrams_;
@@ -134,8 +136,8 @@ class CharacterTokenizer {
   static constexpr std::size_t kMinLength = 3;
   static constexpr std::size_t kMaxLength = 4;
 
-  /// Moves the next run of non-blank characters from `text` to `word_`, in lower case and between
-  /// two spaces. Returns false if there is no such run.
+  /// Consumes the next run of non-blank characters from `text`, and stores it in `word_`,
+  /// lower-cased and padded with a space on each side. Returns false if there is no such run.
   [[nodiscard]] bool take_word(std::string_view& text);
 
   std::string word_;
