@@ -83,7 +83,7 @@ std::expected<void, std::string> validate_http_files(Options& options) {
 
   // All files are readable. Now check their content.
   if (is_regular_file(token_file, error) && !read_token(token_file)) {
-    return std::unexpected(fmt::format("--http-token-file {}: expected a token in its first line",
+    return std::unexpected(fmt::format("--http-token-file {}: expected a token on the first line",
                                        token_file.string()));
   }
   if (is_regular_file(cert_file, error) && is_regular_file(key_file, error)) {

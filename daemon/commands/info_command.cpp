@@ -47,7 +47,7 @@ std::string describe_expected_input(const sgd::LinearModel& model,
     if (model.array_columns > 0) {
       return fmt::format("an array with {} columns", model.array_columns);
     }
-    return fmt::format("svmlight rows with the features 1 to {}", model.feature_count);
+    return fmt::format("svmlight rows with feature ids 1 to {}", model.feature_count);
   }
   if (model.recipe->format == sgd::InputFormat::kText) return "lines of text";
 
@@ -122,7 +122,7 @@ http::Summary summarize_model(const sgd::LinearModel& model, const http::ModelSu
   summary.push_back({"state", model.has_training_state()
                                   ? "kept for --init. The state can reveal training rows, so run "
                                     "hogwild export before you share the model"
-                                  : "none; --init would have to guess what the earlier rows were"});
+                                  : "none; --init would have to approximate the earlier rows"});
   return summary;
 }
 

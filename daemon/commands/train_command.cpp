@@ -255,7 +255,7 @@ void print_start(const TrainJob& job) {
   }
   if (const auto& initial = job.spec.initial) {
     print_prose(stdout, fmt::format("training starts from {}, which has {} nonzero weights and "
-                                    "counts as much as {:.0f} training rows",
+                                    "is weighted as {:.0f} training rows",
                                     job.learn.init.string(), initial->model.nonzero_weights(),
                                     initial->weigh(job.spec.constants.total_weight())));
   }

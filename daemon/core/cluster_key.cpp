@@ -167,7 +167,7 @@ std::expected<KeyRing, std::string> read_key_file(const std::filesystem::path& p
 KeyText generate_key_file() {
   std::array<unsigned char, ClusterKey::kBytes> secret;
   if (::RAND_bytes(secret.data(), static_cast<int>(secret.size())) != 1) {
-    throw std::runtime_error("cannot get random bytes for a key");
+    throw std::runtime_error("cannot generate random bytes for a key");
   }
 
   KeyText text(kEncodedKeyBytes, '\0');

@@ -23,7 +23,8 @@ std::optional<std::string> describe_task(const sgd::RunSpec& spec, bool is_loss_
   if (has_numbered_classes &&
       (!is_loss_given || std::ranges::any_of(labels.labels, has_fraction))) {
     return fmt::format(
-        "the labels are {} different numbers, and each is treated as a class; use --loss squared "
+        "the labels have {} distinct numeric values, and each is treated as a class; use --loss "
+        "squared "
         "to predict numbers, or --loss poisson to predict counts",
         labels.labels.size());
   }
@@ -121,8 +122,8 @@ std::vector<DataNote> list_notes_on_run(const sgd::RunSpec& spec, const sgd::Tab
   }
 
   if (spec.initial && !spec.initial->model.state) {
-    notes.push_back({.text = "the --init model has no summary of its training rows, so they are "
-                             "assumed to resemble the new rows. This happens if the model was "
+    notes.push_back({.text = "the --init model has no summary of its training rows, so those rows "
+                             "are assumed to resemble the new rows. This happens if the model was "
                              "exported, or trained without refinement",
                      .is_warning = true});
   }

@@ -53,7 +53,8 @@ void print_json_event(std::FILE* stream, LogPriority priority, std::string_view 
 
 const char* describe_exception(const std::exception& error) {
   if (is_memory_shortage(error)) {
-    return "out of memory; add memory, or raise any limit on virtual memory (ulimit -v or -d)";
+    return "out of memory; add memory, or raise the virtual memory limit if one is set (ulimit -v "
+           "or -d)";
   }
   if (is_thread_shortage(error)) {
     return "cannot start a thread; raise the limit on processes (ulimit -u or pids.max) or on "

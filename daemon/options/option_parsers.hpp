@@ -173,7 +173,7 @@ ParseResult<T> parse_value(const OptionSpec& option, std::string_view text) {
     return check_range(option, parse_finite_double(text), "a number such as 0.5 or 1e-4");
   } else if constexpr (std::same_as<T, Duration>) {
     return check_range(option, http::parse_duration(text),
-                       "a time with its unit, such as 5ms, 60s or 2m");
+                       "a duration with a unit, such as 5ms, 60s or 2m");
   } else if constexpr (std::same_as<T, sgd::Interval>) {
     return parse_interval(option, text);
   } else if constexpr (std::same_as<T, HostPort>) {
@@ -540,7 +540,8 @@ inline ParseResult<std::string> parse_cross(const OptionSpec&, std::string_view 
 
 /// Validates --reason: one line of at most 200 bytes of UTF-8.
 inline ParseResult<std::string> parse_stop_reason(const OptionSpec&, std::string_view text) {
-  return accept_if(http::is_valid_stop_reason(text), text, "a line of up to 200 bytes in UTF-8");
+  return accept_if(http::is_valid_stop_reason(text), text,
+                   "a single line of at most 200 bytes in UTF-8");
 }
 
 /// Parses the `--json` switch.

@@ -69,7 +69,7 @@ constexpr OptionSpec kOptions[] = {
      "each line is either `LABEL<TAB>TEXT` or just `TEXT`.",
      member_target<&TableOptions::format>()},
     {"label", "COLUMN", kRecipeFitting | kPredictCommand,
-     {}, "from the model or recipe, otherwise label",
+     {}, "the label column of the model or recipe, or else the column named label",
      "Name of the column to predict, or `last`. The column may contain numbers or class names. To "
      "select a nested field, use a dotted name such as meta.topic.",
      job_target<&TableOptions::label>()},
@@ -150,7 +150,7 @@ constexpr OptionSpec kOptions[] = {
      "L is the same as scikit-learn's alpha, and equals `1/(C*rows)` for LIBLINEAR's C.",
      parsed_job_target<parse_lambda, &JobOptions::lambda>(), ValueRange{0, 1e6}},
     {"bias", {}, kLearning, {}, "on",
-     "Fit an intercept, unless --bias=false. The intercept is not regularized.",
+     "Fit an intercept. The intercept is not regularized. Use --bias=false to omit it.",
      job_target<&JobOptions::bias>()},
     {"l1", "X", kLearning, {}, "0",
      "L1 regularization strength, for a sparser model. This adds `X*|w|_1` to the objective. The "
@@ -174,7 +174,7 @@ constexpr OptionSpec kOptions[] = {
      "--epochs has no effect. The model keeps its loss, regularization, class weights, positive "
      "class and threshold unless you override them. Nodes that join the run do not need --init.",
      member_target<&LearnOptions::init>()},
-    {"forget", "ROWS", kLearning, {}, "all rows it was trained on",
+    {"forget", "ROWS", kLearning, {}, "all rows that the model was trained on",
      "Limit the weight of the --init model to ROWS rows. Use this if your data drifts over time. "
      "With smaller values, the model forgets old rows faster.",
      member_target<&JobOptions::forget>()},
@@ -184,7 +184,7 @@ constexpr OptionSpec kOptions[] = {
      "refused if the new rows make a small class many times larger.",
      job_target<&JobOptions::is_forced>()},
     {"labels", "A,B[,...]", kLearning | kDataConvertCommand, {}, "from the training data",
-     "Allowed labels. Set this if later data may contain labels that do not occur in the training "
+     "Allowed labels. Set this if future data may contain labels that do not occur in the training "
      "data. A label that is not in the list causes an error.",
      {set_labels}},
     {"positive", "CLASS", kLearning | kPredictCommand | kExportCommand | kServeCommand, {},
@@ -268,13 +268,12 @@ constexpr OptionSpec kOptions[] = {
      "name is resolved again on each retry.",
      parsed_target<parse_peer_address, &NodeOptions::join>()},
     {"join-timeout", kTimeValue, kNodeCommand, {},
-     "10m. A spare node that is waiting for a job has no timeout",
+     "10m. There is no timeout for a spare node that is waiting for a job",
      "Maximum time to wait for other nodes. The timer restarts whenever there is progress. On a "
      "timeout, the exit code is 4 if the node has not entered a run yet, and 5 if it has.",
      member_target<&NodeOptions::join_timeout>(), ValueRange{0.1, kSecondsPerYear}},
     {"cluster", "NAME", kNodes, "hogwild", {},
-     "Cluster name. A node only joins nodes with the same name. Without this option, a node with "
-     "--join adopts the name of the node that it joins.",
+     "Cluster name. A node only joins nodes with the same cluster name. Without this option, a node with --join adopts the cluster name of the node that it joins.",
      parsed_target<parse_name, &NodeOptions::cluster>()},
     {"key-file", kFileValue, kNodes, {},
      "an automatically generated key, so that only your own nodes on this machine can join",
@@ -283,7 +282,7 @@ constexpr OptionSpec kOptions[] = {
      "readable by other users.",
      member_target<&NodeOptions::key_file>()},
     {"insecure", {}, kNodeCommand, {}, "off",
-     "Let other users and machines join without a key. Pass this option to every node, and use it "
+     "Let other users and machines join without a key. Pass this option to every node. Use it "
      "only on a trusted network.",
      member_target<&NodeOptions::insecure>()},
     {"mode", "MODE", kNodes, "async", {},
@@ -293,16 +292,14 @@ constexpr OptionSpec kOptions[] = {
      member_target<&NodeOptions::mode>()},
     {"shard", {}, kNodeCommand, {}, "the same data on all nodes",
      "Treat --train as this node's private shard. The rows never leave the node, and no other "
-     "node trains on them. Set --expect to the number of shards. A shard may be empty. With "
-     "--test N%, each node holds out that percentage of its own rows. If a second node has the "
-     "same rows, it is refused.",
+     "node trains on them. Set --expect to the number of shards. A shard may be empty. With --test N%, each node holds out that percentage of its own rows. A node is rejected if another node already has the same rows.",
      job_target<&JobOptions::is_sharded>()},
     {"shard-id", "N", kNodeCommand, {}, "shards are identified only by their rows",
      "Number that distinguishes shards with identical rows. Shards with different numbers may "
      "contain the same rows, which are then counted once per shard.",
      member_target<&LearnOptions::shard_id>()},
     {"split", {}, kNodes, {}, "every node holds all rows",
-     "Load only a part of the data on each node. Pass the same files to every node, and set "
+     "Load only part of the data on each node. Pass the same files to every node, and set "
      "--expect to the number of nodes. This saves time and memory on large data sets.",
      job_target<&JobOptions::is_split>()},
     {"expect", "N", kNodes, "1", {},
@@ -383,7 +380,7 @@ constexpr OptionSpec kOptions[] = {
      "Data to make predictions for. If the data has labels, the accuracy is also printed.",
      member_target<&InputOptions::data>(), {}, kPredictCommand},
     {"output", kOutputFileValue, kPredictCommand, {}, "standard output",
-     "Output file; a .csv file includes the input columns. The file contains one prediction per "
+     "Output file; a .csv file includes the input columns. The output contains one prediction per "
      "input row.",
      member_target<&PredictOptions::output>()},
     {"keep", "COLUMN", kPredictCommand, {}, "all columns for a .csv or .tsv, otherwise none",
@@ -415,13 +412,13 @@ constexpr OptionSpec kOptions[] = {
      member_target<&PredictOptions::binary_scores>()},
     {"threshold", "P", kLearning | kPredictCommand | kExportCommand | kServeCommand, {},
      "as in the model, otherwise 0.5",
-     "Predict the positive class above probability P. Lower P to predict the positive class more "
+     "Probability threshold for the positive class. The positive class is predicted if its probability exceeds P. Lower P to predict the positive class more "
      "often, or raise P to predict it less often. The threshold is stored in the model. Requires "
      "the logistic loss.",
      job_target<&JobOptions::threshold, &ModelOptions::threshold>(),
      ValueRange{0, 1, /*is_min_exclusive=*/true}},
     {"keep-state", {}, kExportCommand, {}, "off",
-     "Keep the training state, which --init needs. Note that this state can reveal training rows.",
+     "Keep the training state, which --init needs. The training state can reveal training rows.",
      member_target<&ExportOptions::keeps_state>()},
     // HTTP.
     {"http-token-file", kFileValue, kNodes | kClients,
@@ -446,8 +443,7 @@ constexpr OptionSpec kOptions[] = {
      member_target<&HttpServerOptions::http_key>()},
     // Logs.
     {"log-level", "0..3", kLearning, "1", {},
-     "Log verbosity. Level 0 shows warnings, the summary and links. Level 1 also shows progress, "
-     "which node is the coordinator, and when nodes join, leave or die. Level 2 adds the details "
+     "Log verbosity. Level 0 shows warnings, the summary and links. Level 1 also shows progress, the current coordinator, and nodes joining, leaving or failing. Level 2 adds the details "
      "of the result, and all membership changes and elections. Level 3 adds rounds and every "
      "message sent or received.",
      member_target<&LogOptions::level>(), ValueRange{0, 3}},

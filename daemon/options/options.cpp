@@ -75,7 +75,8 @@ std::string describe_refused_url(std::string_view data, const OptionSpec& option
                                  const CommandSpec& command) {
   // Buckets such as s3:// are supported, so this URL was refused for its credentials or its query.
   if (sgd::is_bucket_url(data)) {
-    return "the URL may contain only a bucket and a path; set AWS_ACCESS_KEY_ID, "
+    return "the URL may contain only a bucket and a path; for credentials and the endpoint, set "
+           "AWS_ACCESS_KEY_ID, "
            "AWS_SECRET_ACCESS_KEY and AWS_ENDPOINT_URL instead";
   }
 

@@ -176,9 +176,9 @@ std::expected<void, std::string> validate_memory(const std::string& purpose,
                                                  std::uint64_t available) {
   if (needed_bytes <= available) return {};
   constexpr double kMebibyte = 1 << 20;
-  return std::unexpected(fmt::format("{} needs {:.0f} MiB of memory, and {:.0f} MiB are available",
-                                     purpose, static_cast<double>(needed_bytes) / kMebibyte,
-                                     static_cast<double>(available) / kMebibyte));
+  return std::unexpected(fmt::format(
+      "{} needs {:.0f} MiB of memory, but only {:.0f} MiB are available", purpose,
+      static_cast<double>(needed_bytes) / kMebibyte, static_cast<double>(available) / kMebibyte));
 }
 
 std::jthread start_memory_watchdog() {

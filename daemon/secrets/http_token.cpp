@@ -25,7 +25,7 @@ std::string token_prefix(std::uint16_t http_port) { return fmt::format("hogwild-
 std::string new_token(std::uint16_t http_port) {
   std::array<unsigned char, 24> secret;
   if (::RAND_bytes(secret.data(), static_cast<int>(secret.size())) != 1) {
-    throw std::runtime_error("cannot get random bytes for a token");
+    throw std::runtime_error("cannot generate random bytes for a token");
   }
   std::string token = token_prefix(http_port);
   for (const unsigned char byte : secret) token += fmt::format("{:02x}", byte);

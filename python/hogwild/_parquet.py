@@ -439,7 +439,7 @@ def _describe_column_problem(name: str, files: list[File]) -> str | None:
         return None
     return (
         f'column "{name}" is absent from {len(lacking)} of {len(files)} files (for example, {lacking[0]}); '
-        "its values count as missing in those files"
+        "its values are treated as missing in those files"
     )
 
 

@@ -68,7 +68,7 @@ std::expected<void, std::string> parse_settings(std::string_view text, DataSourc
   const bool is_synthetic = source.kind == Kind::kSynthetic;
   source.path = text.substr(0, is_synthetic ? text.find('?') : text.rfind('?'));
   if (is_synthetic && source.path != "rcv1") {
-    return std::unexpected("the only synthetic set is synth:rcv1");
+    return std::unexpected("the only synthetic data set is synth:rcv1");
   }
   if (source.path.empty()) return std::unexpected(fmt::format("no directory; {}", kSourceSyntax));
 

@@ -256,15 +256,15 @@ std::string describe_convergence(const RunSpec& spec, const Solution& solution) 
   }
 
   if (solution.score_factor != 1.0) {
-    return fmt::format("{}; lambda {:.3g} and the score factor {:.3g} were chosen from the data",
-                       line, spec.final_lambda(&solution), solution.score_factor);
+    return fmt::format("{}; lambda {:.3g} and score factor {:.3g} were chosen from the data", line,
+                       spec.final_lambda(&solution), solution.score_factor);
   }
 
   const bool was_chosen = solution.lambda_ratio != 1.0 || spec.initial;
   return fmt::format("{}; lambda {:.3g} {}", line, spec.final_lambda(&solution),
                      was_chosen ? "was chosen from the data"
-                                : "is a default, because the rows are too few or too similar to "
-                                  "tune lambda; use --lambda to set it");
+                                : "is the default, because there are too few rows to tune it, or "
+                                  "they are too similar; use --lambda to set it");
 }
 
 }  // namespace hogwild::sgd

@@ -230,7 +230,7 @@ std::expected<void, std::string> validate_groups(const DataSummary& all, const S
   // An update does not choose λ by its groups.
   if (is_update || all.groups.empty() || all.groups.size() == kMinGroups) return {};
   return std::unexpected(fmt::format(
-      "the rows are from only {} group{}; expected at least {}, so that some can be held out",
+      "the rows belong to only {} group{}; expected at least {}, so that some can be held out",
       all.groups.size(), all.groups.size() == 1 ? "" : "s", kMinGroups));
 }
 

@@ -476,7 +476,7 @@ class TableSource final : public Source {
     for (const auto& [name, files] : files_without_key_) {
       if (!keys_.has_column(name)) continue;  // That was reported above.
       add_warnings("", {fmt::format("column \"{}\" is absent from {} of {} files (for example, "
-                                    "{}); its values count as missing in those files",
+                                    "{}); its values are treated as missing in those files",
                                     name, files.size(), input_.files.size(), *files.begin())});
     }
 

@@ -58,7 +58,7 @@ DataResult<void> record_summary(sgd::DataSummary summary, const LoadOptions& opt
 DataResult<void> validate_row_count(const sgd::TrainingRows& rows, const sgd::RunSpec& spec,
                                     const std::string& name) {
   if (rows.row_count() == spec.constants.rows) return {};
-  return bad_data({.file = name, .reason = "contains different rows from the run's data"});
+  return bad_data({.file = name, .reason = "contains rows that differ from the run's data"});
 }
 
 }  // namespace hogwild::daemon

@@ -308,7 +308,7 @@ http::ApiResult<void> NodeBackend::request_stop(std::string_view reason) {
         "the run is over; to stop a node that is serving the result, run hogwild leave HOST:PORT");
   }
   if (context_.is_leaving) {
-    return api_error(ApiError::kConflict, "this node is leaving; ask another node");
+    return api_error(ApiError::kConflict, "this node is leaving; send the request to another node");
   }
 
   // A run normally ends with more passes over the training rows. If a training file is unreadable,
@@ -341,7 +341,8 @@ http::ApiResult<void> NodeBackend::set_log_level(int level) {
 
 http::ApiResult<void> NodeBackend::remove_member(std::string_view id) {
   if (id.size() < kMinIdDigits) {
-    return api_error(ApiError::kNotFound, "expected 8 or more digits of an id; see /v1/members");
+    return api_error(ApiError::kNotFound,
+                     "expected at least the first 8 digits of a member id; see /v1/members");
   }
 
   const auto& members = context_.members().all();
@@ -354,7 +355,8 @@ http::ApiResult<void> NodeBackend::remove_member(std::string_view id) {
                      fmt::format("no member has an id that begins with {}; see /v1/members", id));
   }
   if (std::ranges::count_if(members, matches_id) > 1) {
-    return api_error(ApiError::kConflict, "several member ids have this prefix; give more digits");
+    return api_error(ApiError::kConflict,
+                     "several member ids have this prefix; specify more digits");
   }
 
   // Only a suspect or dead member can be removed.

@@ -76,11 +76,14 @@ void NodeBackend::add_training_metrics(http::MetricsWriter& out) const {
   const sgd::ReplicaStatus replica = run.replica_status();
   const http::TrainingInfo info = training();
 
-  out.gauge("hogwild_training_state", "1 for the current state of the node, 0 for the others.");
+  out.gauge("hogwild_training_state",
+            "Training state of this node: 1 for the current state, 0 for all other states.");
   for (const std::string_view name : http::kNodeStates) {
     out.sample(name == enum_name(state()), {{"state", name}});
   }
-  out.gauge("hogwild_run_outcome", "1 for the outcome of a run that has ended, 0 for the others.");
+  out.gauge(
+      "hogwild_run_outcome",
+      "Outcome of the run after it has ended: 1 for the actual outcome, 0 for all other outcomes.");
   const auto outcome = run.outcome();
   for (const std::string_view name : {"complete", "incomplete"}) {
     out.sample(outcome && outcome->name() == name, {{"outcome", name}});
@@ -115,7 +118,7 @@ void NodeBackend::add_training_metrics(http::MetricsWriter& out) const {
   out.gauge("hogwild_lookahead_ratio", "Ratio of the cluster's updates to this node's updates.")
       .sample(services_.trainer.lookahead());
   out.gauge("hogwild_replica_lag_deltas",
-            "Number of deltas by which this node lags behind a live member.")
+            "Replication lag of this node behind a live member, in deltas.")
       .sample(replica.lag);
 }
 
@@ -127,7 +130,7 @@ void NodeBackend::add_quality_metrics(const http::TrainingInfo& info,
       .sample(info.test_loss, {{"set", "test"}});
   out.gauge("hogwild_accuracy_ratio", "Latest fraction of correct predictions.")
       .sample(info.test_accuracy, {{"set", "test"}});
-  out.gauge("hogwild_rmse", "Latest root mean squared error of a regression.")
+  out.gauge("hogwild_rmse", "Latest root mean squared error of the regression model.")
       .sample(info.test_rmse, {{"set", "test"}});
   out.gauge("hogwild_r2", "Latest coefficient of determination of a regression.")
       .sample(info.test_r2, {{"set", "test"}});

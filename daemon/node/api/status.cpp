@@ -110,7 +110,7 @@ const char* describe_pending_join(const NodeContext& context) {
 
   const bool has_peer_in_run =
       std::ranges::any_of(run.list_peers(Clock::now()), &sgd::PeerStatus::has_run);
-  return has_peer_in_run ? "the state of the run has not arrived yet" : "";
+  return has_peer_in_run ? "this node has not received the state of the run yet" : "";
 }
 
 }  // namespace

@@ -171,9 +171,10 @@ std::optional<http::PathFault> AddressMonitor::find_fault(const membership::Memb
   if (path.failed_connections >= kMinFailedConnections) {
     return http::PathFault{
         name, "tcp_closed",
-        fmt::format("{} accepts no TCP connections at {}, so other nodes must read and process its "
-                    "part of the data",
-                    name, to_host_port(path.address).text()),
+        fmt::format(
+            "{} is not accepting TCP connections at {}, so other nodes must read and process its "
+            "part of the data",
+            name, to_host_port(path.address).text()),
         fmt::format("open TCP port {} in the firewall of {}", path.address.port, name)};
   }
 
@@ -185,7 +186,7 @@ std::optional<http::PathFault> AddressMonitor::find_fault(const membership::Memb
       fmt::format("the link to {} loses {:.0f}% of its datagrams, far more than the other links. "
                   "This can slow down all nodes",
                   name, 100 * *loss),
-      fmt::format("improve the network connection of {}, or stop that node", name)};
+      fmt::format("improve the network connection to {}, or stop that node", name)};
 }
 
 // Returns the fault of the direct UDP route to `member`, or nullopt if there is no evidence of one.

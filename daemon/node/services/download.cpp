@@ -41,7 +41,7 @@ std::expected<void, std::string> DownloadFile::store(const sgd::FetchedRows& row
   if (!rows.is_last || final_path.empty()) return {};
   const bool is_renamed = ::fsync(file.native_handle()) == 0 &&
                           std::rename((final_path + ".partial").c_str(), final_path.c_str()) == 0;
-  if (!is_renamed) return file_error(final_path, "cannot sync and rename the download");
+  if (!is_renamed) return file_error(final_path, "cannot sync and rename the downloaded file");
   return {};
 }
 

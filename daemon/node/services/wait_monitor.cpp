@@ -47,7 +47,7 @@ std::string describe_refusal(const RefusalEvent& refusal, const NodeOptions& opt
       return "it does not have the key that this node encrypts with; give all nodes the same "
              "--key-file";
     default:
-      return fmt::format("it refuses messages from this node: {}", to_string(refusal.reason));
+      return fmt::format("it is rejecting messages from this node: {}", to_string(refusal.reason));
   }
 }
 

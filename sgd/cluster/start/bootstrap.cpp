@@ -552,7 +552,7 @@ void Bootstrap::set_checkpoint(Snapshot checkpoint) {
     // A spare node is restarted to work on the next job. If it resumed a finished run, it would
     // exit immediately.
     if (options.waits_for_job && !options.keeps_serving) {
-      reject_run(spec.id, "this node has finished that run");
+      reject_run(spec.id, "this node has already finished that run");
       return;
     }
 
@@ -627,7 +627,7 @@ void Bootstrap::drop_checkpoint_of_other_shards() {
     if (!could_start) return;
   }
 
-  reject_run(take_checkpoint().spec.id, "the run has finished with other shards");
+  reject_run(take_checkpoint().spec.id, "the finished run used a different set of shards");
   local_.ticks().note_change();
 }
 
@@ -723,10 +723,10 @@ Bootstrap::Step Bootstrap::resume_unless_replaced() const {
     if (!heartbeat.defines_job() || heartbeat.has_checkpoint()) continue;
 
     if (const auto conflict = find_run_conflict(heartbeat.job, spec, /*is_finished=*/false)) {
-      return Refusal{
-          fmt::format("the unfinished run in --state differs in {} from the job defined by {}; "
-                      "remove the checkpoint to join that job",
-                      conflict->option, peer.name)};
+      return Refusal{fmt::format(
+          "the unfinished run in --state does not use the same {} as the job defined by {}; "
+          "remove the checkpoint to join that job",
+          conflict->option, peer.name)};
     }
     // A job definition is complete only once its rows are loaded.
     if (heartbeat.rows == RowState::kLoading) {

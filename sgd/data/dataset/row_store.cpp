@@ -235,9 +235,9 @@ class RowArena : public std::enable_shared_from_this<RowArena> {
   };
 
   [[nodiscard]] std::system_error make_disk_error(int error) const {
-    return {error, std::generic_category(),
-            fmt::format("the rows do not fit into memory or into {}",
-                        limits_.describe_full_directory())};
+    return {
+        error, std::generic_category(),
+        fmt::format("the rows do not fit in memory or in {}", limits_.describe_full_directory())};
   }
 
   std::shared_ptr<StoredBlock> take_block(PageMapping& mapping, std::size_t bytes) {

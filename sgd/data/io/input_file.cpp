@@ -291,7 +291,7 @@ std::size_t InputFile::read_file(std::span<char> buffer) {
   // Do not mistake a file that another process has truncated for a complete input.
   struct stat now {};
   if (got == 0 && fstat(descriptor_, &now) == 0 && std::cmp_less(now.st_size, size_)) {
-    fail("became shorter while it was read");
+    fail("was truncated while it was being read");
   }
 
   const auto count = static_cast<std::size_t>(std::max<ssize_t>(got, 0));

@@ -214,7 +214,7 @@ std::string describe_unsupported_format(std::string_view prefix) {
   }
   if (has(kLz4Magic)) return "the file is compressed with lz4; decompress it: lz4 -d FILE";
   if (has(kParquetMagic)) {
-    return "a Parquet file cannot be piped, compressed again, or mixed with other formats";
+    return "a Parquet file cannot be piped, compressed externally, or mixed with other formats";
   }
   if (has("ustar\0"sv, kTarMagicOffset) || has("ustar  \0"sv, kTarMagicOffset)) {
     return "the file is a tar archive; extract it: tar -xf FILE";
@@ -231,7 +231,7 @@ std::expected<void, std::string> validate_text_prefix(std::string_view prefix) {
   }
   if (looks_like_row_file(prefix)) {
     return std::unexpected(
-        "this is a row file (.hwd), not text; a row file must be the only DATA, and must be a "
+        "this is a row file (.hwd), not text; a row file must be the only input, and must be a "
         "regular, uncompressed file");
   }
 
@@ -373,8 +373,8 @@ bool LineReader::begin_member() {
   if (input_.peek(1).empty()) return false;
 
   input_.fail(
-      fmt::format("byte {} follows the last of the {} but does not start another one; expected "
-                  "the end of the file",
+      fmt::format("byte {} is the start of unexpected data after the last of the {}; expected the "
+                  "end of the file",
                   input_.offset() + 1, compression_->members));
   return false;
 }

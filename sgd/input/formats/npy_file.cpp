@@ -35,7 +35,7 @@ Result<std::unique_ptr<NpyArray>> open_column(const std::string& path, const Npy
       std::ranges::equal(array.shape(), std::array{rows}) ||
       std::ranges::equal(array.shape(), std::array{rows, std::uint64_t{1}});
   if (!has_one_number_per_row) {
-    return file_error(path, fmt::format("has the shape {}; expected ({},), one number for each "
+    return file_error(path, fmt::format("has shape {}; expected ({},), one number for each "
                                         "row of {}",
                                         array.format_shape(), rows, matrix.name()));
   }
@@ -67,8 +67,8 @@ Result<void> read_matrix_header(NpyArray& matrix, std::uint64_t columns) {
   if (const auto done = matrix.read_header(); !done) return done;
   const auto shape = matrix.shape();
   const auto wrong_shape = [&](std::string_view expected) {
-    return file_error(matrix.name(), fmt::format("has the shape {}; expected {}",
-                                                 matrix.format_shape(), expected));
+    return file_error(matrix.name(),
+                      fmt::format("has shape {}; expected {}", matrix.format_shape(), expected));
   };
 
   if (shape.size() != 2) return wrong_shape("(rows, columns); try X.reshape(len(X), -1)");
@@ -185,7 +185,7 @@ class NpySource final : public Source {
       return std::unexpected(valid.error());
     }
     if (matrix->shape()[0] < segment.first_row + segment.rows) {
-      return file_error(matrix->name(), "became shorter while it was read");
+      return file_error(matrix->name(), "was truncated while it was being read");
     }
     return matrix;
   }
@@ -222,7 +222,7 @@ Result<std::vector<std::string>> list_companions(const std::string& pattern,
   if (files.size() == matrices.size()) return files;
   return file_error(
       pattern,
-      fmt::format("the number of matching files is {}; expected {}, one for each feature array",
+      fmt::format("the pattern matches {} file(s); expected {}, one for each feature array",
                   files.size(), matrices.size()));
 }
 

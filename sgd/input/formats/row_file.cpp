@@ -198,10 +198,10 @@ class RowFileSource final : public Source {
       return done;
     }
     if (!std::ranges::equal(header_.magic, kRowFileMagic)) {
-      return damaged("not a row file (.hwd), or altered in transfer");
+      return damaged("not a row file (.hwd), or corrupted in transfer");
     }
     if (header_.version == RowFileHeader::kVersion) return {};
-    return damaged(fmt::format("a row file of version {}; expected version {}", header_.version,
+    return damaged(fmt::format("the row file has version {}; expected version {}", header_.version,
                                RowFileHeader::kVersion));
   }
 
@@ -273,8 +273,7 @@ class RowFileSource final : public Source {
     if (!done) return std::unexpected(done.error());
 
     if (!has_consistent_counts(block.size, lengths, extras)) {
-      return damaged(
-          fmt::format("the counts of the block at byte {} are inconsistent", block.offset + 1));
+      return damaged(fmt::format("the block at byte {} has inconsistent counts", block.offset + 1));
     }
     for (const auto [row, label] : extras) batch.extra_labels.push_back({row, label});
     batch.rows = make_matrix(lengths, std::move(features), std::move(values));

@@ -257,7 +257,8 @@ std::optional<std::string> suggest_more_hash_bits(const RunSpec& spec) {
   const double values_per_bucket = -std::log1p(-std::min(used_share, kMaxMeasurableShare));
   const auto more_bits = static_cast<unsigned>(std::ceil(std::log2(2 * values_per_bucket)));
   return fmt::format(
-      "{:.0f}% of the hashed features are in use, so many words or categories share a weight; "
+      "{:.0f}% of the hashed features are in use, which means that many words or categories share "
+      "a weight; "
       "--hash {} may give a better model, but takes more time and memory",
       100 * used_share, std::min(kMaxHashBits, bits + more_bits));
 }

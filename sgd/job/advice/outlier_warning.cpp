@@ -163,9 +163,8 @@ std::string describe_outliers(std::span<const OutlierFeature> outliers,
             ". If the numbers are ids or codes, use --columns '{}=categorical'", column.name);
       }
     } else if (may_be_placeholder(value, outlier.gap)) {
-      findings.push_back(
-          fmt::format("the value {} of feature {} lies far from all other values of that feature",
-                      value, name));
+      findings.push_back(fmt::format(
+          "the value {} of feature {} is far from all other values of that feature", value, name));
     }
   }
 

@@ -374,8 +374,8 @@ std::vector<std::string> DateColumn::describe_invalid(const std::string& name,
   }
 
   if (values.invalid.count > 0) {
-    notes.push_back(
-        describe_values(name, values.invalid, stats.rows, "are not dates and count as missing"));
+    notes.push_back(describe_values(name, values.invalid, stats.rows,
+                                    "are not dates and are treated as missing"));
   }
   return notes;
 }

@@ -168,7 +168,7 @@ void EmbeddingColumn::describe_features(const std::string& name, const ColumnFea
 
 std::string EmbeddingColumn::describe_novel(const std::string& name, const ColumnStats& stats) {
   return describe_values(name, stats.unexpected.novel, stats.rows,
-                         "are far from the embeddings of the training data") +
+                         "are very different from the embeddings in the training data") +
          "; check that they were computed and normalized in the same way";
 }
 

@@ -232,7 +232,7 @@ std::vector<std::string> NumericColumn::describe_invalid(const std::string& name
                                                          const ColumnStats& stats) const {
   const Occurrences& invalid = stats.unexpected.invalid;
   if (invalid.count == 0) return {};
-  return {describe_values(name, invalid, stats.rows, "are not numbers and count as missing")};
+  return {describe_values(name, invalid, stats.rows, "are not numbers and are treated as missing")};
 }
 
 std::string NumericColumn::describe_novel(const std::string& name, const ColumnStats& stats) const {

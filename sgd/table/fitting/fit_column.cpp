@@ -238,7 +238,8 @@ class ColumnFitter {
       return {};
     }
     return fmt::format(
-        "is named like an id, but is read as a number; use {} to learn a weight for each id, or {} "
+        "has a name that suggests an id, but is read as a number; use {} to learn a weight for "
+        "each id, or {} "
         "to leave it out",
         format_option("categorical"), format_option("ignored"));
   }
@@ -401,11 +402,11 @@ class ColumnFitter {
 
     if (is_named_id(name_)) {
       if (do_values_repeat()) {
-        return mark_repeats_as_relevant(
-            make_result(CategoricalColumn(),
-                        "is named like an id, so its numbers are read as categories; use " +
-                            format_option("numeric") + " to read them as numbers",
-                        NoteTopic::kIdAsCategory));
+        return mark_repeats_as_relevant(make_result(
+            CategoricalColumn(),
+            "has a name that suggests an id, so its numbers are read as categories; use " +
+                format_option("numeric") + " to read them as numbers",
+            NoteTopic::kIdAsCategory));
       }
       if (are_all_distinct()) return mark_repeats_as_relevant(ignore_as_ids("numeric"));
     }
@@ -450,7 +451,8 @@ class ColumnFitter {
       column.zone = zone.value_or(TimeZone());
       if (!zone) {
         note = fmt::format(
-            "has the unknown time zone {}, so it is read in UTC; install tzdata, or use {}",
+            "uses the unknown time zone {}, so its times are read in UTC; install tzdata, or use "
+            "{}",
             quote_value(name), format_option("date@ZONE"));
       }
     }

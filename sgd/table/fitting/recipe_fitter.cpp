@@ -199,8 +199,9 @@ Result<void> RecipeFitter::decide_columns() {
     recipe_.columns = {{.reading = TextColumn()}};
     const bool requires_splines = options_.has_splines && !options_.may_omit_curves;
     if (options_.crosses.empty() && !requires_splines) return {};
-    return file_error(name_, fmt::format("{} needs the columns of a table, but this is plain text",
-                                         options_.crosses.empty() ? "--splines" : "--cross"));
+    return file_error(name_,
+                      fmt::format("{} requires a table with columns, but the input is plain text",
+                                  options_.crosses.empty() ? "--splines" : "--cross"));
   }
 
   if (is_shard_ && options_.has_auto_features) {
@@ -488,8 +489,8 @@ std::vector<std::string> RecipeFitter::warnings() const {
   if (!is_sample_spread_) {
     notes.emplace_back(
         "the features were fitted on a sample of the first rows, because the compressed files are "
-        "too long to read twice. If the rows are sorted, decompress the files, or divide the rows "
-        "among 64 files or more");
+        "too large to read twice. If the rows are sorted, decompress the files or split the data "
+        "into at least 64 files");
   }
 
   if (may_memorize_neighbours_) {

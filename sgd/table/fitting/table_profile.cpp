@@ -480,7 +480,7 @@ std::expected<TableProfile, std::string> merge_profiles(
   };
   if (std::ranges::any_of(parts, has_other_unit)) {
     return std::unexpected(
-        "the shards use different units for their labels; convert them to the same unit");
+        "the shards use different units for their labels; convert the labels to the same unit");
   }
   all.labels.clear();
   return all;

@@ -86,7 +86,7 @@ class ArrowBatchReader final : public BatchReader {
   explicit ArrowBatchReader(const TableChunk& chunk)
       : chunk_(chunk), arrow_(ArrowBatch::parse(chunk.text.view())) {
     if (arrow_ && arrow_->list_names() != file().header) {
-      arrow_ = std::unexpected("a batch has different columns than the first batch");
+      arrow_ = std::unexpected("the columns of a batch do not match the first batch");
     }
   }
 

@@ -115,7 +115,7 @@ void index_names(TableFile& file) {
   }
 
   if (repeated.empty()) return;
-  file.notes.push_back(fmt::format("repeated column names get a suffix: column {} is \"{}\"",
+  file.notes.push_back(fmt::format("duplicate column names were renamed: column {} is \"{}\"",
                                    repeated.front() + 1, file.names[repeated.front()]));
 }
 
@@ -393,7 +393,7 @@ Result<TableFile> inspect_table(std::string name, std::string_view head, bool is
 
   if (looks_like_single_byte_encoding(head)) {
     return file_error(file.name,
-                      "the text is not UTF-8 but probably Windows-1252; save it as \"CSV "
+                      "the text is not UTF-8 (it is probably Windows-1252); save it as \"CSV "
                       "UTF-8\", or convert it: iconv -f WINDOWS-1252 -t UTF-8 OLD.csv >NEW.csv");
   }
 

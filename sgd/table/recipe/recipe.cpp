@@ -308,7 +308,8 @@ Result<SharedRecipe> parse_recipe(std::string_view file, const std::string& name
   SharedRecipe recipe;
   archive_recipe(archive, recipe);
   if (archive.error()) return file_error(name, *archive.error());
-  if (!recipe) return file_error(name, "the model has no recipe; expected a CSV or text model");
+  if (!recipe)
+    return file_error(name, "the model has no recipe; expected a model trained on CSV or text");
   return recipe;
 }
 

@@ -73,7 +73,7 @@ $ node --train a --test http://host/a.csv?token=secret
 $ train https://host/a.parquet --label y
 --train: cannot read from web servers; download the file first
 $ train s3://key:se/cret@logs/days
---train: the URL may contain only a bucket and a path; set AWS_ACCESS_KEY_ID
+--train: the URL may contain only a bucket and a path; for credentials and the endpoint, set AWS_ACCESS_KEY_ID
 $ train a https://user:secret@host/a.svm
 'URL': unexpected argument
 $ train --train a hard link
@@ -129,7 +129,7 @@ $ node --updates 0
 $ node --log-level 4
 --log-level '4': out of range, expected 0 to 3
 $ node --max-time 60
---max-time '60': expected a time with its unit, such as 5ms, 60s or 2m
+--max-time '60': expected a duration with a unit, such as 5ms, 60s or 2m
 $ node --mode asinc
 --mode 'asinc': expected async or sync or idle
 $ node --on-finish some

@@ -153,7 +153,7 @@ BOOST_AUTO_TEST_CASE(memory_is_contended_only_if_other_processes_have_made_it_sc
 BOOST_AUTO_TEST_CASE(memory_error_states_needed_and_available_sizes) {
   BOOST_TEST(validate_memory("x", 10, 10).has_value());
   BOOST_TEST(validate_memory("training", 3UL << 30U, 1UL << 20U).error() ==
-             "training needs 3072 MiB of memory, and 1 MiB are available");
+             "training needs 3072 MiB of memory, but only 1 MiB are available");
 }
 
 BOOST_AUTO_TEST_CASE(the_tightest_limit_of_the_host_decides_the_threads) {

@@ -114,8 +114,8 @@ def test_a_node_answers_with_the_top_classes(swarm):
 @pytest.mark.parametrize("loss", ["hinge", "squared"])
 def test_top_needs_probabilities_and_keep_needs_a_table(swarm, loss):
     model = train(swarm, "t.svm", "1 1:1\n-1 2:1\n" * 20, "--loss", loss)
-    assert "has no probabilities" in hogwild("predict", model, "-", "--top", 1, code=3).stderr
-    assert "has no probabilities" in swarm.serve(model).text("/v1/predict?top=1", "POST", "1:1\n", status=400)
+    assert "cannot predict probabilities" in hogwild("predict", model, "-", "--top", 1, code=3).stderr
+    assert "cannot predict probabilities" in swarm.serve(model).text("/v1/predict?top=1", "POST", "1:1\n", status=400)
     assert "not trained on a table" in hogwild("predict", model, "-", "--keep", "id", code=3).stderr
 
 

@@ -239,6 +239,6 @@ def test_a_row_file_from_another_program_is_equivalent_to_text(swarm):
     from_text, from_binary = (hogwild("data", "info", data).stdout.split("\n")[1:] for data in (text, binary))
     assert from_text == from_binary
     assert (
-        b"must be the only DATA, and must be a regular, uncompressed file"
+        b"must be the only input, and must be a regular, uncompressed file"
         in hogwild("train", "-", input=content, text=False, code=3).stderr
     )

@@ -93,11 +93,11 @@ def test_bad_arrays_are_explained(swarm):
     np.savez(swarm.directory / "both.npz", X=X, y=y)
     for data, message in [
         (X_path, f"no labels; add the label file after a comma: {X_path},y.npy"),
-        (f"{y_path},{X_path}", "has the shape (3,); expected (rows, columns)"),
+        (f"{y_path},{X_path}", "has shape (3,); expected (rows, columns)"),
         (f"{X_path},missing.npy", "missing.npy: cannot be opened"),
         (f"missing.npy,{y_path}", "missing.npy: cannot be opened"),
-        (save(swarm, "short", X, y[:2]), "has the shape (2,); expected (3,), one number for each row"),
-        (save(swarm, "hot", X, np.eye(3)), "has the shape (3, 3); expected (3,)"),
+        (save(swarm, "short", X, y[:2]), "has shape (2,); expected (3,), one number for each row"),
+        (save(swarm, "hot", X, np.eye(3)), "has shape (3, 3); expected (3,)"),
         (save(swarm, "images", np.ones((3, 2, 2)), y), "X.reshape(len(X), -1)"),
         (save(swarm, "names", X, np.array(["a", "b", "a"])), "numpy.unique(y, return_inverse=True)"),
         (save(swarm, "complex", X + 1j, y), "the elements are not plain numbers"),

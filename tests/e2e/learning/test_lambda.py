@@ -251,5 +251,5 @@ def test_a_run_without_validation_rows_says_that_lambda_is_a_default(swarm):
     output = hogwild(
         "train", swarm.write("equal.svm", [f"{i % 2} {row}\n" for i in range(10)]), "--log-level", 2
     ).stdout
-    assert "is a default" in output
+    assert "is the default" in output
     assert "was chosen" not in output

@@ -84,8 +84,8 @@ def test_a_placeholder_and_counts_as_classes_are_reported_in_every_format(swarm)
     X[::10, 1] = -999
     for source, name in zip(write_formats(swarm, X, X[:, 0] // 2), ['"x1"', 2, 2, 2]):
         result = hogwild("train", *source)
-        assert f"the value -999 of feature {name} lies far" in result.stderr
-        assert "15 different numbers, and each is treated as a class; use --loss squared" in result.stdout
+        assert f"the value -999 of feature {name} is far from all" in result.stderr
+        assert "15 distinct numeric values, and each is treated as a class; use --loss squared" in result.stdout
 
 
 def test_the_ids_of_sparse_columns_do_not_change_their_scales(swarm):

@@ -406,7 +406,7 @@ def test_names_that_nobody_has_read_survive_an_update_and_a_pickle():
             {"plan": "a --l1 in line 3"},
             'column "plan": 500 of 500 values did not occur in training, such as "a --l1 in line 3"',
         ),
-        ({"age": "old"}, 'column "age": 500 of 500 values are not numbers and count as missing, such as "old"'),
+        ({"age": "old"}, 'column "age": 500 of 500 values are not numbers and are treated as missing, such as "old"'),
     ],
 )
 def test_prediction_warns_of_strange_values_at_the_line_of_the_caller(model, changes, expected):
@@ -417,7 +417,7 @@ def test_prediction_warns_of_strange_values_at_the_line_of_the_caller(model, cha
 
 def test_fit_warns_of_an_integer_id_at_the_line_of_the_caller():
     table = pd.DataFrame({"shop_id": np.arange(200) % 7, "town": ["Ulm", "Bonn"] * 100})
-    with pytest.warns(HogwildWarning, match="named like an id") as caught:
+    with pytest.warns(HogwildWarning, match="name that suggests an id") as caught:
         HogwildClassifier().fit(table, np.arange(200) % 2)
     assert {warning.filename for warning in caught} == {__file__}
 

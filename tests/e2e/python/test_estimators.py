@@ -253,7 +253,7 @@ def test_uniform_sample_weights_count_relative_to_other_batches(tmp_path):
     model.save(tmp_path / "model.bin")
     (tmp_path / "more.svm").write_text("1.5 1:1\n2.5 50:1\n")
     completed = run("train", tmp_path / "more.svm", "--epochs", 1, "--init", tmp_path / "model.bin")
-    assert "counts as much as 600 training rows" in completed.stdout
+    assert "is weighted as 600 training rows" in completed.stdout
 
 
 def test_takes_the_usual_arguments_of_scikit_learn():

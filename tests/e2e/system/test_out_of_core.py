@@ -54,7 +54,7 @@ def test_too_many_features_cause_an_error_instead_of_an_oom_kill(swarm):
         )
     )
     completed = run_with_memory_limit(swarm, "train", wide, code=1)
-    assert re.search(r"needs? .*\d+ MiB.*, and \d+ MiB are available", completed.stderr)
+    assert re.search(r"needs? .*\d+ MiB.*, but only \d+ MiB are available", completed.stderr)
     run_with_memory_limit(swarm, "data", "convert", wide, swarm.directory / "wide.hwd")  # needs no index of features
 
 
@@ -62,7 +62,7 @@ def test_too_many_weights_are_refused_early_with_the_needed_and_available_memory
     # These rows have 1,500 classes.
     rows = swarm.write("wide.svm", [f"{i % 1500} {i % 1500 + 1}:1 {i % 1500 + 1501}:1\n" for i in range(3000)])
     assert re.search(
-        r"needs \d+ MiB of memory, and \d\d MiB are available",
+        r"needs \d+ MiB of memory, but only \d\d MiB are available",
         run_with_memory_limit(swarm, "train", rows, "--threads", 1, code=1).stderr,
     )
 

@@ -178,7 +178,7 @@ def assert_smallest_member_finishes(swarm, data, job, files):
     while "event=data_loaded" not in small.log:
         large.process.kill()
         small.assert_ends(1, "memory")
-        refusal = re.search(r"needs (\d+) MiB of memory, and (\d+) MiB are available", small.log)
+        refusal = re.search(r"needs (\d+) MiB of memory, but only (\d+) MiB are available", small.log)
         limit_mib += int(refusal[1]) - int(refusal[2]) + 2 if refusal else 30
         large, small = start_cluster(limit_mib)
 

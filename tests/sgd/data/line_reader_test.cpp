@@ -125,8 +125,8 @@ BOOST_AUTO_TEST_CASE(only_zero_padding_may_follow_the_last_member) {
     for (const std::size_t zeros : {1U, 3U, 700U, 600'000U}) {
       BOOST_TEST((read_text(compressed + std::string(zeros, '\0')) == "x\n"), compressor.kind);
     }
-    const std::string place =
-        "f: byte " + std::to_string(compressed.size() + 1) + " follows the last";
+    const std::string place = "f: byte " + std::to_string(compressed.size() + 1) +
+                              " is the start of unexpected data after the last";
     for (const std::string rest : {"garbage", "+1 1:1\n", "x"}) {
       const auto text = read_text(compressed + rest);
       BOOST_TEST_REQUIRE(!text.has_value(), compressor.kind);
@@ -200,7 +200,7 @@ BOOST_AUTO_TEST_CASE(file_truncated_during_reading_is_an_error) {
   BOOST_TEST_REQUIRE(reader.next().has_value());
   BOOST_TEST_REQUIRE(truncate(path.c_str(), InputFile::kBufferBytes) == 0);
   while (reader.next()) continue;
-  BOOST_TEST((reader.status() == file_error(path, "became shorter while it was read")));
+  BOOST_TEST((reader.status() == file_error(path, "was truncated while it was being read")));
 }
 
 BOOST_AUTO_TEST_CASE(decompression_error_takes_precedence_over_a_parse_error) {

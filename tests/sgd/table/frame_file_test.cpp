@@ -68,7 +68,7 @@ BOOST_AUTO_TEST_CASE(sizes_and_offsets_are_checked) {
       "f: the file ends in the middle of a batch");
   const std::string other = encode_frame_file({batch, encode_arrow_batch(1, {{"x", "n"}})});
   BOOST_TEST(error_message(try_fit({.format = InputFormat::kTable}, other)) ==
-             "f: a batch has different columns than the first batch");
+             "f: the columns of a batch do not match the first batch");
 }
 
 BOOST_AUTO_TEST_SUITE_END()

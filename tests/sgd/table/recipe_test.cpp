@@ -287,9 +287,10 @@ BOOST_AUTO_TEST_CASE(numbers_may_have_a_unit_if_it_is_always_the_same) {
 BOOST_AUTO_TEST_CASE(invalid_value_in_a_declared_numeric_column_is_missing) {
   const LoadedTable table =
       fit_csv("a,label\n1,0\nk. A.,0\n3,1\n", {.columns = {{"a", ColumnKind::kNumeric}}});
-  BOOST_TEST(table.notes.back() ==
-             "column \"a\": 1 of 3 values are not numbers and count as missing, such as \"k. A.\" "
-             "in line 3");
+  BOOST_TEST(
+      table.notes.back() ==
+      "column \"a\": 1 of 3 values are not numbers and are treated as missing, such as \"k. A.\" "
+      "in line 3");
   const RowBatch dataset = transformed(table.recipe, "a\nother\n4\n");
   check_entries(dataset, 0, {{1, 1.0}});
   check_entries(dataset, 1, {{0, 2.0}});

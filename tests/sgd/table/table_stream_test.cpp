@@ -54,7 +54,7 @@ BOOST_AUTO_TEST_CASE(separator_line_sets_the_delimiter) {
 BOOST_AUTO_TEST_CASE(repeated_column_names_get_an_unused_suffix) {
   const TableFile file = inspect("a,b,a,a.1,a,,\n");
   BOOST_TEST((file.names == Strings{"a", "b", "a.2", "a.1", "a.3", "", ""}));
-  BOOST_TEST((file.notes == Strings{"repeated column names get a suffix: column 3 is \"a.2\""}));
+  BOOST_TEST((file.notes == Strings{"duplicate column names were renamed: column 3 is \"a.2\""}));
 }
 
 BOOST_AUTO_TEST_CASE(decimal_separator_is_detected_from_the_numbers) {
@@ -109,7 +109,7 @@ BOOST_AUTO_TEST_CASE(alignment_skips_a_long_field_and_notices_a_truncated_file) 
   const std::string path = write_file("f", head + record + record);
   BOOST_TEST(valid(align_to_records({path, 0, 100}, file)).bytes == head.size());
   write_file("f", "text,label\n");
-  BOOST_TEST(error_message(align_to_records({path, 0, 100}, file)).contains("became shorter"));
+  BOOST_TEST(error_message(align_to_records({path, 0, 100}, file)).contains("was truncated"));
 }
 
 BOOST_AUTO_TEST_CASE(chunks_of_any_size_hold_whole_records) {
