@@ -65,9 +65,11 @@ ChartPlan plan_calendar_chart(const DateColumn& column, const std::string& name,
 
     const bool is_hour = part == 0;
     axis.levels.push_back({is_hour ? std::to_string(i) : format_calendar_value(value), i});
-    const ColumnPoint point{.features = {{first.calendar + value, 1.0}},
-                            .value = {.position = static_cast<double>(value), .multiplier = 1.0F}};
-    points.push_back(has_bit(column.calendar_baseline, value) ? ColumnPoint() : point);
+
+    ColumnPoint& point = points.emplace_back();
+    if (has_bit(column.calendar_baseline, value)) continue;  // The baseline has no features.
+    point.features.push_back({first.calendar + value, 1.0});
+    point.value = {.position = static_cast<double>(value), .multiplier = 1.0F};
   }
   return {axis, points};
 }
