@@ -71,7 +71,8 @@ namespace hogwild::sgd {
 /// * A member reaches kDone only if its model state matches the final record.
 ///
 /// Thread safety: network thread only.
-/// Source: replicated counters with anti-entropy, and a barrier over the live members at the end.
+/// The design uses replicated counters, which anti-entropy keeps in sync. A run ends with a barrier
+/// across all live members.
 class Run {
  public:
   /// Creates the state machine for member `self`, which is not in a run yet. `start_time` is the

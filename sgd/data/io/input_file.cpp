@@ -26,11 +26,10 @@ namespace {
 /// Returns the error for a directory in place of a file. It has the same cause as a missing file,
 /// because a file system that is no longer mounted leaves an empty directory.
 std::unexpected<DataError> directory_error(const std::string& path) {
-  return std::unexpected(DataError{
-      .file = path,
-      .reason =
-          "is a directory; expected a file (DATA may also be a directory that contains files)",
-      .cause = DataError::Cause::kInaccessible});
+  return std::unexpected(DataError{.file = path,
+                                   .reason = "is a directory; expected a file (only DATA may be a "
+                                             "directory, and it must not be empty)",
+                                   .cause = DataError::Cause::kInaccessible});
 }
 
 /// Records an error that glob() has met, and returns 0 to let the search continue.

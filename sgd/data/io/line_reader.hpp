@@ -82,8 +82,8 @@ class LineReader {
   /// Returns true if the input is compressed. Valid after the first call to next().
   [[nodiscard]] bool is_compressed() const { return compression_ != nullptr; }
 
-  /// The number of bytes processed by one Decompressor call. If both counts are 0, the decompressor
-  /// needs more input.
+  /// The numbers of bytes consumed and produced by one Decompressor call. If both are 0, the
+  /// decompressor needs more input.
   struct DecompressStep {
     std::size_t consumed;  ///< compressed bytes read
     std::size_t produced;  ///< decompressed bytes written

@@ -116,8 +116,8 @@ class ColumnAccumulator {
   Array<T> sums_;  ///< The sums accumulated from sparse rows.
   /// The sums accumulated from dense rows, with the shape (outputs, columns).
   std::vector<T> dense_sums_;
-  /// The partial sums that have been moved into doubles. finish() adds them to the leading elements
-  /// of `sums_`.
+  /// Partial sums that were flushed into double precision. finish() adds them to the leading
+  /// elements of `sums_`.
   std::vector<double> carried_;
   /// The number of rows added since the partial sums were last moved into doubles.
   std::size_t recent_rows_ = 0;

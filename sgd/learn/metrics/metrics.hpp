@@ -143,7 +143,8 @@ struct Metrics {
   /// Returns the mean recall over the L classes that occur in the rows. A constant prediction
   /// scores 1/L.
   [[nodiscard]] double balanced_accuracy() const;
-  /// Returns the fraction of correct rows. Returns 0 if there are no rows, and NaN for regression.
+  /// Returns the fraction of correctly classified rows. Returns 0 if there are no rows, and NaN for
+  /// regression.
   [[nodiscard]] double accuracy() const;
   /// Returns the model's error rate divided by the error rate of always predicting the majority
   /// class. For regression, returns the ratio of the deviances if they are available, and 1 − R²

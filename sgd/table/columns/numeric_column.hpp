@@ -26,7 +26,7 @@ struct NumericColumn {
       .name = "numeric", .can_cross = true, .is_quantity = true, .has_numbers = true};
 
   NumberScale scale{};
-  /// An optional unit suffix that is allowed on the numbers; see find_unit().
+  /// A unit suffix that may follow each number; see find_unit().
   std::string unit{};
   bool is_duration = false;     ///< If true, the values are durations, measured in seconds.
   std::vector<double> knots{};  ///< The knots of the column's curve, if it has one.

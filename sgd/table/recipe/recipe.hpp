@@ -37,7 +37,7 @@ enum class InputFormat : std::uint8_t { kText, kTable };
 /// The names of the InputFormat values in options, model files and messages.
 inline constexpr std::array<std::string_view, 2> kInputFormatNames{"text", "csv"};
 
-/// Returns the name of the enum `value`, given the names `words` of all values in order.
+/// Returns the name of `value`. `words` must list the enumerators' names in declaration order.
 template <std::size_t N, typename Enum>
 [[nodiscard]] std::string enum_name(const std::array<std::string_view, N>& words, Enum value) {
   return std::string(words[static_cast<std::size_t>(value)]);
