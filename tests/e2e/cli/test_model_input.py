@@ -90,8 +90,8 @@ def test_the_width_reaches_a_server_through_a_row_file_and_a_binary_model(swarm)
     node = swarm.serve(swarm.directory / "model.bin")
     node.text("/v1/predict?from=json", "POST", "[[1, 2, 3, 4]]")
     for body in "[[1, 2, 3]]", "[[1, 2, 3, 4, 5]]", '{"5": 1}':
-        assert "is for an array of 4 columns" in node.text("/v1/predict?from=json", "POST", body, status=400)
-    assert "is for an array of 4 columns" in node.text("/v1/predict", "POST", "1 5:1\n", status=400)
+        assert "expects an array of 4 columns" in node.text("/v1/predict?from=json", "POST", body, status=400)
+    assert "expects an array of 4 columns" in node.text("/v1/predict", "POST", "1 5:1\n", status=400)
 
 
 def test_the_server_of_a_table_refuses_sparse_rows(swarm):

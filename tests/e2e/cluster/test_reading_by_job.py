@@ -103,13 +103,13 @@ def test_every_shard_holds_out_the_share_that_one_node_states(swarm):
 
 
 @pytest.mark.parametrize("order", SHARDS)
-@pytest.mark.parametrize("all_state_the_job", [False, True])
-def test_sorted_shards_of_a_table_give_the_model_of_one_machine(swarm, order, all_state_the_job):
+@pytest.mark.parametrize("all_define_the_job", [False, True])
+def test_sorted_shards_of_a_table_give_the_model_of_one_machine(swarm, order, all_define_the_job):
     job = [*JOB, "--test", write_table(swarm, "test", TEST_ROWS)]
     model = swarm.directory / "alone.model"
     expected = trained(write_table(swarm, "all", ROWS), *job, "--model", model)["result"]
     own, *others = list_shard_arguments(swarm, SHARDS[order])
-    repeated = [*job, "--expect", len(SHARDS[order])] if all_state_the_job else []
+    repeated = [*job, "--expect", len(SHARDS[order])] if all_define_the_job else []
     nodes = start_job(swarm, [own, *([*each, *repeated] for each in others)], *job)
     result = get_result(swarm, nodes)
     for figure in ["objective", "test_loss"]:

@@ -164,7 +164,9 @@ def test_a_class_that_is_not_in_the_sample_must_be_listed_in_labels(swarm):
 
 
 @pytest.mark.parametrize(
-    ("bad", "reason"), [("1 5:x\n", "15001:5: found"), ("5:1\n", "15001:1: no label")], ids=["value", "label"]
+    ("bad", "reason"),
+    [("1 5:x\n", "15001:5: found"), ("5:1\n", "15001:1: the row has no label")],
+    ids=["value", "label"],
 )
 def test_a_bad_row_is_reported_with_its_line_number_in_the_file(swarm, bad, reason):
     rows = synthetic_rows(1000)

@@ -104,7 +104,7 @@ def test_bad_arrays_are_explained(swarm):
         (save(swarm, "objects", X.astype(object), y), "the elements are not plain numbers"),
         (save(swarm, "nan", np.where(X == 3, np.nan, X), y), "the value at [1, 1] is NaN"),
         (save(swarm, "huge", np.where(X == 4, 1e300, X), y), "the value at [2, 0] is infinite or too large"),
-        (save(swarm, "unlabelled", X, [1, np.nan, 0]), ":2:1: no label"),
+        (save(swarm, "unlabelled", X, [1, np.nan, 0]), ":2:1: the row has no label"),
         (save(swarm, "negative", X, y, [1, -1, 1]), "the row has weight -1"),
         (save(swarm, "empty", X[:0], y[:0]), "no rows"),
         (f"{swarm.write('cut.npy', content[:-1])},{y_path}", "does not match the shape (3, 3)"),

@@ -85,5 +85,5 @@ def test_a_far_value_is_named_whether_it_is_held_out_or_not(swarm, options):
             assert f"rain.csv:{line}:" in output
             held_out += 1
         else:
-            assert "such as 9999" in output
+            assert "(for example, 9999)" in output
     assert 0 < held_out < 6

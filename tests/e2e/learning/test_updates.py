@@ -169,7 +169,7 @@ def test_the_options_of_the_first_day_may_be_repeated_but_not_changed(swarm):
     model = update(swarm, [day], "--splines", "--hash", 12)
     hogwild("train", day, "--init", model, "--splines", "--hash", 12)
     for bits in 17, 18:
-        assert "another --hash" in hogwild("train", day, "--init", model, "--hash", bits, code=2).stderr
+        assert "a different --hash" in hogwild("train", day, "--init", model, "--hash", bits, code=2).stderr
 
 
 # ---- The first file decides nothing forever -------------------------------------------------------------------------

@@ -214,7 +214,7 @@ def test_a_csv_file_is_read_with_the_recipe_of_the_first_day(swarm, trainer):
     trainer.train(day("monday.csv", [*range(100)] * 2), "--label", "kind")
     start = ["--init", trainer.model]
     tuesday = day("tuesday.csv", range(20))  # with another mean, and without the first class
-    assert "another --label" in trainer.train(tuesday, *start, "--label", "size", code=2)
+    assert "a different --label" in trainer.train(tuesday, *start, "--label", "size", code=2)
     assert "the model predicts classes" in trainer.train(tuesday, *start, "--loss", "squared", code=3)
     trainer.train(tuesday, *start)
     assert run("predict", "--model", trainer.model, "--data", day("new.csv", [40, 60])).stdout.split() == [

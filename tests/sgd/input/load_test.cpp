@@ -85,7 +85,7 @@ BOOST_AUTO_TEST_CASE(files_of_a_directory_or_glob_are_concatenated) {
   BOOST_TEST(
       load(temp_path("part-?")).error().message().starts_with(temp_path("part-5") + ":2:6: "));
   write_file("part-5", "# none\n 9:1\n");
-  const std::string place = temp_path("part-5") + ":2:1: no label";
+  const std::string place = temp_path("part-5") + ":2:1: the row has no label";
   BOOST_TEST(
       summarize_rows(RowSelection(valid(read_batches(temp_path("part-?")))), LabelKind::kClasses, 1)
           .error()

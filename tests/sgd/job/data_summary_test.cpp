@@ -187,7 +187,7 @@ BOOST_AUTO_TEST_CASE(declared_labels_get_outputs_and_exclude_all_others) {
   BOOST_TEST(!encode_for_run(parse_valid("8 1:0.5\n"), constants));
   BOOST_TEST(merge_all(summaries, {.labels = {1, 7}})
                  .error()
-                 .starts_with("a shard has label -1; expected one of 1,7"));
+                 .starts_with("a shard has the label -1; expected one of 1,7"));
   BOOST_TEST(merge_all({summarize_text("5 1:1\n")}, {.labels = {5, 9}}).value().labels.positive() ==
              9.0F);
 }

@@ -84,7 +84,7 @@ BOOST_AUTO_TEST_CASE(a_wide_model_is_written_in_chunks_until_writing_fails) {
 BOOST_AUTO_TEST_CASE(a_model_too_large_for_the_liblinear_format_is_rejected) {
   BOOST_TEST(
       to_liblinear({.labels = {1, 2, 3, 4}, .feature_count = (1U << 26U) + 1})
-          .starts_with("feature ids up to 67108865 and 4 labels need more than 268435456 weights"));
+          .contains("feature ids up to 67108865 and 4 labels need more than 268435456 weights"));
 }
 
 BOOST_AUTO_TEST_CASE(csv_lists_the_weights_that_are_not_zero_with_their_labels) {
