@@ -52,7 +52,7 @@ boost::json::object read_reference(std::string_view text) {
   // A place, /PATH or /PATH:LINE:COLUMN, without the punctuation that follows it.
   if (text.starts_with('/')) {
     std::string_view place = text.substr(0, text.find_first_of(" ;\n"));
-    place = place.substr(0, place.find_last_not_of(":,") + 1);
+    place = place.substr(0, place.find_last_not_of(":,.)") + 1);
     return {{"text", place}, {"file", place.substr(0, place.find(':'))}};
   }
 

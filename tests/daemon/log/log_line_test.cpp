@@ -70,6 +70,12 @@ BOOST_AUTO_TEST_CASE(a_json_reason_lists_its_references_but_not_those_in_quoted_
       {"text": " or "}, {"text": "--l1", "option": "l1"}])"));
 }
 
+BOOST_AUTO_TEST_CASE(a_file_reference_excludes_the_punctuation_after_it) {
+  const std::array fields{LogField{"reason", "bad values (the first in /a.csv). Remove them"}};
+  const auto line = boost::json::parse(format_json_line({kTime, {}, "e", fields}));
+  BOOST_TEST(line.at("reason_parts").at(1).at("file") == "/a.csv");
+}
+
 BOOST_AUTO_TEST_CASE(values_keep_their_type) {
   BOOST_TEST(as_text(-3) == "-3");
   BOOST_TEST(as_text(18446744073709551615U) == "18446744073709551615");
