@@ -360,7 +360,7 @@ def test_only_the_same_user_can_join_read_the_rows_or_stop_the_run(swarm, owner)
     first = swarm.start("first", *job, program=server.program(owner, f"HOME={server.work}", f"TMPDIR={server.work}"))
 
     attempts = [
-        ([], "another user.*sudo.*--key-file"),
+        ([], "another user.*--key-file.*sudo"),
         (["--insecure"], "this node has none"),
         (["--key-file", f"/tmp/{planted.name}/user.key"], "does not have the key"),
     ]
