@@ -188,8 +188,9 @@ std::optional<RequestTarget> parse_target(std::string_view text) {
   const std::string encoded =
       (text.starts_with('/') ? "" : "/") + encode_forbidden_characters(text);
   const auto url = urls::parse_origin_form(encoded);
-  if (!url || std::ranges::any_of(url->path() + url->query(), absl::ascii_iscntrl))
+  if (!url || std::ranges::any_of(url->path() + url->query(), absl::ascii_iscntrl)) {
     return std::nullopt;
+  }
   target.path = url->path();
 
   const urls::encoding_opts form_encoding(/*space_as_plus=*/true);

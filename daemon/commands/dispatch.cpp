@@ -77,8 +77,9 @@ std::expected<void, std::string> validate_http_files(Options& options) {
     if (path.empty()) continue;
     const std::string prefix = fmt::format("{} {}: ", flag, path.string());
     if (::access(path.c_str(), R_OK) != 0) return std::unexpected(prefix + std::strerror(errno));
-    if (is_directory(path, error))
+    if (is_directory(path, error)) {
       return std::unexpected(prefix + "is a directory; expected a file");
+    }
   }
 
   // All files are readable. Now check their content.

@@ -104,8 +104,9 @@ http::Summary summarize_model(const sgd::LinearModel& model, const http::ModelSu
   if (interface.positive_class) {
     std::string text = fmt::format("\"{}\"", http::to_printable(*interface.positive_class));
     if (model.threshold) text += fmt::format(", if its probability exceeds {}", *model.threshold);
-    if (model.is_positive_guessed)
+    if (model.is_positive_guessed) {
       text += " (guessed); if you use --threshold, you must also pass --positive";
+    }
     summary.push_back({"positive", text});
   }
   summary.push_back({"input", describe_expected_input(model, interface)});

@@ -146,8 +146,9 @@ class TerminalView {
 
     const bool is_address_default = !started.sources.contains("gossip");
     if (!started.advertise->is_loopback()) {
-      if (!started.key_file.empty())
+      if (!started.key_file.empty()) {
         print_to(stdout, "To add a node on another machine, copy the key file there first.\n");
+      }
     } else if (is_address_default && started.wants_user_key()) {
       print_prose(stdout, "To add other machines, start all nodes with the same --key-file.");
     }

@@ -79,8 +79,9 @@ std::string format_live_line(const http::NodeStatus& status,
       status.node.wait_reason != http::WaitReason::kFile) {
     return format_progress(*progress);
   }
-  if (status.node.waiting_for)
+  if (status.node.waiting_for) {
     return status.node.name + " is waiting for " + *status.node.waiting_for;
+  }
 
   const http::TrainingInfo& training = status.training;
   std::string text = to_display(status.node.state);

@@ -65,8 +65,9 @@ ActiveRun::ActiveRun(LocalMember& local, StallDetector& stalls, ReduceCollector&
 
 void ActiveRun::start(const StateSnapshot& snapshot, SnapshotSource source, Instant now,
                       RunOutbox& out) {
-  for (const auto& [id, peer] : local_.peers().in_run())
+  for (const auto& [id, peer] : local_.peers().in_run()) {
     state_.participants().note_member(id, peer);
+  }
   state_.participants().drop_departed(local_.peers());
   mode_->start(snapshot, source, now, out);
   adopt_termination(snapshot, now, out);

@@ -107,8 +107,9 @@ Result<std::uint64_t> find_record_start(const std::string& path, std::uint64_t o
   if (offset == 0) return 0;
   InputFile input(path);
   const std::uint64_t size = regular_file_size(path);
-  if (input.status() && size < offset)
+  if (input.status() && size < offset) {
     return file_error(path, "was truncated while it was being read");
+  }
 
   // Start at the beginning of a line, after the header and a possible byte order mark.
   const auto find_line = [&](std::uint64_t at) {

@@ -308,8 +308,9 @@ Result<SharedRecipe> parse_recipe(std::string_view file, const std::string& name
   SharedRecipe recipe;
   archive_recipe(archive, recipe);
   if (archive.error()) return file_error(name, *archive.error());
-  if (!recipe)
+  if (!recipe) {
     return file_error(name, "the model has no recipe; expected a model trained on CSV or text");
+  }
   return recipe;
 }
 

@@ -53,8 +53,9 @@ void check_settings(SimCluster& cluster, const SimNode& node) {
   guarantee(has_given_settings(spec, node), node,
             "succeeds without the settings that it was given");
   bool is_defined = false;
-  for (std::size_t i = 0; i < cluster.size(); ++i)
+  for (std::size_t i = 0; i < cluster.size(); ++i) {
     is_defined |= is_defined_by(spec, cluster.node(i));
+  }
   guarantee(is_defined, node, "succeeds with a job that no node has defined");
 }
 
