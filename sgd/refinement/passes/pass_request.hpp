@@ -34,7 +34,7 @@ enum class PassKind : std::uint8_t {
 enum class Validation : std::uint8_t {
   kNone,
   kByContent,  ///< The rows in Problem::validation, which were excluded from SGD training.
-  /// The same fraction of the rows as kByContent, but selected by a hash of the row number.
+  /// Selects validation rows by a hash of the row number, in the same fraction as kByContent.
   kByPosition,
 };
 

@@ -59,7 +59,7 @@ struct TableFile {
   }
 };
 
-/// What is known about a CSV or text file before it is read.
+/// Properties of a CSV or text file that are known before it is read.
 struct TableHints {
   InputFormat format = InputFormat::kTable;
   CsvOptions csv{};
