@@ -54,7 +54,7 @@ def test_too_many_features_cause_an_error_instead_of_an_oom_kill(swarm):
         )
     )
     completed = run_with_memory_limit(swarm, "train", wide, code=1)
-    assert re.search(r"\d+ MiB.*, but only \d+ MiB are available", completed.stderr)
+    assert re.search(r"(needs? .*\d+ MiB|\d+ MiB and needs more).*, but only \d+ MiB are available", completed.stderr)
     run_with_memory_limit(swarm, "data", "convert", wide, swarm.directory / "wide.hwd")  # needs no index of features
 
 
