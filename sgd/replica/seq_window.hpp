@@ -19,8 +19,8 @@ struct SeqRange {
 /// TCP, it consists of a cumulative ack (all numbers up to it were received) and of selective acks
 /// for numbers past the first gap.
 ///
-/// Invariant: the set contains neither cumulative_ack() + 1 nor any number above cumulative_ack() +
-/// kSize.
+/// Invariant: the set contains neither cumulative_ack() + 1 nor any number above
+/// cumulative_ack() + kSize.
 class SeqWindow {
  public:
   /// The maximum distance of a sequence number from the cumulative ack. This corresponds to 4.8 MB

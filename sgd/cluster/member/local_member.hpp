@@ -41,7 +41,7 @@ struct RunOptions {
   double rate_limit = 0;  ///< The maximum number of updates per second, or 0 if not specified.
   /// Capacity of the log that keeps deltas for retransmission.
   std::size_t delta_log_bytes = std::size_t{64} << 20U;
-  /// The maximum number of origins that are kept active after their process has ended; see Replica.
+  /// The maximum number of origins without a live owner that are kept active; see Replica.
   /// Only the deltas of active origins can be retransmitted, so this value should exceed the number
   /// of members that may be unreachable at the same time.
   std::size_t max_ended_origins = 512;

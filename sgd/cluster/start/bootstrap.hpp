@@ -46,7 +46,7 @@ class Bootstrap {
   using Step = std::variant<Wait, Refusal, Resume, RunPlan>;
 
   /// Returns the action that this member must take next, or the condition it is waiting for. Call
-  /// it on every tick while the phase is kWaiting.
+  /// it on every tick while the state is kWaiting.
   [[nodiscard]] Step step(Instant now, RunOutbox& out);
   /// Allows this member to start a run, because it has contacted a seed or has no seed to contact.
   void allow_start(Instant now);

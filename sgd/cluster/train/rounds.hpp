@@ -35,7 +35,7 @@ struct RoundInputs {
   /// True while a reproducible run is being evaluated. If this member is the coordinator, it must
   /// not end a round during that time.
   bool is_paused = false;
-  /// The number of trainers that must be present before the first round starts. At least 1.
+  /// The number of trainers that the first round waits for, up to kFirstRoundTimeout. At least 1.
   std::size_t initial_members = 1;
   /// The number of members that would take over as coordinator before this member.
   int members_ahead = 0;
@@ -193,7 +193,7 @@ class Rounds {
   // The functions without a comment here are documented at their definitions.
 
   // Used by every member.
-  /// Returns the newest commit that this member has received, whether or not it has been applied.
+  /// Returns the newest commit known to this member, whether or not it has been applied.
   [[nodiscard]] const RoundCommit& newest() const { return incoming_ ? *incoming_ : commit_; }
   /// Returns how long a member waits for a commit before it also sends its reports through a relay.
   [[nodiscard]] Duration relay_timeout() const { return timeouts_.coordinator_timeout() / 6; }

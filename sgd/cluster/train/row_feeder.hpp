@@ -40,7 +40,7 @@ class RowFeeder {
   [[nodiscard]] std::vector<PeerId> trainers(Instant now) const;
   /// Returns true if this member is one of trainers().
   [[nodiscard]] bool is_trainer(Instant now) const;
-  /// Returns true until this member has heard from all initial members. If it started training
+  /// Returns true until this member has learned of all initial members. If it started training
   /// before then, it would divide the rows differently from the other members. The wait is limited
   /// to Timeouts::coordinator_timeout().
   [[nodiscard]] bool is_waiting_to_meet_members(Instant now);

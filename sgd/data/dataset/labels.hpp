@@ -308,8 +308,8 @@ struct KeyLess {
 [[nodiscard]] std::optional<std::uint32_t> find_positive_by_name(
     std::span<const std::string> names);
 
-/// Returns true if the user-supplied `text` refers to `label`. If the classes have names, names[k −
-/// 1] is the name of label k.
+/// Returns true if the user-supplied `text` refers to `label`. If the classes have names,
+/// names[k − 1] is the name of label k.
 [[nodiscard]] bool is_label(std::string_view text, float label, std::span<const std::string> names);
 
 }  // namespace hogwild::sgd

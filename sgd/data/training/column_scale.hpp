@@ -17,7 +17,7 @@ struct ColumnScale {
   ///  * for a column with two values, it is their distance, so an indicator stays 0 or 1;
   ///  * a column in which under 5 % of the rows differ from the rest is scaled as if 5 % did;
   ///  * for a column with a few outliers, it is capped at 8 times the deviation of the other
-  /// values.
+  ///    values.
   /// It is 0 for a constant column.
   double unit = 0.0;
   double deviation = 0.0;               ///< The ordinary standard deviation, including outliers.

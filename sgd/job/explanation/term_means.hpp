@@ -7,9 +7,9 @@
 // The decomposition in sgd/model/decomposition.hpp uses these means to shift score between terms.
 // They are computed and applied in three steps:
 //
-//   MomentAccumulator     sums the features, and the levels of each pair, over the training rows
-//   measure_terms()  applies the final weights to the total, on one node
-//   RunTerms         applies the result to the rows of the run, for the shares and the test metrics
+//   MomentAccumulator  sums the features, and the levels of each pair, over the training rows
+//   measure_terms()    applies the final weights to the total, on one node
+//   RunTerms           applies the result to the run's rows, for the shares and the test metrics
 //
 // The moments do not depend on the weights. A model can therefore store them in its TrainingState,
 // which lets an update centre its new weights on the earlier rows as well as the new rows.

@@ -37,7 +37,7 @@ struct TableOptions {
   std::vector<std::string> crosses{};
   std::optional<bool> has_splines{};
   std::optional<bool> has_char_ngrams{};
-  /// If set, changes the default values of other table options.
+  /// If true, changes the default values of other table options.
   std::optional<bool> has_auto_features{};
   std::optional<unsigned> hash_bits{};
   std::optional<unsigned> ngrams{};

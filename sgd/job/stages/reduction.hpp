@@ -22,7 +22,7 @@ namespace hogwild::sgd {
 
 /// Selects what a ReduceRequest asks for.
 enum class ReduceKind : std::uint8_t {
-  kReading,     ///< Members parse their segments and keep the rows in memory. There is no result.
+  kReading,     ///< Members parse their segments and keep the rows. There is no result.
   kStatistics,  ///< The DataSummary used to plan the job. Computed by the loader.
   kUpdateTest,  ///< The TrainingSums of the --init model. Used if no member reads all rows.
   kPass,        ///< One pass of the refinement.

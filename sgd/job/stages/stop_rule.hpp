@@ -18,7 +18,7 @@ enum class StopReason : std::uint8_t {
   kMinLoss,
   kOverflow,
   kInterrupted,  ///< The last process was terminated by a signal or a failure.
-  kDataMissing,  ///< The run timed out waiting for a node that can read one of the partitions.
+  kDataMissing,  ///< The run gave up waiting for a node that can read one of the partitions.
   kRequested,    ///< A user requested the stop.
   kSumLimit,     ///< The gradient sums reached their limit; see SharedSums::is_full().
 };

@@ -7,8 +7,8 @@
 //
 // During prediction, dates and curves are clamped to roughly the range of the earlier rows. During
 // training, no values are clamped. A test with clamping would reject valid rows if a steep trend
-// continues, and a test without clamping would reject them if the trend stops. An update is
-// therefore refused only if both of these checks find a problem:
+// continues, and a test without clamping would reject them if the trend stops. This test
+// therefore refuses an update only if both of these checks find a problem:
 //
 //   1. judge_update() finds grossly wrong predictions, or an outlier hidden by clamping.
 //   2. contradicts_model() confirms the problem on the unclamped rows.

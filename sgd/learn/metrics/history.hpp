@@ -36,8 +36,8 @@ struct HistoryPoint {
 inline constexpr std::size_t kMaxHistoryPoints = 100'000;
 
 /// Returns the first milestone after `epoch`. Milestones are the epochs at which every run is
-/// evaluated, regardless of its evaluation interval: 0.1, 0.2, 0.5, 1, 2, 3, 4, 5, 10, 20, 50, 100,
-/// …
+/// evaluated, regardless of its evaluation interval:
+/// 0.1, 0.2, 0.5, 1, 2, 3, 4, 5, 10, 20, 50, 100, …
 [[nodiscard]] double next_milestone_epoch(double epoch);
 
 /// Returns true if a new point may be appended to the history `points`. `updates` is the update

@@ -39,8 +39,8 @@ struct RowMoments {
 
 /// Statistics about a model's terms, computed at the end of a run.
 struct TermStatistics {
-  /// The mean score of each term. Unlike in LinearModel::term_means, positive values favour the
-  /// larger label.
+  /// The means and effects of the terms, like LinearModel::term_means, except that positive values
+  /// always favour the larger label.
   std::vector<double> means{};
   /// Sorted indices of the features that occur only in held-out rows or in rows with zero weight.
   std::vector<std::uint32_t> unseen_features{};

@@ -22,8 +22,8 @@ struct ExchangeFactors {
   float cluster_lookahead = 1.0F;
   /// Same as `cluster_lookahead`, except that it is not set to 0 in synchronous rounds.
   float node_lookahead = 1.0F;
-  /// The factor ρ for each output, defined as √(squared-gradient sum +
-  /// 1)/UpdateRule::denominator(). Larger values reduce the step size of frequent features.
+  /// The factor ρ for each output, √(squared-gradient sum + 1)/UpdateRule::denominator().
+  /// Larger values reduce the step size of frequent features.
   std::vector<float> rho;
 };
 

@@ -19,7 +19,7 @@ struct PassResources {
   /// If true, sums are bit-identical for any number of threads. If false, float sums may vary with
   /// the number of threads, because the rows are then divided into one range per thread.
   bool is_reproducible = false;
-  ProgressMeter* progress = nullptr;  ///< If not null, is updated as rows are processed.
+  ProgressMeter* progress = nullptr;  ///< If not null, it is updated as rows are processed.
 };
 
 /// Returns the sums of `request` over the `spans` of `rows`. Throws UnreadableRows.

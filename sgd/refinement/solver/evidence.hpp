@@ -25,7 +25,7 @@ namespace hogwild::sgd {
 /// The result of maximize_evidence().
 struct EvidenceEstimate {
   double l2 = 0.0;
-  bool is_at_bound = false;  ///< True if λ was clamped to its lower bound.
+  bool is_at_bound = false;  ///< True if λ hit its lower bound and the fit is not perfect.
 };
 
 /// Returns an L2 strength with higher evidence than `l2`. The caller should refit and repeat until

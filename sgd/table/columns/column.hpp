@@ -84,7 +84,7 @@ struct Column {
 
   /// Returns an encoder that refers to this column, or null if the column does not need to be read.
   [[nodiscard]] std::unique_ptr<ColumnEncoder> make_encoder(const EncoderSetup& setup) const;
-  /// Parses `text` as a number. Returns nullopt if it is invalid, or if the column has no scale().
+  /// Returns the numeric value of `text`, or nullopt if it is invalid or the column has no scale().
   [[nodiscard]] std::optional<double> parse(std::string_view text, char decimal_separator) const;
 
   // ── Fitting ──

@@ -68,7 +68,7 @@ struct NumberScale {
     [[nodiscard]] std::string format_invalid(std::string_view text) const;
   };
   /// Reports that the value in `row` of `input` has the unexpected type `found`. This is an error
-  /// unless the column tolerates mixed types.
+  /// unless the recipe is being fitted or the column tolerates such values.
   void check_other_type(ColumnInput& input, std::size_t row, const std::string& found,
                         const Expectation& expected) const;
   /// Reports an invalid value in `row` of `input`. If the column tolerates invalid values, the

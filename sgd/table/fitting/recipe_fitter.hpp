@@ -64,8 +64,8 @@ class RecipeFitter {
   /// columns. Its ranges are computed from the sample alone, so they must be widened later.
   [[nodiscard]] Recipe make_provisional_recipe() const;
 
-  // ── The three rounds in which shards agree on a recipe. REQUIRES: confirm() has returned true.
-  // ──
+  // ── The three rounds in which shards agree on a recipe ──
+  // REQUIRES: confirm() has returned true.
 
   /// Returns this shard's answer for round 1.
   [[nodiscard]] ShardStatistics share_profile() const;

@@ -119,7 +119,7 @@ struct UnexpectedValues {
   /// values counted here are also counted in `invalid`.
   Occurrences other_type{};
   std::uint64_t misfits = 0;  ///< The number of values counted in `invalid` or `other_type`.
-  std::vector<std::string> examples{};  ///< The first few misfits. Only collected while fitting.
+  std::vector<std::string> examples{};  ///< The first misfits. Only collected while fitting.
   MissingSpellings missing{};  ///< The spellings of missing values. Only collected while fitting.
   /// New categories, and numbers or dates far outside the training range. Only counted during
   /// prediction.

@@ -117,7 +117,7 @@ struct RecordBatch {
   std::vector<ValueArray> columns{};
   /// The line on which each record starts. For a binary file, this is the row number.
   std::vector<std::uint64_t> lines{};
-  /// Sorted indices of the records whose fields are all empty. Only set for text input.
+  /// Sorted indices of the records whose fields are all empty. Only set for CSV and plain text.
   std::vector<std::uint32_t> blank_rows{};
   /// Indices of the records that may consist of several rows merged by stray quotes.
   std::vector<std::uint32_t> joined_rows{};
