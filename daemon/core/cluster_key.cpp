@@ -132,10 +132,12 @@ std::expected<KeyRing, std::string> parse_keys(std::string_view text) {
 
     auto secret = decode_key(line);
     if (!secret) {
-      return std::unexpected(
-          fmt::format("line {}: expected a key from `hogwild keygen` (44 characters of base64), "
-                      "but its length is {}",
-                      number, line.size()));
+      const std::string problem = line.size() == kEncodedKeyBytes
+                                      ? "it is not the base64 of 32 bytes"
+                                      : fmt::format("its length is {}", line.size());
+      return std::unexpected(fmt::format(
+          "line {}: expected a key from `hogwild keygen` (44 characters of base64), but {}", number,
+          problem));
     }
     const ClusterKey key = derive_cluster_key(*secret);
     wipe(*secret);

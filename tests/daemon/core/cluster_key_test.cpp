@@ -69,6 +69,7 @@ BOOST_AUTO_TEST_CASE(error_for_an_invalid_key_gives_the_line_number_but_not_the_
       BOOST_TEST_REQUIRE(!keys.has_value());
       BOOST_TEST(keys.error().contains("line 2:"));
       BOOST_TEST(!keys.error().contains(bad));
+      BOOST_TEST(keys.error().contains("length") == (bad.size() != good.size()));
     }
   }
   BOOST_TEST(!parse_keys("").has_value());
