@@ -70,13 +70,8 @@ std::vector<double> compute_class_priors(const RunSpec& spec) {
   // Adding half a row to each class keeps its prior positive (Krichevsky and Trofimov 1981).
   const RunConstants& constants = spec.constants;
   const double rows = std::max(constants.profile.rows, static_cast<double>(constants.rows));
-  const std::vector<ClassWeight> class_weights = spec.class_weights();
-  const double mean_class_weight = compute_mean_class_weight(spec);
   std::vector<double> priors = constants.positive_shares;
-  for (std::size_t c = 0; c < priors.size(); ++c) {
-    if (!class_weights.empty()) priors[c] *= class_weights[c].positive / mean_class_weight;
-    priors[c] += 0.5 / rows;
-  }
+  for (double& prior : priors) prior += 0.5 / rows;
 
   // If the --init model has no summary of some of its rows, the class frequencies above assume that
   // these rows resemble the new rows. The model's own priors describe them better.

@@ -19,7 +19,7 @@ namespace hogwild::sgd {
 [[nodiscard]] bool is_few_shot(const RunSpec& spec);
 
 /// Returns the frequency of each class over both the earlier and the new rows of `spec`, taking
-/// sample weights and class weights into account. The frequencies are smoothed, so all are
+/// sample weights but not class weights into account. The frequencies are smoothed, so all are
 /// positive. Returns an empty vector unless the model is multiclass and has intercepts.
 [[nodiscard]] std::vector<double> compute_class_priors(const RunSpec& spec);
 

@@ -2,7 +2,9 @@
 
 import json
 import random
+import re
 import signal
+import statistics
 from collections import Counter
 
 import pytest
@@ -99,6 +101,22 @@ def test_updates_keep_the_confidence(texts, first):
     third = train(texts, "more", "--init", texts / "second.model")
     assert 1.5 < third["score_factor"] < second["score_factor"]
     assert third["test_loss"] < 0.9 * first["test_loss"]
+
+
+def test_a_class_weight_in_an_update_favours_its_class(texts, first):
+    def predict_after_update(rows, weight):
+        """Returns the mean probability of c0 on the test rows."""
+        updated = texts / "weighted.model"
+        train(texts, rows, "--init", texts / "first.model", "--class-weight", f"c0={weight}", "--model", updated)
+        predictions = hogwild("predict", updated, texts / "test.csv", "--probabilities").stdout
+        return statistics.mean(map(float, re.findall(r"\bc0:(\S+)", predictions)))
+
+    lighter, even, heavier = (predict_after_update("more", weight) for weight in (0.1, 1, 10))
+    assert lighter < even < heavier
+
+    # The weight applies only to the new rows, and these have no row of the class.
+    assert "\nc0," not in (texts / "few.csv").read_text()
+    assert predict_after_update("few", 10) == pytest.approx(predict_after_update("few", 1), rel=0.02)
 
 
 def test_a_few_wrong_labels_do_not_remove_the_factor(texts, first):
