@@ -6,6 +6,7 @@
 #include <cmath>
 #include <functional>
 #include <map>
+#include <numeric>
 #include <vector>
 
 #include "sgd/job/class_dispersion.hpp"
@@ -46,6 +47,15 @@ std::uint64_t count_separating_features(const RunSpec& spec) {
       std::ranges::count_if(find_penalty_groups(recipe, spec.constants.feature_ids), can_separate));
 }
 
+/// Returns the prior that was used to scale the scores of `output`. If the model stores no priors,
+/// its scores were scaled as a whole, which is equivalent to using uniform priors.
+double find_class_prior(const LinearModel& model, std::size_t output) {
+  if (model.settings && output < model.settings->class_priors.size()) {
+    return model.settings->class_priors[output];
+  }
+  return 1.0 / static_cast<double>(model.output_count());
+}
+
 }  // namespace
 
 ProblemSize measure_problem(const RunSpec& spec) {
@@ -67,20 +77,25 @@ bool is_few_shot(const RunSpec& spec) {
 std::vector<double> compute_class_priors(const RunSpec& spec) {
   if (!is_multiclass(spec) || !spec.settings.bias) return {};
 
-  // Adding half a row to each class keeps its prior positive (Krichevsky and Trofimov 1981).
   const RunConstants& constants = spec.constants;
-  const double rows = std::max(constants.profile.rows, static_cast<double>(constants.rows));
-  std::vector<double> priors = constants.positive_shares;
-  for (double& prior : priors) prior += 0.5 / rows;
+  const double counted_rows =
+      std::max(1.0, std::accumulate(constants.class_rows.begin(), constants.class_rows.end(), 0.0));
+  const auto new_rows = static_cast<double>(constants.rows);
+  const double all_rows = std::max(constants.profile.rows, new_rows);
 
-  // If the --init model has no summary of some of its rows, the class frequencies above assume that
-  // these rows resemble the new rows. The model's own priors describe them better.
-  if (spec.initial && spec.initial->model.settings) {
-    const std::vector<double>& earlier_priors = spec.initial->model.settings->class_priors;
-    const double guessed_share = compute_guessed_share(spec);
-    for (std::size_t c = 0; c < earlier_priors.size(); ++c) {
-      priors[c] = std::lerp(priors[c], earlier_priors[c], guessed_share);
-    }
+  // New rows with tiny sample weights barely change the fit, so they must not change the priors.
+  const double new_share =
+      spec.initial ? std::min(new_rows / all_rows, compute_new_share(spec)) : 1.0;
+
+  // Adding half a row to each class keeps its prior positive (Krichevsky and Trofimov 1981). The
+  // earlier priors already include this half row, unless --forget has reduced it.
+  const double half_row = 0.5 / all_rows;
+  std::vector<double> priors;
+  for (std::size_t c = 0; c < constants.class_rows.size(); ++c) {
+    const double new_frequency = static_cast<double>(constants.class_rows[c]) / counted_rows;
+    const double earlier_prior = spec.initial ? find_class_prior(spec.initial->model, c) : 0.0;
+    priors.push_back(new_share * new_frequency +
+                     std::max((1.0 - new_share) * earlier_prior, half_row));
   }
   return priors;
 }

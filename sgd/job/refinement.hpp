@@ -18,9 +18,12 @@ namespace hogwild::sgd {
 /// has too little curvature for evidence maximization to find a suitable λ.
 [[nodiscard]] bool is_few_shot(const RunSpec& spec);
 
-/// Returns the frequency of each class over both the earlier and the new rows of `spec`, taking
-/// sample weights but not class weights into account. The frequencies are smoothed, so all are
-/// positive. Returns an empty vector unless the model is multiclass and has intercepts.
+/// Returns the frequency of each class over both the earlier and the new rows of `spec`, for use in
+/// temperature scaling. The frequencies are smoothed, so all are positive. Returns an empty vector
+/// unless the model is multiclass and has intercepts.
+///
+/// Every row with a positive sample weight counts once. A larger prior lowers the scaled score, so
+/// weighted frequencies would work against the sample weights and class weights.
 [[nodiscard]] std::vector<double> compute_class_priors(const RunSpec& spec);
 
 /// Returns the problem that the refinement of `spec` solves. `rule` is spec.rule().

@@ -161,9 +161,12 @@ bool is_valid(const RunConstants& constants) {
                           std::ranges::all_of(constants.positive_shares, is_share);
   if (!has_rows || !has_labels) return false;
 
+  const std::size_t classes = constants.labels.labels.size();
+  if (!constants.class_rows.empty() && constants.class_rows.size() != classes) return false;
+
   const std::vector<double>& by_class = constants.sample_weight_by_class;
   const auto is_weight = [](double weight) { return weight > 0 && weight <= double{kMaxRunRows}; };
-  if (!by_class.empty() && by_class.size() != constants.labels.labels.size()) return false;
+  if (!by_class.empty() && by_class.size() != classes) return false;
   if (!std::ranges::all_of(by_class, is_weight)) return false;
 
   const bool has_features = constants.has_valid_scales() && !constants.preconditioner.empty() &&
@@ -321,6 +324,7 @@ static void code(Codec& codec, RunConstants& constants) {
   codec.bounded(constants.positive, 1);
   codec.array(constants.labels.labels, kMaxOutputs);
   codec.raw(constants.positive_shares, constants.labels.output_count());
+  codec.array(constants.class_rows, kMaxOutputs);
   code(codec, constants.target_stats);
   codec.fixed(constants.labels.offset, constants.mean_weight, constants.mean_squared_weight);
   codec.array(constants.sample_weight_by_class, kMaxOutputs);

@@ -81,6 +81,9 @@ struct RunConstants {
   bool has_groups = false;           ///< true if the rows have groups; see RowBatch::group
   /// For each output, the fraction of the total sample weight that belongs to positive rows.
   std::vector<double> positive_shares;
+  /// The number of rows with a positive sample weight in each class, not counting the rows of an
+  /// --init model. Empty for regression.
+  std::vector<std::uint64_t> class_rows{};
   TargetStats target_stats{};  ///< location and spread of regression targets
   double mean_weight = 1.0;    ///< the mean sample weight of the rows
   double mean_squared_weight = 1.0;

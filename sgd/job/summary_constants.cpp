@@ -75,6 +75,18 @@ std::vector<double> derive_positive_shares(const DataSummary& all, const LabelEn
   return shares;
 }
 
+/// Returns RunConstants::class_rows for the classes in `encoding`.
+std::vector<std::uint64_t> count_rows_by_class(std::span<const ClassCount> classes,
+                                               const LabelEncoding& encoding) {
+  if (encoding.is_regression()) return {};
+
+  std::vector<std::uint64_t> rows(encoding.labels.size());
+  for (const ClassCount& count : classes) {
+    rows[encoding.find_output(static_cast<float>(count.label))] += count.weighted_rows;
+  }
+  return rows;
+}
+
 /// Records in `constants` how the sample weights depend on the `classes`; see class_dispersion.hpp.
 void set_sample_weight_by_class(std::vector<ClassCount> classes, RunConstants& constants) {
   constexpr double kMinRatio = 1.9;  // Just below the ratio that dropping every other row gives.
@@ -433,6 +445,7 @@ std::expected<RunConstants, std::string> merge_summaries(
   if (!valid) return std::unexpected(valid.error());
 
   set_distributions(all, *encoding, settings, recipe, constants);
+  constants.class_rows = count_rows_by_class(new_classes, *encoding);
   set_sample_weight_by_class(std::move(new_classes), constants);
   if (!constants.has_valid_scales()) return impossible;
   valid = choose_positive(settings, list_class_names(recipe), initial, constants);

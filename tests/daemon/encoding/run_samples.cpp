@@ -204,6 +204,7 @@ RunSpec make_classifier_spec() {
                                .is_positive_guessed = false,
                                .has_groups = true,
                                .positive_shares = {0.25},
+                               .class_rows = {3, 4},
                                .target_stats = {3, 4, 5, 6},
                                .mean_weight = 2,
                                .mean_squared_weight = 8,
@@ -249,6 +250,7 @@ RunSpec make_update_spec() {
                    .recipe = hash_recipe(spec.recipe)};
 
   spec.constants.labels = {.labels = {}, .offset = 0.5};
+  spec.constants.class_rows.clear();
   spec.constants.sample_weight_by_class.clear();
   spec.constants.shards.clear();
   spec.constants.files_id = 12;

@@ -37,6 +37,12 @@ def train(texts, name, *options):
     return trained(texts / f"{name}.csv", "--test", texts / "test.csv", *ONE_THREAD, *options)["result"]
 
 
+def predict_mean_probability(texts, model):
+    """Returns the mean probability of the class c0 on the test rows."""
+    predictions = hogwild("predict", model, texts / "test.csv", "--probabilities").stdout
+    return statistics.mean(map(float, re.findall(r"\bc0:(\S+)", predictions)))
+
+
 @pytest.fixture(scope="module")
 def first(texts):
     """Trains first.model with the defaults, and returns the result."""
@@ -105,11 +111,9 @@ def test_updates_keep_the_confidence(texts, first):
 
 def test_a_class_weight_in_an_update_favours_its_class(texts, first):
     def predict_after_update(rows, weight):
-        """Returns the mean probability of c0 on the test rows."""
         updated = texts / "weighted.model"
         train(texts, rows, "--init", texts / "first.model", "--class-weight", f"c0={weight}", "--model", updated)
-        predictions = hogwild("predict", updated, texts / "test.csv", "--probabilities").stdout
-        return statistics.mean(map(float, re.findall(r"\bc0:(\S+)", predictions)))
+        return predict_mean_probability(texts, updated)
 
     lighter, even, heavier = (predict_after_update("more", weight) for weight in (0.1, 1, 10))
     assert lighter < even < heavier
@@ -117,6 +121,38 @@ def test_a_class_weight_in_an_update_favours_its_class(texts, first):
     # The weight applies only to the new rows, and these have no row of the class.
     assert "\nc0," not in (texts / "few.csv").read_text()
     assert predict_after_update("few", 10) == pytest.approx(predict_after_update("few", 1), rel=0.02)
+
+
+def train_weighted(source, directory, c0_weight, other_weight, *options):
+    """Trains on `source` with sample weights for c0 and for the other classes, and returns the path of the model."""
+    header, *lines = source.read_text().splitlines()
+    weighted = [f"{line},{c0_weight if line.startswith('c0,') else other_weight}" for line in lines]
+    rows, model = directory / source.name, directory / f"{source.stem}.model"
+    rows.write_text("\n".join([f"{header},w", *weighted]))
+
+    report = trained(rows, "--columns", "w=weight", "--model", model, *ONE_THREAD, *options)
+    assert report["result"]["score_factor"] > 1.5
+    return model
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("is_update", [False, True])
+def test_sample_weights_favour_their_class(texts, tmp_path, is_update):
+    rows, options = texts / "train.csv", []
+    if is_update:
+        rows, options = texts / "more.csv", ["--init", train_weighted(rows, tmp_path, 1, 1)]
+
+    lighter, even, heavier = (
+        predict_mean_probability(texts, train_weighted(rows, tmp_path, weight, 1, *options)) for weight in (0.3, 1, 3)
+    )
+    assert lighter < even < heavier
+
+
+@pytest.mark.extended
+def test_an_update_with_negligible_sample_weights_keeps_the_predictions(texts, tmp_path):
+    model = train_weighted(texts / "train.csv", tmp_path, 1, 1)
+    updated = train_weighted(texts / "more.csv", tmp_path, 1e-6, 0, "--init", model)
+    assert predict_mean_probability(texts, updated) == pytest.approx(predict_mean_probability(texts, model), rel=0.002)
 
 
 def test_a_few_wrong_labels_do_not_remove_the_factor(texts, first):

@@ -387,6 +387,7 @@ BOOST_FIXTURE_TEST_CASE(a_member_does_not_train_a_regression_on_class_labels, Si
   Snapshot snapshot = make_first_snapshot();
   snapshot.spec.settings.loss = Loss::kSquared;
   snapshot.spec.constants.labels = LabelEncoding::regression();
+  snapshot.spec.constants.class_rows.clear();
   load();
   offer(snapshot);
   BOOST_TEST(!run.is_training());

@@ -495,6 +495,7 @@ BOOST_AUTO_TEST_CASE(an_impossible_run_spec_is_rejected) {
     s.spec.settings.class_weight.by_label = {{"5", 2.5F}};
   }));  // a label that the run does not have
   BOOST_TEST(is_refused([](Snapshot& s) { s.spec.constants.positive_shares[1] = 1.01; }));
+  BOOST_TEST(is_refused([](Snapshot& s) { s.spec.constants.class_rows = {1, 2}; }));
   BOOST_TEST(is_refused([](Snapshot& s) { s.spec.constants.feature_scale[1] = 0.0F; }));
   BOOST_TEST(is_refused([](Snapshot& s) {
     s.spec.constants.feature_mean[1] = std::numeric_limits<float>::infinity();
