@@ -45,14 +45,24 @@ boost::json::object read_option_part(std::string_view text) {
   return {{"text", text.substr(0, end)}, {"option", name}};
 }
 
+/// Removes the punctuation of the surrounding sentence from the end of `path`. A closing
+/// parenthesis is kept if it was opened within the path, as in "/data/rows(1)".
+std::string_view trim_punctuation(std::string_view path) {
+  for (; !path.empty(); path.remove_suffix(1)) {
+    const bool is_unmatched_parenthesis =
+        path.ends_with(')') && std::ranges::count(path, ')') > std::ranges::count(path, '(');
+    if (!is_unmatched_parenthesis && !std::string_view(":,.").contains(path.back())) break;
+  }
+  return path;
+}
+
 /// Returns the part for the reference that `text` starts with, or an empty object.
 boost::json::object read_reference(std::string_view text) {
   if (text.starts_with("--")) return read_option_part(text);
 
   // A place, /PATH or /PATH:LINE:COLUMN, without the punctuation that follows it.
   if (text.starts_with('/')) {
-    std::string_view place = text.substr(0, text.find_first_of(" ;\n"));
-    place = place.substr(0, place.find_last_not_of(":,.)") + 1);
+    const std::string_view place = trim_punctuation(text.substr(0, text.find_first_of(" ;\n")));
     return {{"text", place}, {"file", place.substr(0, place.find(':'))}};
   }
 

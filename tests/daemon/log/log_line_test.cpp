@@ -71,9 +71,14 @@ BOOST_AUTO_TEST_CASE(a_json_reason_lists_its_references_but_not_those_in_quoted_
 }
 
 BOOST_AUTO_TEST_CASE(a_file_reference_excludes_the_punctuation_after_it) {
-  const std::array fields{LogField{"reason", "bad values (the first in /a.csv). Remove them"}};
-  const auto line = boost::json::parse(format_json_line({kTime, {}, "e", fields}));
-  BOOST_TEST(line.at("reason_parts").at(1).at("file") == "/a.csv");
+  const auto find_file = [](std::string_view reason) {
+    const std::array fields{LogField{"reason", reason}};
+    const auto line = boost::json::parse(format_json_line({kTime, {}, "e", fields}));
+    return line.at("reason_parts").at(1).at("file");
+  };
+  BOOST_TEST(find_file("bad values (the first in /a.csv). Remove them") == "/a.csv");
+  BOOST_TEST(find_file("bad values (the first in /a(1)). Remove them") == "/a(1)");
+  BOOST_TEST(find_file("cannot read /a(1): it is empty") == "/a(1)");
 }
 
 BOOST_AUTO_TEST_CASE(values_keep_their_type) {
