@@ -153,10 +153,10 @@ http::TrainingInfo NodeBackend::training() const {
   const auto rounds = run.round_status();
   if (rounds) training.round = rounds->round;
   const sgd::ReplicaStatus replica = run.replica_status();
-  const sgd::RunStatus figures = context_.run_status();
+  const sgd::RunStatus run_status = context_.run_status();
   training.updates_total = replica.updates;
   training.epoch = run.spec()->to_epochs(replica.updates);
-  training.updates_per_second = figures.cluster_rate;
+  training.updates_per_second = run_status.cluster_rate;
   training.nonzeros_per_second = estimate_nonzeros(*training.updates_per_second, services_.loader);
   if (run.is_training() && !rounds) {
     training.waiting_ratio = services_.trainer.waiting_ratio();
@@ -171,7 +171,7 @@ http::TrainingInfo NodeBackend::training() const {
   training.refinement = describe_refinement(run);
   if (run.stop_order()) training.stop_reason = run.stop_order()->text();
   if (run.final_record()) training.stop_reason = run.final_record()->stop.text();
-  training.eta_seconds = if_finite(figures.remaining_s);
+  training.eta_seconds = if_finite(run_status.remaining_s);
   return training;
 }
 
@@ -346,11 +346,11 @@ http::MemberStatus NodeBackend::to_member_status(const membership::Member& membe
   // The member's part in the run. A peer's rate comes from its heartbeats.
   const sgd::Run& run = context_.run();
   const sgd::PeerId id(member.short_id());
-  const sgd::RunStatus figures = context_.run_status();
-  if (figures.coordinator == id) row.roles.emplace_back("coordinator");
-  if (!figures.is_progressing) return row;
+  const sgd::RunStatus run_status = context_.run_status();
+  if (run_status.coordinator == id) row.roles.emplace_back("coordinator");
+  if (!run_status.is_progressing) return row;
   if (member.is_self) {
-    row.updates_per_second = figures.local_rate;
+    row.updates_per_second = run_status.local_rate;
   } else if (const auto peer = run.peer_status(id, Clock::now())) {
     row.updates_per_second = peer->rate;
   }

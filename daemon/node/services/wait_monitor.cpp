@@ -94,9 +94,9 @@ std::optional<WaitStatus> WaitMonitor::status() const {
   }
 
   // The members of a healthy run often wait for each other for a moment, which is not reported.
-  const sgd::RunStatus figures = context_.run_status();
-  const bool is_brief = Clock::now() - figures.waiting_since < kPollInterval;
-  if (run.joined() != nullptr && is_brief && !figures.lacks_coordinator) return std::nullopt;
+  const sgd::RunStatus run_status = context_.run_status();
+  const bool is_brief = Clock::now() - run_status.waiting_since < kPollInterval;
+  if (run.joined() != nullptr && is_brief && !run_status.lacks_coordinator) return std::nullopt;
 
   // Both enums have the same order.
   static_assert(static_cast<Reason>(sgd::Wait::Reason::kTrainingRows) == Reason::kTrainingData);

@@ -431,8 +431,8 @@ ScaleEstimate revise_scales(const Problem& problem, const LossPoint& point,
 }
 
 // Returns better `scales`, which give each group of features the L2 strength λ = l2/scale², for a
-// model that is too large for a full Hessian. Runs MacKay's iteration
-// towards Σ γ_j = precision·Σ w_j² in each group, as if the Hessian were diagonal.
+// model that is too large for a full Hessian. Treats the Hessian as diagonal, and runs MacKay's
+// iteration towards Σ γ_j = precision·Σ w_j² in each group.
 //
 // A weight with the curvature h then has the effective share γ = h/(h + λ). If λ grows by the
 // factor r, both the weight and γ are divided by (h + r·λ)/(h + λ) = γ + r·(1 − γ). That shrinkage
