@@ -32,6 +32,7 @@
 #include "daemon/os/thread_limits.hpp"
 #include "daemon/report/run_files.hpp"
 #include "http/util/strings.hpp"
+#include "sgd/base/strings.hpp"
 #include "sgd/cluster/member/local_member.hpp"
 #include "sgd/job/options/settings.hpp"
 
@@ -261,9 +262,9 @@ class LocalCluster {
   /// Tells the user what is about to start, and where its results will be uploaded.
   void print_introduction() const {
     print_prose(stdout, fmt::format("Starting {} in {} mode, with {} each, on {}",
-                                    format_count(nodes_.size(), "node"),
+                                    sgd::format_count(nodes_.size(), "node"),
                                     options_.mode == NodeMode::kSync ? "sync" : "async",
-                                    format_count(thread_count(0), "thread"),
+                                    sgd::format_count(thread_count(0), "thread"),
                                     shorten_path(options_.learn.train)));
     if (!options_.upload.empty()) {
       const char* const files =

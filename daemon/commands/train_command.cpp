@@ -33,6 +33,7 @@
 #include "daemon/report/run_files.hpp"
 #include "http/api/text_views.hpp"
 #include "http/util/json.hpp"
+#include "sgd/base/strings.hpp"
 #include "sgd/job/advice/advice.hpp"
 #include "sgd/job/refinement.hpp"
 #include "sgd/job/stages/export_model.hpp"
@@ -226,7 +227,7 @@ std::string describe_job_size(const TrainJob& job) {
   const unsigned workers = sgd::choose_worker_count(rows, job.spec, /*nodes=*/1, job.learn.threads);
   return fmt::format("training on {} rows with {} features{} and {} nonzeros (seed {}, {})",
                      rows.row_count(), rows.feature_count(), classes, rows.nonzero_count(),
-                     job.spec.settings.seed, format_count(workers, "thread"));
+                     job.spec.settings.seed, sgd::format_count(workers, "thread"));
 }
 
 /// Returns the name of the positive class. REQUIRES: the job has two classes.

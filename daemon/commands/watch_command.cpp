@@ -26,6 +26,7 @@
 #include "http/api/text_views.hpp"
 #include "http/client/client.hpp"
 #include "http/util/json.hpp"
+#include "sgd/base/strings.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -94,7 +95,7 @@ std::string format_live_line(const http::NodeStatus& status,
   if (training.updates_per_second > 0) {
     text += "  " + http::format_si(*training.updates_per_second) + " rows/s";
   }
-  text += "  " + format_count(status.cluster.members.alive, "node");
+  text += "  " + sgd::format_count(status.cluster.members.alive, "node");
   if (!history.empty()) text += "  " + format_quality(history.back());
   if (training.eta_seconds) text += "  " + http::format_elapsed(*training.eta_seconds) + " left";
   return text;
@@ -469,7 +470,7 @@ class RunWatcher {
   void announce_member(const http::MemberStatus& member, bool is_new) const {
     const auto live_count = std::ranges::count_if(
         members_, [](const auto& each) { return is_live_member(each.second); });
-    const std::string nodes = format_count(static_cast<std::uint64_t>(live_count), "node");
+    const std::string nodes = sgd::format_count(static_cast<std::uint64_t>(live_count), "node");
 
     if (is_live_member(member)) {
       print_prose(stdout, fmt::format("{} {}; the cluster now has {}", member.name,
@@ -485,7 +486,7 @@ class RunWatcher {
     if (!status.run.resumed_updates || has_announced_resumption_) return;
     has_announced_resumption_ = true;
     print_prose(stdout, "Resumed from a checkpoint with " +
-                            format_count(*status.run.resumed_updates, "update"));
+                            sgd::format_count(*status.run.resumed_updates, "update"));
   }
 
   /// Announces a new coordinator of a synchronous run. In other runs, the coordinator has no term.

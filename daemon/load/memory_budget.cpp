@@ -12,9 +12,9 @@
 #include <system_error>
 #include <utility>
 
-#include "daemon/os/messages.hpp"
 #include "daemon/os/output_file.hpp"
 #include "http/util/format.hpp"
+#include "sgd/base/strings.hpp"
 #include "sgd/job/advice/advice.hpp"
 #include "sgd/job/defaults.hpp"
 #include "sgd/job/refinement.hpp"
@@ -196,7 +196,7 @@ std::expected<void, std::string> MemoryBudget::validate_model(const sgd::RunSpec
                                                               std::uint64_t freed_bytes) const {
   const unsigned processes = trainers().count;
   std::string purpose = fmt::format("training on {} with {}", name, sgd::describe_model_size(spec));
-  if (processes > 1) purpose += " and " + format_count(processes, "node");
+  if (processes > 1) purpose += " and " + sgd::format_count(processes, "node");
 
   const std::uint64_t available = measure_free_bytes() + (limits_.has_disk ? freed_bytes : 0);
   const auto fits = validate_memory(purpose, processes * model_->base_bytes, available);

@@ -4,7 +4,6 @@
 
 #include <cerrno>
 #include <csignal>
-#include <cstdint>
 #include <cstdio>
 #include <cstring>
 #include <expected>
@@ -29,11 +28,6 @@ void print_to(std::FILE* stream, fmt::format_string<Arguments...> format,
   const std::string text =
       http::to_printable_lines(fmt::format(format, std::forward<Arguments>(arguments)...));
   static_cast<void>(std::fwrite(text.data(), 1, text.size(), stream));
-}
-
-/// Formats a count with its noun, adding an "s" for the plural: "1 node", "2 nodes".
-inline std::string format_count(std::uint64_t count, std::string_view noun) {
-  return fmt::format("{} {}{}", count, noun, count == 1 ? "" : "s");
 }
 
 /// Returns the error "PATH: ACTION: REASON", where REASON is the message for the current errno.

@@ -14,7 +14,7 @@
 
 #include "daemon/os/cgroups.hpp"
 #include "daemon/os/memory_limits.hpp"
-#include "daemon/os/messages.hpp"
+#include "sgd/base/strings.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -128,7 +128,7 @@ void ThreadCount::limit_to(std::uint64_t max_threads, std::string_view limit) {
 
 std::string ThreadCount::describe_reduction() const {
   return fmt::format("using at most {} instead of {}, to stay within {}",
-                     format_count(count_, "thread"), requested_, limit_);
+                     sgd::format_count(count_, "thread"), requested_, limit_);
 }
 
 ThreadCount fit_threads_to_host(unsigned requested, const Headroom& headroom) {
@@ -154,7 +154,7 @@ std::expected<void, std::string> validate_node_tasks(unsigned nodes) {
   if (needed <= spare) return {};
   return std::unexpected(fmt::format(
       "running {} needs {} threads, but only {} more can be started; use fewer nodes, or raise {}",
-      format_count(nodes, "node"), needed, spare, kTaskLimitName));
+      sgd::format_count(nodes, "node"), needed, spare, kTaskLimitName));
 }
 
 ThreadCount fit_threads_to_model(unsigned requested, const ModelMemory& model,

@@ -7,9 +7,9 @@
 #include <vector>
 
 #include "daemon/log/console.hpp"
-#include "daemon/os/messages.hpp"
 #include "daemon/report/cross_validation.hpp"
 #include "http/api/text_views.hpp"
+#include "sgd/base/strings.hpp"
 #include "sgd/job/stages/stop_rule.hpp"
 
 namespace hogwild::daemon {
@@ -56,7 +56,7 @@ void add_test_metrics(const NodeReport& report, http::Summary& summary) {
   const http::MetricsReport& metrics = *report.result.metrics;
   const bool is_weighted = metrics.weight != static_cast<double>(metrics.rows);
   const std::string rows =
-      format_count(metrics.rows, is_weighted ? "weighted test row" : "test row");
+      sgd::format_count(metrics.rows, is_weighted ? "weighted test row" : "test row");
 
   if (metrics.deviance) {
     summary.push_back(

@@ -32,6 +32,10 @@ std::string to_lower(std::string_view text) {
   return absl::AsciiStrToLower({text.data(), text.size()});
 }
 
+std::string format_count(std::uint64_t count, std::string_view noun) {
+  return std::to_string(count).append(" ").append(noun).append(count == 1 ? "" : "s");
+}
+
 std::string decode_percent_escapes(std::string_view text) {
   std::string plain;
   const char* at = text.data();

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <span>
 #include <string>
 #include <string_view>
@@ -20,6 +21,9 @@ namespace hogwild::sgd {
   if (text.empty() || (is_plain(text.front()) && is_plain(text.back()))) return text;
   return trim_any(text);
 }
+
+/// Formats a count with its noun, adding an "s" for the plural: "1 node", "2 nodes".
+[[nodiscard]] std::string format_count(std::uint64_t count, std::string_view noun);
 
 /// Decodes %NN escapes. A '%' that is not followed by two hexadecimal digits is left unchanged.
 [[nodiscard]] std::string decode_percent_escapes(std::string_view text);
