@@ -14,6 +14,7 @@
 #include "daemon/serving/served_model.hpp"
 #include "http/util/json.hpp"
 #include "http/util/strings.hpp"
+#include "sgd/base/strings.hpp"
 #include "sgd/model/model_file.hpp"
 
 namespace hogwild::daemon {
@@ -45,7 +46,7 @@ std::string describe_expected_input(const sgd::LinearModel& model,
                                     const http::ModelSummary& interface) {
   if (!model.recipe) {
     if (model.array_columns > 0) {
-      return fmt::format("an array with {} columns", model.array_columns);
+      return "an array with " + sgd::format_count(model.array_columns, "column");
     }
     return fmt::format("svmlight rows with feature ids 1 to {}", model.feature_count);
   }

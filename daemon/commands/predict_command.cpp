@@ -65,9 +65,8 @@ NodeReport make_prediction_report(const PredictOptions& options, const sgd::Pred
 void print_prediction_metrics(const NodeReport& report, std::uint64_t unknown_labels) {
   http::Summary summary = summarize_result(report, {});
   if (unknown_labels > 0) {
-    summary.push_back(
-        {"warning", fmt::format("{} labels are unknown to the model and are counted as errors",
-                                unknown_labels)});
+    summary.push_back({"warning", fmt::format("found {}; unknown labels are counted as errors",
+                                              sgd::format_count(unknown_labels, "unknown label"))});
   }
   print_summary(stderr, summary);
   print_prose(stderr, format_details(report));

@@ -29,7 +29,7 @@ constexpr OptionSpec kDataArgument =
 constexpr OptionSpec kInfoArguments[] = {kDataArgument};
 constexpr OptionSpec kConvertArguments[] = {
     positional({"IN", ValueKind::kData}, kDataArgument.help, kDataArgument.target, kData),
-    positional(kOutValue, "Output: .hwd (fastest to load), .svm, .svm.gz or -.",
+    positional(kOutValue, "A .hwd (fastest), .svm or .svm.gz file; - for stdout.",
                member_target<&DataOptions::output>(), kData)};
 constexpr OptionSpec kExportArguments[] = {
     positional({"MODEL", ValueKind::kFile}, "Model file; may be compressed.",

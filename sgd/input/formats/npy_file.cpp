@@ -76,7 +76,7 @@ Result<void> read_matrix_header(NpyArray& matrix, std::uint64_t columns) {
     return wrong_shape(fmt::format("1 to {} columns", kMaxArrayColumns));
   }
   if (columns == 0 || columns == shape[1]) return {};
-  return wrong_shape(fmt::format("{} columns, as in the first file", columns));
+  return wrong_shape(format_count(columns, "column") + ", as in the first file");
 }
 
 /// Returns the error for the first value of `batch` that is not finite.

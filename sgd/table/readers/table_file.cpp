@@ -89,9 +89,9 @@ Result<std::vector<std::string>> name_by_position(std::size_t width, const Recip
   if (width != names.size() + 1 || recipe->label_position >= width) {
     return error_at(
         file, {},
-        fmt::format("found {} fields; a table without a header must have the {} columns of the "
+        fmt::format("found {}; a table without a header must have the {} of the "
                     "training data in the same order, with or without the label",
-                    width, names.size()));
+                    format_count(width, "field"), format_count(names.size(), "column")));
   }
   names.insert(names.begin() + static_cast<std::ptrdiff_t>(recipe->label_position),
                recipe->label_column);
@@ -561,8 +561,8 @@ bool RecordCursor::fit_to_header() {
   const bool may_be_quoted =
       file_.dialect.quoting == Quoting::kNone && reader_.record().contains('"');
   status_ = error_at(file_.name, reader_.position(std::min(count - 1, names.size())),
-                     fmt::format("{} fields; expected {}, as in the {}{}", count, names.size(),
-                                 file_.header.empty() ? "first row" : "header",
+                     fmt::format("{}; expected {}, as in the {}{}", format_count(count, "field"),
+                                 names.size(), file_.header.empty() ? "first row" : "header",
                                  may_be_quoted ? ", or --quoting standard" : ""));
   return false;
 }

@@ -2,13 +2,17 @@
 
 #include <fmt/format.h>
 
+#include "sgd/base/strings.hpp"
+
 namespace hogwild::sgd {
 namespace {
 
 std::string format_schema(const InputSchema& schema) {
   if (schema.format == InputFormat::kTable) return "a table with named columns";
   if (schema.format == InputFormat::kText) return "lines of text";
-  if (schema.array_columns > 0) return fmt::format("an array of {} columns", schema.array_columns);
+  if (schema.array_columns > 0) {
+    return "an array of " + format_count(schema.array_columns, "column");
+  }
   if (schema.feature_count == 0) return "sparse rows";
   return fmt::format("sparse rows with ids up to {}", schema.feature_count);
 }

@@ -142,7 +142,7 @@ BOOST_AUTO_TEST_CASE(later_file_without_a_header_may_omit_the_label) {
   }
   BOOST_TEST(
       error_message(convert_text(recipe, "4\n"))
-          .starts_with("f:1:1: found 1 fields; a table without a header must have the 2 columns"));
+          .starts_with("f:1:1: found 1 field; a table without a header must have the 2 columns"));
 }
 
 BOOST_AUTO_TEST_CASE(columns_with_the_same_name_stay_separate) {
