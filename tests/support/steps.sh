@@ -33,6 +33,7 @@ must_stop() {
 
 # step NAME COMMAND...: runs the command and records its exit status. The command may write JUnit reports to $reports.
 step() {
+  case $1 in */*) die 2 "the step name '$1' must not contain a slash, because it is used as a directory name" ;; esac
   step_name=$1 reports=$results/$1 started=$(date +%s) status=0
   shift
   mkdir -p "$reports"
