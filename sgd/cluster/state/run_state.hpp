@@ -14,10 +14,10 @@
 #include <optional>
 
 #include "sgd/cluster/member/local_member.hpp"
+#include "sgd/cluster/member/run_participants.hpp"
 #include "sgd/cluster/state/evaluator.hpp"
 #include "sgd/cluster/state/refinement_progress.hpp"
 #include "sgd/cluster/state/run_clock.hpp"
-#include "sgd/cluster/state/run_participants.hpp"
 #include "sgd/cluster/state/sums_copier.hpp"
 #include "sgd/job/stages/stop_rule.hpp"
 
