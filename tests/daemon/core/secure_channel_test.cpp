@@ -158,6 +158,13 @@ BOOST_AUTO_TEST_CASE(key_rotation_loses_no_message) {
   BOOST_TEST(receive(b, datagram(a, "x")) == "refused: other_key");
 }
 
+BOOST_AUTO_TEST_CASE(replayed_message_is_refused_after_the_keys_are_reloaded) {
+  const Bytes recorded = datagram(a, "recorded");
+  BOOST_TEST(receive(b, recorded) == "recorded");
+  b.set_keys({kOld, kNew});
+  BOOST_TEST(receive(b, recorded) == "refused: replayed");
+}
+
 BOOST_AUTO_TEST_CASE(reordered_messages_are_accepted_across_a_change_of_the_derived_key) {
   a = SecureChannel("c", kA, {kOld}, SecureChannel::kMessagesPerKey - 2);
   const std::array messages{datagram(a, "0"), datagram(a, "1"), datagram(a, "2"), datagram(a, "3")};

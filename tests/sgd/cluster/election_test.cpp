@@ -93,6 +93,14 @@ BOOST_FIXTURE_TEST_CASE(the_coordinator_is_the_oldest_member_with_data_and_state
   BOOST_TEST(election.ranking().members_ahead() == 0);
 }
 
+// Otherwise the election and the rounds would name different coordinators.
+BOOST_AUTO_TEST_CASE(a_younger_incumbent_outranks_an_older_member) {
+  ToyCluster cluster({.mode = Mode::kSync});
+  cluster.add_members({3});
+  BOOST_TEST_REQUIRE(cluster.rounds->is_coordinator());
+  BOOST_TEST(cluster.election.ranking().coordinator() == ToyCluster::kSelf);
+}
+
 BOOST_FIXTURE_TEST_CASE(a_member_that_is_far_behind_does_not_lead_the_termination, ToyCluster) {
   add_members({3, 12});
   send_heartbeat(12, [](Heartbeat& heartbeat) { heartbeat.running->updates = 100'000; });
