@@ -48,8 +48,9 @@ std::string make_request(FuzzRandom& random) {
 }
 
 /// Checks that the bytes received on one connection are a sequence of complete responses with
-/// expected statuses. A body may be missing entirely, because the request may have been HEAD.
-std::expected<void, std::string> validate_responses(std::string_view received) {
+/// expected statuses. A body may be missing entirely only if `sent` may contain a HEAD request.
+std::expected<void, std::string> validate_responses(std::string_view sent,
+                                                    std::string_view received) {
   static const std::set<int> kExpected = {200, 202, 304, 400, 401, 403, 404, 405,
                                           409, 413, 414, 417, 421, 431, 501, 503};
   while (!received.empty()) {
@@ -67,9 +68,16 @@ std::expected<void, std::string> validate_responses(std::string_view received) {
     const std::string head(received.substr(0, end + 4));
     received.remove_prefix(end + 4);
     const auto field = head.find("\r\nContent-Length: ");
-    if (field == std::string::npos) continue;  // 304
+    if (field == std::string::npos) {
+      if (status == 304) continue;
+      return std::unexpected("a response has no Content-Length");
+    }
     const auto length = std::stoul(head.substr(field + 18));
-    if (received.starts_with("HTTP/1.1 ") || received.empty()) continue;  // HEAD
+    const bool lacks_body = received.starts_with("HTTP/1.1 ") || received.empty();
+    if (lacks_body && length > 0) {
+      if (sent.contains("HEAD")) continue;
+      return std::unexpected("a body is missing");
+    }
     if (received.size() < length) return std::unexpected("a body is cut");
     received.remove_prefix(length);
   }
@@ -95,7 +103,7 @@ BOOST_AUTO_TEST_CASE(fuzzed_requests_get_complete_responses_and_the_next_client_
       client.reset();
     } else {
       client.shutdown_write();
-      const auto valid = validate_responses(client.read_rest());
+      const auto valid = validate_responses(bytes, client.read_rest());
       if (!valid) return valid.error() + " in response to " + bytes;
     }
     if (!random.one_in(20)) return "";

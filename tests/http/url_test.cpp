@@ -1,5 +1,6 @@
 #include "http/url.hpp"
 
+#include <algorithm>
 #include <boost/test/unit_test.hpp>
 #include <cstdlib>
 #include <map>
@@ -54,14 +55,26 @@ BOOST_AUTO_TEST_CASE(loopback_and_wildcard_addresses_are_recognized) {
 BOOST_AUTO_TEST_CASE(random_addresses_round_trip_and_random_targets_have_no_control_character) {
   std::mt19937_64 random(7);
   constexpr std::string_view kLetters = "[]:.019afx-%\n /?&=";
+  const auto is_control = [](char letter) { return static_cast<unsigned char>(letter) < 0x20; };
+  int addresses = 0;
+  int targets = 0;
   for (int i = 0; i < 200'000; ++i) {
     std::string text(random() % 12, ' ');
     for (auto& letter : text) letter = kLetters[random() % kLetters.size()];
     const auto parsed = parse_host_port(text);
-    if (parsed) BOOST_TEST_REQUIRE((parse_host_port(parsed->text()) == parsed));
+    if (parsed) {
+      ++addresses;
+      BOOST_TEST_REQUIRE((parse_host_port(parsed->text()) == parsed));
+    }
     const auto target = parse_target('/' + text);
-    if (target) BOOST_TEST_REQUIRE((target->path.starts_with('/') && !target->path.contains('\n')));
+    if (target) {
+      ++targets;
+      BOOST_TEST_REQUIRE(target->path.starts_with('/'));
+      BOOST_TEST_REQUIRE(std::ranges::none_of(target->path, is_control));
+    }
   }
+  BOOST_TEST(addresses > 10);
+  BOOST_TEST(targets > 20'000);
 }
 
 BOOST_AUTO_TEST_CASE(url_is_parsed_and_formatted) {

@@ -85,6 +85,7 @@ def test_a_logistic_model_has_probabilities_and_its_metrics_match_scikit_learn(s
         ("log_loss", metrics.log_loss(labels, probabilities)),
     ]:
         assert reported[name] == pytest.approx(value, abs=5e-8), name
+    assert reported["thresholds"]
     for row in reported["thresholds"]:
         above = [label for label, probability in zip(labels, probabilities) if probability > row["threshold"]]
         assert (row["precision"], row["recall"]) == (above.count(1) / len(above), above.count(1) / labels.count(1))

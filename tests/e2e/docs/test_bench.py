@@ -259,7 +259,9 @@ def read_documents(checkout):
 def test_the_documents_show_the_stored_results(document, tmp_path):
     document(read_results())
     assert read_documents(tmp_path) == read_documents(REPOSITORY)
-    for plot in tmp_path.glob("docs/images/*"):
+    plots = list(tmp_path.glob("docs/images/*"))
+    assert plots
+    for plot in plots:
         assert plot.read_text() == (REPOSITORY / "docs/images" / plot.name).read_text()
 
 

@@ -44,7 +44,9 @@ def train(table, *arguments):
 def explain_rows(model, table):
     output = model.with_name("explained.csv")
     hogwild("predict", model, table, "--contributions", "--scores", "--output", output)
-    return list(csv.DictReader(output.read_text().splitlines()))
+    rows = list(csv.DictReader(output.read_text().splitlines()))
+    assert len(rows) == len(table.read_text().splitlines()) - 1
+    return rows
 
 
 def get_parts(row, prefix="contribution_"):

@@ -1,6 +1,6 @@
 """Convergence of the learner on one machine and on a cluster, with class weights and with initial models."""
 
-import json
+import pathlib
 
 import pytest
 
@@ -12,7 +12,6 @@ from support import (
     hogwild,
     make_row_file,
     needs_tool,
-    run,
     shell,
     synthetic_rows,
     trained,
@@ -71,13 +70,13 @@ def test_liblinear_makes_the_same_predictions_with_a_trained_model(swarm):
 
 
 def test_every_instruction_set_reaches_the_same_objective():
+    if not {"avx2", "fma"} <= set(pathlib.Path("/proc/cpuinfo").read_text().split()):
+        pytest.skip("this CPU has only the portable instruction set")
     objectives = []
     for path in ["portable", "avx2"]:
-        completed = run("train", TRAIN, *SGD, "--epochs", 3, *REPEATABLE, "--instructions", path, "--report", "-")
-        if completed.returncode != 2 or "this CPU does not support this instruction set" not in completed.stderr:
-            report = json.loads(completed.stdout)
-            assert report["train"]["instructions"] == path
-            objectives.append(report["result"]["objective"])
+        report = trained(TRAIN, *SGD, "--epochs", 3, *REPEATABLE, "--instructions", path)
+        assert report["train"]["instructions"] == path
+        objectives.append(report["result"]["objective"])
     assert max(objectives) - min(objectives) < 1e-5
 
 

@@ -59,6 +59,7 @@ def test_a_model_of_five_classes_is_trained_and_used(swarm):
     assert float(re.search(r"(?m)^accuracy +([\d.]+) %", stderr).group(1)) / 100 == pytest.approx(
         report["result"]["test_accuracy"], abs=5e-5
     )
+    assert len(lines) == 1000
     for line in lines:
         label, *scores = line.split()
         scores = dict(score.split(":") for score in scores)

@@ -44,7 +44,8 @@ def explain(swarm, model, rows):
     output = swarm.directory / "explained.csv"
     hogwild("predict", model, write(swarm, rows, "new.csv"), "--contributions", "--output", output)
     prefix = "contribution_"
-    lines = csv.DictReader(output.read_text().splitlines())
+    lines = list(csv.DictReader(output.read_text().splitlines()))
+    assert len(lines) == len(rows)
     return [{name.removeprefix(prefix): float(line[name]) for name in line if prefix in name} for line in lines]
 
 

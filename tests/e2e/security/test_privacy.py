@@ -39,8 +39,8 @@ def assert_clean(node):
     with Target() as target:
         hogwild("report", node.out, "--upload", target.url)
         assert_no_data_were_sent(target)
-    for path in node.out.glob("*_logs.txt"):
-        assert MARK not in path.read_text(), path.name
+    for name in ["all_logs.txt", "filtered_logs.txt"]:
+        assert MARK not in (node.out / name).read_text(), name
 
 
 def assert_local_report_has_names(node, table):

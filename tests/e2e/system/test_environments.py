@@ -618,6 +618,7 @@ def test_too_few_tasks_give_an_error_that_names_the_limit(swarm, command):
         with task_limit(count) as enter:
             completed = run_many_threads(swarm, command, enter)
         if completed.returncode == 0:
+            assert count > 1, "no limit was too low"
             return
         assert completed.returncode == 1, completed.stderr
         assert "raise the limit on processes" in completed.stdout + completed.stderr
