@@ -32,6 +32,7 @@
 #include "daemon/os/thread_limits.hpp"
 #include "daemon/report/run_files.hpp"
 #include "http/util/strings.hpp"
+#include "membership/types/member.hpp"
 #include "sgd/base/strings.hpp"
 #include "sgd/cluster/member/local_member.hpp"
 #include "sgd/job/options/settings.hpp"
@@ -78,9 +79,9 @@ struct NodeFacts {
   std::array<char, 64> id;  ///< The member id, as text that ends with a zero byte.
   std::atomic<std::uint16_t> http_port;
   std::atomic<std::uint16_t> gossip_port;  ///< Set last, when the node has started.
-  std::atomic<bool> has_joined_run;        ///< True once the node takes part in a run.
+  std::atomic<sgd::Phase> phase;           ///< The node's phase in its last turn.
   std::atomic<bool> has_result;            ///< Set when the node exits.
-  std::atomic<bool> has_exited;            ///< Set by the parent, for its watcher thread.
+  std::atomic<bool> has_exited;            ///< Set by the parent.
   SilenceTimer silence;
   std::atomic<unsigned> reachable;    ///< The members that the node can reach, including itself.
   std::atomic<unsigned> unreachable;  ///< The members that it cannot reach over UDP.
@@ -415,10 +416,11 @@ class LocalCluster {
     hooks.on_end = [this, index, facts](const auto& status) {
       facts->has_result = status.result && !is_cut_off(index);
     };
-    hooks.on_turn = [facts](bool has_joined_run) {
+    hooks.on_turn = [facts](sgd::Phase phase) {
       facts->silence.reset();
-      if (has_joined_run) facts->has_joined_run = true;
+      facts->phase = phase;
     };
+    hooks.is_known_dead = [this](sgd::PeerId id) { return has_died_without_result(id); };
     hooks.should_leave = [this] { return is_stopping_->load(); };
     return hooks;
   }
@@ -569,7 +571,7 @@ class LocalCluster {
 
   [[nodiscard]] bool has_run_started() const {
     const auto has_joined = [](const NodeProcess& node) {
-      return node.facts->has_joined_run.load();
+      return node.facts->phase >= sgd::Phase::kTraining;
     };
     return std::ranges::any_of(nodes_, has_joined);
   }
@@ -594,6 +596,17 @@ class LocalCluster {
       if (other.can_deliver() && (other.reachable > node.reachable || wins_tie)) return true;
     }
     return false;
+  }
+
+  /// Returns true if the member `id` is a child of this process, and has exited before it had a
+  /// result. Reads only shared memory, so the nodes may call it.
+  [[nodiscard]] bool has_died_without_result(sgd::PeerId id) const {
+    const std::string short_id = membership::short_id_to_string(id.bits);
+    return std::ranges::any_of(nodes_, [&](const NodeProcess& node) {
+      const NodeFacts& facts = *node.facts;
+      return facts.has_exited && facts.phase < sgd::Phase::kConfirmed &&
+             std::string_view(facts.id.data()).ends_with(short_id);
+    });
   }
 
   /// Kills the nodes that would otherwise train on alone after the run has ended.

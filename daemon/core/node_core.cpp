@@ -45,6 +45,17 @@ bool is_repair(const sgd::PeerDatagram& datagram) {
   return type == sgd::MessageType::kDelta || type == sgd::MessageType::kNack;
 }
 
+/// The leave reason of a member that has finished a run. Like every leave reason, it starts with an
+/// exit code, which here is always kDone.
+struct FinishNotice {
+  sgd::ResultId result;
+
+  friend void code(sgd::Codec& codec, FinishNotice& notice) {
+    codec.tag(std::uint8_t{kDone});
+    codec.fixed(notice.result.job_key, notice.result.record);
+  }
+};
+
 /// Returns the peers that the run needs to know: the members that are live, lost or left. An
 /// unreachable member remains lost even after it has exited, because it may have another result.
 std::vector<sgd::MemberView> list_members_for_run(const membership::MemberTable& table,
@@ -58,15 +69,17 @@ std::vector<sgd::MemberView> list_members_for_run(const membership::MemberTable&
 
     // A leave reason starts with the exit code. `has_failed` is for a refusal or invalid input. It
     // excludes kFailed, a fault of the machine, which the run treats like a death.
-    const bool has_failed =
-        !member.leave_reason.empty() && member.leave_reason.front() != std::byte{kFailed};
+    const auto finish = sgd::decode<FinishNotice>(member.leave_reason);
+    const bool has_failed = !finish && !member.leave_reason.empty() &&
+                            member.leave_reason.front() != std::byte{kFailed};
     members.push_back({.id = sgd::PeerId(member.short_id()),
                        .start_time = member.profile.start_time_unix_ms,
                        .name_key = hash_member_name(member.profile.name),
                        .is_lost = is_lost,
                        .has_left = has_left,
                        .name = member.profile.name,
-                       .has_failed = has_failed});
+                       .has_failed = has_failed,
+                       .result = finish ? std::optional(finish->result) : std::nullopt});
   }
   return members;
 }
@@ -466,6 +479,12 @@ void NodeCore::route(sgd::RunOutbox& actions, Instant now) {
   for (sgd::FetchedRows& chunk : actions.chunks) outbox_.chunks.push_back(std::move(chunk));
   for (sgd::RunEvent& event : actions.events) {
     if (std::holds_alternative<sgd::notice::RunEntered>(event)) meet_initial_members(now);
+    // A member that misses the last heartbeats must still learn that this node had a result. If
+    // this node is already leaving, it may have a failure to report instead.
+    if (std::holds_alternative<sgd::command::ExportModel>(event) && !is_leaving_) {
+      set_leave_reason(
+          sgd::encode(FinishNotice{{run_.state()->job_key(), run_.final_record()->id()}}));
+    }
     outbox_.run_events.push_back(std::move(event));
   }
   for (sgd::RunJob& job : actions.jobs) outbox_.jobs.push_back(std::move(job));

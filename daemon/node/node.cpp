@@ -165,6 +165,7 @@ void Node::create_core(KeyRing keys) {
   // A node that has --train but only joins takes its settings (the job) from the cluster. They also
   // say how to parse the files, so that node reads its rows only once it knows the job.
   core.run = make_run_options(context_.options);
+  core.run.is_known_dead = context_.hooks.is_known_dead;
   const bool joins_with_own_rows = core.run.brings_rows() && !core.run.defines_job();
   core.run.reads_by_job = joins_with_own_rows && !services_.loader.inputs().loaded;
 
@@ -246,7 +247,7 @@ void Node::log_start() {
 // queued messages and events, and schedules the next wake-up.
 void Node::run_turn() {
   if (context_.is_closed) return;
-  if (context_.hooks.on_turn) context_.hooks.on_turn(context_.has_joined_run());
+  if (context_.hooks.on_turn) context_.hooks.on_turn(context_.run().phase());
 
   // `hogwild local` stops all its nodes at the same moment, through should_leave().
   if (!context_.is_leaving && context_.hooks.should_leave && context_.hooks.should_leave()) {

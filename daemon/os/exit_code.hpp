@@ -9,7 +9,7 @@ enum ExitCode : int {
   kUsage = 2,          ///< An invalid command line or configuration.
   kBadData = 3,        ///< Invalid data or an invalid model.
   kRefused = 4,        ///< The cluster rejected the node or the request.
-  kIncomplete = 5,     ///< Training rows were missing, or a planned step was skipped.
+  kIncomplete = 5,     ///< Training rows or updates were missing, or a planned step was skipped.
   kInterrupted = 130,  ///< SIGINT.
   kTerminated = 143,   ///< SIGTERM, before the work was done.
 };

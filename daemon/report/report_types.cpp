@@ -166,7 +166,8 @@ int choose_exit_code(const sgd::Outcome& outcome, int cause) {
 
   if (!outcome.is_incomplete()) return kDone;
   if (outcome.shortfall == kUpdateRefused) return kBadData;
-  const bool lacks_work = outcome.shortfall == kRowsMissing || outcome.shortfall == kStepSkipped;
+  const bool lacks_work = outcome.shortfall == kRowsMissing ||
+                          outcome.shortfall == kUpdatesMissing || outcome.shortfall == kStepSkipped;
   return lacks_work ? kIncomplete : kFailed;
 }
 

@@ -251,7 +251,9 @@ void add_problems(const NodeReport& report, http::Summary& summary) {
   }
 
   if (!result.lost.empty()) {
-    summary.push_back({"lost", fmt::to_string(fmt::join(result.lost, ", "))});
+    std::string text = sgd::format_short_list(result.lost);
+    if (result.may_differ) text += fmt::format("; {}", kMayDifferWarning);
+    summary.push_back({"lost", text});
   }
   if (result.outcome_reason) {
     summary.push_back({"outcome", http::format_outcome(result.outcome, result.outcome_reason)});

@@ -11,6 +11,10 @@
 
 namespace hogwild::daemon {
 
+/// The warning that follows the names of the lost nodes if http::ResultInfo::may_differ is true.
+inline constexpr const char* kMayDifferWarning =
+    "if a lost node kept running, its model may differ";
+
 /// The places where the user finds a result. A path is empty if there is no such file.
 struct ResultPaths {
   std::string model{};

@@ -70,6 +70,7 @@ void add_cluster_result(const sgd::Run& run, http::ResultInfo& result) {
     result.outcome_reason = outcome->reason();
   }
   result.lost = run.confirmation().lost;
+  result.may_differ = run.confirmation().may_differ;
   result.nodes = run.confirmation().confirmed;
 }
 

@@ -180,6 +180,7 @@ constexpr std::pair<std::string_view, std::string_view> kFieldDescriptions[] = {
     {"outcome", "Whether the job was done as specified: complete or incomplete."},
     {"outcome_reason", "Why the outcome is not complete, such as rows_missing."},
     {"lost", "The members that stopped responding during the run and did not return."},
+    {"may_differ", "True if lost nodes may have another model. All results without it agree."},
     {"absent", "True if the run ended because this shard was missing."},
     {"pending_updates", "Rows that this node has processed and not yet published."},
     {"positive", "The class that f1 describes; null without f1."},

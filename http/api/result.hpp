@@ -137,6 +137,7 @@ struct ResultInfo {
   std::optional<SamplingInfo> sampling;
   std::uint64_t nodes = 0;  ///< The number of nodes with the final model, including this node.
   std::vector<std::string> lost;   ///< The members that stopped responding and did not return.
+  bool may_differ = false;         ///< True unless the nodes with this model are a majority.
   std::uint64_t rows_missing = 0;  ///< The training rows in the absent shards.
   std::vector<ShardInfo> shards;   ///< Empty without `--shard`.
 };
@@ -147,7 +148,8 @@ BOOST_DESCRIBE_STRUCT(ResultInfo, (),
                        nonzero_weights, outcome, outcome_reason, stop_reason, advice, diverged,
                        updates, epochs, exact_passes, convergence, far_from_optimum, optimality_gap,
                        score_factor, reading_seconds, sgd_seconds, exact_seconds, elapsed_seconds,
-                       state_digest, sampling, nodes, lost, rows_missing, shards, metrics))
+                       state_digest, sampling, nodes, lost, may_differ, rows_missing, shards,
+                       metrics))
 
 /// One line of the summary of a result. Its wording may change, so programs should read ResultInfo.
 struct SummaryRow {

@@ -155,7 +155,8 @@ function describeFinalNodes({ nodes, lost }) {
 }
 
 /// Returns the warnings about a finished run, as sentences.
-function describeResultProblems({ outcome, outcome_reason: reason, nodes, lost, advice }, events) {
+function describeResultProblems(result, events) {
+  const { outcome, outcome_reason: reason, nodes, lost, may_differ: mayDiffer, advice } = result;
   const problems = [];
   if (outcome === "incomplete") {
     problems.push(`Incomplete result (${reason.replaceAll("_", " ")}): the job was not done as specified.`);
@@ -166,11 +167,7 @@ function describeResultProblems({ outcome, outcome_reason: reason, nodes, lost, 
     const when = death ? `at ${formatDuration(death.t_seconds)}` : "during the run";
     const others = nodes > 1 ? `the other ${nodes} nodes have the same model` : "the remaining node has the model";
     problems.push(`${formatNames(lost)} ${lost.length > 1 ? "were" : "was"} lost ${when}; ${others}.`);
-    if (lost.length >= nodes) {
-      problems.push(
-        "Half or more of the nodes were lost. If they were only cut off, this model may differ from theirs.",
-      );
-    }
+    if (mayDiffer) problems.push("If a lost node kept running, its model may differ.");
   }
   if (advice) problems.push(`Note: ${advice}.`);
   return problems;

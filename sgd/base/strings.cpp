@@ -36,6 +36,22 @@ std::string format_count(std::uint64_t count, std::string_view noun) {
   return std::to_string(count).append(" ").append(noun).append(count == 1 ? "" : "s");
 }
 
+std::string format_short_list(std::vector<std::string> names) {
+  // Abbreviate only if that replaces at least two names.
+  constexpr std::size_t kMaxNames = 3;
+  if (const std::size_t count = names.size(); count > kMaxNames + 1) {
+    names.resize(kMaxNames);
+    names.push_back(std::to_string(count - kMaxNames) + " others");
+  }
+
+  std::string phrase;
+  for (std::size_t i = 0; i < names.size(); ++i) {
+    if (i > 0) phrase += i + 1 < names.size() ? ", " : " and ";
+    phrase += names[i];
+  }
+  return phrase;
+}
+
 std::string decode_percent_escapes(std::string_view text) {
   std::string plain;
   const char* at = text.data();

@@ -25,6 +25,9 @@ namespace hogwild::sgd {
 /// Formats a count with its noun, adding an "s" for the plural: "1 node", "2 nodes".
 [[nodiscard]] std::string format_count(std::uint64_t count, std::string_view noun);
 
+/// Formats `names` as a phrase, such as "a and b" or "a, b, c and 4 others".
+[[nodiscard]] std::string format_short_list(std::vector<std::string> names);
+
 /// Decodes %NN escapes. A '%' that is not followed by two hexadecimal digits is left unchanged.
 [[nodiscard]] std::string decode_percent_escapes(std::string_view text);
 

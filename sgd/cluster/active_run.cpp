@@ -65,10 +65,7 @@ ActiveRun::ActiveRun(LocalMember& local, StallDetector& stalls, ReduceCollector&
 
 void ActiveRun::start(const StateSnapshot& snapshot, SnapshotSource source, Instant now,
                       RunOutbox& out) {
-  for (const auto& [id, peer] : local_.peers().in_run()) {
-    state_.participants().note_member(id, peer);
-  }
-  state_.participants().drop_departed(local_.peers());
+  local_.participants().enter_run(snapshot.members, source, state_.job_key(), local_.peers());
   mode_->start(snapshot, source, now, out);
   adopt_termination(snapshot, now, out);
 
@@ -112,12 +109,10 @@ void ActiveRun::on_members_changed(const Peers::Changes& changes, Instant now, R
     }
   }
 
-  state_.participants().drop_departed(local_.peers());
   mode_->on_members_changed(now);
 }
 
 void ActiveRun::on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now, RunOutbox& out) {
-  state_.participants().note_member(from, *local_.peers().find(from));
   if (heartbeat.running) anti_entropy_.on_heartbeat(from, *heartbeat.running, now, out);
   reports_.on_heartbeat(from, heartbeat, now, out);  // This also adopts a stop order.
 }
@@ -286,7 +281,7 @@ std::optional<SharedSnapshot> ActiveRun::try_copy_run(Instant now) {
   copy.state.history = state_.evaluator().history();
   copy.state.stop = lifecycle_.stop_order();
   copy.state.refinement = state_.refinement().saved();
-  copy.state.members = state_.participants().others();
+  copy.state.members = local_.participants().list_all();
   commits_->save(copy.state);
   return copy;
 }
@@ -297,12 +292,13 @@ std::optional<SharedSnapshot> ActiveRun::try_copy_checkpoint(Instant now) {
 
   // A checkpoint with the final record (the run's result) is never trained further. So add the
   // record only if the run was complete, or failed in a way that resuming cannot repair. Resuming
-  // can make up for an interruption, missing rows or a skipped step.
+  // can make up for an interruption, missing rows or updates, or a skipped step.
   if (lifecycle_.phase() >= Phase::kConfirmed) {
     const std::optional<Shortfall> shortfall = outcome().shortfall;
     if (!shortfall || shortfall == Shortfall::kDiverged || shortfall == Shortfall::kOverflowed) {
       copy->state.final_record = lifecycle_.final_record();
     }
+    if (shortfall == Shortfall::kUpdatesMissing) copy->state.stop.reset();
   }
 
   // Likewise, leave out a stop order after which a restart should go on training.
@@ -323,7 +319,6 @@ std::optional<SharedSnapshot> ActiveRun::try_copy_snapshot(Instant now) {
   if (!copy) return std::nullopt;
 
   copy->state.final_record = lifecycle_.final_record();
-  copy->state.members.push_back({local_.id(), local_.options().name});
   return copy;
 }
 
@@ -367,6 +362,8 @@ EndingSection ActiveRun::build_ending_section() const {
   return {.stop = *lifecycle_.stop_order(),
           .is_barrier_complete = termination_.is_barrier_complete(),
           .is_refinement_cancelled = final_reductions_.is_cancelled(),
+          .has_reached_goal = lifecycle_.phase() >= Phase::kConfirmed &&
+                              has_reached_goal(state_.spec(), lifecycle_.final_record()->run_end()),
           .refinement_pass = state_.refinement().last_pass(),
           .saved_pass = state_.refinement().saved_pass(),
           .led_pass = final_reductions_.led_pass(),
@@ -430,7 +427,7 @@ RunStatus ActiveRun::status(Instant now) const {
 
 Outcome ActiveRun::outcome() const {
   const FinalRecord& record = lifecycle_.final_record().value();
-  return derive_outcome(state_.spec(), record.result, {record.stop.reason, record.rows_missing()});
+  return derive_outcome(state_.spec(), record.result, record.run_end());
 }
 
 void ActiveRun::check_invariants() const {

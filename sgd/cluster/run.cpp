@@ -209,6 +209,7 @@ void Run::set_members(const std::vector<MemberView>& members, Instant now, RunOu
   if (has_left()) return;
 
   const Peers::Changes change = local_.peers().set_members(members, now);
+  local_.participants().on_members_changed(local_.peers(), change.joined);
   for (const auto& [id, peer] : change.departed) {
     transfers_.drop_reader(id);
     bootstrap_.on_member_departed(id, peer);
@@ -350,6 +351,11 @@ void Run::on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now, Run
   const bool is_newest = local_.peers().record_heartbeat(from, heartbeat, now);
   if (!is_newest) return;
 
+  if (bootstrap_.has_rejected(heartbeat.run)) {
+    local_.participants().drop(from, peer->name);
+  } else {
+    local_.participants().on_heartbeat(from, *peer);
+  }
   if (is_another_origin && run_) run_->mode().on_members_changed(now);
   check_shard(from, *peer, now, out);
   // A new member and a leaving member both wait for an answer.

@@ -19,8 +19,8 @@ constexpr double kRecoveryShare = 0.2;
 
 // The counts are of blocks, which differ in size, so the repeated rows can only be estimated. This
 // takes the smaller of two estimates.
-std::uint64_t estimate_repeated_updates(const RunSpec& spec, const BlockCounts& counts,
-                                        std::uint64_t updates) {
+std::uint64_t estimate_duplicate_updates(const RunSpec& spec, const BlockCounts& counts,
+                                         std::uint64_t updates) {
   const BlockCounts::Visits visits = counts.visits();
   if (visits.extra == 0) return 0;
 
@@ -33,8 +33,12 @@ std::uint64_t estimate_repeated_updates(const RunSpec& spec, const BlockCounts& 
 
   // The second is an upper bound: every repeated block had the full size.
   const double full_blocks = static_cast<double>(visits.extra) * BlockSampler::rows_per_block(rows);
-  double repeated = std::clamp(surplus, 0.0, full_blocks);
+  return static_cast<std::uint64_t>(std::clamp(surplus, 0.0, full_blocks));
+}
 
+std::uint64_t estimate_repeated_updates(const RunSpec& spec, const BlockCounts& counts,
+                                        std::uint64_t updates) {
+  auto repeated = static_cast<double>(estimate_duplicate_updates(spec, counts, updates));
   const double limit = spec.max_updates();
   if (repeated > kMaxHealthyShare * limit) repeated += kRecoveryShare * limit;
   return static_cast<std::uint64_t>(std::min(repeated, static_cast<double>(updates)));

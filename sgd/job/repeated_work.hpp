@@ -23,4 +23,9 @@ namespace hogwild::sgd {
                                                       const BlockCounts& counts,
                                                       std::uint64_t updates);
 
+/// Like estimate_repeated_updates(), but without the extra updates that follow a merge.
+[[nodiscard]] std::uint64_t estimate_duplicate_updates(const RunSpec& spec,
+                                                       const BlockCounts& counts,
+                                                       std::uint64_t updates);
+
 }  // namespace hogwild::sgd

@@ -39,7 +39,8 @@ void fill(FakeBackend& node) {
   node.status_value.checkpoint = CheckpointInfo{300000, 1.5, 446136, 0.002, 3, 1};
   node.status_value.result = from_json<ResultInfo>(parse_json(R"({
       "outcome":"incomplete","outcome_reason":"rows_missing","digest":"d1",
-      "lost":["d","e"],"objective":0.25,"metrics":{"rows":4,"weight":4,"rmse":12.5}})"));
+      "lost":["d","e"],"may_differ":true,
+      "objective":0.25,"metrics":{"rows":4,"weight":4,"rmse":12.5}})"));
   node.status_value.summary = {{"RMSE", "12.5 on 4 test rows"}, {"outcome", "incomplete"}};
   node.status_value.result->shards = {{"00000000000000a1", "a", 600, 5, false},
                                       {"00000000000000b2", {}, 400, 0.5, true}};

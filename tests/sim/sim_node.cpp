@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "daemon/os/exit_code.hpp"
+
 namespace hogwild::sim {
 namespace {
 
@@ -104,7 +106,7 @@ sgd::LocalData SimNode::describe_data() const {
 void SimNode::leave(LeaveCause cause, Instant now) {
   if (leave_cause == LeaveCause::kNone) leave_cause = cause;
   if (cause == LeaveCause::kRefused || cause == LeaveCause::kTimedOut) {
-    core.set_leave_reason(Bytes(1));
+    core.set_leave_reason(Bytes{std::byte{daemon::kRefused}});
   }
   core.leave(now);
 }

@@ -36,8 +36,9 @@ std::vector<std::byte> encode_failure_report(FailureReport failure) {
 }
 
 std::optional<FailureReport> find_failure_report(const membership::Member& member) {
-  if (member.leave_reason.empty()) return std::nullopt;
-  auto failure = sgd::decode<FailureReport>(member.leave_reason);
+  const std::vector<std::byte>& reason = member.leave_reason;
+  if (reason.empty() || reason.front() == std::byte{kDone}) return std::nullopt;
+  auto failure = sgd::decode<FailureReport>(reason);
   if (failure) failure->reason = http::to_printable(failure->reason);
   return failure;
 }

@@ -5,6 +5,7 @@
 
 #include "daemon/options/options.hpp"
 #include "http/api/types.hpp"
+#include "sgd/cluster/messages/heartbeat.hpp"
 
 namespace hogwild::daemon {
 
@@ -19,7 +20,7 @@ struct NodeHooks {
   /// Called with the node's last status, when all its files are written.
   std::function<void(const http::NodeStatus&)> on_end{};
   /// Called in each turn of the event loop, to show that the node does not hang.
-  std::function<void(bool has_joined_run)> on_turn{};
+  std::function<void(sgd::Phase phase)> on_turn{};
   /// Polled in each turn of the event loop. If it returns true, the node leaves as after SIGTERM.
   std::function<bool()> should_leave{};
   /// Called after a change of the membership, with the number of members that the node can reach
@@ -28,6 +29,8 @@ struct NodeHooks {
   /// Polled when the run ends. If it returns true, the other side of a network partition delivers
   /// the result, so this node writes only to --out and does not upload.
   std::function<bool()> is_cut_off{};
+  /// See sgd::RunOptions::is_known_dead.
+  std::function<bool(sgd::PeerId id)> is_known_dead{};
 };
 
 }  // namespace hogwild::daemon

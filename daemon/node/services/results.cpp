@@ -1,14 +1,12 @@
 #include "daemon/node/services/results.hpp"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 #include <malloc.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cassert>
-#include <set>
 #include <tuple>
 
 #include "daemon/log/console.hpp"
@@ -16,8 +14,10 @@
 #include "daemon/os/clocks.hpp"
 #include "daemon/os/exit_code.hpp"
 #include "daemon/report/result_events.hpp"
+#include "daemon/report/result_text.hpp"
 #include "http/api/text_views.hpp"
 #include "http/util/strings.hpp"
+#include "sgd/base/strings.hpp"
 #include "sgd/job/advice/advice.hpp"
 #include "sgd/job/stages/export_model.hpp"
 
@@ -111,35 +111,19 @@ struct FinalModelJob {
   }
 };
 
-/// Logs the nodes that have not confirmed `result`. If this node may be the one that was cut off,
-/// the warning says so, and appears at every verbosity.
-void log_lost_nodes(const http::ResultInfo& result, NodeContext& context) {
-  std::set<std::string> lost(result.lost.begin(), result.lost.end());
-  if (result.nodes == 1) {  // The result omits nodes that were cut off before the run began.
-    for (const auto& [id, since] : context.core->reachability().unreachable()) {
-      lost.insert(context.members().name(id));
-    }
-  }
-  if (lost.empty()) return;
+/// Logs the nodes that have not confirmed `result`. If their model may differ, the warning says so,
+/// and appears at every verbosity.
+void log_lost_nodes(const http::ResultInfo& result, Logging& log) {
+  if (result.lost.empty()) return;
 
-  const std::string names = fmt::to_string(fmt::join(lost, ", "));
-
-  // A node whose port was found closed has crashed, and has no model. A lone node cannot rely on
-  // that, because its own firewall may have rejected the connections.
-  for (const membership::Member& member : context.members().all()) {
-    const bool has_crashed = member.state == membership::MemberState::kDead && !member.is_lost &&
-                             !context.core->reachability().is_unreachable(member.short_id());
-    if (has_crashed && result.nodes > 1) lost.erase(member.profile.name);
+  const std::string names = sgd::format_short_list(result.lost);
+  if (result.may_differ) {
+    log.event(kLogWarning.covered_by_viewer(), "nodes_lost",
+              {{"names", names}, {"reason", kMayDifferWarning}});
+  } else {
+    const LogPriority priority(LogLevel::kEvaluations, Severity::kWarn);
+    log.event(priority.covered_by_viewer(), "nodes_lost", {{"names", names}});
   }
-  if (lost.size() < result.nodes) {
-    context.log.event({LogLevel::kEvaluations, Severity::kWarn}, "nodes_lost", {{"names", names}});
-    return;
-  }
-  context.log.warning("nodes_lost",
-                      {{"names", names},
-                       {"reason",
-                        "this node lost contact with at least half of the cluster; if those nodes "
-                        "kept running, its model may differ from theirs"}});
 }
 
 }  // namespace
@@ -427,7 +411,6 @@ void RunResults::log_outcome() {
   const NodeReport report = build_short_report();
   const http::ResultInfo& result = report.result;
   log_result(report, out_.value_or("").native(), [&](auto... event) { log.event(event...); });
-  log_lost_nodes(result, context_);
 
   if (!report.has_test_data()) {
     const std::string_view metric = http::primary_metric_name(report.task);
@@ -439,6 +422,7 @@ void RunResults::log_outcome() {
   }
 
   // A progress display on the same terminal prints the following problems in its summary.
+  log_lost_nodes(result, log);
   if (result.outcome_reason) {
     const std::string outcome = http::format_outcome(result.outcome, result.outcome_reason);
     log.event(kLogError.covered_by_viewer(), "result_incomplete",

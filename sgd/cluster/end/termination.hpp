@@ -24,6 +24,9 @@ struct Confirmation {
   std::size_t confirmed = 0;
   /// The names of the members that have neither confirmed the result nor left gracefully.
   std::vector<std::string> lost;
+  /// True if the lost members are too many to rule out that they have finished the job without a
+  /// warning. All members for which this is false have the same result; see is_majority().
+  bool may_differ = false;
 };
 
 /// Ends a run after the stop order, so that all members export the same model.
@@ -70,7 +73,7 @@ class Termination {
   void on_evaluated(const EvaluationReport& report, Evaluator::Outcome outcome, Instant now,
                     RunOutbox& out);
   /// Adopts `record` as the run's agreed outcome, unless the current record takes precedence or the
-  /// local state is clearly ahead of `record`. A network partition can produce two records. In that
+  /// local state is_ahead_of() `record`. A network partition can produce two records. In that
   /// case, an exported record wins, and otherwise the record with more updates wins. Adds
   /// HistoryChanged to `out`, along with any resulting stop and confirmation events.
   void adopt(const FinalRecord& record, Instant now, RunOutbox& out);

@@ -7,6 +7,7 @@
 // * Lifecycle is the state machine of a member. Start there.
 // * LocalMember (this file) owns the options, the data description, Lifecycle and Peers.
 // * Peers lists the other members with their newest heartbeats, and measures round-trip times.
+// * RunParticipants also remembers the members that are gone, and may have another result.
 // * HeartbeatSender schedules the heartbeats of this member.
 // * WaitTimer (wait.hpp) records what this member is waiting for, and since when.
 // * StallDetector decides when a wait has lasted too long.
@@ -15,6 +16,7 @@
 #include <algorithm>
 #include <cassert>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <random>
@@ -23,6 +25,7 @@
 
 #include "sgd/cluster/member/lifecycle.hpp"
 #include "sgd/cluster/member/peers.hpp"
+#include "sgd/cluster/member/run_participants.hpp"
 #include "sgd/job/local_data.hpp"
 
 namespace hogwild::sgd {
@@ -59,6 +62,9 @@ struct RunOptions {
   /// a job indefinitely.
   bool waits_for_job = false;
   bool reads_by_job = false;  ///< True if this member reads its rows only after a LoadRows command.
+  /// Returns true if the process `id` has certainly ended without a result, which only its parent
+  /// can know. May be empty.
+  std::function<bool(PeerId id)> is_known_dead{};
 
   /// Returns true if this member is configured to train on its own rows.
   [[nodiscard]] bool brings_rows() const { return is_trainer && names_training_data; }
@@ -147,6 +153,8 @@ class LocalMember {
   [[nodiscard]] const Lifecycle& lifecycle() const { return lifecycle_; }
   [[nodiscard]] Peers& peers() { return peers_; }
   [[nodiscard]] const Peers& peers() const { return peers_; }
+  [[nodiscard]] RunParticipants& participants() { return participants_; }
+  [[nodiscard]] const RunParticipants& participants() const { return participants_; }
   [[nodiscard]] TickSchedule& ticks() { return ticks_; }
   [[nodiscard]] const TickSchedule& ticks() const { return ticks_; }
   [[nodiscard]] WaitTimer& waits() { return waits_; }
@@ -174,6 +182,7 @@ class LocalMember {
   bool awaits_data_ = false;
   std::uint64_t progress_ = 0;
   Peers peers_;
+  RunParticipants participants_{id_, options_.name};
   std::mt19937_64 random_;
   TickSchedule ticks_;
   WaitTimer waits_{options_.join_timeout};

@@ -4,6 +4,8 @@
 #include <cassert>
 #include <utility>
 
+#include "sgd/base/strings.hpp"
+
 namespace hogwild::sgd {
 namespace {
 
@@ -88,22 +90,10 @@ void Peers::drop_all() {
 // ── Names ──
 
 std::string Peers::format_names(const std::vector<PeerId>& ids) const {
-  constexpr std::size_t kMaxNames = 3;
   std::vector<std::string> names;
   for (const PeerId id : ids) names.push_back(live_.at(id).name);
   std::ranges::sort(names);
-
-  // Abbreviate only if that replaces at least two names.
-  if (names.size() > kMaxNames + 1) {
-    names.resize(kMaxNames);
-    names.push_back(std::to_string(ids.size() - kMaxNames) + " others");
-  }
-
-  std::string phrase = names.empty() ? "another node" : names.front();
-  for (std::size_t i = 1; i < names.size(); ++i) {
-    phrase += (i + 1 < names.size() ? ", " : " and ") + names[i];
-  }
-  return phrase;
+  return names.empty() ? "another node" : format_short_list(std::move(names));
 }
 
 Wait Peers::wait_for_transfer(const std::string& object, const std::vector<PeerId>& donors) const {

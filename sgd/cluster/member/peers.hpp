@@ -18,6 +18,12 @@
 
 namespace hogwild::sgd {
 
+/// Identifies the result that a member had when it left the cluster.
+struct ResultId {
+  std::uint64_t job_key = 0;  ///< See RunState::job_key().
+  std::uint64_t record = 0;   ///< See FinalRecord::id().
+};
+
 /// SWIM's view of one other member, as passed to Run::set_members().
 struct MemberView {
   PeerId id = 0;
@@ -31,7 +37,8 @@ struct MemberView {
   /// True if the member has left the cluster, or has been removed from it.
   bool has_left = false;
   std::string name{};
-  bool has_failed = false;  ///< True if the member was refused, or its input was invalid.
+  bool has_failed = false;           ///< True if the member was refused, or its input was invalid.
+  std::optional<ResultId> result{};  ///< Set if the member has left after finishing a run.
 };
 
 /// The protocol state that this member tracks for one other live member.

@@ -132,6 +132,8 @@ struct EndingSection {
   bool is_barrier_complete = false;
   /// True if the user has interrupted the refinement; see FinalReductions::cancel().
   bool is_refinement_cancelled = false;
+  /// True if the sender has confirmed a result for which has_reached_goal() is true.
+  bool has_reached_goal = false;
   /// The last refinement pass that the sender worked on; see RefinementProgress::last_pass().
   std::uint64_t refinement_pass = 0;
   /// The last refinement pass that the sender saved; see RefinementProgress::saved_pass().

@@ -315,7 +315,12 @@ static void code(Codec& codec, ShardResult& result) {
 }
 
 static void code(Codec& codec, RunMember& member) {
-  codec.fixed(member.id, member.confirmed_record);
+  codec.fixed(member.id, member.confirmed_record, member.job_key);
+  codec.counter(member.arrival, member.known_arrivals);
+  // Leave room for further arrivals.
+  codec.check([&] {
+    return std::max(member.arrival, member.known_arrivals) < ByteReader::kMaxCounter / 2;
+  });
   codec.array(member.name, kMaxMemberNameBytes);
 }
 

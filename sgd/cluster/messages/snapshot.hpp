@@ -12,6 +12,7 @@
 #include "sgd/cluster/messages/outbox.hpp"
 #include "sgd/cluster/messages/round_messages.hpp"
 #include "sgd/job/run_spec.hpp"
+#include "sgd/job/stages/outcome.hpp"
 #include "sgd/learn/metrics/history.hpp"
 #include "sgd/replica/replica.hpp"
 
@@ -49,6 +50,10 @@ struct FinalRecord {
 
   /// Returns the number of training rows in the missing shards.
   [[nodiscard]] std::uint64_t rows_missing() const;
+  /// Returns how the run has ended, for derive_outcome().
+  [[nodiscard]] RunEnd run_end() const {
+    return {stop.reason, rows_missing(), updates, stop.updates};
+  }
   /// Returns a nonzero hash that identifies this record in heartbeats.
   [[nodiscard]] std::uint64_t id() const;
   /// Returns true if another final record of the same run takes precedence over this record. The
@@ -108,12 +113,18 @@ struct PartialSum {
   float elapsed_s = 0;  ///< The time from decoding the task to completing the total.
 };
 
-/// The name and last known state of a member that has entered a run; see RunParticipants.
+/// The name and last known state of a member that may train a job; see RunParticipants.
 struct RunMember {
   PeerId id = 0;
   std::string name{};
   /// The id of the final record that the member has confirmed, or 0 if there is none.
   std::uint64_t confirmed_record = 0;
+  /// The job of the run that the member has entered, or 0 if it is not known to have entered one.
+  std::uint64_t job_key = 0;
+  /// The member's position in the order of joining the cluster, starting at 1.
+  std::uint64_t arrival = 0;
+  /// The highest `arrival` of any member when this member was last heard from.
+  std::uint64_t known_arrivals = 0;
 };
 /// The maximum number of member names recorded for a run.
 inline constexpr std::size_t kMaxRunMembers = 4096;
@@ -131,8 +142,7 @@ struct StateSnapshot {
   std::optional<FinalRecord> final_record;
   /// In a synchronous run, the commit that produced this state.
   std::optional<RoundCommit> commit;
-  /// The members of the run. A checkpoint omits the member that wrote it, because that member may
-  /// restart under a new name.
+  /// The members of the run. The last entry is the member that wrote the snapshot.
   std::vector<RunMember> members;
 };
 

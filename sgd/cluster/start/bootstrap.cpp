@@ -12,20 +12,26 @@
 namespace hogwild::sgd {
 namespace {
 
-/// Decides between two runs of one job. A run that is clearly ahead in updates wins, then a
-/// finished run, then the run with the lower id.
+/// Decides between two runs of one job. A run that has reached its goal wins, then a run that is
+/// clearly ahead in updates, then a run that has ended early, then the run with the lower id.
 struct RunPriority {
   /// REQUIRES: `heartbeat` has a running section.
   explicit RunPriority(const Heartbeat& heartbeat)
-      : run(heartbeat.run), phase(heartbeat.phase), updates(heartbeat.running.value().updates) {}
+      : run(heartbeat.run),
+        phase(heartbeat.phase),
+        updates(heartbeat.running.value().updates),
+        has_reached_goal(heartbeat.ending && heartbeat.ending->has_reached_goal) {}
+  /// REQUIRES: this member has not confirmed a result.
   RunPriority(const RunState& own, Phase own_phase)
       : run(own.spec().id), phase(own_phase), updates(own.updates()) {}
 
   RunId run;
   Phase phase;
   std::uint64_t updates;
+  bool has_reached_goal = false;
 
   [[nodiscard]] bool wins_over(const RunPriority& other) const {
+    if (has_reached_goal != other.has_reached_goal) return has_reached_goal;
     if (is_clearly_ahead(updates, other.updates)) return true;
     if (is_clearly_ahead(other.updates, updates)) return false;
 
@@ -263,6 +269,9 @@ void Bootstrap::track_expected_members(RunOutbox& out) {
     if (job == nullptr && peer.heartbeat.job.is_defined) job = &peer.heartbeat.job;
   }
 
+  // Until --expect is met, a member that goes away is no longer part of this job.
+  if (!met_job_) local_.participants().drop_absent(peers);
+
   if (job == nullptr) {
     if (met_job_ && local_.try_inherit_job(*met_job_)) {
       out.warn(
@@ -407,11 +416,17 @@ RunPlan Bootstrap::draft_plan(const Job& job, const std::vector<PeerId>& members
   plan.job.options.seed = job.options.seed;
   plan.job.rows = job.rows;
 
+  // A member that is gone may be cut off, and start a run too, so the result must list it. A live
+  // member that is not ready joins the run later.
+  plan.members = local_.participants().list_all();
+  std::erase_if(plan.members, [&](const RunMember& member) {
+    return local_.peers().contains(member.id) && std::ranges::count(members, member.id) == 0;
+  });
+
   // The initial members are the members with training rows.
   for (const PeerId id : members) {
     const Peer* peer = local_.peers().find(id);
     const bool is_self = peer == nullptr;
-    plan.members.push_back({id, is_self ? local_.options().name : peer->name});
     const bool has_train = is_self ? local_.data()->has_train : peer->heartbeat.has_train();
     if (has_train) plan.initial_members.push_back(id);
   }
@@ -558,8 +573,7 @@ void Bootstrap::set_checkpoint(Snapshot checkpoint) {
 
     // A checkpoint has an incomplete result only if the run diverged or overflowed. More training
     // does not repair that, so ignore the checkpoint, and let the job start again.
-    const RunEnd end{.stop_reason = record->stop.reason, .rows_missing = record->rows_missing()};
-    if (derive_outcome(spec, record->result, end).is_incomplete()) return;
+    if (derive_outcome(spec, record->result, record->run_end()).is_incomplete()) return;
   }
 
   // --expect is the only setting of a resumed run that may change,

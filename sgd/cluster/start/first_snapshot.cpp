@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "sgd/cluster/state/run_state.hpp"
 #include "sgd/job/stages/plan.hpp"
 
 namespace hogwild::sgd {
@@ -39,6 +40,10 @@ std::expected<Snapshot, std::string> build_first_snapshot(const RunPlan& plan) {
 
   Snapshot snapshot{.spec = std::move(*planned), .state = {}};
   snapshot.state.members = plan.members;
+  const std::uint64_t job_key = compute_job_key(snapshot.spec);
+  for (RunMember& member : snapshot.state.members) {
+    if (member.job_key == 0) member.job_key = job_key;
+  }
   if (encode(snapshot.spec).empty()) {
     return std::unexpected(
         "the settings or data statistics contain values too extreme to send to other nodes; "

@@ -19,7 +19,7 @@ struct RunPlan {
   std::vector<std::shared_ptr<const DataSummary>> summaries{};
   std::uint64_t creator_start_time = 0;  ///< See RunSpec::creator_start_time.
   Job job{};
-  std::vector<RunMember> members{};  ///< All members that have accepted the job.
+  std::vector<RunMember> members{};  ///< The members that have accepted the job, or are gone.
   /// The partitions of the data. For a segment, the entry records which member parsed it.
   std::vector<Partition> partitions{};
   std::uint64_t reading_time_ms = 0;  ///< See RunSpec::reading_time_ms.

@@ -42,8 +42,7 @@ RunState::RunState(PreparedRun& run, SnapshotSource source, const RunOptions& op
       replica_(std::move(run.replica)),
       copier_(options.max_inline_bytes),
       clock_(*replica_, run.state.elapsed_s, now),
-      evaluator_(*spec_, now),
-      participants_(options.name, run.state.members) {
+      evaluator_(*spec_, now) {
   StateSnapshot& state = run.state;
   if (source == SnapshotSource::kCheckpoint) {
     resumed_ = {.updates = updates(), .had_result = state.final_record.has_value(), .at = now};
@@ -58,6 +57,15 @@ RunState::RunState(PreparedRun& run, SnapshotSource source, const RunOptions& op
 
 bool RunState::matches(const FinalRecord& record) const {
   return record.applied_hash == replica_->applied_hash() && record.digest == replica_->digest();
+}
+
+// After a network partition, a replica may contain the work of both sides, and so have far more
+// updates than either side's record. Such updates only repeat work, and are no reason to reject it.
+bool RunState::is_ahead_of(const FinalRecord& record) const {
+  if (has_reached_goal(*spec_, record.run_end())) return false;
+  const std::uint64_t duplicates =
+      estimate_duplicate_updates(*spec_, replica_->block_counts(), updates());
+  return is_clearly_ahead(updates() - duplicates, record.updates);
 }
 
 /// Returns true if the rows are divided and --epochs covers the whole current epoch. The epoch is

@@ -4,7 +4,7 @@
 // share. These objects are created again for each run, and belong to the network thread.
 //
 // * RunState (this file) owns the data: the spec, the Replica, the RunClock, the learning curve
-//   (Evaluator), the participants (RunParticipants) and the solver's state (RefinementProgress).
+//   (Evaluator) and the solver's state (RefinementProgress).
 // * Coverage reports which members can read which training rows.
 // * Election chooses the coordinator.
 // * CommitPolicy hides whether deltas take effect immediately or in synchronous rounds.
@@ -14,7 +14,6 @@
 #include <optional>
 
 #include "sgd/cluster/member/local_member.hpp"
-#include "sgd/cluster/member/run_participants.hpp"
 #include "sgd/cluster/state/evaluator.hpp"
 #include "sgd/cluster/state/refinement_progress.hpp"
 #include "sgd/cluster/state/run_clock.hpp"
@@ -83,8 +82,6 @@ class RunState {
   [[nodiscard]] const RunClock& clock() const { return clock_; }
   [[nodiscard]] Evaluator& evaluator() { return evaluator_; }
   [[nodiscard]] const Evaluator& evaluator() const { return evaluator_; }
-  [[nodiscard]] RunParticipants& participants() { return participants_; }
-  [[nodiscard]] const RunParticipants& participants() const { return participants_; }
   [[nodiscard]] RefinementProgress& refinement() { return refinement_; }
   [[nodiscard]] const RefinementProgress& refinement() const { return refinement_; }
   /// Copies the next slice of the sums; see SumsCopier.
@@ -95,6 +92,9 @@ class RunState {
   [[nodiscard]] std::uint64_t digest() const { return replica_->digest(); }
   /// Returns true if the replica has exactly the final state that `record` describes.
   [[nodiscard]] bool matches(const FinalRecord& record) const;
+  /// Returns true if the run ended early with `record`, and the replica has trained clearly
+  /// further. This member must then reject the record, so that its own work is not lost.
+  [[nodiscard]] bool is_ahead_of(const FinalRecord& record) const;
 
   // ── Progress. An update is one trained row. ──
   /// Returns the number of updates, from all members, that the local replica contains.
@@ -120,7 +120,6 @@ class RunState {
   SumsCopier copier_;
   RunClock clock_;
   Evaluator evaluator_;
-  RunParticipants participants_;
   RefinementProgress refinement_;
 };
 

@@ -214,7 +214,7 @@ bool AntiEntropy::may_absent_member_need_deltas(Instant now) const {
       state_.resumed() && now < state_.resumed()->at + kRestartRetention;
   const bool is_lost_member_expected =
       std::ranges::any_of(peers_.gone(), [this](const MemberView& member) {
-        return member.is_lost && state_.participants().contains(member.id, member.name);
+        return member.is_lost && local_.participants().contains(member.id, member.name);
       });
   if (is_lost_member_expected || is_recently_resumed) return true;
 
@@ -293,9 +293,8 @@ bool AntiEntropy::try_install(StateSnapshot& state, PeerId donor, Instant now, R
 
   // The state with which the run has ended is always installed, unless this member has trained
   // clearly further, and will therefore reject that result. Any other state must be an improvement.
-  const bool is_final =
-      local_.lifecycle().final_record() ||
-      (state.final_record && !is_clearly_ahead(state_.updates(), state.final_record->updates));
+  const bool is_final = local_.lifecycle().final_record() ||
+                        (state.final_record && !state_.is_ahead_of(*state.final_record));
   if (!is_final) {
     // The record of a running final evaluation must describe the state that is being evaluated.
     if (replica.is_frozen() && state_.evaluator().is_busy()) return false;

@@ -16,12 +16,13 @@ namespace hogwild::sgd {
 
 /// The reason why a job was not completed as specified.
 enum class Shortfall : std::uint8_t {
-  kInterrupted,    ///< A signal or a failure ended the run before it reached its stopping limit.
-  kDiverged,       ///< The model fits the training rows far worse than an untrained model.
-  kOverflowed,     ///< The run stopped early because a gradient sum grew too large.
-  kRowsMissing,    ///< Some of the job's rows were not used in training.
-  kStepSkipped,    ///< A planned step after SGD, such as the refinement, was not done.
-  kUpdateRefused,  ///< The new rows would damage the --init model; see update_check.hpp.
+  kInterrupted,     ///< A signal or a failure ended the run before it reached its stopping limit.
+  kDiverged,        ///< The model fits the training rows far worse than an untrained model.
+  kOverflowed,      ///< The run stopped early because a gradient sum grew too large.
+  kRowsMissing,     ///< Some of the job's rows were not used in training.
+  kUpdatesMissing,  ///< The result lacks much of the training that other nodes have done.
+  kStepSkipped,     ///< A planned step after SGD, such as the refinement, was not done.
+  kUpdateRefused,   ///< The new rows would damage the --init model; see update_check.hpp.
 };
 
 /// Records whether a job was completed as specified and, if it was not, the reason.
@@ -40,7 +41,13 @@ struct Outcome {
 struct RunEnd {
   StopReason stop_reason = StopReason::kEpochs;
   std::uint64_t rows_missing = 0;
+  std::uint64_t updates = 0;          ///< The number of updates in the result.
+  std::uint64_t updates_at_stop = 0;  ///< The number of updates on the node that stopped SGD.
 };
+
+/// Returns true if the run `spec` has trained as far as its job asks, so that any further updates
+/// would only repeat work. A time limit is no such goal, because more nodes achieve more within it.
+[[nodiscard]] bool has_reached_goal(const RunSpec& spec, const RunEnd& end);
 
 /// Returns the outcome of the run `spec`, whose final evaluation is `result`.
 [[nodiscard]] Outcome derive_outcome(const RunSpec& spec, const EvaluationReport& result,

@@ -96,6 +96,16 @@ BOOST_AUTO_TEST_CASE(the_summary_has_the_quality_the_times_and_the_files) {
              "report: r.html\n");
 }
 
+BOOST_AUTO_TEST_CASE(the_summary_names_a_few_lost_nodes_and_warns_if_their_model_may_differ) {
+  NodeReport report = kReport;
+  report.result.lost = {"a", "b"};
+  BOOST_TEST(summarize_result(report, {}).back().text == "a and b");
+  report.result.lost = {"a", "b", "c", "d", "e"};
+  report.result.may_differ = true;
+  BOOST_TEST(summarize_result(report, {}).back().text ==
+             "a, b, c and 2 others; if a lost node kept running, its model may differ");
+}
+
 BOOST_AUTO_TEST_CASE(the_summary_says_which_class_each_word_favours) {
   NodeReport report = kReport;
   report.data->effects[0].label = "fraud";
@@ -188,6 +198,7 @@ BOOST_AUTO_TEST_CASE(the_exit_code_follows_from_the_outcome_and_its_cause) {
   BOOST_TEST(choose_exit_code({Shortfall::kDiverged}, kTerminated) == kFailed);
   BOOST_TEST(choose_exit_code({Shortfall::kRowsMissing}, kDone) == kIncomplete);
   BOOST_TEST(choose_exit_code({Shortfall::kStepSkipped}, kDone) == kIncomplete);
+  BOOST_TEST(choose_exit_code({Shortfall::kUpdatesMissing}, kDone) == kIncomplete);
   BOOST_TEST(choose_exit_code({Shortfall::kInterrupted}, kBadData) == kBadData);
   BOOST_TEST(choose_exit_code({Shortfall::kInterrupted}, kDone) == kTerminated);
 }

@@ -418,6 +418,22 @@ def test_a_slow_run_shows_how_to_kill_a_node_survives_it_and_serves_until_ctrl_c
     assert_no_processes_remain(swarm)
 
 
+@pytest.mark.extended
+@pytest.mark.parametrize(("number", "warns"), [(SIGKILL, False), (signal.SIGSTOP, True)], ids=["dead", "suspended"])
+def test_a_lost_node_may_have_another_model_unless_it_is_a_dead_child(swarm, number, warns):
+    local = start_in_background(swarm, "local", "2", "--solver", "sgd", "--rate", 7000, "--max-time", "10m")
+    local.await_text(ROW)
+    local.signal_node("node-2", number)
+    local.await_text("node-2 died")
+    local.stop_run()
+    assert local.end() == 0
+
+    warning = "; if a lost node kept running, its model may differ" if warns else ""
+    assert re.search(rf"(?m)^lost +node-2{warning}$", local.screen)
+    assert local.screen.count("differ") == warns
+    assert ("may differ" in (swarm.directory / "out/node-1/all_logs.txt").read_text()) == warns
+
+
 def test_in_sync_mode_the_suggested_kill_causes_an_election_and_the_suggested_url_still_works(swarm):
     local = start_in_background(swarm, "local", "sync", 3, *ENDLESS)
     name, pid = local.await_text(r"(node-\d) \w+ the coordinator\nKill it: +kill -9 (\d+)\n").groups()

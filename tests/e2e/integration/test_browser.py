@@ -226,6 +226,20 @@ def test_a_finished_page_counts_a_lost_node_apart_and_calls_no_node_alive(swarm,
     page = open_tab(browser, f"http://{nodes[0].http}/")
     page.wait_for_text("#nodes-tile", "finished with the same model; 1 lost")
     assert "alive" not in page.text("#members")
+    assert "may differ" not in page.text("#problems")
+
+
+def test_a_finished_page_warns_if_half_of_the_nodes_were_lost(swarm, browser):
+    survivor, victim = swarm.start_swarm(2, *ENDLESS, "--on-finish", "serve")
+    victim.await_own_updates()
+    victim.signal(SIGKILL)
+    survivor.await_members(dead=1)
+    survivor.stop_run()
+    survivor.await_finished()
+
+    page = open_tab(browser, f"http://{survivor.http}/")
+    page.wait_for_text("#problems", "If a lost node kept running, its model may differ")
+    save_screenshots(page, "may-differ")
 
 
 def test_the_members_have_one_row_per_name_and_only_reachable_links(browser, finished_url):

@@ -154,7 +154,9 @@ BOOST_AUTO_TEST_CASE(no_run_is_created_beside_a_member_that_has_one_or_is_about_
   BOOST_CHECK(time_to_create_with(kLater, with_checkpoint) == 1h);
 }
 
-BOOST_AUTO_TEST_CASE(a_run_that_is_clearly_ahead_wins_then_a_finished_run_then_the_lower_id) {
+BOOST_AUTO_TEST_CASE(a_run_that_has_reached_its_goal_wins_then_a_run_that_is_clearly_ahead) {
+  Heartbeat at_goal = in_run(8, 5, Phase::kDone);
+  at_goal.ending->has_reached_goal = true;
   const auto choose_target = [](const Heartbeat& first, const Heartbeat& second) {
     NewMember member;
     member.heartbeats = {{kEarlier, first}, {kLater, second}};
@@ -166,7 +168,8 @@ BOOST_AUTO_TEST_CASE(a_run_that_is_clearly_ahead_wins_then_a_finished_run_then_t
     }
     return member.local.lifecycle().target_run();
   };
-  for (const auto& [winner, loser] : {std::pair(in_run(8, 90'000), in_run(7, 5, Phase::kDone)),
+  for (const auto& [winner, loser] : {std::pair(at_goal, in_run(7, 90'000)),
+                                      std::pair(in_run(8, 90'000), in_run(7, 5, Phase::kDone)),
                                       std::pair(in_run(8, 80'000, Phase::kDone), in_run(7, 90'000)),
                                       std::pair(in_run(8, 90'000), in_run(7, 50'000)),
                                       std::pair(in_run(7, 80'000), in_run(8, 90'000))}) {

@@ -194,10 +194,11 @@ BOOST_FIXTURE_TEST_CASE(a_finished_member_without_peers_exits_at_once, ToyCluste
   BOOST_TEST(termination.can_exit(now));
 }
 
-BOOST_FIXTURE_TEST_CASE(a_final_record_with_far_fewer_updates_is_rejected, ToyCluster) {
+BOOST_FIXTURE_TEST_CASE(a_record_of_an_early_stop_with_far_fewer_updates_is_rejected, ToyCluster) {
   add_members({3});
   train(30, 1, 100'000);
   FinalRecord record{.run = kRun, .coordinator = 3, .updates = 50'000, .stop = {}, .result = {}};
+  record.stop.reason = StopReason::kRequested;
   termination.adopt(record, now, out);
   BOOST_TEST(!local.lifecycle().final_record());
   Heartbeat heartbeat = make_heartbeat(kRun);

@@ -43,9 +43,10 @@ struct ToyCluster : ToyMember {
       PeerId from, FunctionRef<void(Heartbeat&)> change = [](Heartbeat&) {}) {
     Heartbeat heartbeat = make_heartbeat(kRun, OriginId(10 * from.bits));
     heartbeat.number = ++heartbeat_number;
+    heartbeat.job_key = run.job_key();
     change(heartbeat);
     local.peers().record_heartbeat(from, heartbeat, now);
-    run.participants().note_member(from, *local.peers().find(from));
+    local.participants().on_heartbeat(from, *local.peers().find(from));
   }
   /// Applies the delta number `seq` of `origin`, which only counts `updates` updates.
   void train(OriginId origin, std::uint64_t seq, std::int64_t updates) {

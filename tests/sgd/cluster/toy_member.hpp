@@ -93,6 +93,7 @@ struct ToyMember {
     data.encoding_key = run.encoding_key();
     local.set_data(std::move(data));
     local.peers().enter_run(kRun, {id});
+    local.participants().enter_run({}, SnapshotSource::kNewRun, run.job_key(), local.peers());
     local.lifecycle().aim_at(kRun, now);
     local.lifecycle().enter_run(SnapshotSource::kNewRun, now, out);
     if (settings.is_sync()) {

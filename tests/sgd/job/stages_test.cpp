@@ -90,6 +90,26 @@ BOOST_AUTO_TEST_CASE(each_limit_stops_the_job) {
       "updates");
 }
 
+BOOST_AUTO_TEST_CASE(a_result_that_lacks_many_updates_is_incomplete_unless_it_has_converged) {
+  spec.settings = {.updates = 1000};
+  spec.settings.refinement = Refinement::kNone;
+  EvaluationReport result;
+  result.is_checked = true;
+  const auto find_outcome = [&](std::uint64_t updates, std::uint64_t updates_at_stop) {
+    const RunEnd end{.updates = updates, .updates_at_stop = updates_at_stop};
+    return derive_outcome(spec, result, end).reason().value_or("complete");
+  };
+  BOOST_TEST(find_outcome(800, 1000) == "updates_missing");
+  BOOST_TEST(find_outcome(950, 1000) == "complete");
+  BOOST_TEST(find_outcome(300, 300) == "complete");
+  BOOST_TEST(find_outcome(1000, 1900) == "complete");  // The other updates repeat work.
+
+  Solution solution;
+  solution.has_converged = true;
+  result.solution = std::make_shared<const Solution>(solution);
+  BOOST_TEST(find_outcome(100, 1000) == "complete");
+}
+
 BOOST_AUTO_TEST_CASE(the_test_loss_stops_a_job_only_on_request) {
   BOOST_TEST(find_reason({{100, 0.0}, {499, 9}}) == "");
   spec.settings.min_loss = 0.3;
