@@ -17,6 +17,25 @@ BOOST_AUTO_TEST_SUITE(faults)
 
 namespace {
 
+/// Counts what the seeds of a test have exercised.
+struct SeedStatistics {
+  std::size_t seeds = 0;
+  std::size_t strict_seeds = 0;  ///< The seeds whose faults excused no second result.
+  std::size_t faults = 0;
+  std::size_t early_faults = 0;  ///< The faults that began before any node had finished.
+
+  /// Prints the counts at --log_level=message. With enough seeds, checks that most seeds and most
+  /// faults were able to reveal a second result.
+  void check() const {
+    BOOST_TEST_MESSAGE(strict_seeds << " of " << seeds << " seeds required a single result, and "
+                                    << early_faults << " of " << faults
+                                    << " faults began before any node had finished");
+    if (seeds < 100) return;
+    BOOST_TEST(2 * strict_seeds > seeds);
+    BOOST_TEST(2 * early_faults > faults);
+  }
+};
+
 /// Draws reproducible random faults from a seed, and applies them to a cluster.
 struct FaultInjector {
   std::uint64_t random_below(std::uint64_t limit) { return random() % limit; }
@@ -44,6 +63,9 @@ struct FaultInjector {
   void inject(SimCluster& cluster) {
     for (std::uint64_t faults = random_below(6); faults > 0; --faults) {
       cluster.run_for(std::chrono::microseconds(random_below(1'000'000)));
+      ++statistics.faults;
+      if (cluster.events<command::ExportModel>().empty()) ++statistics.early_faults;
+
       const auto up = cluster.up_nodes();
       const auto coordinator = cluster.round_coordinator();
       // Prefer the coordinator, because its failure matters most.
@@ -55,7 +77,6 @@ struct FaultInjector {
       }
 
       const std::uint64_t kind = random_below(9);
-      allows_partitions |= kind != 3;
       switch (kind) {
         case 0:
           if (up.size() > 2) cluster.crash(victim);
@@ -96,7 +117,6 @@ struct FaultInjector {
 
   /// Drops the datagrams to or from `victim` for a while, often long enough to exclude that node.
   void block_udp_one_way(SimCluster& cluster, std::size_t victim) {
-    allows_partitions = true;
     const bool is_inbound = random_below(2) == 0;
     for (const std::size_t other : cluster.up_nodes()) {
       cluster.cut_udp(is_inbound ? other : victim, is_inbound ? victim : other);
@@ -180,16 +200,21 @@ struct FaultInjector {
   }
 
   std::uint64_t seed;
+  SeedStatistics& statistics;
   std::mt19937_64 random{seed};
-  bool allows_partitions = false;  // True if a node was cut off or may have lost its only seed.
 };
 
+/// Runs `test` with each seed. The test returns true if it has required a single result.
 void for_each_seed(const std::vector<std::uint64_t>& seeds,
-                   FunctionRef<void(FaultInjector&)> test) {
+                   FunctionRef<bool(FaultInjector&)> test) {
+  SeedStatistics statistics{.seeds = seeds.size()};
   for (const std::uint64_t seed : seeds) {
-    FaultInjector faults{seed};
-    BOOST_TEST_CONTEXT("HOGWILD_SIM_SEED=" << seed) { test(faults); }
+    FaultInjector faults{seed, statistics};
+    BOOST_TEST_CONTEXT("HOGWILD_SIM_SEED=" << seed) {
+      if (test(faults)) ++statistics.strict_seeds;
+    }
   }
+  statistics.check();
 }
 
 /// After random faults, does what an operator would do so that the run can end.
@@ -210,13 +235,28 @@ void repair_as_operator(SimCluster& cluster) {
   }
 }
 
+/// Requires the results that the faults allow, and no warning unless a fault has removed a node or
+/// cut it off. Returns true if the faults allowed only a single result.
+bool require_agreement(SimCluster& cluster) {
+  require_justified_results(cluster, 240s);
+
+  const bool has_lost_node =
+      cluster.up_nodes().size() < cluster.size() ||
+      cluster.find([&](std::size_t node) { return cluster.had_outage(node); });
+  const auto warns = [&](std::size_t node) { return cluster.run(node).confirmation().may_differ; };
+  BOOST_TEST((has_lost_node || !cluster.find(warns)));
+  return cluster.has_required_single_result();
+}
+
 }  // namespace
 
 // Seed 7182: a partition began as members entered the run.
-BOOST_AUTO_TEST_CASE(every_async_seed_ends_with_identical_states) {
+BOOST_AUTO_TEST_CASE(in_every_async_seed_connected_nodes_end_with_one_model) {
   for_each_seed(seeds_to_run(200, {7182}), [](FaultInjector& faults) {
     SimOptions options = faults.bad_network();
     options.epochs = static_cast<double>(2 + faults.random_below(8));
+    // Most runs are slow enough to outlast several faults. The others end within a second.
+    if (faults.seed % 7 != 0) options.updates_per_second = 2'000;
     if (faults.random_below(4) == 0) options.delta_log_bytes = 8'000 << faults.random_below(4);
     if (faults.random_below(2) == 0) {
       options.data_bytes = 1 + faults.random_below(3'000'000);
@@ -230,13 +270,13 @@ BOOST_AUTO_TEST_CASE(every_async_seed_ends_with_identical_states) {
     faults.inject(cluster);
     if (faults.random_below(3) == 0) faults.restart_all_nodes(cluster);
     repair_as_operator(cluster);
-    require_consistent_result(cluster, 180s, faults.allows_partitions);
+    return require_agreement(cluster);
   });
 }
 
 // Seed 577: rounds were slow, because requests for missing deltas kept going over a broken link.
 // Seed 2966: a member had lost another before it entered the run, and finished as if it were alone.
-BOOST_AUTO_TEST_CASE(every_sync_seed_ends_with_identical_states) {
+BOOST_AUTO_TEST_CASE(in_every_sync_seed_connected_nodes_end_with_one_model) {
   for_each_seed(seeds_to_run(200, {577, 2966}), [](FaultInjector& faults) {
     SimOptions options = faults.bad_network();
     options.is_sync = true;
@@ -249,7 +289,7 @@ BOOST_AUTO_TEST_CASE(every_sync_seed_ends_with_identical_states) {
     if (faults.random_below(4) == 0) faults.restart_all_nodes(cluster);
     if (faults.random_below(3) == 0) faults.break_coordinator_link(cluster);
     repair_as_operator(cluster);
-    require_consistent_result(cluster, 240s, /*allows_partitions=*/true);
+    return require_agreement(cluster);
   });
 }
 
@@ -276,9 +316,9 @@ BOOST_AUTO_TEST_CASE(after_any_faults_all_survivors_keep_training_and_their_upda
     cluster.run_for(6s);
     std::map<std::size_t, std::uint64_t> rounds_done;
     for (const std::size_t node : cluster.up_nodes()) {
-      if (cluster.run(node).is_training()) {
-        rounds_done[node] = find_rounds(cluster.run(node))->contributed_round();
-      }
+      if (!cluster.node(node).process.files.train) continue;  // It was started without rows.
+      require_within(cluster, 20s, [&] { return cluster.run(node).is_training(); });
+      rounds_done[node] = find_rounds(cluster.run(node))->contributed_round();
     }
     // Heavy loss makes rounds last up to a second, and a late member sits out the next one.
     require_within(cluster, 20s, [&] {
@@ -291,12 +331,13 @@ BOOST_AUTO_TEST_CASE(after_any_faults_all_survivors_keep_training_and_their_upda
     cluster.request_stop(first);
     require_consistent_result(cluster, 30s);
     // Reproducible runs discard the work that was started after the stop order.
-    if (cluster.options().round_updates > 0) return;
+    if (cluster.options().round_updates > 0) return true;
     for (const auto& [node, before] : rounds_done) {
       const sgd::Replica& replica = *find_replica(cluster.run(node));
       BOOST_TEST(find_replica(cluster.run(first))->last_committed_seq(replica.self()) ==
                  replica.last_seq());
     }
+    return true;
   });
 }
 

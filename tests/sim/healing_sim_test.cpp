@@ -215,7 +215,7 @@ BOOST_AUTO_TEST_CASE(a_finished_side_with_few_updates_does_not_replace_the_state
                   cluster.run_for(20s);
                   const std::uint64_t updates = cluster.applied_updates(0);
                   cluster.heal();
-                  require_consistent_result(cluster, 120s, /*allows_partitions=*/true);
+                  require_justified_results(cluster, 120s);
                   BOOST_TEST(cluster.applied_updates(0) >= updates);
                 });
 }

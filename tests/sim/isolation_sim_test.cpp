@@ -20,7 +20,7 @@ BOOST_AUTO_TEST_CASE(two_runs_that_meet_both_finish_unless_they_are_the_same_job
         const sgd::RunId first = cluster.run(0).spec()->id;
         const sgd::RunId second = cluster.run(2).spec()->id;
         cluster.join(2, 0);
-        require_consistent_result(cluster, 60s, /*allows_partitions=*/true);
+        require_justified_results(cluster, 60s, /*jobs=*/2);
         BOOST_TEST(cluster.up_nodes().size() == 4U);
         for (const std::size_t node : cluster.up_nodes()) {
           BOOST_TEST(cluster.run(node).spec()->id == (node < 2 ? first : second));

@@ -61,7 +61,7 @@ BOOST_AUTO_TEST_CASE(a_joiner_of_a_finished_run_gets_its_result) {
 BOOST_AUTO_TEST_CASE(a_joiner_that_sees_two_finished_runs_joins_one_of_them_immediately) {
   StartedCluster cluster({.seed = 7, .expect = 3});
   cluster.start_all();
-  require_consistent_result(cluster, 20s, /*allows_partitions=*/true);
+  require_justified_results(cluster, 20s);
   cluster.join(3, 0);
   cluster.run_for(3s);
   BOOST_TEST(cluster.run(0).spec()->id != cluster.run(3).spec()->id);

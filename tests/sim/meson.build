@@ -1,4 +1,5 @@
 sim_tests = files(
+  'agreement_sim_test.cpp',
   'checkpoint_sim_test.cpp',
   'congestion_sim_test.cpp',
   'faults_sim_test.cpp',
@@ -28,7 +29,7 @@ script_tests = files(
 
 # Unlike their scenarios, the simulators are optimized, because every simulated event passes through them.
 simulator_lib = static_library('simulator',
-  'sim_cluster.cpp', 'sim_data.cpp', 'sim_network.cpp', 'sim_node.cpp', membership_simulator,
+  'agreement_check.cpp', 'sim_cluster.cpp', 'sim_data.cpp', 'sim_network.cpp', 'sim_node.cpp', membership_simulator,
   dependencies: node_core_dep, cpp_args: unhardened, override_options: ['optimization=1'])
 simulator_dep = declare_dependency(link_with: simulator_lib, sources: files('message_log.cpp'), dependencies: node_core_dep,
   compile_args: '-DHOGWILD_TRACE_DIRECTORY="@0@"'.format(meson.current_source_dir() / 'traces'))

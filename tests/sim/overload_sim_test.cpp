@@ -103,9 +103,11 @@ void check_run(SimCluster& cluster) {
   BOOST_TEST(idle_nodes == 0U);
   BOOST_TEST(lost_live_nodes == 0U);
   // Only a crash may lose work, so each node's updates are part of the result.
-  if (cluster.up_nodes().size() == cluster.size()) {
-    BOOST_TEST(updates == cluster.total_trained_updates());
+  bool has_crash = false;
+  for (std::size_t node = 0; node < cluster.size(); ++node) {
+    has_crash |= !cluster.is_up(node) && cluster.node(node).leave_cause == LeaveCause::kNone;
   }
+  if (!has_crash) BOOST_TEST(updates == cluster.total_trained_updates());
 
   BOOST_TEST(has_ended, "the run did not end" << cluster.describe());
   if (has_ended) {

@@ -5,6 +5,7 @@
 #include <chrono>
 #include <map>
 #include <ranges>
+#include <set>
 
 #include "tests/sgd/cluster/toy_run.hpp"
 #include "tests/sim/sim_cluster.hpp"
@@ -62,36 +63,47 @@ inline void check_equal(const SimNode& node, const SimNode& other_node) {
   BOOST_TEST(run.history().size() == other.history().size());
 }
 
-/// Requires that the run finishes within `timeout`, and that all running nodes hold the same
-/// result. With `allows_partitions`, groups that could not reach each other may differ.
-inline void require_consistent_result(SimCluster& cluster, milliseconds timeout,
-                                      bool allows_partitions = false) {
+/// Requires that all running nodes finish within `timeout`, with a consistent result for each of
+/// their `jobs`. AgreementCheck allows a second result of a job only after an outage.
+inline void require_justified_results(SimCluster& cluster, milliseconds timeout,
+                                      std::size_t jobs = 1) {
   require_within(cluster, timeout, [&] { return cluster.all_done(); });
   BOOST_TEST_CONTEXT(cluster.describe()) {
     check_invariants(cluster);
     std::map<std::uint64_t, std::size_t> first_with_record;
+    std::set<std::uint64_t> job_keys;
     for (const std::size_t node : cluster.up_nodes()) {
       const sgd::Run& run = cluster.run(node);
       const sgd::FinalRecord& record = *run.final_record();
+      job_keys.insert(run.state()->job_key());
       check_equal(cluster.node(node),
                   cluster.node(first_with_record.try_emplace(record.id(), node).first->second));
       BOOST_TEST(find_replica(run)->digest() == record.digest);
       BOOST_TEST(cluster.applied_updates(node) == record.updates);
       // The loss of a shard pauses a run, even before its first update.
-      BOOST_TEST((record.updates > 0U || record.rows_missing() > 0U));
+      BOOST_TEST(
+          (record.updates > 0U || (cluster.options().is_sharded && record.rows_missing() > 0U)));
       BOOST_TEST(run.history().back().updates == record.updates);
       if (const auto& sums = cluster.node(node).model->sums) {
         BOOST_TEST(record.updates == sums->updates());
       }
-      // The result may not have clearly fewer updates than a node had, unless it was lost.
-      const auto misses_node = [&](std::size_t other) {
-        return lists_as_lost(cluster, other, node);
-      };
+      // The result may not have clearly fewer updates than a node had, unless it was cut off.
       BOOST_TEST((cluster.node(node).max_applied_updates <= record.updates * 5 / 4 + 1000 ||
-                  cluster.find(misses_node)));
+                  cluster.had_outage(node)));
     }
-    BOOST_TEST((allows_partitions || first_with_record.size() == 1));
+    BOOST_TEST(job_keys.size() == jobs);
   }
+}
+
+/// Like require_justified_results(), but all running nodes must hold the same result, whatever
+/// has happened before.
+inline void require_consistent_result(SimCluster& cluster, milliseconds timeout) {
+  require_justified_results(cluster, timeout);
+  const std::uint64_t record = cluster.run(cluster.up_nodes().front()).final_record()->id();
+  const auto differs = [&](std::size_t node) {
+    return cluster.run(node).final_record()->id() != record;
+  };
+  BOOST_TEST(!cluster.find(differs).has_value(), "more than one result" << cluster.describe());
 }
 
 /// Runs `test` on a started asynchronous cluster, and then on a started synchronous cluster.

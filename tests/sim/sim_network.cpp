@@ -17,6 +17,39 @@ constexpr std::size_t kMaxDatagramBytes = 1232;
 
 }  // namespace
 
+void SimCluster::cut(std::size_t from, std::size_t to) {
+  record_outages();
+  cuts_.emplace(from, to);
+}
+
+void SimCluster::cut_udp(std::size_t from, std::size_t to) {
+  record_outages();
+  udp_cuts_.emplace(from, to);
+}
+
+void SimCluster::block_tcp(std::size_t address) {
+  record_outages();
+  tcp_blocked_.insert(address);
+}
+
+void SimCluster::heal() {
+  record_outages();
+  cuts_.clear();
+  udp_cuts_.clear();
+  tcp_blocked_.clear();
+}
+
+void SimCluster::record_outages() {
+  // A stall that ends now still counts, because the record covers the time until now.
+  const auto can_send = [this](std::size_t from, std::size_t to) {
+    return node(from).stalled_until < now() && !is_path_broken(from, to) &&
+           !udp_cuts_.contains({address(from), address(to)});
+  };
+  agreement_.outages().record_until(now(), up_nodes(), [&](std::size_t a, std::size_t b) {
+    return agreement_.have_met(a, b) && can_send(a, b) && can_send(b, a);
+  });
+}
+
 void SimCluster::partition(std::uint64_t side) {
   for (const std::size_t a : up_nodes()) {
     for (const std::size_t b : up_nodes()) {
@@ -151,6 +184,10 @@ void SimCluster::send_tcp_request(std::size_t from, const daemon::OutgoingReques
 Duration SimCluster::serve_tcp_request(const std::shared_ptr<TcpRequest>& rpc, std::size_t server,
                                        Bytes& request) {
   const std::size_t client = rpc->client.node;
+  if (!agreement_.have_met(client, server)) {
+    record_outages();
+    agreement_.note_contact(client, server);
+  }
   if (intercept) intercept(server, request);
   if (log != nullptr) log->add_request(now(), client, server, request);
   auto [response, rpc_stream] = core(server).on_tcp_request(node_endpoint(address(client), 50000),

@@ -69,6 +69,8 @@ class Cluster:
         self.files = {}  # the training file of each machine that has one
         self.hangs = {}  # the result of block_reads() for each machine whose storage hangs
         self.outages = []  # for each one-way fault, the timer that ends it
+        self.cut_off = set()  # the machines that had such a fault
+        self.started_after_outage = set()  # the machines whose process began after the first such fault
         for i in range(size + 1):  # the last machine is a spare
             if (self.division == "downloaded" and i > 0) or (self.division == "--shard" and i == size):
                 self.arguments.append(common)
@@ -85,6 +87,8 @@ class Cluster:
         self.start(*range(size))
 
     def start(self, *machines):
+        if self.outages:
+            self.started_after_outage.update(machines)
         for i in machines:
             state = ["--state", self.swarm.directory / f"state-{i}", "--checkpoint-interval", "200ms"]
             network = ["--gossip", self.addresses[i], "--join", ",".join(self.addresses[: self.size])]
@@ -148,6 +152,7 @@ class Cluster:
         rule = f"INPUT -p udp {self.rng.choice(['--source', '--destination'])} {host} --jump DROP"
         seconds = self.rng.uniform(1, 12)
         print(f"{rule} for {seconds:.1f} s")
+        self.cut_off.add(machine)
         shell(f"iptables --wait --append {rule}")
         self.outages.append(threading.Timer(seconds, shell, [f"iptables --wait --delete {rule}"]))
         self.outages[-1].start()
@@ -203,6 +208,7 @@ def test_random_faults_leave_the_model_of_train(swarm, seed):
         cluster.hit(phase)
 
     results = cluster.await_results()
+    assert results
     weights = np.array(read_model(model)["weights"])
     for node, result in results.items():
         assert result["outcome"] == "complete"
@@ -213,6 +219,12 @@ def test_random_faults_leave_the_model_of_train(swarm, seed):
         difference = read_model(node.out / "model.bin")["weights"] - weights
         assert np.linalg.norm(difference) <= (0.02 if has_lambda else 0.15) * np.linalg.norm(weights)
 
-    # A node that was cut off may have finished with a model of its own, but never without a warning.
-    warned = [node for node in results if cluster.outages and "its model may differ" in node.log]
-    assert len({result["digest"] for node, result in results.items() if node not in warned}) <= 1
+    # Only the faults that this test has injected can excuse a second model. Each machine that was cut off may have
+    # its own, and a later process may get that model from it.
+    digests = {result["digest"] for result in results.values()}
+    assert len(digests) <= 1 + len(cluster.cut_off)
+    connected = [cluster.nodes[i] for i in cluster.nodes if i not in cluster.cut_off | cluster.started_after_outage]
+    assert len({results[node]["digest"] for node in connected}) <= 1
+
+    # Of two nodes with different models, at least one warns.
+    assert len({result["digest"] for result in results.values() if not result["may_differ"]}) <= 1

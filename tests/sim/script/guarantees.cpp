@@ -99,7 +99,10 @@ void check_rows(SimCluster& cluster, const SimNode& node) {
   const sgd::Run& run = node.core.run();
   const sgd::RunSpec& spec = *run.spec();
   const std::string reason = run.final_record()->stop.text();
-  if (reason != "epochs" && reason != "updates") return;  // The user has asked for an earlier end.
+  // Only the user can ask for an earlier end. check_settings() has compared the limits.
+  const bool has_other_limit = (reason == "max_time" && spec.settings.max_time_s > 0) ||
+                               (reason == "min_loss" && spec.settings.min_loss > 0);
+  if (reason == "user" || has_other_limit) return;
   guarantee(is_at_limit(run, max_lost_updates(cluster, spec)), node,
             "succeeds with too few updates");
   const auto visits = count_visits(cluster, spec.id);
