@@ -112,6 +112,19 @@ BOOST_AUTO_TEST_CASE(a_node_that_returns_from_an_outage_accepts_the_finished_res
   }
 }
 
+// The node has all deltas, so it needs no snapshot, and only a heartbeat can point it to the
+// result.
+BOOST_AUTO_TEST_CASE(a_node_that_has_missed_only_the_final_evaluation_accepts_its_result) {
+  in_both_modes({.expect = 3, .final_evaluation_time = 1s}, [](SimCluster& cluster) {
+    require_within(cluster, 20s, [&] {
+      return find_replica(cluster.run(0)) && find_replica(cluster.run(0))->is_frozen();
+    });
+    cluster.stall(2, 10s);
+    require_within(cluster, 9s, [&] { return is_done(cluster, 0) && is_done(cluster, 1); });
+    require_consistent_result(cluster, 60s);
+  });
+}
+
 BOOST_AUTO_TEST_CASE(a_node_that_returns_during_a_long_final_evaluation_does_not_split_the_others) {
   const SimOptions options{.epochs = 100, .expect = 3, .final_evaluation_time = 60s};
   in_both_modes(options, [](SimCluster& cluster) {
@@ -189,7 +202,7 @@ BOOST_AUTO_TEST_CASE(nodes_that_join_the_smaller_side_of_a_split_do_not_make_it_
 
 // The two nodes that finish first do not count the three others, which are still loading.
 BOOST_AUTO_TEST_CASE(nodes_that_repeat_a_job_because_they_were_too_slow_to_get_its_result_warn) {
-  StartedCluster cluster({.expect = 2, .defines_job = true});
+  StartedCluster cluster({.epochs = 20, .expect = 2, .defines_job = true});
   for (std::size_t i = 2; i < 5; ++i) {
     SimProcess process = make_process(cluster.options(), i, {0}, /*has_data=*/true);
     process.load_time = 20s;
