@@ -51,7 +51,8 @@ void log_result(NodeReport report, std::string_view directory, const EventSink& 
   report.remove_user_data();
   boost::json::value result = http::to_json(report.result);
   boost::json::object& fields = result.as_object();
-  fields["advice"] = fields["convergence"] = nullptr;  // These are logged as separate events.
+  // These are logged as separate events.
+  fields["advice"] = fields["convergence"] = fields["may_differ"] = nullptr;
   fields["lambda"] = http::get_member(report.settings, "lambda");
   if (!directory.empty()) fields["files"] = directory;
 

@@ -121,8 +121,7 @@ void log_lost_nodes(const http::ResultInfo& result, Logging& log) {
     log.event(kLogWarning.covered_by_viewer(), "nodes_lost",
               {{"names", names}, {"reason", kMayDifferWarning}});
   } else {
-    const LogPriority priority(LogLevel::kEvaluations, Severity::kWarn);
-    log.event(priority.covered_by_viewer(), "nodes_lost", {{"names", names}});
+    log.event({LogLevel::kEvaluations, Severity::kWarn}, "nodes_lost", {{"names", names}});
   }
 }
 

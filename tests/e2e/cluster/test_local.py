@@ -431,7 +431,7 @@ def test_a_lost_node_may_have_another_model_unless_it_is_a_dead_child(swarm, num
     warning = "; if a lost node kept running, its model may differ" if warns else ""
     assert re.search(rf"(?m)^lost +node-2{warning}$", local.screen)
     assert local.screen.count("differ") == warns
-    assert ("may differ" in (swarm.directory / "out/node-1/all_logs.txt").read_text()) == warns
+    assert (swarm.directory / "out/node-1/all_logs.txt").read_text().count("differ") == warns
 
 
 def test_in_sync_mode_the_suggested_kill_causes_an_election_and_the_suggested_url_still_works(swarm):
