@@ -34,16 +34,23 @@ std::string list_warnings(SimCluster& cluster) {
   return warnings;
 }
 
+/// Starts a node that needs `load_time` for its rows, and joins through the first node.
+void start_reader(SimCluster& cluster, Duration load_time) {
+  const auto seeds = cluster.size() == 0 ? std::vector<std::size_t>() : std::vector<std::size_t>{0};
+  SimProcess process = make_process(cluster.options(), cluster.size(), seeds, /*has_data=*/true);
+  process.load_time = load_time;
+  cluster.start_process(std::move(process), std::nullopt);
+}
+
 /// Starts SimOptions::expect nodes that need `load_time` for their rows, and waits until they meet.
 void start_loading_nodes(SimCluster& cluster, Duration load_time) {
-  const std::uint32_t count = cluster.options().expect;
-  for (std::size_t i = 0; i < count; ++i) {
-    const auto seeds = i == 0 ? std::vector<std::size_t>() : std::vector<std::size_t>{0};
-    SimProcess process = make_process(cluster.options(), i, seeds, /*has_data=*/true);
-    process.load_time = load_time;
-    cluster.start_process(std::move(process), std::nullopt);
-  }
+  while (cluster.size() < cluster.options().expect) start_reader(cluster, load_time);
   cluster.run_for(2s);
+}
+
+/// Adds three nodes that need 20 seconds for their rows.
+void start_slow_readers(SimCluster& cluster) {
+  for (int i = 0; i < 3; ++i) start_reader(cluster, 20s);
 }
 
 /// Two nodes that have met, and have entered a run at the time kStart.
@@ -166,14 +173,8 @@ BOOST_AUTO_TEST_CASE(nodes_that_sleep_through_a_whole_run_warn) {
 
 // The run starts without the three slow readers, which then start their own run.
 BOOST_AUTO_TEST_CASE(a_run_counts_the_members_that_were_cut_off_before_they_entered_it) {
-  SimCluster cluster({.epochs = 100, .expect = 2});
-  cluster.start_all();
-  for (std::size_t i = 2; i < 5; ++i) {
-    cluster.options().defines_job = true;
-    SimProcess process = make_process(cluster.options(), i, {0}, /*has_data=*/true);
-    process.load_time = 10s;
-    cluster.start_process(std::move(process), std::nullopt);
-  }
+  StartedCluster cluster({.epochs = 100, .expect = 2, .defines_job = true});
+  start_slow_readers(cluster);
   cluster.run_for(2s);
   cluster.partition(0b00011);
   require_justified_results(cluster, 90s);
@@ -203,16 +204,32 @@ BOOST_AUTO_TEST_CASE(nodes_that_join_the_smaller_side_of_a_split_do_not_make_it_
 // The two nodes that finish first do not count the three others, which are still loading.
 BOOST_AUTO_TEST_CASE(nodes_that_repeat_a_job_because_they_were_too_slow_to_get_its_result_warn) {
   StartedCluster cluster({.epochs = 20, .expect = 2, .defines_job = true});
-  for (std::size_t i = 2; i < 5; ++i) {
-    SimProcess process = make_process(cluster.options(), i, {0}, /*has_data=*/true);
-    process.load_time = 20s;
-    cluster.start_process(std::move(process), std::nullopt);
-  }
+  start_slow_readers(cluster);
   require_within(cluster, 15s, [&] { return is_done(cluster, 0) && is_done(cluster, 1); });
   cluster.run_for(1s);
   for (const std::size_t node : {0U, 1U}) cluster.leave(node, LeaveCause::kFinished);
   require_consistent_result(cluster, 60s);
   BOOST_TEST(list_warnings(cluster) == "!!!");
+}
+
+// The run ends before SWIM notices the split, so it does not list the three slow readers as lost.
+BOOST_AUTO_TEST_CASE(nodes_that_are_cut_off_from_a_run_before_they_have_entered_it_warn) {
+  StartedCluster cluster({.epochs = 20, .expect = 2, .defines_job = true});
+  start_slow_readers(cluster);
+  require_within(cluster, 15s, [&] { return cluster.run(0).stop_order().has_value(); });
+  cluster.partition(0b00011);
+  require_justified_results(cluster, 90s);
+  BOOST_TEST(list_warnings(cluster) == "..!!!");
+}
+
+BOOST_AUTO_TEST_CASE(a_node_that_was_still_loading_when_the_run_began_counts_towards_the_majority) {
+  SimCluster cluster({.epochs = 40, .defines_job = true});
+  for (const auto load_time : {3600s, 10s, 15s}) start_reader(cluster, load_time);
+  cluster.run_for(4s);
+  cluster.crash(0);
+  require_consistent_result(cluster, 90s);
+  BOOST_TEST(cluster.run(1).confirmation().lost == Names{"node-0"});
+  BOOST_TEST(list_warnings(cluster) == "..");
 }
 
 // A supervisor restarts one node of the finished side, which then joins the other side.
