@@ -1,4 +1,4 @@
-"""Connected nodes end with one model, and a node warns if its model may not be that of the majority.
+"""Connected nodes end with one model, and a node warns if the majority may have another model.
 
 tests/sim/agreement_sim_test.cpp covers more splits. These cases add real sockets, signals, logs and exit codes.
 """
