@@ -51,7 +51,7 @@ LocalTrainer::LocalTrainer(const TrainingRows& rows, UpdateRule rule, const RunS
       max_updates_(max_updates(spec)),
       sampler_(row_count_, settings_.seed, /*self=*/0),
       sums_(std::in_place, SumsLayout{rule_.feature_count(), rows.output_count()}),
-      pending_(std::in_place, sums_->layout()),
+      pending_(std::in_place, sums_->layout(), threads, kernels.tile_access),
       queue_(queue_capacity(row_count_)),
       pool_(std::in_place,
             WorkerContext{rows, rule_, *sums_, *pending_, queue_, control_, kernels, threads},

@@ -23,6 +23,7 @@ sgd_learning_tests = files(
   'learn/evaluation_report_test.cpp',
   'learn/kernels_test.cpp',
   'learn/local_model_test.cpp',
+  'learn/lock_free_test.cpp',
   'learn/losses_test.cpp',
   'learn/metrics_test.cpp',
   'learn/pending_delta_test.cpp',
@@ -50,7 +51,6 @@ sgd_learning_tests = files(
   'table/table_stream_test.cpp',
   'table/tokenizer_test.cpp',
 )
-sgd_learning_tests += files('learn/tsan_timed_lock.cpp')
 
 # Jobs, and the protocol of a run.
 sgd_run_tests = files(

@@ -11,6 +11,7 @@
 #include "sgd/job/feature_overlap.hpp"
 #include "sgd/learn/workers/worker.hpp"
 #include "sgd/learn/workers/worker_channel.hpp"
+#include "tests/sgd/learn/add_pending.hpp"
 #include "tests/sim/sim_resources.hpp"
 
 namespace hogwild::sim {
@@ -114,18 +115,13 @@ class SimSession {
   }
 
   void add_random_work(std::uint32_t rows) {
-    channel.pending.add_scalar(sgd::SumsLayout::kUpdatesCell, rows);
-    channel.pending.add_scalar(sgd::SumsLayout::gradient_norm_cell(0), rows * 100);
+    channel.pending.scalars().add(sgd::SumsLayout::kUpdatesCell, rows);
+    channel.pending.scalars().add(sgd::SumsLayout::gradient_norm_cell(0), rows * 100);
     const auto gradients = static_cast<std::uint32_t>(rows * gradients_per_row_);
     for (std::uint32_t i = 0; i < gradients; ++i) {
       const auto index =
           static_cast<std::uint32_t>(random_() % channel.pending.layout().features());
-      const auto stripe = index / sgd::PendingDelta::kStripeSize;
-      const auto lock = channel.pending.try_lock_stripe(stripe);
-      channel.pending.unsent(stripe)[index - channel.pending.stripe_begin(stripe)] +=
-          static_cast<std::int32_t>(random_() % 41) - 20;
-      ++channel.pending.versions(
-          stripe)[(index - channel.pending.stripe_begin(stripe)) / sgd::kTileSize];
+      sgd::add_pending(channel.pending, index, static_cast<std::int32_t>(random_() % 41) - 20);
     }
   }
 

@@ -22,7 +22,8 @@ Trainer::Session::Session(const TrainingData& data, const sgd::RunState& run,
                           const LearnOptions& learn, unsigned workers,
                           const std::function<void()>& wake)
     : overlap(sgd::measure_feature_overlap(run.spec(), data.description)),
-      channel(run.replica().sums().layout(), workers, run.spec().settings.is_sync(), wake),
+      channel(run.replica().sums().layout(), workers, run.spec().settings.is_sync(), wake,
+              sgd::get_kernels(learn.instructions)),
       pool({.rows = *data.train,
             .rule = *run.rule(),
             .shared = run.replica().sums(),
@@ -149,10 +150,7 @@ double Trainer::lookahead() const {
 }
 
 std::uint64_t Trainer::pending_updates() const {
-  if (!session_) return 0;
-  const std::int64_t unsent =
-      session_->channel.pending.unsent_scalar(sgd::SumsLayout::kUpdatesCell);
-  return static_cast<std::uint64_t>(std::max<std::int64_t>(0, unsent));
+  return session_ ? session_->channel.pending.unsent_updates() : 0;
 }
 
 }  // namespace hogwild::daemon

@@ -41,11 +41,6 @@ constexpr std::size_t kMaxSumsPerTurn = 1 << 18;
 
 std::uint64_t count_queued_blocks(const RowQueue& queue) { return queue.pushed() - queue.popped(); }
 
-std::uint64_t count_unpublished_rows(const PendingDelta& pending) {
-  return static_cast<std::uint64_t>(
-      std::max<std::int64_t>(0, pending.unsent_scalar(SumsLayout::kUpdatesCell)));
-}
-
 }  // namespace
 
 std::vector<PeerId> ImmediateCommits::other_trainers(Instant now) const {
@@ -90,7 +85,7 @@ double AsyncMode::batching_time_s(Instant now) const {
 /// Returns true if `pending` has collected enough updates, or for long enough, to be published.
 bool AsyncMode::is_batch_complete(const PendingDelta& pending, Instant now) const {
   const Interval& interval = state_.spec().settings.broadcast_interval;
-  if (interval.in_updates) return count_unpublished_rows(pending) >= interval.amount;
+  if (interval.in_updates) return pending.unsent_updates() >= interval.amount;
   return seconds_between(published_at_, now) >= batching_time_s(now);
 }
 
@@ -124,7 +119,7 @@ Instant AsyncMode::drive(WorkerChannel& workers, const LinkState& link, Instant 
   // Record for is_waiting_for_network() whether this member can do nothing more by itself. If
   // nothing is in the network, it waits for rows to be read, here or by other members.
   const bool has_published_all =
-      count_queued_blocks(workers.queue) == 0 && count_unpublished_rows(workers.pending) == 0;
+      count_queued_blocks(workers.queue) == 0 && workers.pending.unsent_updates() == 0;
   const bool awaits_acks = has_published_all && !window_.is_empty();
   is_waiting_ = is_blocked_ && (awaits_acks || !link.can_send());
 

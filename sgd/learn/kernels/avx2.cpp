@@ -36,14 +36,18 @@ struct Avx2 : X86DotProducts {
   static constexpr const DenseKernels& kDense = kAvx2DenseKernels;
   static constexpr const BlockKernelTable& kBlocks = kAvx2BlockKernels;
 
-  // On x86, each aligned 32-bit element of a vector load is read atomically.
-  static void load_sums(const std::int32_t* from, std::int32_t* to) {
+  // On x86, each aligned 32-bit element of a vector is read and written atomically, and every load
+  // and store has acquire or release ordering. Only the compiler must be kept from reordering them.
+  static void copy_tile(const std::int32_t* from, std::int32_t* to) {
+    asm volatile("" : : : "memory");
     for (std::size_t i = 0; i < kTileSize; i += 8) {
       __m256i sums = _mm256_loadu_si256(reinterpret_cast<const __m256i*>(from + i));
-      asm volatile("" : "+x"(sums));  // This forces a single load, so all uses see one value.
+      asm volatile("" : "+x"(sums));  // This keeps the loop from becoming a call to memcpy().
       _mm256_storeu_si256(reinterpret_cast<__m256i*>(to + i), sums);
     }
+    asm volatile("" : : : "memory");
   }
+  static constexpr TileAccess kTileAccess{.load = copy_tile, .store = copy_tile};
 };
 
 }  // namespace

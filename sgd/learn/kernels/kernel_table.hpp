@@ -8,14 +8,13 @@
 //     struct Isa {
 //       static constexpr const DenseKernels& kDense;
 //       static constexpr const BlockKernelTable& kBlocks;
+//       static constexpr TileAccess kTileAccess;
 //       /// Returns Σ value[i]·u[feature[i]]. May read up to kMaxOverread entries past the end.
 //       static float sparse_dot(const std::uint32_t* feature, const float* value, std::size_t size,
 //                               const float* u);
 //       /// Like sparse_dot(), with soft_threshold(u[j], threshold·im[j]) in place of u[j].
 //       static float soft_dot(const std::uint32_t* feature, const float* value, std::size_t size,
 //                             const float* u, const float* im, float threshold);
-//       /// Copies kTileSize sums that another thread may be writing. No sum is torn.
-//       static void load_sums(const std::int32_t* from, std::int32_t* to);
 //     };
 //
 // avx2.cpp first includes all other headers that the loops need, then changes the compilation
@@ -62,8 +61,8 @@ void train_window(const TrainingRows& rows, RowRange range, Loss loss, const Win
 
 template <class Isa>
 constexpr Kernels make_kernels(InstructionSet instruction_set) noexcept {
-  return {instruction_set, Isa::kDense,       Isa::kBlocks,
-          Isa::sparse_dot, train_window<Isa>, exchange_tile<Isa>};
+  return {instruction_set,   Isa::kDense,   Isa::kBlocks,    Isa::sparse_dot,
+          train_window<Isa>, exchange_tile, Isa::kTileAccess};
 }
 
 }  // namespace

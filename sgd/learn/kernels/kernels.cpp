@@ -16,7 +16,7 @@ std::optional<InstructionSet> parse_instruction_set(std::string_view name) {
 
 bool is_available(InstructionSet instruction_set) {
   if (instruction_set == InstructionSet::kPortable) return true;
-// The AVX2 kernels use plain vector loads on sums that the network thread writes, which the thread
+// The AVX2 kernels use plain vector loads and stores on shared sums, which the thread
 // sanitizer would report as a race.
 #if defined(__x86_64__) && !defined(__SANITIZE_THREAD__)
   return __builtin_cpu_supports("avx2") && __builtin_cpu_supports("fma");

@@ -183,8 +183,9 @@ struct TileExchange {
   const float* preconditioner;  ///< The root mean square of each weight's feature.
   /// The factor ρ = √(squared-gradient sum + 1)/WindowParams::denominator.
   const float* rho;
-  std::int32_t* unsent;        ///< In and out: the node's unpublished sums. The caller locks them.
-  const std::int32_t* shared;  ///< The replicated gradient sums, which may change concurrently.
+  const std::int32_t* shared;  ///< A copy of the replicated gradient sums.
+  const std::int32_t* unsent;  ///< A copy of the node's unpublished sums.
+  std::int32_t* new_unsent;    ///< Out: `unsent` plus the worker's new gradients.
   float built_lookahead;       ///< The worker's look-ahead during the window that just ended.
   float lookahead;             ///< The worker's look-ahead for the next window.
   float cluster_lookahead;     ///< The node's look-ahead for the next window; scales `unsent`.
@@ -237,9 +238,11 @@ struct Kernels {
   ///
   /// Each weight's new gradient is rounded to an integer multiple of kSumUnit, which is added to
   /// tile.unsent, the node's unpublished sums. The rounding remainder stays in the private copy,
-  /// tile.u. That copy is then rebuilt from tile.unsent and the replicated sums in tile.shared. One
-  /// call adds at most ±2²² units per weight, and treats NaN as the lower bound.
+  /// tile.u. That copy is then rebuilt from tile.new_unsent and the replicated sums in tile.shared.
+  /// One call adds at most ±2²² units per weight, and treats NaN as the lower bound.
   TileResult (*exchange_tile)(const TileExchange& tile);
+  /// Copies the tiles that exchange_tile() reads and writes from and to shared memory.
+  TileAccess tile_access;
 };
 
 /// Returns the kernels compiled for `instruction_set`. REQUIRES: is_available(instruction_set).

@@ -47,13 +47,19 @@ struct Portable {
     return (sums[0] + sums[1]) + (sums[2] + sums[3]);
   }
 
-  static void load_sums(const std::int32_t* from, std::int32_t* to) {
+  static void load_tile(const std::int32_t* shared, std::int32_t* to) {
+    // The const_cast is needed because std::atomic_ref cannot refer to a const object before C++26.
+    auto* const from = const_cast<std::int32_t*>(shared);
     for (std::size_t i = 0; i < kTileSize; ++i) {
-      // Relaxed: a stale value has the same effect as a delayed message. The const_cast is needed
-      // because std::atomic_ref cannot refer to a const object before C++26.
-      to[i] = std::atomic_ref(const_cast<std::int32_t&>(from[i])).load(std::memory_order_relaxed);
+      to[i] = std::atomic_ref(from[i]).load(std::memory_order_acquire);
     }
   }
+  static void store_tile(const std::int32_t* from, std::int32_t* shared) {
+    for (std::size_t i = 0; i < kTileSize; ++i) {
+      std::atomic_ref(shared[i]).store(from[i], std::memory_order_release);
+    }
+  }
+  static constexpr TileAccess kTileAccess{.load = load_tile, .store = store_tile};
 };
 
 }  // namespace

@@ -50,8 +50,10 @@ template <bool kHasOverlap>
 inline TileResult exchange_arrays(const TileExchange& tile, float* __restrict u,
                                   float* __restrict start, float* __restrict inverse_scale,
                                   const float* __restrict preconditioner,
-                                  const float* __restrict rho, std::int32_t* __restrict unsent,
+                                  const float* __restrict rho,
                                   const std::int32_t* __restrict shared,
+                                  const std::int32_t* __restrict unsent,
+                                  std::int32_t* __restrict new_unsent,
                                   const float* __restrict overlap) {
   constexpr auto kUnit = static_cast<float>(kSumUnit);
   constexpr auto kInverseUnit = static_cast<float>(1.0 / kSumUnit);
@@ -73,13 +75,13 @@ inline TileResult exchange_arrays(const TileExchange& tile, float* __restrict u,
     is_any_clamped |= std::abs(merged) == static_cast<std::int32_t>(kMaxMergeUnits) ? 1 : 0;
 
     // Add the units to W. Unsigned integers wrap, whereas a signed overflow would be undefined.
-    const auto new_unsent =
+    const auto total_unsent =
         static_cast<std::uint32_t>(unsent[i]) + static_cast<std::uint32_t>(merged);
-    unsent[i] = static_cast<std::int32_t>(new_unsent);
+    new_unsent[i] = static_cast<std::int32_t>(total_unsent);
 
     // The top two bits of S + W differ if and only if that sum is outside [−2³⁰, 2³⁰).
     static_assert(SharedSums::kMaxSum == 1 << 30);
-    const std::uint32_t sum = new_unsent + static_cast<std::uint32_t>(shared[i]);
+    const std::uint32_t sum = total_unsent + static_cast<std::uint32_t>(shared[i]);
     overflow_bits |= sum ^ (sum << 1U);
 
     // The feature's look-ahead is 1 + (s_cluster − 1)·overlap, which equals s_cluster·reduction.
@@ -88,7 +90,7 @@ inline TileResult exchange_arrays(const TileExchange& tile, float* __restrict u,
     // Rebuild u with the weight's new step size. The rounding remainder stays in P.
     const float cluster_sum =
         kUnit * (static_cast<float>(shared[i]) +
-                 reduction * cluster_lookahead * static_cast<float>(unsent[i]));
+                 reduction * cluster_lookahead * static_cast<float>(new_unsent[i]));
     const float new_inverse_scale = 1.0F / (1.0F + rho[i] * preconditioner[i]);
     inverse_scale[i] = reduction * new_inverse_scale;
     start[i] = cluster_sum * new_inverse_scale;
@@ -100,15 +102,11 @@ inline TileResult exchange_arrays(const TileExchange& tile, float* __restrict u,
           .has_overflowed = (overflow_bits >> 31U) != 0};
 }
 
-/// Implements Kernels::exchange_tile. It works on a copy of the shared sums, because the network
-/// thread may change them at any moment.
-template <class Isa>
-TileResult exchange_tile(const TileExchange& tile) {
-  std::int32_t shared[kTileSize];
-  Isa::load_sums(tile.shared, shared);
+/// Implements Kernels::exchange_tile.
+inline TileResult exchange_tile(const TileExchange& tile) {
   const auto exchange = tile.overlap != nullptr ? exchange_arrays<true> : exchange_arrays<false>;
   return exchange(tile, tile.u, tile.start, tile.inverse_scale, tile.preconditioner, tile.rho,
-                  tile.unsent, shared, tile.overlap);
+                  tile.shared, tile.unsent, tile.new_unsent, tile.overlap);
 }
 
 }  // namespace

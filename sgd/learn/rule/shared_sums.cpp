@@ -19,8 +19,16 @@ Integer add_as_only_writer(Integer& cell, std::int64_t value) {
   const std::atomic_ref ref(cell);
   const auto sum = static_cast<Integer>(static_cast<Unsigned>(ref.load(std::memory_order_relaxed)) +
                                         static_cast<Unsigned>(value));
-  ref.store(sum, std::memory_order_relaxed);
+  ref.store(sum, std::memory_order_release);
   return sum;
+}
+
+/// Pads `sums` to the tiles of `layout`, and gives each tile the same `version`.
+GradientSums make_gradient_sums(SumsLayout layout, std::vector<std::int32_t> sums,
+                                std::uint32_t version) {
+  reserve_large(sums, layout.padded_sum_count());
+  sums.resize(layout.padded_sum_count());
+  return {std::move(sums), std::vector(layout.tile_count(), version)};
 }
 
 }  // namespace
@@ -37,21 +45,21 @@ std::uint64_t compute_digest(const SumsSnapshot& snapshot) {
   return digest;
 }
 
-SharedSums::SharedSums(SumsLayout layout) : layout_(layout), scalars_(layout.scalar_count()) {
-  reserve_large(gradients_->sums_, layout.padded_sum_count());
-  gradients_->sums_.resize(layout.padded_sum_count());
-  gradients_->versions_.resize(layout.tile_count());
-  published_.store(gradients_);
-}
+SharedSums::SharedSums(SumsLayout layout)
+    : layout_(layout),
+      scalars_(layout.scalar_count()),
+      gradients_(make_gradient_sums(layout, {}, /*version=*/0)) {}
 
 // Adds `deltas` to the integers (cells) that all nodes replicate. The first cells are scalars such
 // as counters and intercepts, and the others are the gradient sums of the weights. Only one thread
 // writes, while the workers read.
 void SharedSums::add(std::span<const CellDelta> deltas) {
+  gradients_.free_unused();
+
   // Copy the members to locals, which the compiler need not load again after each atomic store.
   const std::uint32_t scalar_count = layout_.scalar_count();
-  std::int32_t* const sums = gradients_->sums_.data();
-  std::uint32_t* const versions = gradients_->versions_.data();
+  std::int32_t* const sums = gradients_.get().sums.data();
+  std::uint32_t* const versions = gradients_.get().versions.data();
   const std::span copied(partial_copy_);
 
   // Update the digest, a checksum that is linear in the cells. Also prefetch the cells, which are
@@ -93,7 +101,8 @@ std::optional<SumsSnapshot> SharedSums::try_snapshot(std::size_t max_bytes) {
   const std::size_t begin = partial_copy_.size();
   const std::size_t end = std::min(count, begin + 1 + max_bytes / sizeof(std::int32_t));
   reserve_large(partial_copy_, count);
-  partial_copy_.insert(partial_copy_.end(), gradients_->data(0) + begin, gradients_->data(0) + end);
+  const std::int32_t* const sums = gradients_.get().sums.data();
+  partial_copy_.insert(partial_copy_.end(), sums + begin, sums + end);
   if (end < count) return std::nullopt;
   return SumsSnapshot{scalars_, std::exchange(partial_copy_, {})};
 }
@@ -108,16 +117,11 @@ void SharedSums::install(SumsSnapshot snapshot, std::uint64_t digest) {
 
   // Each cell is stored once, so a concurrent reader sees either its old or its new value.
   for (std::uint32_t cell = 0; cell < layout_.scalar_count(); ++cell) {
-    std::atomic_ref(scalars_[cell]).store(snapshot.scalars[cell], std::memory_order_relaxed);
+    std::atomic_ref(scalars_[cell]).store(snapshot.scalars[cell], std::memory_order_release);
   }
 
   // A worker may still read the old sums. The new versions make it rebuild every tile afterwards.
-  auto gradients = boost::make_shared<GradientSums>();
-  gradients->sums_ = std::move(snapshot.sums);
-  gradients->sums_.resize(layout_.padded_sum_count());
-  gradients->versions_.assign(layout_.tile_count(), ++last_version_);
-  gradients_ = std::move(gradients);
-  published_.store(gradients_);
+  gradients_.replace(make_gradient_sums(layout_, std::move(snapshot.sums), ++last_version_));
 }
 
 }  // namespace hogwild::sgd

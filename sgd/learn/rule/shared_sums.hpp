@@ -1,15 +1,13 @@
 #pragma once
 
 #include <atomic>
-#include <boost/smart_ptr/atomic_shared_ptr.hpp>
-#include <boost/smart_ptr/make_shared.hpp>
 #include <cstdint>
-#include <memory>
 #include <optional>
 #include <span>
 #include <vector>
 
 #include "sgd/base/mix64.hpp"
+#include "sgd/learn/rule/gradient_sums.hpp"
 #include "sgd/learn/rule/sums_layout.hpp"
 
 namespace hogwild::sgd {
@@ -37,28 +35,6 @@ struct SumsSnapshot {
 /// Returns the checksum of `snapshot`, which equals SharedSums::digest() for the same cell values.
 [[nodiscard]] std::uint64_t compute_digest(const SumsSnapshot& snapshot);
 
-/// The gradient sums of a SharedSums. Other threads may read them while the network thread adds to
-/// them. SharedSums::install() replaces this object, so readers should hold it only briefly.
-class GradientSums {
- public:
-  /// Returns the version of `tile`, a group of kTileSize consecutive gradient sums. The version
-  /// increases after each change to the tile. Sums that are read after this call are at least as
-  /// recent as the returned version.
-  [[nodiscard]] std::uint32_t version(std::uint32_t tile) const {
-    return std::atomic_ref(versions_[tile]).load(std::memory_order_acquire);
-  }
-  /// Returns a pointer to the sums starting at `index`, for vector loads in the kernels. Each sum
-  /// may change at any time. REQUIRES: index < SumsLayout::sum_count().
-  [[nodiscard]] const std::int32_t* data(std::uint32_t index) const { return sums_.data() + index; }
-
- private:
-  friend class SharedSums;
-
-  std::vector<std::int32_t> sums_;  ///< Padded to whole tiles.
-  /// One version counter per tile. Mutable because std::atomic_ref cannot refer to a const object.
-  mutable std::vector<std::uint32_t> versions_;
-};
-
 /// Holds the replicated state of a run: integer gradient sums, intercepts and counters.
 ///
 /// Integer addition is commutative, so nodes that have applied the same deltas hold the same cells
@@ -66,9 +42,10 @@ class GradientSums {
 /// derives the model from the cells.
 ///
 /// Thread safety: only the network thread may modify the sums or read the digest. Any thread may
-/// call scalar(), updates() and gradient_sums(). The result may be stale, which has the same
-/// effect as a delayed message.
-/// Source: dual averaging for sparse data (Duchi, Jordan and McMahan 2013).
+/// call scalar(), updates() and gradient_sums(), which are lock-free. The result may be stale,
+/// which has the same effect as a delayed message. Cells are stored with release ordering and
+/// loaded with acquire ordering, so that a PendingDelta can detect a drain that overlaps with a
+/// read. Source: dual averaging for sparse data (Duchi, Jordan and McMahan 2013).
 class SharedSums {
  public:
   /// The maximum magnitude of a gradient sum. A run stops if a sum exceeds this limit, well before
@@ -90,19 +67,21 @@ class SharedSums {
 
   /// Returns a counter or intercept, which may be stale. REQUIRES: cell < layout().scalar_count().
   [[nodiscard]] std::int64_t scalar(std::uint32_t cell) const {
-    return std::atomic_ref(scalars_[cell]).load(std::memory_order_relaxed);
+    return std::atomic_ref(scalars_[cell]).load(std::memory_order_acquire);
   }
   /// Returns the gradient sum at `index` = feature·outputs + output, in units of kSumUnit.
   /// Network thread only. REQUIRES: index < layout().sum_count().
-  [[nodiscard]] std::int32_t sum(std::uint32_t index) const { return gradients_->sums_[index]; }
+  [[nodiscard]] std::int32_t sum(std::uint32_t index) const { return gradients_.get().sums[index]; }
+  /// Returns the kTileSize gradient sums of `tile`. Network thread only.
+  [[nodiscard]] const std::int32_t* tile_sums(std::uint32_t tile) const {
+    return &gradients_.get().sums[std::size_t{tile} * kTileSize];
+  }
   /// Returns the number of training rows that the sums include, from all nodes. It may be stale.
   [[nodiscard]] std::uint64_t updates() const {
     return static_cast<std::uint64_t>(scalar(SumsLayout::kUpdatesCell));
   }
   /// Returns the current gradient sums, for a worker to read during one exchange.
-  [[nodiscard]] boost::shared_ptr<const GradientSums> gradient_sums() const {
-    return published_.load();
-  }
+  [[nodiscard]] ReplaceableSums::Lease gradient_sums() const { return gradients_.lease(); }
 
   /// Returns a checksum of all cells, Σ digest_weight(cell)·value mod 2⁶⁴. It is linear, so it does
   /// not depend on the order of additions. Network thread only.
@@ -126,7 +105,8 @@ class SharedSums {
   [[nodiscard]] std::vector<std::int64_t> copy_scalars() const { return scalars_; }
   /// Returns a copy of all cells. Network thread only.
   [[nodiscard]] SumsSnapshot snapshot() const {
-    return {scalars_, {gradients_->data(0), gradients_->data(0) + layout_.sum_count()}};
+    const std::int32_t* const sums = gradients_.get().sums.data();
+    return {scalars_, {sums, sums + layout_.sum_count()}};
   }
   /// An incremental version of snapshot(). Each call copies about `max_bytes` bytes, and returns
   /// nullopt until the copy is complete. Deltas that are added between calls are also applied to
@@ -144,10 +124,8 @@ class SharedSums {
   // Written by the network thread and read by any thread. The scalars are mutable because
   // std::atomic_ref cannot refer to a const object before C++26.
   mutable std::vector<std::int64_t> scalars_;
-  /// A copy of the pointer `gradients_`, for use by other threads.
-  boost::atomic_shared_ptr<const GradientSums> published_;
+  ReplaceableSums gradients_;
   // Network thread only.
-  boost::shared_ptr<GradientSums> gradients_ = boost::make_shared<GradientSums>();
   std::uint64_t digest_ = 0;
   std::uint32_t last_version_ = 0;  ///< The version of the most recently changed tiles.
   std::int64_t overflowed_index_ = -1;

@@ -9,6 +9,15 @@ namespace hogwild::sgd {
 /// four cache lines.
 inline constexpr std::uint32_t kTileSize = 64;
 
+/// The functions that copy a tile from and to memory that other threads use at
+/// the same time. Each integer is copied atomically, but the tile as a whole is not.
+struct TileAccess {
+  /// Copies `shared` to `to`, loading each integer with acquire ordering.
+  void (*load)(const std::int32_t* shared, std::int32_t* to);
+  /// Copies `from` to `shared`, storing each integer with release ordering.
+  void (*store)(const std::int32_t* from, std::int32_t* shared);
+};
+
 /// Maps the replicated state of a run to one vector of integers, called cells.
 ///
 /// A delta adds integers to cells without regard to their meaning. For a model with K outputs

@@ -49,9 +49,10 @@ class StripeOrder {
 
 }  // namespace
 
-LocalModel::LocalModel(const UpdateRule& rule, SumsLayout layout, const Kernels& kernels,
-                       std::span<const float> overlap)
-    : rule_(rule),
+LocalModel::LocalModel(std::uint32_t worker, const UpdateRule& rule, SumsLayout layout,
+                       const Kernels& kernels, std::span<const float> overlap)
+    : worker_(worker),
+      rule_(rule),
       layout_(layout),
       kernels_(kernels),
       overlap_(overlap),
@@ -87,12 +88,10 @@ void LocalModel::initialize() {
 }
 
 // Moves this worker's new gradients into the node's `pending` sums, and rebuilds its private
-// weights from `pending` and `shared`. It works by stripes, which are separately locked ranges of
-// weights, and covers all frequent features, but only `slice` of the rare ones. Returns the number
-// of stripes that it skipped because they were locked.
-std::uint32_t LocalModel::exchange(PendingDelta& pending, const SharedSums& shared,
-                                   const ExchangeFactors& factors, RareSlice slice,
-                                   std::uint32_t first_stripe, WhenBusy when_busy) {
+// weights from `pending` and `shared`. It works by stripes, which are ranges of weights, and covers
+// all frequent features, but only `slice` of the rare ones.
+void LocalModel::exchange(PendingDelta& pending, const SharedSums& shared,
+                          const ExchangeFactors& factors, RareSlice slice) {
   // Each output's ρ, which damps its steps, is positive once any factors have been adopted.
   const bool is_first_exchange = tracker_.factors.rho.front() == 0.0F;
   if (is_first_exchange) {
@@ -107,33 +106,20 @@ std::uint32_t LocalModel::exchange(PendingDelta& pending, const SharedSums& shar
     repeated_rho_[i] = factors.rho[i % layout_.outputs()];
   }
 
-  // Exchange each covered stripe under its lock. A busy stripe keeps its gradients for next time.
-  const boost::shared_ptr<const GradientSums> sums = shared.gradient_sums();
-  const StripeOrder order(pending.stripe_count(), first_stripe, slice);
+  const ReplaceableSums::Lease sums = shared.gradient_sums();
+  const StripeOrder order(pending.stripe_count(), pending.first_stripe(worker_), slice);
   has_unmerged_ = order.covered_count() < pending.stripe_count();
-  std::uint32_t skipped = 0;
   for (std::uint32_t i = 0; i < order.covered_count(); ++i) {
-    const std::uint32_t stripe = order[i];
-    const PendingDelta::StripeLock lock = when_busy == WhenBusy::kWait
-                                              ? pending.lock_stripe(stripe)
-                                              : pending.try_lock_stripe(stripe);
-    if (lock) {
-      exchange_stripe(stripe, pending, *sums);
-    } else {
-      if (tracker_.must_rebuild) rescale_stripe(stripe, pending);
-      has_unmerged_ = true;
-      ++skipped;
-    }
+    exchange_stripe(order[i], pending, *sums);
   }
 
   // Unmerged gradients are stored multiplied by factors.lookahead. If that has changed, they must
   // be rescaled even in the stripes outside the slice.
   if (tracker_.must_rebuild) {
     for (std::uint32_t i = order.covered_count(); i < pending.stripe_count(); ++i) {
-      rescale_stripe(order[i], pending);
+      rescale_stripe(order[i]);
     }
   }
-  return skipped;
 }
 
 // Adopts the `next` factors, and adds the relative change of ρ to the drift.
@@ -164,45 +150,46 @@ bool LocalModel::FactorTracker::is_stale(const TileState& state) const {
 
 // Moves this worker's gradients for one `stripe` of the weights into the node's `pending` sums, and
 // rebuilds these weights. A stripe consists of tiles of kTileSize weights, and a tile is skipped if
-// its sums are unchanged and its step sizes are not stale. The caller holds the stripe's lock.
+// its sums are unchanged and its step sizes are not stale.
 void LocalModel::exchange_stripe(std::uint32_t stripe, PendingDelta& pending,
                                  const GradientSums& shared) {
-  const std::span<std::uint32_t> pending_versions = pending.versions(stripe);
   const std::uint32_t first = stripe * PendingDelta::kTilesPerStripe;
   const std::uint32_t end = std::min(first + PendingDelta::kTilesPerStripe, layout_.tile_count());
 
   for (std::uint32_t tile = first; tile < end; ++tile) {
     TileState& state = tiles_[tile];
-    std::uint32_t& pending_version = pending_versions[tile - first];
     const std::uint32_t shared_version = shared.version(tile);
 
     // The pending sums enter the model times cluster_lookahead, which is 0 in synchronous mode.
     const bool has_own_gradients = is_dirty_[tile] != 0;
-    const bool has_new_pending =
-        tracker_.factors.cluster_lookahead != 0.0F && state.pending_version != pending_version;
+    const bool has_new_pending = tracker_.factors.cluster_lookahead != 0.0F &&
+                                 state.pending_version != pending.tiles().version(tile);
     const bool has_new_shared = state.shared_version != shared_version;
     if (!has_own_gradients && !has_new_pending && !has_new_shared && !tracker_.is_stale(state)) {
       continue;
     }
 
-    const TileResult result = rebuild(tile, pending, stripe, shared);
-    if (result.has_changed) ++pending_version;
+    // Work on a copy of the sums, which other threads may change at any moment.
+    const AtomicTiles::Copy sums =
+        pending.tiles().read(tile, &shared.sums[std::size_t{tile} * kTileSize]);
+    AtomicTiles::Tile new_unsent;
+    const TileResult result = rebuild(tile, sums, new_unsent);
+    state.pending_version =
+        result.has_changed ? pending.merge(worker_, tile, sums, new_unsent) : sums.version();
 
     // A tile stays dirty if a gradient was too large to merge in one step (has_more). Training sets
     // the flags only in a wide model, so the tiles of a small model must always stay dirty.
     is_dirty_[tile] = result.has_more || !is_wide_ ? 1 : 0;
     has_unmerged_ = has_unmerged_ || result.has_more;
     has_overflowed_ = has_overflowed_ || result.has_overflowed;
-    state.pending_version = pending_version;
     state.shared_version = shared_version;
     state.drift = tracker_.drift;
   }
 }
 
-TileResult LocalModel::rebuild(std::uint32_t tile, PendingDelta& pending, std::uint32_t stripe,
-                               const GradientSums& shared) {
+TileResult LocalModel::rebuild(std::uint32_t tile, const AtomicTiles::Copy& sums,
+                               AtomicTiles::Tile& new_unsent) {
   const std::uint32_t begin = tile * kTileSize;
-  const std::uint32_t offset = begin - pending.stripe_begin(stripe);
   const float* const preconditioner =
       expand_to_tile(rule_.preconditioner, begin, tile_preconditioner_);
   const float* const overlap =
@@ -212,8 +199,9 @@ TileResult LocalModel::rebuild(std::uint32_t tile, PendingDelta& pending, std::u
                                  .inverse_scale = inverse_scale_.data() + begin,
                                  .preconditioner = preconditioner,
                                  .rho = repeated_rho_.data() + begin % layout_.outputs(),
-                                 .unsent = pending.unsent(stripe).data() + offset,
-                                 .shared = shared.data(begin),
+                                 .shared = sums.base.data(),
+                                 .unsent = sums.values.data(),
+                                 .new_unsent = new_unsent.data(),
                                  .built_lookahead = tracker_.built_lookahead,
                                  .lookahead = tracker_.factors.lookahead,
                                  .cluster_lookahead = tracker_.factors.cluster_lookahead,
@@ -240,11 +228,12 @@ const float* LocalModel::expand_to_tile(std::span<const float> by_feature, std::
 // Rescales the unmerged gradients of a stripe that this exchange does not cover, so that they match
 // the new look-ahead used for subsequent gradients. The stripe keeps its old ρ until an exchange
 // covers it.
-void LocalModel::rescale_stripe(std::uint32_t stripe, const PendingDelta& pending) {
+void LocalModel::rescale_stripe(std::uint32_t stripe) {
   const float ratio = tracker_.factors.lookahead / tracker_.built_lookahead;
-  float* const __restrict u = u_.data() + pending.stripe_begin(stripe);
-  const float* const __restrict start = u_start_.data() + pending.stripe_begin(stripe);
-  const std::size_t size = pending.stripe_size(stripe);
+  const std::uint32_t begin = stripe * PendingDelta::kStripeSize;
+  const std::size_t size = std::min(PendingDelta::kStripeSize, layout_.sum_count() - begin);
+  float* const __restrict u = u_.data() + begin;
+  const float* const __restrict start = u_start_.data() + begin;
   for (std::size_t i = 0; i < size; ++i) u[i] = start[i] + ratio * (u[i] - start[i]);
 }
 

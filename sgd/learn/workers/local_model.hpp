@@ -42,10 +42,6 @@ struct RareSlice {
   [[nodiscard]] double end() const { return start + size; }
 };
 
-/// Specifies whether a worker skips a PendingDelta stripe that another thread has locked, or waits
-/// for the lock.
-enum class WhenBusy : std::uint8_t { kSkip, kWait };
-
 /// One worker's private floating-point copy of the model, on which it trains without locks.
 ///
 /// The kernels write gradients into the copy through view(). exchange() moves these gradients, as
@@ -61,10 +57,11 @@ enum class WhenBusy : std::uint8_t { kSkip, kWait };
 /// output.
 class LocalModel {
  public:
-  /// Allocates the model, which is initialized by the first call to exchange(). `rule`, `kernels`
-  /// and `overlap` must outlive this object. See WorkerContext for the meaning of `overlap`.
-  LocalModel(const UpdateRule& rule, SumsLayout layout, const Kernels& kernels,
-             std::span<const float> overlap = {});
+  /// Allocates the model of the worker with the index `worker`. It is initialized by the first call
+  /// to exchange(). `rule`, `kernels` and `overlap` must outlive this object. See WorkerContext for
+  /// the meaning of `overlap`.
+  LocalModel(std::uint32_t worker, const UpdateRule& rule, SumsLayout layout,
+             const Kernels& kernels, std::span<const float> overlap = {});
 
   /// Returns the arrays that Kernels::train_window updates. REQUIRES: exchange() has been called.
   [[nodiscard]] LocalModelView view() {
@@ -72,21 +69,18 @@ class LocalModel {
   }
 
   /// Moves the worker's new gradients into `pending`, the node's unpublished sums. Then rebuilds
-  /// the model from `pending` and `shared`, using `factors`. Returns the number of skipped stripes.
-  /// A stripe is a separately locked range of `pending`.
+  /// the model from `pending` and `shared`, using `factors`. Lock-free.
   ///
-  /// Visits the stripes of the frequent features cyclically, starting at `first_stripe`, and then
-  /// the stripes in `slice`. The first call visits all stripes. `when_busy` selects whether locked
-  /// stripes are skipped. If a look-ahead in `factors` has changed, the call takes O(weights) time
+  /// Visits the weights of the frequent features, and then those in `slice`. The first call visits
+  /// all weights. If a look-ahead in `factors` has changed, the call takes O(weights) time
   /// regardless of `slice`.
-  std::uint32_t exchange(PendingDelta& pending, const SharedSums& shared,
-                         const ExchangeFactors& factors, RareSlice slice,
-                         std::uint32_t first_stripe, WhenBusy when_busy = WhenBusy::kSkip);
+  void exchange(PendingDelta& pending, const SharedSums& shared, const ExchangeFactors& factors,
+                RareSlice slice);
 
   /// Returns true if the model has rare weights.
   [[nodiscard]] bool is_wide() const { return is_wide_; }
   /// Returns true if the last exchange() may have left gradients in this copy. That happens if the
-  /// exchange processed only some of the rare weights, skipped a locked stripe, or found a value
+  /// exchange processed only some of the rare weights, or found a value
   /// too large to merge in one step.
   [[nodiscard]] bool has_unmerged() const { return has_unmerged_; }
   /// Returns true if an exchange has found a sum outside ±SharedSums::kMaxSum. Training must stop.
@@ -118,15 +112,16 @@ class LocalModel {
   /// models in parallel.
   void initialize();
   void exchange_stripe(std::uint32_t stripe, PendingDelta& pending, const GradientSums& shared);
-  [[nodiscard]] TileResult rebuild(std::uint32_t tile, PendingDelta& pending, std::uint32_t stripe,
-                                   const GradientSums& shared);
+  [[nodiscard]] TileResult rebuild(std::uint32_t tile, const AtomicTiles::Copy& sums,
+                                   AtomicTiles::Tile& new_unsent);
   /// Expands the per-feature array `by_feature` to one value per weight, for the kTileSize weights
   /// starting at `begin`. The result may point into `buffer`.
   [[nodiscard]] const float* expand_to_tile(std::span<const float> by_feature, std::uint32_t begin,
                                             std::span<float> buffer) const;
-  void rescale_stripe(std::uint32_t stripe, const PendingDelta& pending);
+  void rescale_stripe(std::uint32_t stripe);
 
   // Fixed after construction.
+  std::uint32_t worker_;
   const UpdateRule& rule_;
   SumsLayout layout_;
   const Kernels& kernels_;

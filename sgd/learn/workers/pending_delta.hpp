@@ -3,13 +3,13 @@
 #include <array>
 #include <atomic>
 #include <cstdint>
-#include <memory>
-#include <mutex>
 #include <span>
 #include <vector>
 
 #include "sgd/learn/rule/shared_sums.hpp"
 #include "sgd/learn/rule/sums_layout.hpp"
+#include "sgd/learn/workers/atomic_tiles.hpp"
+#include "sgd/learn/workers/pending_scalars.hpp"
 
 namespace hogwild::sgd {
 
@@ -17,125 +17,84 @@ namespace hogwild::sgd {
 /// published (W in docs/internals/algorithm.md).
 ///
 /// Workers add integers to it, and the network thread drains it to build the node's next deltas.
-/// Every integer is drained exactly once, unless the node crashes first.
+/// Every integer is drained exactly once, unless the node crashes first. While an integer moves to
+/// the SharedSums, a worker sees it either here or there.
 ///
-/// Thread safety: the gradient sums are divided into stripes, each guarded by its own mutex.
-/// Counters and intercepts are relaxed atomics, because their additions are independent.
+/// Thread safety: lock-free; see AtomicTiles and PendingScalars. Only the network thread may drain.
 class PendingDelta {
  public:
-  /// The number of gradient sums that one mutex guards: 16 KiB, half of an L1 cache.
+  /// The number of gradient sums in a stripe, the unit in which exchanges and drains advance.
   static constexpr std::uint32_t kStripeSize = 4096;
-  /// The number of tiles (groups of kTileSize gradient sums) that one mutex guards.
+  /// The number of tiles (groups of kTileSize gradient sums) in a stripe.
   static constexpr std::uint32_t kTilesPerStripe = kStripeSize / kTileSize;
 
-  /// Creates an all-zero accumulator for a state with the given `layout`.
-  explicit PendingDelta(SumsLayout layout);
+  /// Creates an all-zero accumulator for a state with the given `layout`, and for `workers` worker
+  /// threads. `access` is usually Kernels::tile_access.
+  PendingDelta(SumsLayout layout, std::uint32_t workers, TileAccess access);
 
   [[nodiscard]] const SumsLayout& layout() const { return layout_; }
-  /// Returns the number of stripes. A stripe is a range of gradient sums with its own lock.
-  [[nodiscard]] std::uint32_t stripe_count() const { return stripe_count_; }
-  /// Returns the index of the first gradient sum in `stripe`.
-  [[nodiscard]] std::uint32_t stripe_begin(std::uint32_t stripe) const {
-    return stripe * kStripeSize;
+  /// Returns the number of stripes. Only the last stripe may be short.
+  [[nodiscard]] std::uint32_t stripe_count() const {
+    return static_cast<std::uint32_t>(may_have_changed_.size());
   }
-  /// Returns the number of gradient sums in `stripe`. Only the last stripe may be short.
-  [[nodiscard]] std::uint32_t stripe_size(std::uint32_t stripe) const;
-
-  /// A lock on one stripe of the gradient sums. It converts to false if locking failed.
-  using StripeLock = std::unique_lock<std::timed_mutex>;
-
-  /// Tries to lock `stripe` without blocking. The returned lock converts to false if another thread
-  /// holds the mutex.
-  /// REQUIRES: the caller has not already locked `stripe`.
-  [[nodiscard]] StripeLock try_lock_stripe(std::uint32_t stripe) {
-    StripeLock lock(mutexes_[stripe], std::try_to_lock);
-    if (lock) may_have_changed_[stripe].store(true, std::memory_order_relaxed);
-    return lock;
-  }
-  /// Locks `stripe`, blocking until the lock is available.
-  /// REQUIRES: the caller holds no stripe lock.
-  [[nodiscard]] StripeLock lock_stripe(std::uint32_t stripe) {
-    StripeLock lock(mutexes_[stripe]);
-    may_have_changed_[stripe].store(true, std::memory_order_relaxed);
-    return lock;
-  }
-  /// Returns the unpublished gradient sums of `stripe`.
-  /// REQUIRES: the caller holds its lock.
-  [[nodiscard]] std::span<std::int32_t> unsent(std::uint32_t stripe);
-
-  /// Returns one change counter for each tile (kTileSize sums) of the locked range `stripe`.
-  /// The caller must increment a tile's counter after adding to unsent(); otherwise the tile is not
-  /// published.
-  /// REQUIRES: the caller holds the stripe's lock.
-  [[nodiscard]] std::span<std::uint32_t> versions(std::uint32_t stripe) {
-    return std::span(version_).subspan(std::size_t{stripe} * kTilesPerStripe, kTilesPerStripe);
+  /// Returns the stripe at which `worker` should start to merge. The workers start at different
+  /// stripes, so that they rarely change the same tile at the same time.
+  [[nodiscard]] std::uint32_t first_stripe(std::uint32_t worker) const {
+    return static_cast<std::uint32_t>(std::uint64_t{stripe_count()} * worker / worker_count_);
   }
 
-  /// Adds `value` to a counter or intercept cell (see SumsLayout). Any thread may call it.
-  void add_scalar(std::uint32_t cell, std::int64_t value) {
-    merged_scalars_[cell].fetch_add(value, std::memory_order_relaxed);
-  }
-  /// Returns the unpublished part of a counter or intercept. Thread-safe, but may be stale.
-  [[nodiscard]] std::int64_t unsent_scalar(std::uint32_t cell) const {
-    return merged_scalars_[cell].load(std::memory_order_relaxed) -
-           sent_scalars_[cell].load(std::memory_order_relaxed);
-  }
+  /// Returns the counters and intercepts.
+  [[nodiscard]] PendingScalars& scalars() { return scalars_; }
+  [[nodiscard]] const PendingScalars& scalars() const { return scalars_; }
   /// Returns the number of rows whose gradients the workers have merged. Any thread may call it.
   [[nodiscard]] std::uint64_t merged_updates() const {
-    return static_cast<std::uint64_t>(
-        merged_scalars_[SumsLayout::kUpdatesCell].load(std::memory_order_relaxed));
+    return static_cast<std::uint64_t>(scalars_.merged(SumsLayout::kUpdatesCell));
+  }
+  /// Returns the number of merged rows that have not been drained. Network thread only.
+  [[nodiscard]] std::uint64_t unsent_updates() const {
+    return static_cast<std::uint64_t>(scalars_.unsent(SumsLayout::kUpdatesCell));
   }
 
+  /// Returns the unpublished gradient sums. Their base is the array of the shared sums.
+  [[nodiscard]] const AtomicTiles& tiles() const { return tiles_; }
+  /// Merges the gradients of `worker` into `tile`, so that the next drain publishes them. The
+  /// arguments and the result are those of AtomicTiles::update().
+  std::uint32_t merge(std::uint32_t worker, std::uint32_t tile, const AtomicTiles::Copy& before,
+                      const AtomicTiles::Tile& after);
+
   /// Drains all pending values, adds them to `shared`, and appends them to `out` in cell order.
-  ///
-  /// Reads only the tiles that have changed. If a stripe is locked, waits up to 1 ms for it, and
-  /// defers the stripe to the next call if it is still locked. The wait matters for small data
-  /// sets, where hundreds of epochs can pass between two calls. In that case, publishing the new
-  /// counters without the matching sums would change the model. Network thread only.
+  /// Reads only the tiles that have changed.
   ///
   /// Stops early, at the end of a stripe, once the number of drained gradient sums reaches
   /// `max_sums`. The next call then processes only the remaining stripes.
-  void collect(SharedSums& shared, std::vector<CellDelta>& out, std::size_t max_sums = SIZE_MAX);
-  /// Returns true if the last collect() paused before reaching the last stripe. Network thread
-  /// only.
+  void collect(SharedSums& shared, std::vector<CellDelta>& out, std::size_t max_sums = SIZE_MAX) {
+    drain(&shared, &out, max_sums);
+  }
+  /// Returns true if the last collect() paused before reaching the last stripe.
   [[nodiscard]] bool is_partly_drained() const { return next_stripe_ > 0; }
   /// Drains all pending values and appends them to `out` in cell order. Unlike collect(), it leaves
   /// the shared sums unchanged, because a synchronous round must not change them before its commit.
-  /// Network thread only.
-  void take(std::vector<CellDelta>& out);
+  void take(std::vector<CellDelta>& out) { drain(nullptr, &out, SIZE_MAX); }
   /// Drains all pending values and adds them to `shared`. Unlike collect(), it does not build a
-  /// list of deltas to send. This saves 16 bytes per cell on a node without peers. Network thread
-  /// only.
-  void publish_to(SharedSums& shared);
+  /// list of deltas to send. This saves 16 bytes per cell on a node without peers.
+  void publish_to(SharedSums& shared) { drain(&shared, nullptr, SIZE_MAX); }
 
  private:
-  template <class Consumer>
-  void drain(const Consumer& consume, std::size_t max_sums = SIZE_MAX);
-  template <class Consumer>
-  void drain_scalars(const Consumer& consume);
-  template <class Consumer>
-  [[nodiscard]] std::size_t drain_stripe(std::uint32_t stripe, const Consumer& consume);
-  [[nodiscard]] std::span<const CellDelta> take_tile(std::uint32_t tile);
+  void drain(SharedSums* shared, std::vector<CellDelta>* out, std::size_t max_sums);
+  [[nodiscard]] std::span<const CellDelta> drain_tile(std::uint32_t tile, SharedSums* shared);
 
-  // Fixed after construction.
   SumsLayout layout_;
-  std::uint32_t stripe_count_;
-  // Each stripe of these vectors is guarded by its entry in mutexes_.
-  std::vector<std::int32_t> unsent_;
-  std::vector<std::uint32_t> version_;  ///< One change counter per tile.
-  std::unique_ptr<std::timed_mutex[]> mutexes_;
-  /// For each stripe, true if it may have changed. The flag is written under the stripe's lock, but
-  /// a drain reads it without the lock. Relaxed ordering is sufficient, because a missed flag is
-  /// seen by the next drain, and the last drain happens after the workers have exited.
+  std::uint32_t worker_count_;  ///< Also the network thread's index as a writer of `tiles_`.
+  PendingScalars scalars_;
+  AtomicTiles tiles_;
+  /// For each stripe, true if it may have changed. A worker updates a tile and then tests the flag,
+  /// and a drain clears the flag and then reads the tiles. All four accesses are sequentially
+  /// consistent, so either the drain sees the update, or the worker sets the flag again.
   std::vector<std::atomic<bool>> may_have_changed_;
-  // Written and read by any thread, with relaxed memory ordering.
-  std::unique_ptr<std::atomic<std::int64_t>[]> merged_scalars_;
-  // Written by the network thread and read by any thread, with relaxed memory ordering.
-  std::unique_ptr<std::atomic<std::int64_t>[]> sent_scalars_;
   // Network thread only.
   std::uint32_t next_stripe_ = 0;                 ///< The stripe at which the next drain begins.
-  std::vector<std::uint32_t> collected_version_;  ///< The values of version_ at the last drain.
-  std::array<CellDelta, kTileSize> tile_deltas_;  ///< Output buffer for take_tile().
+  std::vector<std::uint32_t> drained_version_;    ///< Each tile's latest version that a drain saw.
+  std::array<CellDelta, kTileSize> tile_deltas_;  ///< Output buffer for drain_tile().
 };
 
 }  // namespace hogwild::sgd

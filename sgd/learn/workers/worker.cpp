@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <cassert>
 #include <cmath>
-#include <thread>
 
 namespace hogwild::sgd {
 namespace {
@@ -46,16 +45,12 @@ double compute_design_effect(const RowLabels& labels) {
   return std::min(kMaxDesignEffect, labels.mean_squared_weight() / (mean * mean));
 }
 
-// Each worker starts merging at a different place in the weights (`first_stripe_` and `slice_`), so
-// that the workers rarely contend for the same lock.
 Worker::Worker(const WorkerContext& context, std::uint32_t index)
     : context_(context),
       index_(index),
-      first_stripe_(static_cast<std::uint32_t>(std::uint64_t{context.pending.stripe_count()} *
-                                               index / context.workers)),
       design_effect_(compute_design_effect(context.rows.labels())),
       slice_{.start = static_cast<double>(index) / context.workers},
-      model_(context.rule, context.pending.layout(), context.kernels, context.overlap),
+      model_(index, context.rule, context.pending.layout(), context.kernels, context.overlap),
       params_(context.pending.layout().outputs()),
       stats_(context.pending.layout().outputs()),
       remainders_(context.pending.layout().outputs()) {
@@ -183,9 +178,9 @@ bool Worker::may_be_last_round() const {
 // to amortize the exchange. The windows of all workers together cover at most a quarter of the
 // rows, because a worker's gradients are invisible to the others until its window ends.
 std::uint64_t Worker::window_size() const {
-  const std::int64_t unsent = context_.pending.unsent_scalar(SumsLayout::kUpdatesCell);
-  const std::uint64_t updates =
-      context_.shared.updates() + static_cast<std::uint64_t>(std::max<std::int64_t>(0, unsent));
+  const auto [shared, unsent] =
+      context_.pending.scalars().read(SumsLayout::kUpdatesCell, context_.shared);
+  const auto updates = static_cast<std::uint64_t>(shared + unsent);
   const std::uint64_t rows_seen = std::min(updates, context_.rows.row_count());
 
   // In regression every row changes the model, so many workers must exchange more often.
@@ -289,26 +284,16 @@ void Worker::exchange() {
   merge_scalars();
   update_lookahead();
   open_window();
-
-  // A stripe (range of weights) that another thread has locked may be skipped if another exchange
-  // will follow, but not twice in a row. The lock holder may have been descheduled, and meanwhile
-  // the local model drifts away, because it scales up its own gradients to stand in for others.
-  const bool has_more_rows = rows_.count > 0 || context_.queue.popped() != context_.queue.pushed();
-  const bool may_skip = !is_synchronous() && !has_skipped_stripe_ && has_more_rows;
-  const std::uint32_t skipped =
-      model_.exchange(context_.pending, context_.shared, factors_, slice_, first_stripe_,
-                      may_skip ? WhenBusy::kSkip : WhenBusy::kWait);
-  has_skipped_stripe_ = skipped > 0;
-  if (model_.has_overflowed()) {
-    report_overflow();
-  }
+  model_.exchange(context_.pending, context_.shared, factors_, slice_);
+  if (model_.has_overflowed()) report_overflow();
 }
 
 // Moves the sums of the window into the scalar cells of the pending delta. The cells are integers,
 // so each sum leaves a rounding remainder for the next window.
 void Worker::merge_scalars() {
   nonzeros_.fetch_add(stats_.nonzeros, std::memory_order_relaxed);
-  context_.pending.add_scalar(SumsLayout::kUpdatesCell, static_cast<std::int64_t>(stats_.updates));
+  context_.pending.scalars().add(SumsLayout::kUpdatesCell,
+                                 static_cast<std::int64_t>(stats_.updates));
 
   // The discount Σ (1 − decay) is the part of the updates that does not count towards t.
   discount_remainder_ += static_cast<double>(stats_.updates) - stats_.decayed_updates;
@@ -364,7 +349,7 @@ void Worker::merge_scalar(std::uint32_t cell, double unit, double& amount) {
   const double units = std::nearbyint(amount / unit);
   if (std::abs(units) <= kMaxScalarUnits) {  // This is false for NaN.
     amount -= units * unit;
-    context_.pending.add_scalar(cell, static_cast<std::int64_t>(units));
+    context_.pending.scalars().add(cell, static_cast<std::int64_t>(units));
   } else {
     report_overflow();
   }
@@ -394,9 +379,9 @@ void Worker::report_overflow() {
 // Estimates the cluster-wide value of a scalar cell. The node's unpublished part is multiplied by
 // s_cluster, to stand in for the work of other nodes. In synchronous rounds s_cluster is 0.
 double Worker::estimate_scalar(std::uint32_t cell, float cluster_lookahead) const {
-  return static_cast<double>(context_.shared.scalar(cell)) +
-         static_cast<double>(cluster_lookahead) *
-             static_cast<double>(context_.pending.unsent_scalar(cell));
+  const auto [shared, unsent] = context_.pending.scalars().read(cell, context_.shared);
+  return static_cast<double>(shared) +
+         static_cast<double>(cluster_lookahead) * static_cast<double>(unsent);
 }
 
 Worker::OutputEstimate Worker::estimate_output(std::uint32_t output) const {
@@ -493,10 +478,7 @@ void Worker::schedule_decay() {
 // Repeats the exchange until all gradients are merged. It gives up after an overflow, because a
 // huge value would need an unbounded number of exchanges.
 void Worker::merge_remaining() {
-  while (model_.has_unmerged() && !has_overflowed()) {
-    exchange_next_slice(1.0);
-    std::this_thread::yield();
-  }
+  while (model_.has_unmerged() && !has_overflowed()) exchange_next_slice(1.0);
 }
 
 }  // namespace hogwild::sgd

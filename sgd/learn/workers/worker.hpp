@@ -9,10 +9,11 @@
 //         ^                                                            │ merges
 //         └── network thread (also sends deltas to peers) <──── PendingDelta
 //
-// Each Worker trains on a window of rows in its own LocalModel, without locks. It then performs an
+// Each Worker trains on a window of rows in its own LocalModel. It then performs an
 // exchange: it merges its gradients as integers into the node's PendingDelta, and rebuilds the
 // local model from the SharedSums. The network thread drains the PendingDelta into the SharedSums,
-// and also adds the deltas received from other nodes.
+// and also adds the deltas received from other nodes. All of these steps are lock-free
+// (atomic_tiles.hpp).
 //
 // For a wide model, each exchange includes all frequent features but only the next slice of the
 // rare features. The slice size is proportional to the number of rows trained since the last
@@ -99,7 +100,7 @@ class Worker {
  public:
   /// Creates the worker with the given `index`, using the shared objects in `context`. The index
   /// determines the position at which the worker starts merging weights, so that workers rarely
-  /// contend for the same lock.
+  /// change the same tile at the same time.
   /// REQUIRES: index < context.workers.
   Worker(const WorkerContext& context, std::uint32_t index);
 
@@ -177,12 +178,10 @@ class Worker {
   // Fixed after construction.
   WorkerContext context_;
   std::uint32_t index_;
-  std::uint32_t first_stripe_;
   double design_effect_;  ///< See compute_design_effect(). It is 1 without sample weights.
   // Accessed only by the worker's thread.
   RowRange rows_;                       ///< Dequeued rows that have not been trained on yet.
   TrainingRows::Lease lease_;           ///< Keeps the most recently used segment in memory.
-  bool has_skipped_stripe_ = false;     ///< True if the last exchange skipped a locked stripe.
   RareSlice slice_;                     ///< The rare weights included in the last exchange.
   std::uint64_t updates_at_slice_ = 0;  ///< SharedSums::updates() when `slice_` was chosen.
   float node_lookahead_ = 1.0F;         ///< A cached copy of WorkerControl::lookahead.

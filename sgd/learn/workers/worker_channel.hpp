@@ -3,6 +3,7 @@
 #include <functional>
 #include <memory>
 
+#include "sgd/learn/kernels/kernels.hpp"
 #include "sgd/learn/workers/pending_delta.hpp"
 #include "sgd/learn/workers/round_barrier.hpp"
 #include "sgd/learn/workers/row_queue.hpp"
@@ -18,10 +19,10 @@ struct WorkerChannel {
 
   /// Creates a channel. `workers` is the number of worker threads, and `layout` describes the
   /// replicated state. If `has_rounds` is true, training uses synchronous rounds. Workers call
-  /// `wake` to wake the network thread.
+  /// `wake` to wake the network thread. `kernels` provides the functions that copy gradients.
   WorkerChannel(SumsLayout layout, std::uint32_t workers, bool has_rounds,
-                const std::function<void()>& wake)
-      : pending(layout),
+                const std::function<void()>& wake, const Kernels& kernels = kPortableKernels)
+      : pending(layout, workers, kernels.tile_access),
         control{.wake = wake},
         barrier(has_rounds ? std::make_unique<RoundBarrier>(workers, wake) : nullptr) {}
 

@@ -375,7 +375,7 @@ BOOST_AUTO_TEST_CASE(an_overflow_names_its_feature) {
   const SumsLayout layout = node.run.spec()->layout();
   auto& sums = const_cast<SharedSums&>(node.run.state()->replica().sums());
   while (sums.overflowed_index() < 0) sums.add({layout.cell_count() - 1, kMaxSumDelta});
-  node.workers->pending.add_scalar(SumsLayout::kUpdatesCell, 1);
+  node.workers->pending.scalars().add(SumsLayout::kUpdatesCell, 1);
   node.drive_workers();
   BOOST_TEST(
       std::get<std::string>(find_warnings(node.out.events, "overflow").at(0).fields[0].second)
@@ -409,7 +409,7 @@ BOOST_AUTO_TEST_CASE(a_silent_member_that_claims_to_train_does_not_block_the_fee
     for (std::uint32_t done = 0; done < 100;) {
       const auto rows = queue.pop();
       if (!rows) break;
-      pending.add_scalar(SumsLayout::kUpdatesCell, rows->count);
+      pending.scalars().add(SumsLayout::kUpdatesCell, rows->count);
       done += rows->count;
     }
     if (node.run.is_training()) node.drive_workers();

@@ -89,9 +89,9 @@ BOOST_AUTO_TEST_CASE(rounds_have_the_configured_number_of_updates_and_the_last_r
     alone.drive_workers();
     if (!barrier.is_running() || !barrier.wait_for_round(0)) return;
     while (const auto rows = barrier.next(0)) {
-      pending.add_scalar(SumsLayout::kUpdatesCell, rows->count);
+      pending.scalars().add(SumsLayout::kUpdatesCell, rows->count);
     }
-    lengths.push_back(static_cast<std::uint64_t>(pending.unsent_scalar(SumsLayout::kUpdatesCell)));
+    lengths.push_back(pending.unsent_updates());
     barrier.finish();
   });
   BOOST_TEST(lengths == (std::vector<std::uint64_t>{200, 200, 50}));
@@ -215,9 +215,9 @@ BOOST_FIXTURE_TEST_CASE(the_lookahead_weights_other_members_by_their_rates, ToyC
   add_members({3, 7, 12});
   feeder.start(now);
   BOOST_TEST(feeder.lookahead(now) == 4.0);  // all members count equally until rates are known
-  PendingDelta work(run.spec().layout());
+  PendingDelta work(run.spec().layout(), 1, kPortableKernels.tile_access);
   for (int i = 0; i <= 10; ++i) {
-    work.add_scalar(SumsLayout::kUpdatesCell, 100);
+    work.scalars().add(SumsLayout::kUpdatesCell, 100);
     mode->publish_rest(work, now + i * 100ms, out);
   }
   BOOST_TEST(feeder.rate() == 1'000.0);
@@ -235,12 +235,12 @@ BOOST_FIXTURE_TEST_CASE(the_applied_updates_correct_a_lookahead_from_old_heartbe
   for (const PeerId id : std::vector<PeerId>{3, 7, 12}) {
     send_heartbeat(id, [](Heartbeat& heartbeat) { heartbeat.running->rate = 10; });
   }
-  PendingDelta work(run.spec().layout());
+  PendingDelta work(run.spec().layout(), 1, kPortableKernels.tile_access);
   for (int i = 0; i <= 10; ++i) {
-    work.add_scalar(SumsLayout::kUpdatesCell, 100);
+    work.scalars().add(SumsLayout::kUpdatesCell, 100);
     mode->publish_rest(work, now + i * 100ms, out);
-    PendingDelta work_of_others(run.spec().layout());
-    work_of_others.add_scalar(SumsLayout::kUpdatesCell, 200);
+    PendingDelta work_of_others(run.spec().layout(), 1, kPortableKernels.tile_access);
+    work_of_others.scalars().add(SumsLayout::kUpdatesCell, 200);
     std::vector<CellDelta> entries;
     work_of_others.collect(run.replica().sums(), entries);
     run.replica().publish(entries, out.broadcasts);
@@ -263,9 +263,9 @@ BOOST_FIXTURE_TEST_CASE(a_member_has_at_most_its_share_of_rows_in_flight, Cluste
     for (drive_workers(); queue.pushed() > queue.popped(); drive_workers()) {
       PendingDelta& work = workers.pending;
       while (const auto range = queue.pop()) {
-        work.add_scalar(SumsLayout::kUpdatesCell, range->count);
+        work.scalars().add(SumsLayout::kUpdatesCell, range->count);
       }
-      const std::int64_t more = work.unsent_scalar(SumsLayout::kUpdatesCell);
+      const std::int64_t more = work.scalars().unsent(SumsLayout::kUpdatesCell);
       mode->publish_rest(work, now, out);
       run.replica().sums().add({SumsLayout::kUpdatesCell, -more});  // the limit stays as it was
       rows += more;

@@ -4,8 +4,6 @@
 #include <cmath>
 #include <optional>
 
-#include "tests/sgd/learn/busy_stripe.hpp"
-
 namespace hogwild::sgd {
 
 BOOST_AUTO_TEST_SUITE(local_model)
@@ -20,15 +18,13 @@ struct Node {
                 std::span<const float> overlap = {})
       : rule{.preconditioner = std::vector<float>(features, 0.1F)},
         layout(features, outputs),
-        pending(layout),
+        pending(layout, /*workers=*/2, kernels().tile_access),
         shared(layout),
-        model(rule, layout, kernels(), overlap) {
+        model(/*worker=*/0, rule, layout, kernels(), overlap) {
     factors.rho.assign(outputs, 2.0F);
   }
 
-  std::uint32_t exchange(RareSlice slice = {}) {
-    return model.exchange(pending, shared, factors, slice, 0);
-  }
+  void exchange(RareSlice slice = {}) { model.exchange(pending, shared, factors, slice); }
 
   /// Adds the gradient `amount` at `position` and marks its tile, as the training kernel does.
   void learn(std::uint32_t position, float amount) {
@@ -86,12 +82,12 @@ BOOST_AUTO_TEST_CASE(deltas_of_other_nodes_are_visible_after_the_next_exchange) 
 BOOST_AUTO_TEST_CASE(pending_work_of_another_worker_is_scaled_by_the_cluster_lookahead) {
   Node node(kWideFeatures);
   node.factors.cluster_lookahead = 4.0F;
-  LocalModel other(node.rule, node.layout, kernels());
+  LocalModel other(/*worker=*/1, node.rule, node.layout, kernels());
   node.exchange();
-  other.exchange(node.pending, node.shared, node.factors, RareSlice(), 0);
+  other.exchange(node.pending, node.shared, node.factors, RareSlice());
   node.learn(5, 1.0F);
   node.exchange();
-  other.exchange(node.pending, node.shared, node.factors, RareSlice(), 0);
+  other.exchange(node.pending, node.shared, node.factors, RareSlice());
   BOOST_TEST(std::abs(other.view().u[5] - 4.0F / 1.2F) < 1e-5F);
 }
 
@@ -117,39 +113,18 @@ BOOST_AUTO_TEST_CASE(the_overlap_of_a_feature_reduces_its_lookahead_but_not_its_
   }
 }
 
-BOOST_AUTO_TEST_CASE(a_locked_stripe_is_skipped_and_merged_later) {
-  for (const std::uint32_t features : {kNarrowFeatures, kWideFeatures}) {
-    Node node(features);
-    node.exchange();
-    node.learn(5, 3.0F);
-    {
-      const BusyStripe held(node.pending, 0);
-      BOOST_TEST(node.exchange() == 1U);
-      BOOST_TEST(node.model.has_unmerged());
-    }
-    BOOST_TEST(node.shared_after_collect(5) == 0);
-    BOOST_TEST(node.exchange() == 0U);
-    BOOST_TEST(!node.model.has_unmerged());
-    BOOST_TEST(node.shared_after_collect(5) == 192);
-  }
-}
-
-BOOST_AUTO_TEST_CASE(a_new_lookahead_also_applies_to_a_skipped_stripe) {
-  for (const std::uint32_t features : {kNarrowFeatures, kWideFeatures}) {
-    Node node(features);
-    node.factors.lookahead = 2.0F;
-    node.exchange();
-    node.learn(5, 3.0F);
-    node.factors.lookahead = 8.0F;
-    {
-      const BusyStripe held(node.pending, 0);
-      BOOST_TEST(node.exchange() == 1U);
-    }
-    BOOST_TEST(std::abs(node.weight(5) - 8.0F * 3.0F / 1.2F) < 1e-4F);
-    node.learn(5, 1.0F);
-    node.exchange();
-    BOOST_TEST(node.shared_after_collect(5) == 256);
-  }
+BOOST_AUTO_TEST_CASE(a_new_lookahead_also_applies_outside_of_the_slice) {
+  constexpr std::uint32_t kRare = kWideFeatures - 1;
+  Node node(kWideFeatures);
+  node.factors.lookahead = 2.0F;
+  node.exchange();
+  node.learn(kRare, 3.0F);
+  node.factors.lookahead = 8.0F;
+  node.exchange({.size = 0.0});
+  BOOST_TEST(std::abs(node.weight(kRare) - 8.0F * 3.0F / 1.2F) < 1e-4F);
+  node.learn(kRare, 1.0F);
+  node.exchange();
+  BOOST_TEST(node.shared_after_collect(kRare) == 256);
 }
 
 BOOST_AUTO_TEST_CASE(an_unchanged_tile_tracks_rho_within_two_percent) {

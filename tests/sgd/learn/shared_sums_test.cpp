@@ -120,7 +120,7 @@ BOOST_AUTO_TEST_CASE(a_copy_in_slices_starts_over_when_a_snapshot_is_installed) 
 BOOST_AUTO_TEST_CASE(a_snapshot_is_installed_without_a_copy_while_a_worker_reads_the_old_sums) {
   SharedSums sums(kLayout);
   sums.add({kLayout.scalar_count(), 5});
-  const auto old = sums.gradient_sums();
+  auto old = sums.gradient_sums();
 
   SumsSnapshot snapshot = sums.snapshot();
   snapshot.sums[0] = 7;
@@ -129,9 +129,17 @@ BOOST_AUTO_TEST_CASE(a_snapshot_is_installed_without_a_copy_while_a_worker_reads
   const std::uint64_t digest = compute_digest(snapshot);
   sums.install(std::move(snapshot), digest);
 
-  BOOST_TEST(*old->data(0) == 5);
-  BOOST_TEST((sums.gradient_sums()->data(0) == memory && sums.sum(0) == 7));
+  BOOST_TEST(old->sums[0] == 5);
+  BOOST_TEST((sums.gradient_sums()->sums.data() == memory && sums.sum(0) == 7));
   BOOST_TEST(sums.gradient_sums()->version(0) > old->version(0));
+
+  // The old sums are freed by the first addition after their last reader has gone.
+  const GradientSums& replaced = *old;
+  sums.add({0, 1});
+  BOOST_TEST(!replaced.sums.empty());
+  old.reset();
+  sums.add({0, 1});
+  BOOST_TEST(replaced.sums.capacity() == 0U);
 }
 
 BOOST_AUTO_TEST_SUITE_END()
