@@ -36,8 +36,9 @@ struct Avx2 : X86DotProducts {
   static constexpr const DenseKernels& kDense = kAvx2DenseKernels;
   static constexpr const BlockKernelTable& kBlocks = kAvx2BlockKernels;
 
-  // On x86, each aligned 32-bit element of a vector is read and written atomically, and every load
-  // and store has acquire or release ordering. Only the compiler must be kept from reordering them.
+  // C++ has no atomic vectors, so this relies on the hardware. x86 processors do not tear the
+  // aligned 32-bit elements of a vector, and all of these loads and stores have acquire or release
+  // ordering. Only the compiler must be kept from reordering them.
   static void copy_tile(const std::int32_t* from, std::int32_t* to) {
     asm volatile("" : : : "memory");
     for (std::size_t i = 0; i < kTileSize; i += 8) {

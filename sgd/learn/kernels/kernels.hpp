@@ -236,8 +236,8 @@ struct Kernels {
   /// Merges a worker's new gradients for one tile (kTileSize consecutive weights), and refreshes
   /// its private copy of these weights with the updates from all other workers.
   ///
-  /// Each weight's new gradient is rounded to an integer multiple of kSumUnit, which is added to
-  /// tile.unsent, the node's unpublished sums. The rounding remainder stays in the private copy,
+  /// Each weight's new gradient is rounded to an integer multiple of kSumUnit, and tile.new_unsent
+  /// is set to that plus tile.unsent. The rounding remainder stays in the private copy,
   /// tile.u. That copy is then rebuilt from tile.new_unsent and the replicated sums in tile.shared.
   /// One call adds at most ±2²² units per weight, and treats NaN as the lower bound.
   TileResult (*exchange_tile)(const TileExchange& tile);

@@ -10,7 +10,7 @@ ReplaceableSums::Lease ReplaceableSums::lease() const {
     const Entry* const entry = current_.load();
     entry->readers.fetch_add(1);
     Lease lease(entry);
-    if (current_.load() == entry) return lease;
+    if (is_current(*entry)) return lease;
   }
 }
 

@@ -31,8 +31,9 @@ struct GradientSums {
 /// sequentially consistent, so either the reader starts over, or the owner keeps the entry's sums.
 /// A late reader may touch the counter of any old entry, so entries are reused but never deleted.
 ///
-/// Thread safety: any thread may call lease(), which is lock-free. All other calls must come from
-/// the owner's thread, which also frees the memory, so that no reader enters the allocator.
+/// Thread safety: any thread may call lease() and is_current(), which are lock-free. All other
+/// calls must come from the owner's thread, which also frees the memory, so that no reader enters
+/// the allocator.
 class ReplaceableSums {
   struct Entry : GradientSums {
     mutable std::atomic<std::uint32_t> readers{0};
@@ -49,6 +50,7 @@ class ReplaceableSums {
 
   /// Returns the current sums, for a reader on any thread.
   [[nodiscard]] Lease lease() const;
+  [[nodiscard]] bool is_current(const GradientSums& sums) const { return current_.load() == &sums; }
   /// Returns the current sums, for the owner. Relaxed, because only the owner changes the pointer.
   [[nodiscard]] GradientSums& get() const { return *current_.load(std::memory_order_relaxed); }
 

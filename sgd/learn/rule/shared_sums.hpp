@@ -42,10 +42,10 @@ struct SumsSnapshot {
 /// derives the model from the cells.
 ///
 /// Thread safety: only the network thread may modify the sums or read the digest. Any thread may
-/// call scalar(), updates() and gradient_sums(), which are lock-free. The result may be stale,
-/// which has the same effect as a delayed message. Cells are stored with release ordering and
-/// loaded with acquire ordering, so that a PendingDelta can detect a drain that overlaps with a
-/// read. Source: dual averaging for sparse data (Duchi, Jordan and McMahan 2013).
+/// call scalar(), updates(), gradient_sums() and has_replaced(), which are lock-free. The result
+/// may be stale, which has the same effect as a delayed message. Cells are stored with release
+/// ordering and loaded with acquire ordering, so that a PendingDelta can detect a drain that
+/// overlaps with a read. Source: dual averaging for sparse data (Duchi, Jordan and McMahan 2013).
 class SharedSums {
  public:
   /// The maximum magnitude of a gradient sum. A run stops if a sum exceeds this limit, well before
@@ -82,6 +82,10 @@ class SharedSums {
   }
   /// Returns the current gradient sums, for a worker to read during one exchange.
   [[nodiscard]] ReplaceableSums::Lease gradient_sums() const { return gradients_.lease(); }
+  /// Returns true if install() has replaced `sums`, which are a result of gradient_sums().
+  [[nodiscard]] bool has_replaced(const GradientSums& sums) const {
+    return !gradients_.is_current(sums);
+  }
 
   /// Returns a checksum of all cells, Σ digest_weight(cell)·value mod 2⁶⁴. It is linear, so it does
   /// not depend on the order of additions. Network thread only.

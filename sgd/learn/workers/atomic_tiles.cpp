@@ -44,8 +44,8 @@ void AtomicTiles::begin_transfer(std::uint32_t tile, const std::int32_t* base) {
 }
 
 std::uint32_t AtomicTiles::commit(std::uint32_t writer, std::uint32_t tile, const Copy& before,
-                                  const Tile& after, Head kept_flag) {
-  if (try_swap(writer, tile, before.head, after, kept_flag)) return before.version() + 1;
+                                  const Tile& after, Flag flag) {
+  if (try_swap(writer, tile, before.head, after, flag)) return before.version() + 1;
 
   // Another thread was faster. Unsigned integers wrap, whereas a signed overflow is undefined.
   for (;;) {
@@ -55,18 +55,19 @@ std::uint32_t AtomicTiles::commit(std::uint32_t writer, std::uint32_t tile, cons
                                                    static_cast<std::uint32_t>(after[i]) -
                                                    static_cast<std::uint32_t>(before.values[i]));
     }
-    if (try_swap(writer, tile, latest.head, latest.values, kept_flag)) return before.version();
+    if (try_swap(writer, tile, latest.head, latest.values, flag)) return before.version();
   }
 }
 
-// Sets `tile` to `values` if its head is still `expected`. Clears the flag if `kept_flag` is 0.
+// Sets `tile` to `values` if its head is still `expected`.
 bool AtomicTiles::try_swap(std::uint32_t writer, std::uint32_t tile, Head expected,
-                           const Tile& values, Head kept_flag) {
+                           const Tile& values, Flag flag) {
   std::uint32_t& spare = spares_[writer].slot;
   access_.store(values.data(), slots_[spare].data());
 
   const Head next_version = Head{get_version(expected) + 1U} << kVersionShift;
-  const Head desired = next_version | (expected & kept_flag) | spare;
+  const Head kept = flag == Flag::kKeep ? expected & kInTransfer : 0;
+  const Head desired = next_version | kept | spare;
   if (!heads_[tile].compare_exchange_strong(expected, desired)) return false;
   spare = get_slot(expected);
   return true;

@@ -32,13 +32,13 @@
 //
 // Memory order
 //
-// A slow reader may still be copying a slot, the backup or the base after a writer has begun to
-// overwrite it. Each such write follows a change of the head that the reader has loaded, so the
-// reader only has to notice that change. Therefore every integer is stored with release ordering
-// and loaded with acquire ordering: if the reader has seen even one new integer, the change of the
-// head happens before its second load of the head. See Boehm, "Can seqlocks get along with
-// programming language memory models?" (2012). Two fences would do the same, but ThreadSanitizer
-// does not model fences.
+// A slow reader may still be copying a slot, the backup or the base after an update or a transfer
+// has begun to overwrite it. Each such write follows a change of the head that the reader has
+// loaded, so the reader only has to notice that change. Therefore every integer is stored with
+// release ordering and loaded with acquire ordering: if the reader has seen even one new integer,
+// the change of the head happens before its second load of the head. See Boehm, "Can seqlocks get
+// along with programming language memory models?" (2012). Two fences would do the same, but
+// ThreadSanitizer does not model fences.
 //
 // A change of a head must release the values that it publishes. It must also acquire the slot that
 // it takes over, so that the new owner's writes follow the previous owner's. The heads are in fact
@@ -76,7 +76,7 @@ class AtomicTiles {
   /// From the highest bit to the lowest: the version (32 bits), the flag, and the slot (31 bits).
   using Head = std::uint64_t;
 
-  /// The state of a tile at one moment.
+  /// The values of a tile at one moment. The base includes the transfers until then, and no others.
   struct Copy {
     Tile values;
     Tile base;  ///< Uninitialized unless read() was given a base.
@@ -103,26 +103,29 @@ class AtomicTiles {
   /// tile now equals `after`, and the version of `before` if other updates came in between.
   std::uint32_t update(std::uint32_t writer, std::uint32_t tile, const Copy& before,
                        const Tile& after) {
-    return commit(writer, tile, before, after, /*kept_flag=*/kInTransfer);
+    return commit(writer, tile, before, after, Flag::kKeep);
   }
 
   /// Moves `before.values` from `tile` to the kTileSize integers at `base`, in what readers see as
   /// one step. Later updates stay in the tile. Returns a version as update() does.
   ///
   /// REQUIRES: `add_to_base()` adds `before.values` to the base, with release stores. No other
-  /// thread writes to the base.
+  /// thread writes to the base, but this thread may do so between transfers.
   std::uint32_t transfer(std::uint32_t writer, std::uint32_t tile, Copy& before,
                          const std::int32_t* base, const auto& add_to_base) {
     begin_transfer(tile, base);
-    before.head |= kInTransfer;
+    before.head |= kInTransfer;  // This is the current head, unless an update came in between.
     add_to_base();
-    return commit(writer, tile, before, Tile{}, /*kept_flag=*/0);
+    return commit(writer, tile, before, Tile{}, Flag::kClear);
   }
 
  private:
   static_assert(std::atomic<Head>::is_always_lock_free);
   static constexpr unsigned kVersionShift = 32;
   static constexpr Head kInTransfer = Head{1} << 31U;
+
+  /// What an update does with the flag of a tile.
+  enum class Flag : std::uint8_t { kKeep, kClear };
 
   /// The slot that a writer owns. Each writer has its own cache line.
   struct alignas(64) Spare {
@@ -138,9 +141,9 @@ class AtomicTiles {
 
   void begin_transfer(std::uint32_t tile, const std::int32_t* base);
   std::uint32_t commit(std::uint32_t writer, std::uint32_t tile, const Copy& before,
-                       const Tile& after, Head kept_flag);
+                       const Tile& after, Flag flag);
   [[nodiscard]] bool try_swap(std::uint32_t writer, std::uint32_t tile, Head expected,
-                              const Tile& values, Head kept_flag);
+                              const Tile& values, Flag flag);
 
   TileAccess access_;
   Array<Tile> slots_;

@@ -120,6 +120,9 @@ void LocalModel::exchange(PendingDelta& pending, const SharedSums& shared,
       rescale_stripe(order[i]);
     }
   }
+
+  // After a snapshot, drains move gradients to the new sums, where this exchange has missed them.
+  if (shared.has_replaced(*sums)) exchange(pending, shared, factors, slice);
 }
 
 // Adopts the `next` factors, and adds the relative change of ρ to the drift.

@@ -69,6 +69,8 @@ std::span<const CellDelta> PendingDelta::drain_tile(std::uint32_t tile, SharedSu
   }
   const auto deltas = std::span(tile_deltas_).first(count);
 
+  // If a worker has merged meanwhile, the stored version is outdated, so the next drain returns
+  // here.
   if (deltas.empty()) {
     drained_version_[tile] = copy.version();
   } else if (shared == nullptr) {

@@ -17,8 +17,8 @@ namespace hogwild::sgd {
 /// published (W in docs/internals/algorithm.md).
 ///
 /// Workers add integers to it, and the network thread drains it to build the node's next deltas.
-/// Every integer is drained exactly once, unless the node crashes first. While an integer moves to
-/// the SharedSums, a worker sees it either here or there.
+/// Every integer is drained exactly once, unless the node crashes first. While collect() moves an
+/// integer to the SharedSums, a worker sees it either here or there.
 ///
 /// Thread safety: lock-free; see AtomicTiles and PendingScalars. Only the network thread may drain.
 class PendingDelta {

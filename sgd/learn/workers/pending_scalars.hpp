@@ -15,12 +15,14 @@ namespace hogwild::sgd {
 /// Publishing a value takes two stores, one here and one in the SharedSums. Readers must see both
 /// or neither, and must not wait for the publisher. So the publisher first saves the old state, and
 /// makes a sequence number odd, which directs readers to the saved state. A reader starts over if
-/// the number has changed meanwhile. The memory ordering is explained in atomic_tiles.hpp.
+/// the number has changed meanwhile. As in atomic_tiles.hpp, the cells are stored with release
+/// ordering and loaded with acquire ordering, so a reader that sees a new value also sees the new
+/// sequence number.
 ///
 /// Thread safety: lock-free. Only the network thread may call drain().
 class PendingScalars {
  public:
-  /// The two parts of a cell at one moment.
+  /// The published and the unpublished part of a cell.
   struct Parts {
     std::int64_t shared;  ///< The part in the SharedSums.
     std::int64_t unsent;

@@ -4,6 +4,9 @@
 #include <cmath>
 #include <optional>
 
+#include "tests/sgd/learn/add_pending.hpp"
+#include "tests/sgd/learn/thread_suspender.hpp"
+
 namespace hogwild::sgd {
 
 BOOST_AUTO_TEST_SUITE(local_model)
@@ -125,6 +128,19 @@ BOOST_AUTO_TEST_CASE(a_new_lookahead_also_applies_outside_of_the_slice) {
   node.learn(kRare, 1.0F);
   node.exchange();
   BOOST_TEST(node.shared_after_collect(kRare) == 256);
+}
+
+BOOST_AUTO_TEST_CASE(an_exchange_sees_a_gradient_that_moves_to_the_sums_of_a_new_snapshot) {
+  Node node(kTileSize);
+  PendingDelta pending(node.layout, /*workers=*/1, ThreadSuspender::kAccess);
+  add_pending(pending, 5, 640);
+
+  ThreadSuspender suspender(/*point=*/0);
+  suspender.start([&] { node.model.exchange(pending, node.shared, node.factors, RareSlice()); });
+  node.shared.install(node.shared.snapshot(), node.shared.digest());
+  pending.publish_to(node.shared);
+  suspender.finish();
+  BOOST_TEST(std::abs(node.weight(5) - 10.0F / 1.2F) < 1e-5F);
 }
 
 BOOST_AUTO_TEST_CASE(an_unchanged_tile_tracks_rho_within_two_percent) {

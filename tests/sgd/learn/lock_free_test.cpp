@@ -110,22 +110,56 @@ BOOST_AUTO_TEST_CASE(others_continue_while_a_merge_is_suspended_at_any_step) {
 }
 
 BOOST_AUTO_TEST_CASE(workers_see_each_gradient_once_while_a_drain_is_suspended_at_any_step) {
-  for (const bool is_round : {false, true}) {
-    for (const std::int32_t merges : {0, 1, 2}) {
-      for_each_suspension([&](UniformNode& node, ThreadSuspender& suspender) {
-        suspender.start([&] { node.drain(is_round); });
-        BOOST_TEST(node.read_total(0) == 120);
-        for (std::int32_t merge = 1; merge <= merges; ++merge) {
-          node.merge(0, 0, 1);
-          BOOST_TEST(node.read_total(0) == 120 + merge);
-        }
+  for (const std::int32_t merges : {0, 1, 2}) {
+    for_each_suspension([&](UniformNode& node, ThreadSuspender& suspender) {
+      suspender.start([&] { node.drain(); });
+      BOOST_TEST(node.read_total(0) == 120);
+      for (std::int32_t merge = 1; merge <= merges; ++merge) {
+        node.merge(0, 0, 1);
+        BOOST_TEST(node.read_total(0) == 120 + merge);
+      }
 
-        suspender.finish();
-        BOOST_TEST(node.read_total(0) == 120 + merges);
-        node.check_published(0, 120 + merges);
-      });
-    }
+      suspender.finish();
+      BOOST_TEST(node.read_total(0) == 120 + merges);
+      node.check_published(0, 120 + merges);
+    });
   }
+}
+
+BOOST_AUTO_TEST_CASE(a_merge_during_the_drain_of_a_round_is_published_once) {
+  for_each_suspension([](UniformNode& node, ThreadSuspender& suspender) {
+    suspender.start([&] { node.drain(/*is_round=*/true); });
+    node.merge(0, 0, 1);
+    suspender.finish();
+    node.check_published(0, 121);
+  });
+}
+
+BOOST_AUTO_TEST_CASE(a_transfer_is_invisible_until_all_of_its_additions_are_done) {
+  AtomicTiles tiles(/*tile_count=*/1, /*writer_count=*/2, kPortableKernels.tile_access);
+  AtomicTiles::Tile base{};
+  const auto increment = [&] {
+    const AtomicTiles::Copy before = tiles.read(0);
+    AtomicTiles::Tile after = before.values;
+    for (std::int32_t& value : after) ++value;
+    tiles.update(/*writer=*/0, 0, before, after);
+  };
+  const auto check_read = [&](std::int32_t expected_value, std::int32_t expected_base) {
+    const AtomicTiles::Copy copy = tiles.read(0, base.data());
+    BOOST_TEST(std::ranges::count(copy.values, expected_value) == kTileSize);
+    BOOST_TEST(std::ranges::count(copy.base, expected_base) == kTileSize);
+  };
+
+  increment();
+  AtomicTiles::Copy moved = tiles.read(0);
+  tiles.transfer(/*writer=*/1, 0, moved, base.data(), [&] {
+    for (std::int32_t i = 0; std::int32_t & value : base) {
+      ++value;
+      check_read(++i, 0);
+      increment();
+    }
+  });
+  check_read(kTileSize, 1);
 }
 
 BOOST_AUTO_TEST_CASE(a_suspended_read_sees_each_gradient_once_although_a_drain_advances) {

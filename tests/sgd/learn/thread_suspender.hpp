@@ -13,7 +13,7 @@ namespace hogwild::sgd {
 /// Runs an operation on another thread, and suspends it at a chosen point.
 ///
 /// The points are before, in the middle of, and after each tile that the operation copies with
-/// kAccess. Each other step of AtomicTiles lies between two copies. Only one thread runs at a time,
+/// kAccess. Only one thread runs at a time,
 /// so the outcome is deterministic.
 class ThreadSuspender {
   static void copy_tile(const std::int32_t* from, std::int32_t* to) {
