@@ -51,7 +51,7 @@
 // but invariant 2. To be deceived, a thread would have to pause between two accesses to a head
 // while that one tile is updated an exact multiple of 2³² times, and ends up in the same slot. That
 // takes over an hour at a million updates per second, and only one in 2³² pauses that long would
-// match.
+// match. The same odds apply to a caller that skips a tile because version() seems unchanged.
 
 #include <array>
 #include <atomic>
