@@ -27,6 +27,9 @@ constexpr double kFullDatagramBytes = 1200;
 constexpr std::uint32_t kMinSampleDatagrams = 30;
 /// Minimum capacity of each token bucket, so that a few datagrams always fit.
 constexpr double kMinBurstBytes = 5e3;
+/// Retransmissions and control messages together take at most this fraction of the rate from new
+/// updates. A single peer that keeps losing its datagrams would otherwise stop the training.
+constexpr double kMaxRepairFraction = 0.75;
 /// This many bytes may always be unacknowledged: the deltas of a small model for a few peers.
 constexpr double kMinWindowBytes = 150e3;
 /// After this many backoffs that do not reduce the loss, the loss is not taken for congestion.
@@ -145,6 +148,7 @@ void CongestionControl::on_control_sent(std::size_t bytes, Instant now) {
   control_.refill(rate_ / 2, now);
   const double charged = std::min(static_cast<double>(bytes), control_.bytes);
   control_.bytes -= charged;
+  repairs_.bytes -= charged;
   new_data_.bytes -= charged;
   used_bytes_ += static_cast<double>(bytes);
 }
@@ -169,7 +173,7 @@ bool CongestionControl::can_send(Instant now, double unacked_bytes, double windo
 }
 
 std::size_t CongestionControl::repair_budget(Instant now) {
-  repairs_.refill(rate_, now);
+  repairs_.refill(kMaxRepairFraction * rate_, now);
   return static_cast<std::size_t>(std::max(repairs_.bytes, 0.0));
 }
 

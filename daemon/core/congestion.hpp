@@ -117,7 +117,7 @@ class CongestionControl {
   /// that an ack may take. Without the second limit, retransmission might never catch up.
   [[nodiscard]] bool can_send(Instant now, double unacked_bytes, double window_seconds);
   /// Returns the number of bytes that may be retransmitted now. New model updates do not reduce
-  /// this budget, but retransmissions delay new updates.
+  /// this budget. Retransmissions delay new updates, but leave them a quarter of the rate.
   [[nodiscard]] std::size_t repair_budget(Instant now);
   /// Charges a retransmission against repair_budget(). Call on_deltas_sent() for it as well.
   void on_repair_sent(std::size_t bytes) { repairs_.bytes -= static_cast<double>(bytes); }

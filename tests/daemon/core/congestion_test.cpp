@@ -126,6 +126,23 @@ class Sender {
 
 BOOST_AUTO_TEST_SUITE(congestion)
 
+BOOST_AUTO_TEST_CASE(endless_retransmissions_leave_a_quarter_of_the_rate_to_new_updates) {
+  constexpr double kRate = 500e3;
+  CongestionControl control(kRate, Instant());
+  double new_bytes = 0;
+  for (Instant now; now < Instant(10s); now += 1ms) {
+    control.on_control_sent(100, now);
+    const std::size_t repair_bytes = control.repair_budget(now);
+    control.on_repair_sent(repair_bytes);
+    control.on_deltas_sent(repair_bytes);
+    if (control.can_send(now, /*unacked_bytes=*/0, /*window_seconds=*/1)) {
+      control.on_deltas_sent(static_cast<std::size_t>(kDatagram));
+      new_bytes += kDatagram;
+    }
+  }
+  BOOST_TEST(new_bytes / 10 == kRate / 4, boost::test_tools::tolerance(0.05));
+}
+
 BOOST_AUTO_TEST_CASE(slow_paths_are_saturated_with_little_loss) {
   for (const double capacity : {125e3, 625e3, 2.5e6}) {
     Sender sender({.bytes_per_second = capacity});
