@@ -158,7 +158,7 @@ void Run::on_tick(Instant now, RunOutbox& out) {
   if (now >= next_cleanup_at_) {
     next_cleanup_at_ = now + local_.timeouts().heartbeat_interval();
     const bool has_readers = transfers_.donor(TransferKind::kSnapshot).has_readers();
-    if (run_) run_->collect_garbage(/*should_keep_deltas=*/has_readers, now);
+    if (run_) run_->collect_garbage(/*should_keep_deltas=*/has_readers || is_fetching, now);
   }
 
   // Heartbeats come last, so that they carry the changes of this tick.

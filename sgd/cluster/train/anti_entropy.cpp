@@ -253,6 +253,13 @@ void AntiEntropy::fall_back_to_snapshot(PeerId source, Instant now, RunOutbox& o
   out.events.push_back(notice::FellBehind{source});
 }
 
+void AntiEntropy::on_caught_up() {
+  // Rounds go on without the deltas that the coordinator lacks too, so these may still be missing.
+  const bool is_stalled =
+      stalled_origin_ != 0 && state_.replica().cumulative_ack(stalled_origin_) == stalled_ack_;
+  if (!is_stalled) needs_snapshot_ = false;
+}
+
 std::vector<PeerId> AntiEntropy::donors() const {
   // With a final record, only the members that hold the final state can help.
   if (local_.lifecycle().final_record()) {

@@ -39,7 +39,7 @@ class AntiEntropy {
   void send_nacks(Instant now, RunOutbox& out);
   /// Drops the logged deltas that all members have received, removes origins that appear only in
   /// old heartbeats, and retires origins that ended long ago. Set `should_keep_deltas` while
-  /// another member is downloading a snapshot and will need the newer deltas.
+  /// a snapshot is being sent or received, because its receiver will need the newer deltas.
   void collect_garbage(bool should_keep_deltas, Instant now);
   /// Returns the number of missing deltas that a live member could still retransmit.
   [[nodiscard]] std::uint64_t replica_lag() const;
@@ -49,7 +49,7 @@ class AntiEntropy {
 
   // ── Snapshots ──
   /// Records that the missing deltas have arrived after all, so that no snapshot is needed.
-  void on_caught_up() { needs_snapshot_ = false; }
+  void on_caught_up();
   /// Gives up on retransmission, so that a snapshot is fetched, and adds a FellBehind notice to
   /// `out`. `source` is the member that was asked for the missing deltas.
   void fall_back_to_snapshot(PeerId source, Instant now, RunOutbox& out);
