@@ -130,12 +130,12 @@ BOOST_AUTO_TEST_CASE(a_run_that_stops_right_after_the_merge_is_as_good_as_its_be
       SimOptions options = learning_options(loss, SimTask::kNoisyRegression);
       options.is_sync = is_sync;
       std::vector<double> ratios;
-      for (options.seed = 1; options.seed <= 3; ++options.seed) {
+      for (options.seed = 1; options.seed <= 9; ++options.seed) {
         ratios.push_back(compare_with_better_side(options));
       }
       std::ranges::sort(ratios);
       BOOST_TEST_INFO(sgd::to_string(loss) << (is_sync ? ", sync" : ", async"));
-      BOOST_TEST(ratios[1] < 1.01);
+      BOOST_TEST(ratios[ratios.size() / 2] < 1.01);
     }
   }
 }
