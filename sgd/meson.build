@@ -210,6 +210,7 @@ sgd_control_sources = files(
   'cluster/train/row_feeder.cpp',
   'cluster/train/send_window.cpp',
   'cluster/train/stop_rules.cpp',
+  'cluster/train/straggler_rule.cpp',
   'cluster/train/sync_mode.cpp',
   'cluster/transfer/row_transfers.cpp',
   'cluster/transfer/state_transfers.cpp',

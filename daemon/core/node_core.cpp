@@ -664,13 +664,16 @@ bool NodeCore::can_send(Instant now) {
   return congestion_.can_send(now, unacked_bytes, ack_delay.count());
 }
 
-/// Adapts the send rate to the packet loss, measured over all peers together.
+/// Adapts the send rate to the packet loss, measured over all peers together. Losses on the way to
+/// a peer on standby are ignored, because its link must not slow down the trainers.
 void NodeCore::adapt_rate(Instant now) {
   DeliveryReceipt all;
   for (const auto& [id, peer] : peers_) {
+    const sgd::Peer* member = run_.local().peers().find(sgd::PeerId(id));
     const DeliveryReceipt sample = peer.delivery.sample();
     all.sent += sample.sent;
-    all.arrived += sample.arrived;
+    all.arrived +=
+        member != nullptr && member->heartbeat.is_on_standby() ? sample.sent : sample.arrived;
   }
 
   const CongestionControl::Change change = congestion_.adapt(now, all);

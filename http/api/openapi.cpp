@@ -192,7 +192,9 @@ constexpr std::pair<std::string_view, std::string_view> kFieldDescriptions[] = {
     {"resumed_from", "The id of the run whose checkpoint this run resumed."},
     {"roc_auc",
      "The area under the ROC curve, with ties counted as half; null unless there are two classes."},
-    {"roles", "The member's roles in the run: coordinator, or none."},
+    {"roles",
+     "The member's roles in the run: coordinator, standby (too slow, so other nodes have taken "
+     "over its rows), or none."},
     {"rounds", "The state of the synchronous rounds; null in asynchronous runs."},
     {"rows_missing",
      "With --shard: training rows whose nodes are gone or not ready. In a result: the rows whose "

@@ -322,7 +322,7 @@ struct MemberStatus {
   std::vector<std::string> keys{};
   std::vector<std::string> suspected_by{};  ///< The names of the members that suspect it.
   std::optional<std::string> reason{};      ///< The reason for its state, as in the log.
-  std::vector<std::string> roles{};         ///< Its roles in the run: "coordinator", or none.
+  std::vector<std::string> roles{};         ///< Its roles in the run: "coordinator" or "standby".
   std::optional<std::string> change{};      ///< Its last change, such as "joined" or "suspect".
   /// The number of rows that it trains on per second.
   std::optional<double> updates_per_second{};

@@ -47,6 +47,7 @@ function omitReplacedMembers(members) {
 
 function describeMember({ state, change, since, self, roles, updates_per_second: rate }, isFinished) {
   let activity = rate ? "training" : "alive";
+  if (roles.includes("standby")) activity = "too slow";
   // The members exit together after a run, so the last response still lists them as alive.
   if (isFinished) activity = "finished";
   if (state !== "alive") activity = `${change === "unreachable" ? change : state} since ${formatTime(since)}`;

@@ -185,6 +185,8 @@ std::optional<Wait> ActiveRun::tick(bool is_fetching, Instant now, RunOutbox& ou
     state_.clock().discount_pause(now - stalls_.last_tick_at(), now);
   }
 
+  straggler_rule_.on_tick(now, out);
+
   // An evaluation may outlast the state in which it began.
   continue_evaluation(local_, state_, now, out);
   if (lifecycle_.final_record()) final_reductions_.abandon(out);
@@ -236,7 +238,7 @@ std::optional<Wait> ActiveRun::find_training_wait(Instant now) {
   if (wait) return wait;
 
   const auto has_train = [](const Peer& peer) { return peer.heartbeat.has_train(); };
-  if (rows_.has_download(DataSplit::kTrain) && !coverage_.can_train()) {
+  if (rows_.has_download(DataSplit::kTrain) && !coverage_.has_encoded_rows()) {
     return local_.peers().wait_for_transfer("the rows of the run",
                                             local_.peers().filter_in_run(has_train));
   }
@@ -328,7 +330,8 @@ void ActiveRun::fill_heartbeat(Heartbeat& heartbeat, Instant now) const {
   heartbeat.run = state_.spec().id;
   heartbeat.job_key = state_.job_key();
   heartbeat.reading_key = state_.spec().job.reading_key;
-  if (local_.will_train() && !coverage_.can_train()) heartbeat.rows = RowState::kEncoding;
+  if (local_.will_train() && !coverage_.has_encoded_rows()) heartbeat.rows = RowState::kEncoding;
+  if (coverage_.is_on_standby()) heartbeat.rows = RowState::kStandby;
   heartbeat.has_test = coverage_.can_evaluate();
   heartbeat.has_coordinator_task = state_.evaluator().is_busy() ||
                                    (lifecycle_.stop_order() && lifecycle_.phase() != Phase::kDone);
@@ -347,9 +350,11 @@ RunningSection ActiveRun::build_running_section(Instant now) const {
           .is_slow = election_.is_slow(),
           .is_stalled = feeder_.is_stalled(now),
           .awaits_download = coverage_.awaits_download(),
+          .is_idle = straggler_rule_.is_idle(),
           .updates = state_.updates(),
           .last_seq = replica.last_seq(),
           .rate = static_cast<std::uint64_t>(feeder_.rate()),
+          .speed = static_cast<std::uint64_t>(straggler_rule_.speed()),
           .rate_limit = feeder_.rate_limit(),
           .first_epoch = feeder_.first_epoch(),
           .applied_hash = replica.applied_hash(),
@@ -410,6 +415,7 @@ RunStatus ActiveRun::status(Instant now) const {
   }
 
   status.lacks_memory = lacks_memory(local_, state_);
+  status.is_on_standby = coverage_.is_on_standby();
   status.rate_limit = feeder_.rate_limit();
   status.elapsed_s = state_.clock().elapsed_s(now);
   status.rows_missing = coverage_.rows_missing();

@@ -11,6 +11,7 @@
 #include "sgd/cluster/member/stall_detector.hpp"
 #include "sgd/cluster/status.hpp"
 #include "sgd/cluster/train/anti_entropy.hpp"
+#include "sgd/cluster/train/straggler_rule.hpp"
 #include "sgd/cluster/train/training_mode.hpp"
 #include "sgd/cluster/transfer/row_transfers.hpp"
 #include "sgd/job/stages/export_model.hpp"
@@ -131,6 +132,7 @@ class ActiveRun {
   std::unique_ptr<CommitPolicy> commits_;
   Election election_{local_, state_, coverage_, *commits_};
   RowFeeder feeder_;
+  StragglerRule straggler_rule_{local_, state_, coverage_, election_, feeder_};
   StopRules stop_rules_{local_, state_, election_};
   AntiEntropy anti_entropy_{local_, state_, coverage_, *commits_};
   std::unique_ptr<TrainingMode> mode_;

@@ -109,8 +109,9 @@ std::optional<PeerStatus> Run::peer_status(PeerId id, Instant now) const {
 
   // A member that hangs keeps its last heartbeat until it is declared dead.
   status.is_training = heartbeat.phase == Phase::kTraining && peers.is_fresh(*peer, now);
-  status.writes_model =
-      heartbeat.has_train() && (!heartbeat.is_leaving || heartbeat.phase == Phase::kDone);
+  status.is_on_standby = heartbeat.is_on_standby();
+  status.writes_model = (heartbeat.has_train() || status.is_on_standby) &&
+                        (!heartbeat.is_leaving || heartbeat.phase == Phase::kDone);
   if (heartbeat.running) status.rate = peers.find_current_rate(id, now);
   if (heartbeat.ending) status.refinement_pass = heartbeat.ending->refinement_pass;
   return status;

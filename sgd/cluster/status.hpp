@@ -24,8 +24,9 @@ struct RunStatus {
   bool lacks_coordinator = false;
   bool is_progressing = false;  ///< True during SGD, unless the coordinator is missing.
   bool lacks_memory = false;  ///< True if this member has too little memory to lead the refinement.
-  double local_rate = 0;      ///< This member's updates per second.
-  double cluster_rate = 0;    ///< Cluster-wide updates per second. Set only while `is_progressing`.
+  bool is_on_standby = false;  ///< True if this member is too slow to use its rows.
+  double local_rate = 0;       ///< This member's updates per second.
+  double cluster_rate = 0;  ///< Cluster-wide updates per second. Set only while `is_progressing`.
   /// The rate limit of this member, whether set locally or inherited; see RowFeeder.
   std::optional<double> rate_limit{};
   double elapsed_s = kUnknown;
@@ -60,8 +61,9 @@ struct PeerStatus {
   bool is_in_run = false;  ///< True if the peer is in the same run as this member.
   bool has_rows = false;   ///< True if the peer has training data, or is loading it.
   bool is_overloaded = false;
-  bool is_training = false;   ///< True if the peer is training in this run and is responsive.
-  bool writes_model = false;  ///< True if the peer is expected to write this run's final model.
+  bool is_on_standby = false;  ///< True if the peer is too slow to use its rows.
+  bool is_training = false;    ///< True if the peer is training in this run and is responsive.
+  bool writes_model = false;   ///< True if the peer is expected to write this run's final model.
   /// Updates per second. Set only if the peer holds this run's state.
   std::optional<double> rate{};
   std::uint64_t refinement_pass = 0;  ///< The peer's latest refinement pass in this run, or 0.

@@ -124,6 +124,17 @@ bool PartitionSampler::has_due_block() const {
          static_cast<double>(progress_->blocks) + *max_lead_blocks_;
 }
 
+PartitionSampler::Load PartitionSampler::load() const {
+  Load load;
+  for (std::size_t i = 0; i < slots_.size(); ++i) {
+    if (!slots_[i].is_owned) continue;
+    const double fraction = static_cast<double>(slots_[i].rows) / static_cast<double>(rows_);
+    load.owned += fraction;
+    if (partitions_[i].parsed_by != self_key_) load.adopted += fraction;
+  }
+  return load;
+}
+
 // Returns the key of the member that owns each partition of the rows. A member's `load` is the size
 // of its partitions so far, and its fair load is its fraction `share` of the total size.
 std::vector<std::uint64_t> assign_owners(std::span<const Partition> partitions,
@@ -176,8 +187,7 @@ bool PartitionSampler::update(MemberKeys readers, const BlockCounts& counts, Ins
   const bool is_new_epoch = !before || before->epoch != progress_->epoch;
 
   // Training has stalled if this member is idle and the cluster finishes no block for a long time.
-  const bool has_work = has_due_block() || !taken_.empty();
-  if (before != progress_ || has_work) progress_at_ = now;
+  if (before != progress_ || has_work()) progress_at_ = now;
   const bool is_stalled = now - progress_at_ > stall_timeout_;
 
   if (is_new_epoch || is_stalled) {

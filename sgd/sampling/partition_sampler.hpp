@@ -93,6 +93,16 @@ class PartitionSampler {
   /// are now complete, sorted by index.
   [[nodiscard]] std::vector<BlockSampler::FinishedBlock> take_finished(std::uint64_t rows);
 
+  /// Returns true if this member has blocks that it may take, or has not finished.
+  [[nodiscard]] bool has_work() const { return has_due_block() || !taken_.empty(); }
+
+  /// This member's part of the work, in fractions of all rows.
+  struct Load {
+    double owned = 0;
+    double adopted = 0;  ///< The owned rows that another member has parsed.
+  };
+  [[nodiscard]] Load load() const;
+
   /// Returns the number of blocks per epoch. Blocks never span two partitions.
   [[nodiscard]] static std::uint64_t count_blocks(std::span<const Partition> partitions);
   /// Returns the number of passes made over each of the `partitions`, according to `counts`.

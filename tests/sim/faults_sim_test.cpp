@@ -59,7 +59,7 @@ struct FaultInjector {
   }
 
   /// Injects up to five faults in sequence. All links work again afterwards. Every fourth seed
-  /// concentrates on one-way faults.
+  /// concentrates on one-way faults, and every fifth seed also slows nodes down.
   void inject(SimCluster& cluster) {
     for (std::uint64_t faults = random_below(6); faults > 0; --faults) {
       cluster.run_for(std::chrono::microseconds(random_below(1'000'000)));
@@ -71,6 +71,7 @@ struct FaultInjector {
       // Prefer the coordinator, because its failure matters most.
       const std::size_t victim =
           coordinator && random_below(3) != 0 ? *coordinator : up[random_below(up.size())];
+      if (seed % 5 == 3 && random_below(2) == 0) slow_down(cluster, victim);
       if (seed % 4 == 0 && random_below(2) == 0) {
         block_udp_one_way(cluster, victim);
         continue;
@@ -113,6 +114,12 @@ struct FaultInjector {
           cluster.heal();
       }
     }
+  }
+
+  /// Slows down the worker and the transfers of `victim`, for the rest of the run.
+  void slow_down(SimCluster& cluster, std::size_t victim) {
+    cluster.node(victim).speed = 1 / static_cast<double>(2 + random_below(8));
+    cluster.node(victim).tcp_delay = milliseconds(random_below(2) * random_below(1'200));
   }
 
   /// Drops the datagrams to or from `victim` for a while, often long enough to exclude that node.
@@ -295,11 +302,36 @@ BOOST_AUTO_TEST_CASE(in_every_sync_seed_connected_nodes_end_with_one_model) {
   });
 }
 
+BOOST_AUTO_TEST_CASE(in_every_split_seed_with_slow_nodes_connected_nodes_end_with_one_model) {
+  for_each_seed(seeds_to_run(100), [](FaultInjector& faults) {
+    SimOptions options = faults.bad_network();
+    options.is_sync = faults.random_below(2) == 0;
+    options.is_split = true;
+    options.text_segments = faults.random_below(4) == 0 ? 0 : 40;
+    options.rows = 8'000;
+    options.epochs = static_cast<double>(4 + faults.random_below(8));
+    options.updates_per_second = 2'000;
+    options.expect = static_cast<std::uint32_t>(2 + faults.random_below(5));
+    StartedCluster cluster(options);
+    require_within(cluster, 60s, [&] { return cluster.applied_updates(0) > 0; });
+    for (std::uint64_t count = 1 + faults.random_below(3); count > 0; --count) {
+      faults.slow_down(cluster, faults.random_below(cluster.size()));
+    }
+
+    // The other faults hit while the slow nodes hand over their rows, or as the run ends.
+    cluster.run_for(milliseconds(faults.random_below(8'000)));
+    faults.inject(cluster);
+    repair_as_operator(cluster);
+    return require_agreement(cluster);
+  });
+}
+
 // This run is long enough to outlast all faults, and ends by request.
 // Seed 509: a coordinator handed over to a member that lacked deltas, and the rounds stalled.
 // Seed 195: members asked only neighbours with their own record for a better one.
+// Seed 38: each commit cancelled the download of a snapshot from a slow member.
 BOOST_AUTO_TEST_CASE(after_any_faults_all_survivors_keep_training_and_their_updates_are_applied) {
-  for_each_seed(seeds_to_run(100, {509, 195}), [](FaultInjector& faults) {
+  for_each_seed(seeds_to_run(100, {509, 195, 38}), [](FaultInjector& faults) {
     const double drop = static_cast<double>(faults.random_below(4)) * 0.1;
     StartedCluster cluster({.seed = faults.seed,
                             .drop = drop,

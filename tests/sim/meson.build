@@ -15,6 +15,7 @@ sim_tests = files(
   'rounds_sim_test.cpp',
   'shards_sim_test.cpp',
   'split_sim_test.cpp',
+  'straggler_sim_test.cpp',
   'sums_sim_test.cpp',
   'termination_sim_test.cpp',
   'transfer_sim_test.cpp',

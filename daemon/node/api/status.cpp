@@ -136,7 +136,9 @@ http::NodeState NodeBackend::state() const {
   if (run.phase() > sgd::Phase::kTraining) return State::kFinishing;
   if (context_.run_status().lacks_coordinator) return State::kWaiting;
   if (run.stop_order()) return State::kFinishing;
-  if (run.is_training()) return State::kTraining;
+  if (run.is_training()) {
+    return context_.run_status().is_on_standby ? State::kFollowing : State::kTraining;
+  }
 
   if (services_.loader.is_loading() || services_.loader.is_fetching()) return State::kLoading;
   return run.joined() == nullptr ? State::kWaiting : State::kFollowing;
@@ -348,10 +350,14 @@ http::MemberStatus NodeBackend::to_member_status(const membership::Member& membe
   const sgd::PeerId id(member.short_id());
   const sgd::RunStatus run_status = context_.run_status();
   if (run_status.coordinator == id) row.roles.emplace_back("coordinator");
+  const auto peer = run.peer_status(id, Clock::now());
+  if (member.is_self ? run_status.is_on_standby : peer && peer->is_on_standby) {
+    row.roles.emplace_back("standby");
+  }
   if (!run_status.is_progressing) return row;
   if (member.is_self) {
     row.updates_per_second = run_status.local_rate;
-  } else if (const auto peer = run.peer_status(id, Clock::now())) {
+  } else if (peer) {
     row.updates_per_second = peer->rate;
   }
   return row;

@@ -109,7 +109,7 @@ bool FinalReductions::try_step_down() {
       collector_.has_relieved_itself() && election_.ranking().members_ahead() == 0;
   if (!is_too_slow && !collector_.has_broken_link()) return false;
 
-  election_.note_slow();
+  election_.set_slow(true);
   local_.ticks().note_change();
   return election_.ranking().members_ahead() > 0;
 }

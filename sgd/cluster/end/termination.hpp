@@ -22,7 +22,8 @@ namespace hogwild::sgd {
 struct Confirmation {
   /// Number of members that hold the final state, including this member.
   std::size_t confirmed = 0;
-  /// The names of the members that have neither confirmed the result nor left gracefully.
+  /// The names of the members that have neither confirmed the result nor left gracefully. Slow
+  /// members that are still fetching the result are listed only if `may_differ` is true.
   std::vector<std::string> lost;
   /// True if the lost members are too many to rule out that they have finished the job without a
   /// warning. All members for which this is false have the same result; see is_majority().
@@ -94,11 +95,15 @@ class Termination {
   [[nodiscard]] bool can_exit(Instant now) const;
 
  private:
+  /// The live members that are assumed to have the result without their own confirmation.
+  enum class Assumed : std::uint8_t { kNobody, kAllButSlow, kAll };
+
   [[nodiscard]] bool has_stopped(const Peer& peer) const;
   [[nodiscard]] bool have_all_stopped() const;
   [[nodiscard]] bool has_point_of_final_state() const;
   [[nodiscard]] bool is_barrier_passed() const;
-  [[nodiscard]] std::optional<Wait> find_wait_for_barrier(Instant now) const;
+  [[nodiscard]] bool can_leave_behind(const std::vector<PeerId>& late, Instant now);
+  [[nodiscard]] std::optional<Wait> find_wait_for_barrier(Instant now);
   [[nodiscard]] bool can_lead_refinement() const;
   [[nodiscard]] bool is_coordinator_overdue(Instant now) const;
   [[nodiscard]] Wait wait_for_result() const;
@@ -112,7 +117,7 @@ class Termination {
   [[nodiscard]] bool expects_restarts(Instant now) const;
   [[nodiscard]] std::vector<PeerId> list_unconfirmed_members(Instant now) const;
   [[nodiscard]] std::size_t count_vouched_members() const;
-  [[nodiscard]] Confirmation tally_confirmations(bool has_reached_all) const;
+  [[nodiscard]] Confirmation tally_confirmations(Assumed assumed) const;
   [[nodiscard]] bool needs_result(const Peer& peer) const;
 
   LocalMember& local_;
@@ -126,6 +131,7 @@ class Termination {
   FinalReductions& reductions_;
   Confirmation confirmation_;
   std::set<OriginId> done_origins_;  ///< The origins of the processes that have reported a result.
+  Instant awaited_others_at_{};  ///< When this member last waited for a member that is not slow.
   /// True if all live members had confirmed by the time this member finished.
   bool has_reached_all_ = false;
   /// The id of a final record that this member has discarded, either because it was rejected or

@@ -152,6 +152,9 @@ inline constexpr std::chrono::milliseconds kMinFetchInterval{100};
 /// How long the coordinator waits for all members to stop with the same deltas. This is longer than
 /// it takes to detect a dead member. Extended.
 inline constexpr std::chrono::seconds kMaxBarrierWait{10};
+/// How long the barrier and the confirmation wait if only slow members are missing. These members
+/// fetch the result later. Extended.
+inline constexpr std::chrono::seconds kMaxSlowMemberWait{1};
 /// The minimum time to wait for a slow member's share of a reduction before reassigning it. This is
 /// longer than the scheduling pauses on a busy host.
 inline constexpr std::chrono::seconds kMinReduceStragglerWait{1};

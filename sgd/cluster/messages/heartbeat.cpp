@@ -59,9 +59,9 @@ static void code(Codec& codec, WaitingSection& waiting) {
 static void code(Codec& codec, RunningSection& running) {
   codec.fixed(running.origin, running.applied_hash, running.digest);
   codec.flags(running.has_workers, running.lacks_memory, running.awaits_download,
-              running.rate_limit, running.is_slow, running.is_stalled);
+              running.rate_limit, running.is_slow, running.is_stalled, running.is_idle);
   if (running.rate_limit) codec.fixed(*running.rate_limit);
-  codec.counter(running.updates, running.last_seq, running.rate, running.first_epoch,
+  codec.counter(running.updates, running.last_seq, running.rate, running.speed, running.first_epoch,
                 running.history_size);
   codec.list(running.recent_rows, std::min<std::uint64_t>(kMaxRecentRows, running.history_size));
   codec.list(running.version_vector, ByteReader::kMaxCounter, kMaxRangesPerOrigin);

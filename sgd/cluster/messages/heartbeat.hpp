@@ -78,6 +78,7 @@ enum class RowState : std::uint8_t {
   kNone,      ///< The member has no training rows, because the user specified no training data.
   kLoading,   ///< Loading the training data that the user specified.
   kEmpty,     ///< The data is loaded, but contains no rows for the job.
+  kStandby,   ///< The member has rows, but is too slow to use them; see StragglerRule.
   kEncoding,  ///< Converting the rows to the run's feature order.
   kReady,     ///< The member has rows and is ready to train on them.
 };
@@ -98,17 +99,19 @@ struct RunningSection {
   bool has_workers = false;
   /// True if the sender has too little free memory to lead the refinement; see lacks_memory().
   bool lacks_memory = false;
-  /// True if the sender is too slow to lead the refinement or cannot reach a shard; see
+  /// True if the sender is too slow to coordinate or cannot reach a shard; see
   /// Election::is_slow().
   bool is_slow = false;
   bool is_stalled = false;  ///< True if the sender is no longer training at the reported `rate`.
   /// True if the sender must download the training rows before it can train; see
   /// Coverage::awaits_download().
   bool awaits_download = false;
+  bool is_idle = false;  ///< True if the sender waits for others to finish the epoch.
   /// The number of updates applied to the sender's replica, including other members' updates.
   std::uint64_t updates = 0;
   std::uint64_t last_seq = 0;  ///< The sequence number of the sender's last delta.
   std::uint64_t rate = 0;      ///< The sender's recent updates per second; 0 if unknown.
+  std::uint64_t speed = 0;     ///< The same per second of work; see StragglerRule::speed().
   /// The sender's rate limit in rows per second, if any; see RowFeeder::rate_limit().
   std::optional<double> rate_limit{};
   std::uint64_t first_epoch = 0;  ///< The first epoch in which the sender owns rows.
@@ -199,6 +202,8 @@ struct Heartbeat {
   /// Returns true if `run` and the optional sections are consistent with `phase`.
   [[nodiscard]] bool fits_phase() const;
   [[nodiscard]] bool has_train() const { return rows == RowState::kReady; }
+  [[nodiscard]] bool is_on_standby() const { return rows == RowState::kStandby; }
+  [[nodiscard]] bool is_slow() const { return running && running->is_slow; }
   [[nodiscard]] bool defines_job() const { return waiting && !is_leaving && job.is_defined; }
   [[nodiscard]] bool has_checkpoint() const { return waiting && waiting->has_checkpoint; }
   /// Returns the id under which the sender publishes deltas, or 0 if it is not in a run.

@@ -142,7 +142,7 @@ std::optional<ReduceAnswer> ReduceCollector::on_tick(const std::vector<PeerId>& 
   const bool is_in_run = format_.spec != nullptr;
   const bool adapts_to_speed = is_in_run && !is_reproducible();
   if (adapts_to_speed) {
-    relieve_slow_predecessors(readers);
+    relieve_known_slow_members(readers);
     bypass_stragglers(now);
   }
   review_trials(now);
@@ -471,15 +471,27 @@ void ReduceCollector::relieve_slow_members(std::vector<ShareTime> times, RunOutb
   }
 }
 
-/// Takes the partitions away from earlier coordinators that have stepped down as slow, without
-/// measuring them again.
-void ReduceCollector::relieve_slow_predecessors(const std::vector<PeerId>& readers) {
+/// Takes the partitions away from members that are known to be slow, without measuring them again.
+/// This applies to earlier coordinators that have stepped down, and to members that were slow
+/// during SGD if they have few rows. Receiving the weights and sending the sums then outweighs
+/// their help.
+void ReduceCollector::relieve_known_slow_members(const std::vector<PeerId>& readers) {
+  constexpr double kMaxDispensableLoad = 0.125;
+
+  std::vector<PeerId> slow;
   for (const auto& [id, peer] : local_.peers()) {
-    const auto& running = peer.heartbeat.running;
-    if (running && running->is_slow && !owners_.is_relieved(id) &&
-        std::ranges::count(readers, id) > 0) {
-      std::ignore = owners_.try_relieve(id);
-    }
+    const bool is_slow = peer.heartbeat.is_slow() && !owners_.is_relieved(id);
+    if (is_slow && std::ranges::count(readers, id) > 0) slow.push_back(id);
+  }
+  if (slow.empty()) return;
+
+  PaceMonitor::Loads loads = owners_.compute_loads();
+  double slow_load = 0;
+  for (const PeerId id : slow) slow_load += loads[id];
+  for (const PeerId id : slow) {
+    const auto& ending = local_.peers().find(id)->heartbeat.ending;
+    const bool has_led = ending && ending->led_pass > 0;
+    if (has_led || slow_load <= kMaxDispensableLoad) std::ignore = owners_.try_relieve(id);
   }
 }
 

@@ -99,7 +99,7 @@ class ReduceCollector {
   void watch_progress(const Branch& branch, Instant now);
   void bypass_stragglers(Instant now);
   void bypass_if_worthwhile(const std::set<PeerId>& overdue, Instant asked_at, Instant now);
-  void relieve_slow_predecessors(const std::vector<PeerId>& readers);
+  void relieve_known_slow_members(const std::vector<PeerId>& readers);
   void relieve_slow_members(std::vector<ShareTime> times, RunOutbox& out);
   void review_trials(Instant now);
   void withdraw_suspect_branches();

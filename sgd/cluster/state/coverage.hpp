@@ -23,7 +23,12 @@ class Coverage {
   /// after joining the run.
   [[nodiscard]] bool has_encoded_rows() const;
   /// Returns true if this member is a reader.
-  [[nodiscard]] bool can_train() const { return local_.will_train() && has_encoded_rows(); }
+  [[nodiscard]] bool can_train() const {
+    return local_.will_train() && has_encoded_rows() && !is_on_standby_;
+  }
+  /// Returns true if this member is no reader because it is too slow; see StragglerRule.
+  [[nodiscard]] bool is_on_standby() const { return is_on_standby_; }
+  void set_standby(bool is_on_standby) { is_on_standby_ = is_on_standby; }
   /// Returns true if this member has test rows in the run's feature order.
   [[nodiscard]] bool can_evaluate() const;
   /// Returns true if this member must download the training rows before it can train.
@@ -60,6 +65,7 @@ class Coverage {
   const Peers& peers_ = local_.peers();
   const RunState& state_;
   std::vector<Partition> partitions_ = state_.spec().partitions();
+  bool is_on_standby_ = false;
 };
 
 }  // namespace hogwild::sgd

@@ -27,7 +27,7 @@ CoordinatorRank Election::rank(const Candidate& member, std::uint64_t highest_up
           .is_behind = has_stopped && is_clearly_ahead(highest_updates, member.updates),
           .is_missing_test = !member.has_test,
           .is_missing_train = !member.has_train,
-          .is_slow = has_stopped && member.is_slow,
+          .is_slow = member.is_slow,
           .is_not_incumbent = incumbent && *incumbent != member.id,
           .start_time = member.start_time,
           .id = member.id};

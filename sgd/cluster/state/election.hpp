@@ -49,8 +49,7 @@ struct CoordinatorRank {
   bool is_behind = false;
   bool is_missing_test = false;   ///< True if the member has no test rows.
   bool is_missing_train = false;  ///< True if the member cannot train.
-  /// True if the run has stopped, and the member has proved too slow to lead the refinement.
-  bool is_slow = false;
+  bool is_slow = false;           ///< True if the member has proved too slow to coordinate.
   /// In a synchronous run, true for every member except the current coordinator, which is preferred
   /// because it has the newest state.
   bool is_not_incumbent = false;
@@ -156,9 +155,9 @@ class Election {
   /// from.
   [[nodiscard]] bool has_bypassed(PeerId member) const { return member == bypassed_coordinator_; }
 
-  /// Records that this member is too slow to lead the refinement, or cannot reach a shard. After
-  /// training has stopped, this member will rank behind otherwise equally capable members.
-  void note_slow() { is_slow_ = true; }
+  /// Records whether this member is too slow to coordinate, or cannot reach a shard. Such a member
+  /// ranks behind otherwise equally capable members.
+  void set_slow(bool is_slow) { is_slow_ = is_slow; }
   [[nodiscard]] bool is_slow() const { return is_slow_; }
 
  private:

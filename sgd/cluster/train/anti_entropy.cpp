@@ -349,7 +349,8 @@ std::uint64_t AntiEntropy::replica_lag() const {
 
 std::uint64_t AntiEntropy::lag() const {
   const auto knows_this_origin = [this](PeerId, const Peer& peer) {
-    return peers_.is_in_run(peer) && peer.version_vector.contains(state_.replica().self());
+    return peers_.is_in_run(peer) && !peer.heartbeat.is_on_standby() &&
+           peer.version_vector.contains(state_.replica().self());
   };
 
   // A peer's lag is (deltas published) − (deltas that it has received, with or without a gap).

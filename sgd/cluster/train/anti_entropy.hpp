@@ -44,7 +44,7 @@ class AntiEntropy {
   /// Returns the number of missing deltas that a live member could still retransmit.
   [[nodiscard]] std::uint64_t replica_lag() const;
   /// Returns how many of this member's deltas a typical peer has not acknowledged. The value is the
-  /// median over the next kMaxAckPeers members in the ring of ids.
+  /// median over the next kMaxAckPeers members in the ring of ids that are not on standby.
   [[nodiscard]] std::uint64_t lag() const;
 
   // ── Snapshots ──

@@ -278,6 +278,7 @@ AsyncMode::FeedResult AsyncMode::fill_queue(RowQueue& queue, Instant now) {
   const std::vector<PeerId> trainers = feeder_.trainers(now);
   trainer_count_ = trainers.size();
   const bool is_trainer = std::ranges::count(trainers, local_.id()) > 0;
+  if (coverage_.is_on_standby()) drain_queue(queue);
   if (!is_trainer || coverage_.find_wait_for_partitions()) return FeedResult::kPartial;
 
   // A member that is missing more updates than can be in flight would repeat the others' rows.

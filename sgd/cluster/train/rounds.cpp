@@ -540,20 +540,22 @@ std::optional<OriginId> Rounds::find_faster_successor() const {
   return std::ranges::find_if(commit_.roster, is_faster)->origin;
 }
 
-/// Names a successor if most members have been much faster than this coordinator for
-/// kSlowCoordinatorTimeout. A slow coordinator delays every round, whereas a slow follower is only
-/// a straggler.
+/// Names a successor if this coordinator trains slowly, or if most members have handled their
+/// messages much faster for kSlowCoordinatorTimeout. A slow coordinator delays every round, whereas
+/// a slow follower is only a straggler.
 void Rounds::hand_over_if_slow(Instant now, RunOutbox& out) {
   // Reproducible rounds wait for all members, and would be as slow under any coordinator.
   const bool can_gain = is_training() && !options_.is_reproducible;
-  const auto successor = can_gain ? find_faster_successor() : std::nullopt;
-  if (!successor) {
-    timing_.slow_since.reset();
+  std::optional<OriginId> successor = can_gain ? find_faster_successor() : std::nullopt;
+  timing_.slow_since = successor ? timing_.slow_since.value_or(now) : std::optional<Instant>();
+
+  const auto elected = std::ranges::find(commit_.roster, inputs_.faster_member, &RosterEntry::peer);
+  if (can_gain && elected != commit_.roster.end() && has_recent_report(elected->origin, now) &&
+      !find_member(elected->origin)->report.is_leaving) {
+    successor = elected->origin;
+  } else if (!successor || now - *timing_.slow_since < kSlowCoordinatorTimeout) {
     return;
   }
-
-  if (!timing_.slow_since) timing_.slow_since = now;
-  if (now - *timing_.slow_since < kSlowCoordinatorTimeout) return;
 
   // The first member in a commit's roster coordinates, so repeat the last commit with the successor
   // first. `term` only counts the changes of coordinator.

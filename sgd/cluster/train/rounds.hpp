@@ -39,6 +39,8 @@ struct RoundInputs {
   std::size_t initial_members = 1;
   /// The number of members that would take over as coordinator before this member.
   int members_ahead = 0;
+  /// The member that should coordinate instead of this member, which has proved slow, or else 0.
+  PeerId faster_member = 0;
 };
 
 /// Cumulative counters of the synchronous rounds, for metrics.

@@ -344,6 +344,15 @@ bool RowFeeder::must_catch_up(std::uint64_t max_in_flight) {
   return is_catching_up_;
 }
 
+bool RowFeeder::is_idle() const {
+  const auto is_idle_and_ahead = [this](const Peer& peer) {
+    const auto& running = peer.heartbeat.running;
+    return running && running->is_idle && running->updates > state_.updates();
+  };
+  return partition_sampler_ && !partition_sampler_->has_work() &&
+         !local_.peers().any_in_run(is_idle_and_ahead);
+}
+
 // The creator of a run knows all initial members, but gossip may not have told them of each other.
 bool RowFeeder::is_waiting_to_meet_members(Instant now) {
   const auto is_known = [this](PeerId id) {

@@ -5,6 +5,7 @@
 // * AsyncMode with SendWindow, or SyncMode with Rounds, decides when the workers may train.
 // * RowFeeder chooses the rows for the workers, and publishes their updates as deltas.
 // * AntiEntropy requests and retransmits lost deltas, and falls back to snapshots if that fails.
+// * StragglerRule keeps a slow member from holding up the others.
 // * StopRules triggers evaluations, and issues the stop order when a limit is reached.
 
 #include <cstdint>
@@ -48,6 +49,9 @@ class RowFeeder {
   /// starts when another trainer is more than `max_in_flight` updates ahead, and ends when no
   /// trainer is ahead.
   [[nodiscard]] bool must_catch_up(std::uint64_t max_in_flight);
+  /// Returns true if the rows are divided, and this member can only wait for the other members. A
+  /// member that lacks deltas of an idle member is not idle, because it may have missed an epoch.
+  [[nodiscard]] bool is_idle() const;
   /// Returns the fraction of all updates that this member must contribute, or nullopt if it has no
   /// shard. The fraction does not depend on speed, because no other member can read the shard.
   [[nodiscard]] std::optional<double> fixed_share() const;
@@ -116,6 +120,10 @@ class RowFeeder {
   void update_control(WorkerControl& control, double latency_s, double interval_s, Instant now);
 
   // ── Accessors ──
+  /// Returns the sampler, if the rows are divided and the workers have started.
+  [[nodiscard]] const std::optional<PartitionSampler>& partition_sampler() const {
+    return partition_sampler_;
+  }
   /// Returns when start() was called.
   [[nodiscard]] Instant started_at() const { return started_at_; }
   /// Returns the number of rows whose updates this member has published.

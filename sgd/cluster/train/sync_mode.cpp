@@ -357,7 +357,9 @@ void SyncMode::update_inputs(Instant now) {
        .is_final = is_at_reproducible_end(lifecycle, state_),
        .is_paused = state_.spec().settings.is_reproducible() && state_.evaluator().is_busy(),
        .initial_members = std::max<std::size_t>(1, static_cast<std::size_t>(initial_members)),
-       .members_ahead = ranking.members_ahead()});
+       .members_ahead = ranking.members_ahead(),
+       .faster_member =
+           election_.is_slow() && ranking.members_ahead() > 0 ? ranking.coordinator() : 0});
 }
 
 void SyncMode::on_tick(Instant now, RunOutbox& out) {

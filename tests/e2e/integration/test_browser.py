@@ -261,6 +261,20 @@ def test_the_members_have_one_row_per_name_and_only_reachable_links(browser, fin
     assert page.page.locator("#members a").all_inner_texts() == ["local", "public"]
 
 
+def test_a_member_on_standby_is_shown_as_too_slow(swarm, browser):
+    (node,) = swarm.start_swarm(1, *ENDLESS)
+    node.await_own_updates()
+    listing = node.json("/v1/members")
+    standby = {"id": "1", "name": "weak", "self": False, "roles": ["standby"], "updates_per_second": 0}
+    listing["members"].append(listing["members"][0] | standby)
+
+    context = new_context(browser)
+    context.route("**/v1/members", lambda route: route.fulfill(json=listing))
+    page = open_tab(browser, f"http://{node.http}/", context)
+    page.wait_for_text("#members", "too slow, standby")
+    save_screenshots(page, "standby")
+
+
 def test_a_large_cluster_is_shown_in_groups(browser, finished_url):
     timeline = {
         "interval_seconds": 1,

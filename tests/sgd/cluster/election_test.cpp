@@ -125,11 +125,10 @@ BOOST_FIXTURE_TEST_CASE(a_takeover_from_an_inactive_coordinator_is_reported_once
   BOOST_CHECK(time_until<notice::Warning>(poll) == 1min);
 }
 
-BOOST_FIXTURE_TEST_CASE(a_slow_member_loses_its_rank_only_after_training_has_stopped, ToyCluster) {
+BOOST_FIXTURE_TEST_CASE(a_slow_member_loses_its_rank, ToyCluster) {
   add_members({12});
-  election.note_slow();
   BOOST_TEST(election.ranking().coordinator() == kSelf);
-  stop_rules.request_stop(StopReason::kRequested, now, out);
+  election.set_slow(true);
   BOOST_TEST(election.ranking().coordinator() == 12);
 }
 

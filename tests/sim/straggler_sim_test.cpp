@@ -1,0 +1,377 @@
+// Tests that a slow member costs little more than a missing one, and that other members keep their
+// work.
+#include <algorithm>
+#include <boost/test/unit_test.hpp>
+
+#include "sgd/cluster/train/straggler_rule.hpp"
+#include "tests/sim/sim_checks.hpp"
+
+namespace hogwild::sim {
+
+BOOST_AUTO_TEST_SUITE(stragglers)
+
+namespace {
+
+/// Returns a job with --split, in which four equal nodes need 20 s for the given number of epochs.
+SimOptions make_split_job(std::uint64_t epochs = 8) {
+  return {.rows = 160'000 / epochs,
+          .epochs = static_cast<double>(epochs),
+          .updates_per_second = 2'000,
+          .expect = 4,
+          .is_split = true,
+          .text_segments = 60,
+          .gradients_per_row = 0.01};
+}
+
+/// Runs until all nodes train, and then for `time`.
+void train_for(SimCluster& cluster, milliseconds time) {
+  require_within(cluster, 20s, [&] { return cluster.all_training(); });
+  cluster.run_for(time);
+}
+
+bool is_on_standby(SimCluster& cluster, std::size_t node) {
+  return cluster.run(node).status(cluster.now()).is_on_standby;
+}
+
+bool has_finished(SimCluster& cluster, std::size_t node) {
+  return cluster.node(node).model.has_value();
+}
+
+/// Checks that all nodes end with one model, and that none of them reports a lost node.
+void require_clean_result(SimCluster& cluster) {
+  require_consistent_result(cluster, 200s);
+  for (const std::size_t node : cluster.up_nodes()) {
+    BOOST_TEST(cluster.run(node).confirmation().lost.empty());
+    BOOST_TEST(!cluster.run(node).confirmation().may_differ);
+  }
+}
+
+/// Returns the seconds from a fault of one node until the other nodes have the model. The node
+/// drops to `speed`, or crashes if that is 0.
+double time_with_fault(const SimOptions& options, bool hits_coordinator, double speed) {
+  StartedCluster cluster(options);
+  train_for(cluster, 6s);
+  const std::size_t victim = (*cluster.coordinator() + (hits_coordinator ? 0 : 1)) % cluster.size();
+  const Instant start = cluster.now();
+  cluster.node(victim).speed = speed;
+  if (speed == 0) cluster.crash(victim);
+
+  require_within(cluster, 400s, [&] {
+    return !cluster.find(
+        [&](std::size_t node) { return node != victim && !has_finished(cluster, node); });
+  });
+  const double seconds = sgd::seconds_between(start, cluster.now());
+  BOOST_TEST(std::ranges::min(cluster.row_counts()) >= options.epochs);
+  if (speed == 0) return seconds;
+
+  require_clean_result(cluster);
+  BOOST_TEST(cluster.warnings("slow_node").size() == 1U);
+  BOOST_TEST(is_on_standby(cluster, victim));
+  return seconds;
+}
+
+/// Checks that node 0 keeps its rows to the end, although `fault` hits it.
+void check_keeps_rows(const SimOptions& options, FunctionRef<void(SimCluster&)> fault) {
+  in_both_modes(options, [&](SimCluster& cluster) {
+    train_for(cluster, 4s);
+    fault(cluster);
+    require_consistent_result(cluster, 200s);
+    BOOST_TEST(cluster.warnings("slow_node").empty());
+    BOOST_TEST(5 * cluster.trained_updates(0) > cluster.total_trained_updates());
+  });
+}
+
+}  // namespace
+
+BOOST_AUTO_TEST_CASE(the_speed_is_steady_between_batches_and_ignores_one_pause) {
+  sgd::SpeedMeter meter;
+  const auto work = [&](int batches, int tenths_per_batch, double min_speed, double max_speed) {
+    for (int tenth = 1; tenth <= batches * tenths_per_batch; ++tenth) {
+      meter.add(tenth % tenths_per_batch == 0 ? 100 : 0, /*busy_s=*/0.1, /*averaging_s=*/1);
+      BOOST_TEST_REQUIRE((min_speed <= meter.speed() && meter.speed() <= max_speed));
+    }
+  };
+  work(3, 10, 0, 1e9);
+  BOOST_TEST(meter.completed_s() > 0);
+  work(5, 10, 99, 101);
+  work(100, 1, 99, 1'001);
+  work(1, 30, 800, 1'001);
+  work(1, 60, 1, 1'001);
+  BOOST_TEST(meter.speed() < 20);
+}
+
+BOOST_AUTO_TEST_CASE(a_slow_member_costs_at_most_six_seconds_more_than_a_dead_one) {
+  for (const std::uint64_t epochs : {1U, 8U, 100U}) {
+    for (const bool is_sync : {false, true}) {
+      SimOptions options = make_split_job(epochs);
+      options.is_sync = is_sync;
+      const bool hits_coordinator = epochs == 8;
+      const double dead_s = time_with_fault(options, hits_coordinator, 0);
+      for (const double speed : {0.25, 0.05}) {
+        BOOST_TEST_INFO_SCOPE(epochs << " epochs, sync " << is_sync << ", speed " << speed);
+        BOOST_TEST(time_with_fault(options, hits_coordinator, speed) < dead_s + 6);
+      }
+    }
+  }
+}
+
+BOOST_AUTO_TEST_CASE(a_slow_coordinator_steps_down_during_sgd_and_keeps_replicated_rows) {
+  SimOptions options = make_split_job();
+  options.is_split = false;
+  options.text_segments = 0;
+  in_both_modes(options, [](SimCluster& cluster) {
+    train_for(cluster, 2s);
+    const std::size_t slow = *cluster.coordinator();
+    cluster.node(slow).speed = 0.25;
+    cluster.run_for(3s);
+    for (const std::size_t node : cluster.up_nodes()) {
+      BOOST_TEST(cluster.run(node).status(cluster.now()).coordinator != cluster.peer_id(slow));
+    }
+
+    const std::uint64_t trained = cluster.trained_updates(slow);
+    require_clean_result(cluster);
+    BOOST_TEST(cluster.run(slow).final_record()->coordinator != cluster.peer_id(slow));
+    BOOST_TEST(cluster.trained_updates(slow) > trained + 5'000);
+  });
+}
+
+BOOST_AUTO_TEST_CASE(a_member_at_half_speed_keeps_its_rows) {
+  check_keeps_rows(make_split_job(), [](SimCluster& cluster) { cluster.node(0).speed = 0.5; });
+}
+
+BOOST_AUTO_TEST_CASE(a_member_that_pauses_keeps_its_rows) {
+  for (const milliseconds pause : {1000ms, 1900ms, 3000ms}) {
+    for (const std::uint64_t epochs : {8U, 100U}) {
+      check_keeps_rows(make_split_job(epochs),
+                       [&](SimCluster& cluster) { cluster.stall(0, pause); });
+    }
+  }
+}
+
+BOOST_AUTO_TEST_CASE(a_member_whose_workers_pause_keeps_its_rows) {
+  for (const std::uint64_t epochs : {8U, 100U}) {
+    check_keeps_rows(make_split_job(epochs), [](SimCluster& cluster) {
+      cluster.node(0).speed = 0.04;  // A block takes three seconds.
+      cluster.run_for(130ms);
+      cluster.node(0).speed = 1;
+    });
+  }
+}
+
+BOOST_AUTO_TEST_CASE(a_member_on_standby_that_has_downloaded_its_rows_stays_to_the_end) {
+  SimOptions options = make_split_job();
+  options.text_segments = 0;
+  options.expect = 1;
+  options.data_bytes = 100'000;
+  StartedCluster cluster(options);
+  SimProcess process = make_process(options, 1, {0}, /*has_data=*/false);
+  process.run.join_timeout = 3s;
+  cluster.start_process(process, std::nullopt);
+  train_for(cluster, 4s);
+  cluster.node(1).speed = 0.1;
+  require_within(cluster, 60s, [&] { return is_on_standby(cluster, 1); });
+  require_clean_result(cluster);
+  BOOST_TEST(has_finished(cluster, 1));
+}
+
+BOOST_AUTO_TEST_CASE(a_member_on_standby_can_leave) {
+  in_both_modes(make_split_job(), [](SimCluster& cluster) {
+    train_for(cluster, 4s);
+    cluster.node(3).speed = 0.1;
+    require_within(cluster, 10s, [&] { return is_on_standby(cluster, 3); });
+    cluster.leave(3);
+    require_within(cluster, 2s, [&] { return !cluster.is_up(3); });
+    require_clean_result(cluster);
+    BOOST_TEST(cluster.warnings("standby_ended").empty());
+  });
+}
+
+BOOST_AUTO_TEST_CASE(a_slow_member_keeps_a_share_that_matches_its_speed) {
+  SimOptions options = make_split_job(1);
+  options.rows = 340'000;  // Enough input for the members to parse it at their own pace.
+  options.updates_per_second = 10'000;
+  options.text_segments = 130;
+  options.slow_nodes = 1;
+  options.job_time = 1ms;
+  in_both_modes(options, [](SimCluster& cluster) {
+    const sgd::PeerId slow = cluster.peer_id(0);
+    require_within(cluster, 60s, [&] {
+      const sgd::Peer* peer = cluster.run(1).local().peers().find(slow);
+      return peer != nullptr && peer->heartbeat.is_slow();
+    });
+    require_clean_result(cluster);
+    BOOST_TEST(cluster.warnings("slow_node").empty());
+    BOOST_TEST(20 * cluster.trained_updates(0) > cluster.total_trained_updates());
+  });
+}
+
+BOOST_AUTO_TEST_CASE(a_member_that_was_slow_during_sgd_delays_no_exact_pass) {
+  SimOptions options = make_split_job(1);
+  options.rows = 340'000;
+  options.updates_per_second = 10'000;
+  options.text_segments = 130;
+  options.slow_nodes = 1;
+  options.job_time = 1ms;
+  options.configure = [](sgd::JobOptions& job) { job.solver = sgd::SolverKind::kAuto; };
+  StartedCluster cluster(options);
+  train_for(cluster, 2s);
+  cluster.node(0).sum_delay = 900ms;
+  const std::size_t earlier_sums = cluster.started_sums();
+  require_within(cluster, 60s, [&] { return cluster.started_sums() > earlier_sums; });
+  BOOST_TEST(!is_on_standby(cluster, 0));
+
+  require_within(cluster, 800ms, [&] { return cluster.started_sums() > earlier_sums + 1; });
+  require_clean_result(cluster);
+}
+
+BOOST_AUTO_TEST_CASE(a_late_joiner_keeps_its_rows) {
+  in_both_modes(make_split_job(), [](SimCluster& cluster) {
+    train_for(cluster, 6s);
+    const std::size_t joiner = cluster.start({0});
+    require_clean_result(cluster);
+    BOOST_TEST(cluster.warnings("slow_node").empty());
+    BOOST_TEST(cluster.trained_updates(joiner) > 15'000U);
+  });
+}
+
+BOOST_AUTO_TEST_CASE(shards_reproducible_runs_and_rate_limits_never_hand_over_rows) {
+  const auto slow_down = [](SimCluster& cluster) { cluster.node(0).speed = 0.2; };
+  SimOptions shards = make_split_job();
+  shards.is_split = false;
+  shards.text_segments = 0;
+  shards.is_sharded = true;
+  shards.rows /= 4;
+  check_keeps_rows(shards, slow_down);
+
+  SimOptions reproducible = make_split_job();
+  reproducible.is_sync = true;
+  reproducible.round_updates = 200;
+  StartedCluster rounds(reproducible);
+  train_for(rounds, 4s);
+  slow_down(rounds);
+  require_clean_result(rounds);
+  BOOST_TEST(rounds.warnings("slow_node").empty());
+
+  for (const std::size_t limited : {0U, 3U}) {
+    const SimOptions options = make_split_job();
+    SimCluster cluster(options);
+    for (std::size_t node = 0; node < options.expect; ++node) {
+      const auto seeds = node == 0 ? std::vector<std::size_t>() : std::vector<std::size_t>{0};
+      SimProcess process = make_process(options, node, seeds, /*has_data=*/true);
+      if (node == limited) process.run.rate_limit = 1'900;
+      cluster.start_process(process, std::nullopt);
+    }
+    train_for(cluster, 4s);
+    slow_down(cluster);
+    require_clean_result(cluster);
+    BOOST_TEST(cluster.warnings("slow_node").empty());
+  }
+}
+
+BOOST_AUTO_TEST_CASE(the_only_member_that_can_refine_keeps_its_rows) {
+  SimOptions options = make_split_job();
+  options.small_nodes = 3;
+  options.configure = [](sgd::JobOptions& job) { job.solver = sgd::SolverKind::kAuto; };
+  StartedCluster cluster(options);
+  train_for(cluster, 4s);
+  BOOST_TEST_REQUIRE(cluster.run(0).status(cluster.now()).lacks_memory);
+  cluster.node(3).speed = 0.1;
+  cluster.run_for(20s);
+  BOOST_TEST(!is_on_standby(cluster, 3));
+}
+
+BOOST_AUTO_TEST_CASE(a_member_on_standby_takes_all_rows_if_the_others_die) {
+  in_both_modes(make_split_job(), [](SimCluster& cluster) {
+    train_for(cluster, 4s);
+    cluster.node(3).speed = 0.1;
+    require_within(cluster, 10s, [&] { return is_on_standby(cluster, 3); });
+    cluster.run_for(3s);
+    const std::uint64_t trained = cluster.trained_updates(3);
+    cluster.run_for(3s);
+    BOOST_TEST(cluster.trained_updates(3) == trained);
+
+    for (const std::size_t node : {0U, 1U, 2U}) cluster.crash(node);
+    cluster.node(3).speed = 1;
+    require_consistent_result(cluster, 200s);
+    BOOST_TEST(cluster.warnings("standby_ended").size() == 1U);
+    BOOST_TEST(!cluster.run(3).outcome()->is_incomplete());
+    BOOST_TEST(std::ranges::min(cluster.row_counts()) >= 8U);
+  });
+}
+
+BOOST_AUTO_TEST_CASE(the_others_finish_without_a_slow_member_which_gets_their_model_later) {
+  for (const std::uint32_t nodes : {2U, 4U}) {
+    SimOptions options = make_split_job();
+    options.expect = nodes;
+    in_both_modes(options, [](SimCluster& cluster) {
+      train_for(cluster, 4s);
+      cluster.node(1).speed = 0.1;
+      require_within(cluster, 20s, [&] { return is_on_standby(cluster, 1); });
+      cluster.node(1).tcp_delay = 1200ms;
+      require_within(cluster, 100s, [&] { return cluster.run(0).final_record().has_value(); });
+
+      require_within(cluster, 1500ms, [&] { return has_finished(cluster, 0); });
+      BOOST_TEST(!has_finished(cluster, 1));
+      BOOST_TEST(cluster.warnings("slow_node").size() > 1U);  // One was about the standby.
+      BOOST_TEST(cluster.run(0).confirmation().confirmed == cluster.size() - 1);
+      require_clean_result(cluster);
+    });
+  }
+}
+
+BOOST_AUTO_TEST_CASE(a_slow_member_counts_as_confirmed_if_another_member_has_heard_from_it) {
+  in_both_modes(make_split_job(), [](SimCluster& cluster) {
+    train_for(cluster, 4s);
+    const std::size_t slow = (*cluster.coordinator() + 1) % cluster.size();
+    const std::size_t deaf = (slow + 1) % cluster.size();
+    cluster.node(slow).speed = 0.1;
+    require_within(cluster, 20s, [&] { return is_on_standby(cluster, slow); });
+    require_within(cluster, 100s, [&] { return cluster.run(deaf).stop_order().has_value(); });
+    cluster.cut(slow, deaf);
+
+    require_clean_result(cluster);
+    BOOST_TEST(cluster.run(deaf).confirmation().confirmed == cluster.size());
+    BOOST_TEST(cluster.warnings("slow_node").size() == 1U);  // It was about the standby.
+  });
+}
+
+// The simulator itself checks that one of two members with different models warns.
+BOOST_AUTO_TEST_CASE(a_slow_member_that_is_cut_off_before_it_has_the_result_warns) {
+  SimOptions options = make_split_job();
+  options.expect = 2;
+  in_both_modes(options, [](SimCluster& cluster) {
+    train_for(cluster, 4s);
+    cluster.node(1).speed = 0.1;
+    require_within(cluster, 20s, [&] { return is_on_standby(cluster, 1); });
+    cluster.block_tcp(0);
+    require_within(cluster, 100s, [&] { return has_finished(cluster, 0); });
+    cluster.partition(1);
+
+    require_justified_results(cluster, 200s);
+    BOOST_TEST(!cluster.run(0).confirmation().may_differ);
+    BOOST_TEST(cluster.run(1).confirmation().may_differ);
+  });
+}
+
+BOOST_AUTO_TEST_CASE(a_member_waits_for_a_slow_one_that_could_outnumber_it_with_a_joiner) {
+  SimOptions options = make_split_job();
+  options.expect = 2;
+  options.text_segments = 0;
+  StartedCluster cluster(options);
+  train_for(cluster, 4s);
+  cluster.node(1).speed = 0.1;
+  require_within(cluster, 20s, [&] { return is_on_standby(cluster, 1); });
+  SimProcess joiner = make_process(options, 2, {1}, /*has_data=*/true);
+  joiner.load_time = 1h;
+  cluster.start_process(joiner, std::nullopt);
+  cluster.block_tcp(0);
+
+  require_within(cluster, 200s, [&] { return cluster.run(0).final_record().has_value(); });
+  BOOST_TEST_REQUIRE(cluster.run(2).joined() == nullptr);
+  cluster.run_for(5s);
+  BOOST_TEST(!has_finished(cluster, 0));
+}
+
+BOOST_AUTO_TEST_SUITE_END()
+
+}  // namespace hogwild::sim
