@@ -27,7 +27,8 @@ IDLE_SECONDS = 0.1
 
 # The token bucket of a limited link. Its burst holds one offloaded TCP segment of 64 KiB. A host makes its senders
 # wait, which a long queue imitates, whereas a switch drops packets.
-LINK_BURST, HOST_QUEUE, SWITCH_QUEUE = "80kb", "32mb", "2mb"
+LINK_BURST, HOST_QUEUE, SWITCH_QUEUE = "80kb", 32 << 20, 2 << 20
+MAX_QUEUE_SECONDS = 1.5  # shortens the queues of a very slow link
 
 # A prefix that holds a command to the host's limit for socket buffers, which root could exceed with CAP_NET_ADMIN.
 WITHOUT_NET_ADMIN = "setpriv", "--bounding-set=-net_admin", "--inh-caps=-net_admin"
@@ -38,6 +39,8 @@ class Host(NamedTuple):
 
     namespace: str
     address: str
+    switch: str | None = None  # the namespace of its bridge, whose port to this host is `port`
+    port: str | None = None
 
     @property
     def prefix(self) -> Command:
@@ -77,19 +80,26 @@ def create_namespace() -> Iterator[str]:
         run(["ip", "netns", "delete", name])
 
 
+def limit_link(host: Host, bits_per_second: float) -> None:
+    """Limit both directions of the link between a host and its bridge."""
+    bucket = f"root tbf rate {bits_per_second:.0f}bit burst {LINK_BURST}"
+    queues = (min(limit, round(bits_per_second / 8 * MAX_QUEUE_SECONDS)) for limit in (HOST_QUEUE, SWITCH_QUEUE))
+    for namespace, link, queue in zip((host.namespace, host.switch), ("eth0", host.port), queues):
+        configure(namespace, f"tc qdisc replace dev {link} {bucket} limit {queue}")
+
+
 @contextlib.contextmanager
-def connect_by_bridge(hosts: list[Host], bits_per_second: float | None) -> Iterator[None]:
-    """Give each host a link `eth0` to a bridge, with an optional limit for each direction."""
+def connect_by_bridge(hosts: list[Host], bits_per_second: float | None) -> Iterator[list[Host]]:
+    """Give each host a link `eth0` to a bridge, with an optional limit. Yield the hosts with their ports."""
     with create_namespace() as switch:
         configure(switch, "ip link add bridge0 up type bridge")
-        for index, host in enumerate(hosts):
-            link = f"port{index} up master bridge0 type veth peer name eth0 netns {host.namespace}"
+        hosts = [host._replace(switch=switch, port=f"port{index}") for index, host in enumerate(hosts)]
+        for host in hosts:
+            link = f"{host.port} up master bridge0 type veth peer name eth0 netns {host.namespace}"
             configure(switch, f"ip link add {link}")
             if bits_per_second:
-                bucket = f"root tbf rate {bits_per_second:.0f}bit burst {LINK_BURST}"
-                configure(host.namespace, f"tc qdisc add dev eth0 {bucket} limit {HOST_QUEUE}")
-                configure(switch, f"tc qdisc add dev port{index} {bucket} limit {SWITCH_QUEUE}")
-        yield
+                limit_link(host, bits_per_second)
+        yield hosts
 
 
 @contextlib.contextmanager
@@ -138,7 +148,7 @@ def create_hosts(count: int, round_trip_ms: int = 0, bits_per_second: float | No
         if round_trip_ms:
             resources.enter_context(connect_with_delay(hosts, round_trip_ms))
         else:
-            resources.enter_context(connect_by_bridge(hosts, bits_per_second))
+            hosts = resources.enter_context(connect_by_bridge(hosts, bits_per_second))
         for host in hosts:
             configure(host.namespace, f"ip address add {host.address}/24 dev eth0")
             configure(host.namespace, "ip link set eth0 up")
