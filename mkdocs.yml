@@ -14,6 +14,7 @@ extra:
     - membership/swim.hpp
     - sgd/cluster/state/election.hpp
     - sgd/learn/kernels/sgd_loop.hpp
+    - sgd/learn/workers/atomic_tiles.hpp
     - sgd/replica/replica.hpp
 
 validation:
