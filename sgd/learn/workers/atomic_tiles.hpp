@@ -124,7 +124,7 @@ class AtomicTiles {
   static constexpr unsigned kVersionShift = 32;
   static constexpr Head kInTransfer = Head{1} << 31U;
 
-  /// What an update does with the flag of a tile.
+  /// Tells an update whether to keep or clear the flag of the tile.
   enum class Flag : std::uint8_t { kKeep, kClear };
 
   /// The slot that a writer owns. Each writer has its own cache line.

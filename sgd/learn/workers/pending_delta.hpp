@@ -57,8 +57,8 @@ class PendingDelta {
 
   /// Returns the unpublished gradient sums. Their base is the array of the shared sums.
   [[nodiscard]] const AtomicTiles& tiles() const { return tiles_; }
-  /// Merges the gradients of `worker` into `tile`, so that the next drain publishes them. The
-  /// arguments and the result are those of AtomicTiles::update().
+  /// Merges the gradients of `worker` into `tile`, so that the next drain publishes them. See
+  /// AtomicTiles::update() for the arguments and the result.
   std::uint32_t merge(std::uint32_t worker, std::uint32_t tile, const AtomicTiles::Copy& before,
                       const AtomicTiles::Tile& after);
 
