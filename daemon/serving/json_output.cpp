@@ -13,9 +13,6 @@
 namespace hogwild::daemon {
 namespace {
 
-/// Half of the bytes that the HTTP server buffers for all clients.
-constexpr std::size_t kMaxJsonResponseBytes = 16U << 20U;
-
 /// Writes the predictions of one model as JSON objects.
 class PredictionWriter {
  public:
@@ -113,7 +110,7 @@ std::expected<std::string, std::string> predict_as_json(const JsonInput& input,
   // Rows beyond the size limit are skipped, and then make the request fail.
   std::size_t written = 0;
   const auto append_row = [&](const sgd::RowPrediction& row) {
-    if (out.size() > kMaxJsonResponseBytes) return;
+    if (out.size() > kMaxResponseBytes) return;
     if (written > 0) out += ',';
     writer.append(row, out);
     ++written;
@@ -122,7 +119,7 @@ std::expected<std::string, std::string> predict_as_json(const JsonInput& input,
   if (written < input.rows.row_count()) {
     return std::unexpected(fmt::format(
         "expected at most about {} rows, since a response is limited to {} bytes; got {}", written,
-        kMaxJsonResponseBytes, input.rows.row_count()));
+        kMaxResponseBytes, input.rows.row_count()));
   }
 
   out += ']';

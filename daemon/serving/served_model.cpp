@@ -29,6 +29,10 @@ using http::RowFormat;
 constexpr std::size_t kMaxScoresPerRequest = std::size_t{1} << 19U;
 /// Bounds the time of a request with ?top, which computes more scores than it returns.
 constexpr std::size_t kMaxRankedScoresPerRequest = 16 * kMaxScoresPerRequest;
+/// Bounds the memory of a CSV header: a column takes one byte to send, and over 1 KiB to read.
+constexpr std::size_t kMaxExtraColumns = 16'384;
+/// Bounds the memory of the converted rows, at 8 bytes per feature or repeated field.
+constexpr std::size_t kMaxValuesPerRequest = std::size_t{1} << 22U;
 
 /// Describes the columns that a request should have, for GET /v1/model.
 std::vector<http::InputColumn> list_input_columns(const sgd::Recipe& recipe) {
@@ -62,6 +66,12 @@ sgd::Result<sgd::ConvertedChunk> parse_request_rows(
   auto chunk =
       sgd::make_table_chunk("body", std::move(body), {.format = recipe.format, .recipe = &recipe});
   if (!chunk) return std::unexpected(chunk.error());
+
+  const std::size_t max_columns = recipe.columns.size() + kMaxExtraColumns;
+  if (chunk->file->width() > max_columns) {
+    return sgd::file_error("body", fmt::format("expected at most {} columns; got {}", max_columns,
+                                               chunk->file->width()));
+  }
   return converter->convert(*chunk, /*names=*/nullptr, keeps_terms);
 }
 
@@ -154,7 +164,8 @@ ServedModel::ServedModel(sgd::LinearModel model) : model_(std::move(model)) {
     converter_.emplace(*model_.recipe,
                        sgd::ConversionOptions{.use = sgd::TableUse::kPredict,
                                               .model_features = model_.feature,
-                                              .keeps_records = sgd::can_predict_table(model_)});
+                                              .keeps_records = sgd::can_predict_table(model_),
+                                              .max_values = kMaxValuesPerRequest});
   }
 }
 
@@ -262,10 +273,14 @@ ServedModel::Answer ServedModel::predict_lines(const http::PredictionQuery& quer
   // By default, a table gets a column with the predicted label. Other output also has the scores.
   using enum sgd::PredictionFormat;
   const sgd::PredictionFormat default_format = sgd::can_predict_table(model_) ? kLabels : kScores;
-  auto lines =
-      sgd::predict_batch(input->rows, predictor_,
-                         query.with_probabilities ? kProbabilities : default_format, query.top);
+  auto lines = sgd::predict_batch(input->rows, predictor_,
+                                  query.with_probabilities ? kProbabilities : default_format,
+                                  query.top, kMaxResponseBytes);
   if (!lines) return std::unexpected(lines.error().message());
+  if (lines->size() > kMaxResponseBytes) {
+    return std::unexpected(fmt::format("a response is limited to {} bytes; send fewer rows at once",
+                                       kMaxResponseBytes));
+  }
 
   counters.add_rows(input->rows.row_count());
   if (model_.recipe) counters.add_values(*model_.recipe, input->stats);

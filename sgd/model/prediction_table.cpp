@@ -81,8 +81,10 @@ class TableJoiner {
     return line;
   }
 
-  /// Appends the records of `batch` to `out`, each extended by its prediction.
-  [[nodiscard]] Result<PredictionStats> join(const RowBatch& batch, std::string& out) const {
+  /// Appends the records of `batch` to `out`, each extended by its prediction, until `out` exceeds
+  /// `max_bytes`.
+  [[nodiscard]] Result<PredictionStats> join(const RowBatch& batch, std::string& out,
+                                             std::size_t max_bytes = SIZE_MAX) const {
     const KeptValues& kept = *batch.kept;
 
     // Find each output column in this batch, whose file may have other columns than the first.
@@ -94,6 +96,7 @@ class TableJoiner {
 
     std::size_t row = 0;
     const auto append_record = [&](const RowPrediction& prediction) {
+      if (out.size() > max_bytes) return;
       for (const std::size_t column : columns) {
         append(column == kNoField ? std::string_view() : kept.at(row, column), out);
       }
@@ -148,14 +151,14 @@ class TableJoiner {
 }  // namespace
 
 Result<std::string> predict_batch(const RowBatch& batch, const Predictor& predictor,
-                                  PredictionFormat format, TopCount top) {
+                                  PredictionFormat format, TopCount top, std::size_t max_bytes) {
   std::optional<TableJoiner> joiner;
   if (can_predict_table(predictor.model())) {
     joiner.emplace(predictor, format, top, batch, TableFormat::kCsv);
   }
   std::string lines = joiner ? joiner->format_header(*predictor.model().recipe) : "";
-  const auto stats =
-      joiner ? joiner->join(batch, lines) : predictor.predict_lines(batch, format, lines, top);
+  const auto stats = joiner ? joiner->join(batch, lines, max_bytes)
+                            : predictor.predict_lines(batch, format, lines, top, max_bytes);
   if (!stats) return std::unexpected(stats.error());
   return lines;
 }

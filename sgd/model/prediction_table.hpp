@@ -51,9 +51,10 @@ struct PredictionOptions {
                                                      const ByteSink& write);
 
 /// Like predict_source(), but processes a single `batch` and returns the output as a string. The
-/// output is CSV if can_predict_table() is true.
-/// REQUIRES: RowBatch::kept is set if the output is CSV.
+/// output is CSV if can_predict_table() is true. It ends with the first row that exceeds
+/// `max_bytes`. REQUIRES: RowBatch::kept is set if the output is CSV.
 [[nodiscard]] Result<std::string> predict_batch(const RowBatch& batch, const Predictor& predictor,
-                                                PredictionFormat format, TopCount top);
+                                                PredictionFormat format, TopCount top,
+                                                std::size_t max_bytes);
 
 }  // namespace hogwild::sgd

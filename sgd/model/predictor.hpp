@@ -126,9 +126,10 @@ class Predictor {
   /// `top` is unset.
   [[nodiscard]] Result<PredictionStats> predict(const RowBatch& rows, PredictionFormat format,
                                                 const Visitor& visit, TopCount top = {}) const;
-  /// Appends a line for each result of predict() to `lines`.
+  /// Appends a line for each result of predict() to `lines`, until that exceeds `max_bytes`.
   [[nodiscard]] Result<PredictionStats> predict_lines(const RowBatch& rows, PredictionFormat format,
-                                                      std::string& lines, TopCount top = {}) const;
+                                                      std::string& lines, TopCount top = {},
+                                                      std::size_t max_bytes = SIZE_MAX) const;
   /// Calls `visit` with the prediction for each of `rows`, including probabilities if the model
   /// supports them. The labels and weights of the rows are ignored.
   void for_each_prediction(const RowBatch& rows, const Visitor& visit, TopCount top = {}) const;

@@ -138,6 +138,8 @@ class FeatureBlock {
 
   /// Reserves memory for a total of `entries` entries across all batches.
   void reserve(std::size_t entries);
+  /// Returns the number of entries in all finished batches.
+  [[nodiscard]] std::size_t entry_count() const { return starts_.back(); }
   /// Returns the rows of all batches.
   [[nodiscard]] RowMatrix take_rows() &&;
   /// Returns one more than the largest feature index in any batch, or 0 if there are no features.

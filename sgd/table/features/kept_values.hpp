@@ -30,6 +30,8 @@ class KeptValues {
     }
   }
 
+  /// Returns the number of values, which is rows × columns.
+  [[nodiscard]] std::size_t size() const { return offsets_.size() - 1; }
   [[nodiscard]] const TableFile& file() const { return *file_; }
   /// Returns true if the user selected the columns, or false if all columns of file() are kept.
   [[nodiscard]] bool is_selection() const { return !selection_.empty(); }

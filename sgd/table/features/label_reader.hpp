@@ -30,6 +30,9 @@ struct ConversionOptions {
   bool keeps_records = false;  ///< If true, RowBatch::kept is filled in for a TableChunk.
   /// The columns to store in RowBatch::kept. If empty, all columns are stored.
   std::vector<std::string> kept_columns{};
+  /// The conversion fails soon after the nonzero features and the kept fields exceed this number.
+  /// The size of the input does not bound them: even an empty field can produce many features.
+  std::size_t max_values = SIZE_MAX;
 };
 
 /// Maps each class name to its index in Recipe::classes.

@@ -209,6 +209,19 @@ class RowConverter::Conversion {
       finish_term(recipe_.columns.size() + i);
     }
     block_.finish_batch();
+    enforce_value_limit();
+  }
+
+  /// Reports an error at the last row so far, if the rows have more than `max_values` values.
+  void enforce_value_limit() {
+    const std::size_t values = block_.entry_count() + (kept_ ? kept_->size() : 0);
+    if (values <= options_.max_values) return;
+
+    position_ = 0;  // The error concerns no particular column.
+    input_.fail(batch_.row_count() - 1,
+                fmt::format("the rows up to here have {} features and fields, but the limit is {}; "
+                            "send fewer rows at once",
+                            values, options_.max_values));
   }
 
   /// Appends the kept columns of the batch to `kept_`. REQUIRES: each record gives a row.
