@@ -12,7 +12,7 @@ namespace hogwild::http {
 /// An immutable buffer that several owners can share without copying, such as an exported model.
 using SharedBytes = std::shared_ptr<const std::string>;
 /// The body of a response or an upload: an owned string, a shared buffer, or the path of a file
-/// that is read while it is sent.
+/// that is read while it is sent. The file must be a regular file, and not a symlink.
 using Body = std::variant<std::string, SharedBytes, std::filesystem::path>;
 
 inline constexpr std::string_view kJsonType = "application/json";

@@ -140,7 +140,9 @@ std::expected<BodyReader, std::string> BodyReader::open(Body body) {
   BodyReader reader;
   if (const auto* path = std::get_if<std::filesystem::path>(&body)) {
     // Without O_NONBLOCK, opening would block the thread if the path is a named pipe.
-    reader.file_.native_handle(::open(path->c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
+    // Without O_NOFOLLOW, another user could replace the file by a symlink to a secret.
+    constexpr int kFlags = O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOFOLLOW;
+    reader.file_.native_handle(::open(path->c_str(), kFlags));
     struct stat status {};
     if (!reader.file_.is_open() || ::fstat(reader.file_.native_handle(), &status) != 0) {
       return std::unexpected(path->string() + ": " + std::generic_category().message(errno));

@@ -357,6 +357,11 @@ class LocalCluster {
     NodeProcess& node = nodes_[index];
     node.pid = start_child([&] {
       ::sigprocmask(SIG_SETMASK, &previous_mask_, nullptr);
+      // The user has chosen --out, but not the node's directory in it.
+      if (const std::error_code error = remove_link(options.out)) {
+        const std::string reason = ": cannot remove this link: " + error.message();
+        return report_error("local", options.out.string() + reason, kFailed);
+      }
       return run_or_report([&] { return run_node(options, make_node_hooks(index), &inputs); });
     });
     return node.pid > 0;

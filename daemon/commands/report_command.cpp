@@ -52,6 +52,7 @@ std::filesystem::path find_report_directory(const std::filesystem::path& out) {
   auto newest_time = std::filesystem::file_time_type::min();
   for (const auto& node : std::filesystem::directory_iterator(out, error)) {
     if (node.path().filename() == "earlier") continue;  // See archive_earlier_files().
+    if (node.is_symlink(error)) continue;  // It could lead to files that must not be uploaded.
     const auto time = last_write_time(node.path() / "report.json", error);
     if (error || time <= newest_time) continue;
     newest = node.path();
@@ -65,7 +66,7 @@ std::filesystem::path find_report_directory(const std::filesystem::path& out) {
 int run_report(ReportOptions options) {
   options.out = find_report_directory(options.out);
   const std::string file = options.out / "report.json";
-  const auto text = read_file(file);
+  const auto text = read_report_file(options.out);
   if (!text) {
     return report_error("report",
                         file + " cannot be read: expected the --out directory of a finished run",

@@ -9,7 +9,6 @@
 #include <zlib.h>
 
 #include <cerrno>
-#include <fstream>
 #include <optional>
 #include <random>
 #include <utility>
@@ -297,14 +296,18 @@ bool is_standard_output(const fs::path& path) {
   return path.empty() || path == "-" || path == "/dev/stdout";
 }
 
-std::optional<std::string> read_file(const fs::path& path) {
-  std::ifstream file(path, std::ios::binary);
+std::optional<std::string> read_file(const fs::path& path, int open_flags) {
+  const int descriptor = ::open(path.c_str(), O_RDONLY | O_CLOEXEC | open_flags);
+  if (descriptor < 0) return std::nullopt;
+
   std::string text;
   char chunk[4096];
-  while (file.read(chunk, sizeof chunk).gcount() > 0) {
-    text.append(chunk, static_cast<std::size_t>(file.gcount()));
+  ssize_t count = 0;
+  while ((count = TEMP_FAILURE_RETRY(::read(descriptor, chunk, sizeof chunk))) > 0) {
+    text.append(chunk, static_cast<std::size_t>(count));
   }
-  return file.is_open() && !file.bad() ? std::optional(text) : std::nullopt;
+  ::close(descriptor);
+  return count == 0 ? std::optional(std::move(text)) : std::nullopt;
 }
 
 }  // namespace hogwild::daemon

@@ -84,8 +84,10 @@ class OutputFile {
 /// Returns true if the output `path` leads to a terminal.
 [[nodiscard]] bool is_terminal(const std::filesystem::path& path);
 
-/// Returns the contents of the file at `path`, or nullopt if it cannot be read.
-[[nodiscard]] std::optional<std::string> read_file(const std::filesystem::path& path);
+/// Returns the contents of the file at `path`, or nullopt if it cannot be read. `open_flags` are
+/// additional flags for open(2).
+[[nodiscard]] std::optional<std::string> read_file(const std::filesystem::path& path,
+                                                   int open_flags = 0);
 
 /// Returns true if OutputFile writes `path` to standard output.
 [[nodiscard]] bool is_standard_output(const std::filesystem::path& path);

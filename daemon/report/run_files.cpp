@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <sys/file.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -28,8 +29,7 @@ constexpr std::string_view kRunFiles[] = {"model.bin",         "val_stats.csv", 
                                           "report.json"};
 
 NodeReport read_earlier_report(const std::filesystem::path& directory) {
-  return http::from_json<NodeReport>(
-      http::parse_json(read_file(directory / "report.json").value_or("")));
+  return http::from_json<NodeReport>(http::parse_json(read_report_file(directory).value_or("")));
 }
 
 /// Renames the logs in `directory` if their process was killed, which shows in a missing report.
@@ -46,11 +46,22 @@ void keep_crash_logs(const std::filesystem::path& directory) {
 std::vector<http::ReportFile> list_run_files(const std::filesystem::path& directory) {
   std::vector<http::ReportFile> files;
   for (const std::string_view name : kRunFiles) {
-    std::error_code error;
-    const auto bytes = file_size(directory / name, error);
-    if (!error) files.push_back({std::string(name), bytes});
+    struct stat file {};
+    if (::lstat((directory / name).c_str(), &file) != 0 || !S_ISREG(file.st_mode)) continue;
+    files.push_back({std::string(name), static_cast<std::uint64_t>(file.st_size)});
   }
   return files;
+}
+
+std::optional<std::string> read_report_file(const std::filesystem::path& directory) {
+  return read_file(directory / "report.json", O_NOFOLLOW | O_NONBLOCK);
+}
+
+std::error_code remove_link(const std::filesystem::path& path) {
+  std::error_code error;
+  std::error_code absent;
+  if (is_symlink(path, absent)) remove(path, error);
+  return error;
 }
 
 bool has_report_of(const std::filesystem::path& directory, std::string_view state_digest,
@@ -73,8 +84,12 @@ std::expected<void, std::string> archive_earlier_files(const std::filesystem::pa
 
   // Each step runs only if all steps before it have succeeded.
   if (has_model) {
+    // A link could lead to the results of a different run, which must not be replaced.
+    error = remove_link(directory / "earlier");
+    if (!error) error = remove_link(earlier);
+
     // Empty the archive first, so that it does not mix the files of two runs.
-    std::filesystem::create_directories(earlier, error);
+    if (!error) std::filesystem::create_directories(earlier, error);
     for (const std::string_view name : kRunFiles) {
       if (!error) std::filesystem::remove(earlier / name, error);
     }
@@ -85,6 +100,11 @@ std::expected<void, std::string> archive_earlier_files(const std::filesystem::pa
     for (const http::ReportFile& file : files) {
       if (!error) remove(directory / file.name, error);
     }
+  }
+
+  // The new files must be regular files, or they would be neither served nor uploaded.
+  for (const std::string_view name : kRunFiles) {
+    if (!error) error = remove_link(directory / name);
   }
 
   if (!error) return {};

@@ -17,8 +17,14 @@
 namespace hogwild::daemon {
 
 /// Returns the names and sizes of the run's output files that exist in `directory`, in upload
-/// order.
+/// order. Symlinks are left out: another user may have placed them there, to read their targets.
 [[nodiscard]] std::vector<http::ReportFile> list_run_files(const std::filesystem::path& directory);
+
+/// Returns the text of report.json in `directory`, or nullopt if it is unreadable or a symlink.
+[[nodiscard]] std::optional<std::string> read_report_file(const std::filesystem::path& directory);
+
+/// Removes `path` if it is a symlink, and leaves its target alone.
+[[nodiscard]] std::error_code remove_link(const std::filesystem::path& path);
 
 /// Checks that no input and no other output is a file that a run replaces in --out, which must
 /// exist.
@@ -29,7 +35,8 @@ namespace hogwild::daemon {
 /// Moves the output files of an earlier run to `directory`/earlier, replacing the files there.
 /// Only another good result displaces an archived one: an incomplete result goes to
 /// earlier/incomplete, and the files of a run without a model are deleted.
-/// The logs of a killed process stay, with ".crashed" appended to their names.
+/// The logs of a killed process stay, with ".crashed" appended to their names. Symlinks in place of
+/// the files or the archive are removed.
 [[nodiscard]] std::expected<void, std::string> archive_earlier_files(
     const std::filesystem::path& directory);
 
