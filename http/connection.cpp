@@ -47,14 +47,16 @@ Connection::Operation Connection::connect(std::span<const asio::ip::tcp::endpoin
   tls_.reset();
   buffer.clear();
 
-  Error error;
+  // A refusal says more than the error of an address that has no route, as when IPv6 is disabled.
+  Error failure;
   for (const auto& address : addresses) {
     close();
     set_timeout(timeout_per_address);
-    std::tie(error) = co_await stream_.async_connect(address, kAwait);
-    if (!error || error == asio::error::operation_aborted) break;
+    const auto [error] = co_await stream_.async_connect(address, kAwait);
+    if (!error || error == asio::error::operation_aborted) co_return error;
+    if (!failure || error == asio::error::connection_refused) failure = error;
   }
-  co_return error;
+  co_return failure;
 }
 
 Connection::Operation Connection::handshake(asio::ssl::context& context, std::string host) {

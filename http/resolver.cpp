@@ -9,6 +9,7 @@
 #include <boost/asio/steady_timer.hpp>
 #include <boost/asio/this_coro.hpp>
 #include <cstring>
+#include <functional>
 #include <future>
 #include <memory>
 #include <system_error>
@@ -72,6 +73,13 @@ ResolveResult call_getaddrinfo(const HostPort& server) {
     std::memcpy(endpoint.data(), entry->ai_addr, entry->ai_addrlen);
   }
   ::freeaddrinfo(first);
+
+  // A node listens on 127.0.0.1. Any user can listen on the same port of ::1, and would get the
+  // client's token if that address were tried first.
+  const auto is_v6_loopback = [](const tcp::endpoint& endpoint) {
+    return endpoint.address() == asio::ip::address_v6::loopback();
+  };
+  std::ranges::stable_partition(endpoints, std::not_fn(is_v6_loopback));
   return endpoints;
 }
 

@@ -293,3 +293,19 @@ def test_a_seed_node_reports_that_the_default_ports_are_in_use(swarm):
         terminal.await_text(r"(?s)(?=.*Port 7420 is in use).*--join 127\.0\.0\.1:7422\n")
         terminal.process.send_signal(SIGINT)
         assert terminal.end() == 130
+
+
+def test_a_listener_on_the_ipv6_loopback_does_not_get_the_token_for_localhost(swarm):
+    with own_network():
+        hosts = swarm.write("hosts", "::1 localhost\n127.0.0.1 localhost\n")
+        shell(f"mount --bind {hosts} /etc/hosts")
+        node = swarm.start("node", *DATA, *ENDLESS)
+        node.await_training()
+        port = int(node.http.rpartition(":")[2])
+        thief = swarm.enter(socket.create_server(("::1", port), family=socket.AF_INET6))
+
+        hogwild("stop", f"localhost:{port}")
+        node.assert_ends()
+        thief.setblocking(False)
+        with pytest.raises(BlockingIOError):
+            thief.accept()
