@@ -2,9 +2,11 @@
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
+#include <openssl/core_names.h>
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
+#include <openssl/kdf.h>
 #include <openssl/rand.h>
 #include <sys/stat.h>
 
@@ -45,13 +47,39 @@ std::optional<Secret> decode_key(std::string_view text) {
   return secret;
 }
 
-/// Derives the root key, HMAC(salt, secret), and the public id, which is the start of HMAC(root,
+/// Runs one step of HKDF with SHA-256 on `key`. `input` is the step's parameter `input_name`.
+Secret run_hkdf(int mode, std::span<const std::byte> key, const char* input_name,
+                std::span<const std::byte> input) {
+  static EVP_KDF* const hkdf = ::EVP_KDF_fetch(nullptr, OSSL_KDF_NAME_HKDF, nullptr);
+  const auto make_parameter = [](const char* name, std::span<const std::byte> bytes) {
+    // OpenSSL only reads the bytes.
+    return ::OSSL_PARAM_construct_octet_string(name, const_cast<std::byte*>(bytes.data()),
+                                               bytes.size());
+  };
+  char digest[] = OSSL_DIGEST_NAME_SHA2_256;
+  const OSSL_PARAM parameters[] = {
+      ::OSSL_PARAM_construct_utf8_string(OSSL_KDF_PARAM_DIGEST, digest, 0),
+      ::OSSL_PARAM_construct_int(OSSL_KDF_PARAM_MODE, &mode),
+      make_parameter(OSSL_KDF_PARAM_KEY, key), make_parameter(input_name, input),
+      ::OSSL_PARAM_construct_end()};
+
+  Secret output;
+  EVP_KDF_CTX* const context = ::EVP_KDF_CTX_new(hkdf);
+  [[maybe_unused]] const int done = ::EVP_KDF_derive(
+      context, reinterpret_cast<unsigned char*>(output.data()), output.size(), parameters);
+  assert(done == 1);
+  ::EVP_KDF_CTX_free(context);  // Wipes its copy of the key.
+  return output;
+}
+
+/// Derives the root key with HKDF-Extract, and the public id, which is the start of HMAC(root,
 /// label).
 ClusterKey derive_cluster_key(const Secret& secret) {
   constexpr std::string_view kSalt = "hogwild cluster key";
   constexpr std::string_view kIdLabel = "hogwild key id";
   ClusterKey key;
-  key.root = hmac_sha256(std::as_bytes(std::span(kSalt)), secret);
+  key.root = run_hkdf(EVP_KDF_HKDF_MODE_EXTRACT_ONLY, secret, OSSL_KDF_PARAM_SALT,
+                      std::as_bytes(std::span(kSalt)));
   const auto id = hmac_sha256(key.root, std::as_bytes(std::span(kIdLabel)));
   std::memcpy(&key.id, id.data(), sizeof key.id);
   return key;
@@ -112,6 +140,11 @@ std::array<std::byte, 32> hmac_sha256(std::span<const std::byte> key,
              reinterpret_cast<unsigned char*>(code.data()), nullptr);
   assert(done != nullptr);
   return code;
+}
+
+std::array<std::byte, ClusterKey::kBytes> ClusterKey::expand(
+    std::span<const std::byte> info) const {
+  return run_hkdf(EVP_KDF_HKDF_MODE_EXPAND_ONLY, root, OSSL_KDF_PARAM_INFO, info);
 }
 
 void wipe(std::span<std::byte> bytes) { ::OPENSSL_cleanse(bytes.data(), bytes.size()); }

@@ -46,6 +46,9 @@ struct ClusterKey {
   ClusterKey& operator=(const ClusterKey&) = default;
   ~ClusterKey() { wipe(root); }
   friend bool operator==(const ClusterKey&, const ClusterKey&) = default;
+
+  /// Derives the key for the purpose `info` with HKDF-Expand. REQUIRES: info.size() <= 1024.
+  [[nodiscard]] std::array<std::byte, kBytes> expand(std::span<const std::byte> info) const;
 };
 
 /// The cluster keys of a node. The first key encrypts, and all keys decrypt.

@@ -93,19 +93,18 @@ void SecureChannel::forget_derived_keys() {
 
 SecureChannel::DerivedKey SecureChannel::derive_key(const ClusterKey& key, std::uint64_t sender,
                                                     Lane lane, std::uint32_t generation) const {
-  // HKDF-Expand (RFC 5869) of these fields, with their sizes in bytes:
+  // The info of HKDF-Expand has these fields, with their sizes in bytes:
   //
   //     version:1 lane:1 generation:4 sender:8 cluster_name
   //
   // The only variable-length field comes last, so different inputs give different bytes.
-  std::vector<std::byte> info(14 + cluster_.size() + 1);
+  std::vector<std::byte> info(14 + cluster_.size());
   info[0] = std::byte{protocol_version()};
   info[1] = static_cast<std::byte>(lane);
   std::memcpy(info.data() + 2, &generation, sizeof generation);
   std::memcpy(info.data() + 6, &sender, sizeof sender);
   std::memcpy(info.data() + 14, cluster_.data(), cluster_.size());
-  info.back() = std::byte{1};  // The counter of HKDF-Expand's first and only block.
-  return {key.id, generation, hmac_sha256(key.root, info)};
+  return {key.id, generation, key.expand(info)};
 }
 
 bool SecureChannel::encrypt_datagram(Channel channel, std::uint64_t recipient, ByteView payload,

@@ -1,6 +1,7 @@
 #include "daemon/core/cluster_key.hpp"
 
 #include <fcntl.h>
+#include <fmt/format.h>
 #include <malloc.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -39,6 +40,16 @@ BOOST_AUTO_TEST_CASE(hmac_matches_the_rfc_test_vector) {
   BOOST_TEST(std::to_integer<int>(code[0]) == 0x5b);
   BOOST_TEST(std::to_integer<int>(code[1]) == 0xdc);
   BOOST_TEST(std::to_integer<int>(code[31]) == 0x43);
+}
+
+// The expected bytes were computed with Python's hmac module, by the formulas of RFC 5869.
+BOOST_AUTO_TEST_CASE(keys_are_derived_with_hkdf) {
+  const ClusterKey key = parse_keys(kZeros)->front();
+  const std::string info = "info";
+  BOOST_TEST(fmt::format("{:02x}", fmt::join(key.root, "")) ==
+             "3b58f84f007c27925bc98163180d73604d40f9ea989f15564177c25f34fa538e");
+  BOOST_TEST(fmt::format("{:02x}", fmt::join(key.expand(std::as_bytes(std::span(info))), "")) ==
+             "4960220b2a0a50df017596bd229d3d92494c5770b27a56a7ee5a93af3436b01d");
 }
 
 BOOST_AUTO_TEST_CASE(generated_keys_can_be_parsed_and_differ) {
