@@ -53,7 +53,7 @@ jobs:
       packages: write # the image
       id-token: write # PyPI's trusted publishing
     steps:
-      - uses: actions/download-artifact@v5
+      - uses: actions/download-artifact@v5.0.0
         with:
           path: artifacts
       - name: Collect the files of both architectures
@@ -79,4 +79,4 @@ jobs:
           buildah manifest push --all hogwild "docker://$REGISTRY/${GITHUB_REPOSITORY,,}:${GITHUB_REF_NAME#v}"
       - name: Upload the wheels
         if: vars.PUBLISH_TO_PYPI == 'true'
-        uses: pypa/gh-action-pypi-publish@release/v1
+        uses: pypa/gh-action-pypi-publish@v1.14.1
