@@ -327,9 +327,11 @@ class LocalCluster {
   int start_nodes() {
     // From here on, wait() receives these signals.
     ::sigemptyset(&signals_);
-    for (const int signal : {SIGCHLD, SIGINT, SIGTERM}) ::sigaddset(&signals_, signal);
-    // Linux queues a blocked signal even if it is ignored, which would defeat nohup.
-    if (!is_sighup_ignored()) ::sigaddset(&signals_, SIGHUP);
+    for (const int signal : {SIGCHLD, SIGTERM}) ::sigaddset(&signals_, signal);
+    for (const int signal : {SIGINT, SIGHUP}) {
+      // Linux queues a blocked signal even if it is ignored, which would defeat nohup.
+      if (!is_signal_ignored(signal)) ::sigaddset(&signals_, signal);
+    }
     ::sigprocmask(SIG_BLOCK, &signals_, &previous_mask_);
 
     for (std::size_t i = 0; i < nodes_.size(); ++i) {

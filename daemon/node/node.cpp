@@ -75,6 +75,7 @@ Node::Node(NodeOptions options, NodeHooks hooks, KeyRing keys,
       services_{.context = context_, .loader{context_, std::move(inputs)}},
       backend_(std::make_unique<NodeBackend>(services_)),
       suspended_time_(total_suspended_time()) {
+  add_daemon_signals(signals_);
   open_ports();
   init_name_and_directories();
   create_core(std::move(keys));

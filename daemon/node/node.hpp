@@ -100,7 +100,7 @@ class Node {
   // Signals
   /// Must be initialized before signals_ replaces the SIGHUP handler.
   Terminal terminal_;
-  boost::asio::signal_set signals_{context_.io, SIGTERM, SIGINT, SIGHUP};
+  boost::asio::signal_set signals_{context_.io};
   InterruptTracker interrupts_;
   // Event loop
   Coroutine end_ = run_to_end();

@@ -45,14 +45,20 @@ void set_sighup_blocked(bool is_blocked) {
   ::pthread_sigmask(is_blocked ? SIG_BLOCK : SIG_UNBLOCK, &sighup, nullptr);
 }
 
-bool is_sighup_ignored() {
-  struct sigaction hang_up {};
-  ::sigaction(SIGHUP, nullptr, &hang_up);
-  return hang_up.sa_handler == SIG_IGN;
+bool is_signal_ignored(int signal) {
+  struct sigaction action {};
+  ::sigaction(signal, nullptr, &action);
+  return action.sa_handler == SIG_IGN;
+}
+
+void add_daemon_signals(boost::asio::signal_set& signals) {
+  signals.add(SIGTERM);
+  signals.add(SIGHUP);
+  if (!is_signal_ignored(SIGINT)) signals.add(SIGINT);
 }
 
 Terminal::Terminal() {
-  if (is_sighup_ignored()) return;
+  if (is_signal_ignored(SIGHUP)) return;
 
   descriptor_ = ::open("/dev/tty", O_RDONLY | O_NOCTTY | O_CLOEXEC);
   if (descriptor_ < 0) descriptor_ = STDERR_FILENO;

@@ -22,6 +22,7 @@
 #include <sys/types.h>
 
 #include <boost/asio/io_context.hpp>
+#include <boost/asio/signal_set.hpp>
 #include <chrono>
 #include <functional>
 #include <optional>
@@ -42,8 +43,12 @@ void exit_with_parent();
 /// signal stays pending, so a process can postpone it until it has installed a handler.
 void set_sighup_blocked(bool is_blocked);
 
-/// Returns true if this process ignores SIGHUP, as it does under nohup.
-[[nodiscard]] bool is_sighup_ignored();
+/// Returns true if this process ignores `signal`. nohup ignores SIGHUP, and a script starts its
+/// background commands with SIGINT ignored.
+[[nodiscard]] bool is_signal_ignored(int signal);
+
+/// Adds SIGTERM and SIGHUP to `signals`, and SIGINT unless this process ignores it.
+void add_daemon_signals(boost::asio::signal_set& signals);
 
 /// The terminal that started this process. Its state shows whether a SIGHUP is a real hangup or a
 /// request to reload.

@@ -67,13 +67,15 @@ ModelServer::ModelServer(ServeOptions options, LoadedModel model, Logging& log)
       log_(log),
       model_(std::move(model)),
       started_at_(wall_now()),
-      signals_(io_, SIGINT, SIGTERM, SIGHUP),
+      signals_(io_),
       server_(io_,
               {.certificate = options_.http_cert,
                .key = options_.http_key,
                .max_connections = http::claim_connections(/*wanted=*/4096, /*other_files=*/128)},
               *this),
       workers_(options_.threads) {
+  add_daemon_signals(signals_);
+
   http::AccessPolicy access{.token = {}, .hosts = options_.http_hosts};
   access.hosts.push_back(host_name());
   access.hosts.push_back(options_.http.host);

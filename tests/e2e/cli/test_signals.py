@@ -1,11 +1,13 @@
 """Single-process commands, in cases that a transcript cannot express: signals, terminals, memory and binary input."""
 
 import fcntl
+import functools
 import os
 import pathlib
 import re
 import shlex
 import shutil
+import signal
 import struct
 import subprocess
 import sys
@@ -123,6 +125,27 @@ def test_two_signals_do_not_lose_the_model(swarm, data, command, first, second):
     output = process.communicate(timeout=LIMIT_SECONDS)
     assert process.returncode in (128 + first, 128 + second), output
     assert list(out.rglob("model.bin")), output
+
+
+@pytest.mark.parametrize("name", ["train", "local", "node", "serve"])
+def test_sigint_is_ignored_if_it_was_ignored_at_the_start(swarm, data, model, name):
+    job = ["--train", data, *SGD, "--epochs", 1000000, "--out", swarm.directory / "out"]
+    hogwild("train", data, "--model", model)
+    arguments, is_running = {
+        "train": (job, "train_loss"),
+        "local": ([2, "--first-port", 0, "--rate", 4000, *job], "train_loss"),
+        "node": ([*ANY_PORTS, "--rate", 4000, *job], "event=evaluation"),
+        "serve": ([model, "--http", "127.0.0.1:0"], "/v1/predict"),
+    }[name]
+    ignore_sigint = functools.partial(signal.signal, SIGINT, signal.SIG_IGN)
+    process = swarm.spawn(name, *arguments, stderr=subprocess.STDOUT, preexec_fn=ignore_sigint)
+    assert any(is_running in line for line in process.stdout)
+
+    # The first signal that has an effect sets the exit code.
+    deliver(process, SIGINT)
+    deliver(process, SIGTERM)
+    output = process.communicate(timeout=LIMIT_SECONDS)
+    assert process.returncode == (0 if name == "serve" else 128 + SIGTERM), output
 
 
 @pytest.mark.timing
