@@ -48,7 +48,8 @@ enum class WaitReason {
   kPeers,         ///< Other members are not ready yet.
   kRunState,      ///< The state or the rows of a run have not arrived yet.
   kTrainingData,  ///< No member has training data.
-  kFile           ///< A training file cannot be read at the moment.
+  kFile,          ///< A training file cannot be read at the moment.
+  kDiskSpace      ///< The result cannot be written, because the disk is full.
 };
 
 /// The JSON names of the NodeState values, in the order of the enum.
@@ -57,8 +58,9 @@ inline constexpr std::string_view kNodeStates[] = {"starting",  "loading",   "wa
 /// The JSON names of the MemberState values, in the order of the enum.
 inline constexpr std::string_view kMemberStates[] = {"alive", "suspect", "dead", "left"};
 /// The JSON names of the WaitReason values, in the order of the enum.
-inline constexpr std::string_view kWaitReasons[] = {
-    "loading", "join", "job", "more_nodes", "peers", "run_state", "training_data", "file"};
+inline constexpr std::string_view kWaitReasons[] = {"loading",       "join",  "job",
+                                                    "more_nodes",    "peers", "run_state",
+                                                    "training_data", "file",  "disk_space"};
 /// Returns the JSON names of all values of the argument's enum type, indexed by value.
 constexpr std::span<const std::string_view> enum_names(NodeState) { return kNodeStates; }
 /// Returns the JSON names of all WaitReason values, indexed by value.

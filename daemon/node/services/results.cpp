@@ -67,7 +67,7 @@ struct FinalModelJob {
   std::map<std::filesystem::path, std::filesystem::file_time_type> earlier_files;
   sgd::ArrayPool pass_vectors;
   Logging& log;
-  const std::atomic<bool>& is_leaving;
+  ResultWriter::FullDiskPolicy full_disk_policy;
 
   /// Writes the model and the table of evaluations. On a full disk, it retries until the node
   /// leaves.
@@ -79,11 +79,7 @@ struct FinalModelJob {
     const sgd::LinearModel model =
         sgd::to_linear_model(std::move(state), *spec, *rule, order.get(), options.learn.threads);
 
-    ResultWriter writer(
-        options,
-        {.on_first_wait = [this](const std::string& reason) { warn_of_full_disk(reason); },
-         .should_wait = [this] { return !is_leaving; }},
-        options.learn.threads, options.name);
+    ResultWriter writer(options, full_disk_policy, options.learn.threads, options.name);
     // The writer does not replace a user's file that is newer than this run.
     writer.write_model(
         model, *spec, evaluation, outcome,
@@ -94,13 +90,6 @@ struct FinalModelJob {
       warn_of_kept_file(path, outcome, options.out, log);
     }
     return writer.result();
-  }
-
-  void warn_of_full_disk(const std::string& reason) const {
-    const std::string hint = fmt::format(
-        "free some space; this node keeps retrying, and serves the model at {}/v1/model.bin",
-        options.http_url());
-    log.warning("disk_full", {{"reason", reason}, {"hint", hint}});
   }
 
   /// Returns true if a file exists at `path`, and is not the one from before the run.
@@ -244,6 +233,9 @@ void RunResults::export_model(std::shared_ptr<const sgd::FeatureIndex> order) {
 void RunResults::write_model(sgd::ModelState state,
                              std::shared_ptr<const sgd::FeatureIndex> order) {
   const sgd::Run& run = context_.run();
+  const auto report_full_disk = [this](const std::string& error) {
+    post_task(context_.io, [this, error] { on_full_disk(error); });
+  };
   FinalModelJob job{.state = std::move(state),
                     .order = std::move(order),
                     .spec = run.state()->shared_spec(),
@@ -255,7 +247,8 @@ void RunResults::write_model(sgd::ModelState state,
                     .earlier_files = earlier_files_,
                     .pass_vectors = run.state()->pass_vectors(),
                     .log = context_.log,
-                    .is_leaving = context_.is_leaving};
+                    .full_disk_policy = {.on_first_wait = report_full_disk,
+                                         .should_wait = [this] { return !context_.is_leaving; }}};
   // An idle node that has not opened --out builds the model, but writes no files.
   if (!has_opened_directory()) job.options.out.clear();
 
@@ -278,7 +271,16 @@ NodeOptions RunResults::make_writer_options() const {
   return options;
 }
 
+void RunResults::on_full_disk(const std::string& error) {
+  full_disk_error_ = error;
+  const std::string hint = fmt::format(
+      "free some space; this node keeps retrying, and serves the model at {}/v1/model.bin",
+      context_.options.http_url());
+  context_.log.warning("disk_full", {{"reason", error}, {"hint", hint}});
+}
+
 void RunResults::on_model_written(SavedResult saved) {
+  full_disk_error_.reset();
   saved_ = std::move(saved);
   for (const std::string& error : saved_.errors) fail_export(error);
   if (saved_.is_rescued) context_.log.warning("model_rescued", {{"file", saved_.paths.model}});

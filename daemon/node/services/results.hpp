@@ -62,6 +62,10 @@ class RunResults {
   [[nodiscard]] NodeReport build_short_report() const;
   /// Returns the places of the model and of report.html, once they are written.
   [[nodiscard]] const ResultPaths& paths() const { return saved_.paths; }
+  /// Returns the error of the last attempt, while the model waits for room on the disk.
+  [[nodiscard]] const std::optional<std::string>& full_disk_error() const {
+    return full_disk_error_;
+  }
   /// Returns the model's most important features. Empty until the model is exported.
   [[nodiscard]] const std::vector<http::FeatureEffect>& effects() const {
     return saved_.names.effects;
@@ -82,6 +86,7 @@ class RunResults {
 
  private:
   void write_model(sgd::ModelState state, std::shared_ptr<const sgd::FeatureIndex> order);
+  void on_full_disk(const std::string& error);
   void on_model_written(SavedResult saved);
   void fail_export(const std::string& reason);
   void choose_uploader();
@@ -105,6 +110,7 @@ class RunResults {
   std::optional<http::Uploader> uploader_;  ///< Set while files are being sent.
   http::UploadOutcome upload_;
   SavedResult saved_;
+  std::optional<std::string> full_disk_error_;
   /// True if the run already had its result when this process entered it.
   bool is_result_old_ = false;
   /// True if --out has the logs and reports of that same result, which must not be replaced.

@@ -9,7 +9,7 @@
 //   Checkpointer      saves snapshots of the run in --state
 //   TimelineRecorder  records the throughput of each member, and the changes of the cluster
 //   RunResults        exports the model, writes the reports, and uploads them
-//   WaitMonitor       explains and logs why the node is not training yet
+//   WaitMonitor       explains and logs what the node is waiting for
 //   ProgressMonitor   logs how far a long stage is
 //
 // In a typical run, DataLoader loads the rows, and the node creates or joins a run. Trainer works
@@ -39,11 +39,11 @@ struct NodeServices {
   AddressMonitor address_monitor{context, transport};
   DataLoader loader;
   ProgressMonitor progress_monitor{context, loader};
-  WaitMonitor wait_monitor{context, seeds, loader};
   Trainer trainer{context, transport};
   Checkpointer checkpointer{context};
   TimelineRecorder timeline{context};
   RunResults results{context, timeline};
+  WaitMonitor wait_monitor{context, seeds, loader, results};
 };
 
 }  // namespace hogwild::daemon

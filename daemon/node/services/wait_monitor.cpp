@@ -80,6 +80,9 @@ std::string WaitMonitor::describe_join_failure() const {
 std::optional<WaitStatus> WaitMonitor::status() const {
   using Reason = http::WaitReason;
   const sgd::Run& run = context_.run();
+  if (const auto& error = results_.full_disk_error()) {
+    return WaitStatus{Reason::kDiskSpace, "disk space; " + *error};
+  }
   if (const auto file = loader_.read_monitor().unreadable_file()) {
     return WaitStatus{Reason::kFile, "a training file; " + *file};
   }

@@ -6,11 +6,12 @@
 #include "daemon/node/context/node_context.hpp"
 #include "daemon/node/context/seeds.hpp"
 #include "daemon/node/services/data_loader.hpp"
+#include "daemon/node/services/results.hpp"
 #include "http/api/types.hpp"
 
 namespace hogwild::daemon {
 
-/// Describes why a node cannot train yet, both for programs and for users.
+/// Describes what a node is waiting for, both for programs and for users.
 struct WaitStatus {
   /// The machine-readable reason.
   http::WaitReason reason;
@@ -25,10 +26,11 @@ struct WaitStatus {
 /// Thread safety: network thread only.
 class WaitMonitor {
  public:
-  /// Creates a monitor that queries `seeds` for the progress of joining, and `loader` for the
-  /// progress of loading data. All arguments must outlive it.
-  WaitMonitor(NodeContext& context, const SeedJoiner& seeds, const DataLoader& loader)
-      : context_(context), seeds_(seeds), loader_(loader) {}
+  /// Creates a monitor that queries `seeds` for the progress of joining, `loader` for that of
+  /// loading data, and `results` for that of saving the model. All arguments must outlive it.
+  WaitMonitor(NodeContext& context, const SeedJoiner& seeds, const DataLoader& loader,
+              const RunResults& results)
+      : context_(context), seeds_(seeds), loader_(loader), results_(results) {}
 
   /// Starts to poll once per second. Logs the wait when it changes and every 30 s.
   void start();
@@ -51,6 +53,7 @@ class WaitMonitor {
   NodeContext& context_;
   const SeedJoiner& seeds_;
   const DataLoader& loader_;
+  const RunResults& results_;
   std::chrono::nanoseconds cpu_time_{};  ///< The CPU time of the other threads at the last poll.
   std::uint64_t loaded_ = 0;             ///< The progress of the loader at the last poll.
   std::string logged_text_;

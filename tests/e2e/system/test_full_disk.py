@@ -42,6 +42,8 @@ def test_a_node_serves_its_model_until_the_disk_has_room(swarm):
     filler = mount_full_disk(swarm, "node")
     node = swarm.start("node", *DATA, "--epochs", 1)
     node.await_log("event=disk_full .*No space left")
+    assert node.status()["node"]["wait_reason"] == "disk_space"
+    assert re.search(r"waiting +for disk space; .*model.bin: .*No space left", node.text("/"))
     _, _, served = node.request("/v1/model.bin", headers=node.authorization())
     filler.unlink()
     node.assert_ends()
