@@ -52,6 +52,20 @@ std::string encode_forbidden_characters(std::string_view target) {
   return encoded;
 }
 
+/// Removes any USER:PASSWORD@ from the front of `authority`. Returns it as the value of a header
+/// for Basic authentication (RFC 7617), or an empty string if there is none.
+std::string take_authorization(std::string_view& authority) {
+  const auto at = authority.rfind('@');
+  if (at == std::string_view::npos) return {};
+  std::string credentials(authority.substr(0, at));
+  authority.remove_prefix(at + 1);
+
+  // Like curl, accept a user without a password, and a password that is not percent-encoded.
+  if (!credentials.contains(':')) credentials += ':';
+  if (const auto encoded = urls::make_pct_string_view(credentials)) credentials = encoded->decode();
+  return "Basic " + absl::Base64Escape(credentials);
+}
+
 }  // namespace
 
 // ── Hosts and ports ──
@@ -122,7 +136,7 @@ UrlParts::UrlParts(std::string_view text) {
     text.remove_prefix(end + 3);
   }
 
-  // Search for the end of the authority only after any '@': a proxy password may contain '?'.
+  // Search for the end of the authority only after any '@': a password may contain '?'.
   // Without an '@', npos + 1 wraps around to 0.
   const auto user_end = text.substr(0, text.find('/')).rfind('@');
   authority = text.substr(0, text.find_first_of("/?", user_end + 1));
@@ -133,9 +147,19 @@ bool UrlParts::is_tls() const { return ascii_iequal(scheme, "https"); }
 
 bool UrlParts::is_http() const { return is_tls() || ascii_iequal(scheme, "http"); }
 
+std::string_view find_credentials(std::string_view text) {
+  const auto at = text.rfind('@');
+  if (at == std::string_view::npos) return {};
+  text = text.substr(0, at);
+  const auto scheme_end = text.find("://");
+  return scheme_end == std::string_view::npos ? text : text.substr(scheme_end + 3);
+}
+
+std::string Url::text() const { return (is_tls ? "https://" : "http://") + authority() + path; }
+
 std::string Url::authority() const {
-  const std::string text = server.text();
-  return server.port == default_port_for(is_tls) ? text.substr(0, text.rfind(':')) : text;
+  const std::string address = server.text();
+  return server.port == default_port_for(is_tls) ? address.substr(0, address.rfind(':')) : address;
 }
 
 std::string Url::target(std::string_view name) const {
@@ -143,28 +167,30 @@ std::string Url::target(std::string_view name) const {
 }
 
 std::string Url::link(std::string_view name) const {
-  return (is_tls ? "https://" : "http://") + authority() + target(name);
+  return text() + '/' + urls::encode(name, urls::unreserved_chars);
 }
 
 std::expected<Url, std::string> parse_url(std::string_view text) {
-  const UrlParts parts(text);
+  UrlParts parts(text);
   if (!parts.is_http()) return std::unexpected("it must begin with http:// or https://");
-  if (text.contains('?') || text.contains('#')) {
+  const std::string authorization = take_authorization(parts.authority);
+  if (parts.authority.contains('#') || parts.rest.find_first_of("?#") != std::string_view::npos) {
     return std::unexpected("it must not contain '?' or '#'");
   }
   if (parts.authority.empty()) return std::unexpected("it has no host");
-  if (parts.authority.contains('@')) {
-    return std::unexpected("it must not contain a user name or password");
-  }
 
   const auto server = parse_destination(parts.authority, default_port_for(parts.is_tls()));
+  if (!server && parts.rest.contains('@')) return std::unexpected("write '/' in a password as %2F");
   if (!server) return std::unexpected(server.error());
   if (!urls::parse_path(parts.rest)) {
     return std::unexpected("spaces and special characters in its path must be percent-encoded");
   }
 
   const auto trimmed_path = parts.rest.substr(0, parts.rest.find_last_not_of('/') + 1);
-  return Url{.is_tls = parts.is_tls(), .server = *server, .path = std::string(trimmed_path)};
+  return Url{.is_tls = parts.is_tls(),
+             .server = *server,
+             .path = std::string(trimmed_path),
+             .authorization = authorization};
 }
 
 std::optional<std::string_view> RequestTarget::find(std::string_view name) const {
@@ -260,21 +286,15 @@ std::pair<std::string_view, std::string_view> get_first_env(
 }
 
 /// Parses a proxy of the form [http://][USER:PASSWORD@]HOST[:PORT].
-std::expected<Proxy, std::string> parse_proxy(const UrlParts& url) {
+std::expected<Proxy, std::string> parse_proxy(UrlParts url) {
   if (!url.scheme.empty() && !ascii_iequal(url.scheme, "http")) {
     return std::unexpected("only proxies at http:// are supported");
   }
 
-  // Without an '@', npos + 1 wraps around to 0, and the whole authority is the server.
-  const auto at = url.authority.rfind('@');
-  const auto server = parse_destination(url.authority.substr(at + 1), kDefaultProxyPort);
+  const std::string authorization = take_authorization(url.authority);
+  const auto server = parse_destination(url.authority, kDefaultProxyPort);
   if (!server) return std::unexpected(server.error());
-  if (at == std::string_view::npos) return Proxy{*server};
-
-  // Like curl, accept a password that is not percent-encoded.
-  std::string credentials(url.authority.substr(0, at));
-  if (const auto encoded = urls::make_pct_string_view(credentials)) credentials = encoded->decode();
-  return Proxy{*server, "Basic " + absl::Base64Escape(credentials)};
+  return Proxy{*server, authorization};
 }
 
 }  // namespace

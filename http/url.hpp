@@ -51,12 +51,20 @@ struct UrlParts {
   std::string_view rest;       ///< The path and query. It is empty, or begins with '/' or '?'.
 };
 
+/// Returns the user name and password in `text`, which may be a malformed URL: everything between
+/// the scheme and the last '@'. The result views `text`, and is empty if there is no '@'.
+[[nodiscard]] std::string_view find_credentials(std::string_view text);
+
 /// A validated http:// or https:// base URL, below which files are uploaded.
 struct Url {
   bool is_tls = false;
   HostPort server;
   std::string path;  ///< The path without a trailing slash, so "" for the root.
+  /// The value of the Authorization header, or empty. The functions below never include it.
+  std::string authorization{};
 
+  /// Returns the URL without its user name and password, for messages.
+  [[nodiscard]] std::string text() const;
   /// Returns "host:port" for the Host header, without the port if it is the scheme's default.
   [[nodiscard]] std::string authority() const;
   /// Returns the request target "PATH/NAME" for the file `name`, which is percent-encoded.
@@ -65,8 +73,8 @@ struct Url {
   [[nodiscard]] std::string link(std::string_view name) const;
 };
 
-/// Parses an http:// or https:// URL. Returns an error message if it is malformed, or has user
-/// information, a query or a fragment.
+/// Parses an http:// or https:// URL, which may have USER:PASSWORD@ before its host. Returns an
+/// error message if it is malformed, or has a query or a fragment. The message never quotes `text`.
 [[nodiscard]] std::expected<Url, std::string> parse_url(std::string_view text);
 
 /// The percent-decoded path and query of an HTTP request. They contain no control characters.

@@ -172,7 +172,7 @@ print_data_settings() {
   done
 }
 
-# Writes the cluster key and a new HTTP token into $overlay, readable only by this user.
+# Writes the cluster key, a new HTTP token and the upload URL into $overlay, readable only by this user.
 write_secrets() (
   umask 077
   if [ -n "${HOGWILD_KEY_FILE:-}" ]; then
@@ -181,6 +181,7 @@ write_secrets() (
     head -c 32 /dev/urandom | base64 >"$overlay/cluster.key"
   fi
   head -c 32 /dev/urandom | base64 >"$overlay/http.token"
+  printf %s "$upload" >"$overlay/upload.url"
 )
 
 # Prints $IMAGE as the fields of an image in a kustomization: its name, and its digest or its tag.
@@ -211,6 +212,7 @@ secretGenerator:
     files:
       - cluster.key
       - http.token
+      - upload.url
 images:
   - name: hogwild
 $(print_image_fields)
@@ -236,6 +238,18 @@ print_cpu_patch() {
       - op: replace
         path: /spec/template/spec/containers/0/resources/requests/cpu
         value: "$HOGWILD_THREADS"
+YAML
+}
+
+# Prints a patch that takes HOGWILD_UPLOAD from the Secret, for a URL with a password.
+print_upload_patch() {
+  cat <<YAML
+  - target:
+      kind: StatefulSet
+    patch: |-
+      - op: add
+        path: /spec/template/spec/containers/0/env/-
+        value: {name: HOGWILD_UPLOAD, valueFrom: {secretKeyRef: {name: hogwild-secrets, key: upload.url}}}
 YAML
 }
 
@@ -267,9 +281,10 @@ write_overlay() {
     print_kustomization_head
     print_setting HOGWILD_EXPECT "${HOGWILD_EXPECT:-$replicas}"
     print_setting HOGWILD_LOG_LEVEL "$level"
-    print_setting HOGWILD_UPLOAD "$upload"
+    print_setting HOGWILD_UPLOAD "$public_upload"
     print_data_settings
     cat "$scratch/settings"
+    if [ "$public_upload" != "$upload" ]; then print_upload_patch; fi
     if [ -n "${HOGWILD_THREADS:-}" ]; then print_cpu_patch; fi
     if [ -n "${DATA_CLAIM:-}" ]; then print_volume_patch; fi
   } >"$overlay/kustomization.yaml"
@@ -409,6 +424,7 @@ deploy() {
   mode=$1
   replicas=$2
   level=$3
+  public_upload=$(printf %s "$upload" | sed 's|^\([A-Za-z]*://\)\{0,1\}.*@|\1...@|') # without any password
 
   check_kubectl
   check_data
@@ -416,7 +432,7 @@ deploy() {
   refuse_second_deployment
   write_overlay
 
-  say "Deploying $replicas pods of $IMAGE to context $context, namespace $(print_namespace); upload: $upload"
+  say "Deploying $replicas pods of $IMAGE to context $context, namespace $(print_namespace); upload: $public_upload"
   kube apply --kustomize "$overlay" || die 1 "kubectl apply failed (to delete the resources that it created, run: $down_command)"
   rm -rf -- "$overlay"
 

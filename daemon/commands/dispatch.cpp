@@ -206,9 +206,19 @@ int flush_command_output(Command command, int exit_code) {
   return kFailed;
 }
 
+/// Overwrites the user name and password in an `argument` of main(), as curl does. All users can
+/// read the command line of this process, and of the processes that it forks.
+void erase_credentials(char* argument) {
+  const std::string_view text = argument;
+  const std::string_view secret = text.contains("://") ? http::find_credentials(text) : "";
+  if (!secret.empty()) std::fill_n(argument + (secret.data() - argument), secret.size(), '*');
+}
+
 /// Parses the arguments of main() and the environment, runs the command, and returns its exit code.
 int run_command_line(int count, char** arguments) {
   const std::vector<std::string> args(arguments + 1, arguments + count);
+  std::ranges::for_each(std::span(arguments, static_cast<std::size_t>(count)), erase_credentials);
+
   // An error in the options must already respect --log-format json, so look for that flag first.
   use_json_errors = has_json_log_format(args);
   std::vector<std::string> environment;

@@ -267,12 +267,12 @@ class LocalCluster {
                                     options_.mode == NodeMode::kSync ? "sync" : "async",
                                     sgd::format_count(thread_count(0), "thread"),
                                     shorten_path(options_.learn.train)));
-    if (!options_.upload.empty()) {
+    if (options_.upload) {
       const char* const files =
           options_.upload_model ? "The model, statistics and logs" : "Statistics and logs";
       print_prose(stdout,
                   fmt::format("{} will be uploaded to {}; use --upload none to prevent that", files,
-                              options_.upload));
+                              options_.upload->text()));
     }
     std::fflush(stdout);
   }

@@ -84,7 +84,7 @@ int run_report(ReportOptions options) {
     if (!written) return report_error("report", written.error(), kFailed);
   }
 
-  if (!options.upload.empty()) return upload_saved_run(options, report);
+  if (options.upload) return upload_saved_run(options, report);
   if (options.format == OutputFormat::kJson) {
     print_to(stdout, "{}", *text);
   } else {

@@ -511,7 +511,7 @@ NodeReport make_train_report(const TrainJob& job, const sgd::TrainedModel& train
 /// job. Returns false if the reports cannot be written again, with the links.
 bool upload_if_requested(const TrainJob& job, NodeReport& report) {
   const TrainOptions& options = job.options;
-  if (options.upload.empty() || Interruption::is_requested()) return true;
+  if (!options.upload || Interruption::is_requested()) return true;
   std::fflush(stdout);
   Interruption::remove_handlers();  // All files are saved, so a signal may now end the process.
 
@@ -524,7 +524,10 @@ bool upload_if_requested(const TrainJob& job, NodeReport& report) {
   if (job.prints_text(0)) print_links(outcome);
   if (!outcome.first_error.empty()) {
     log_upload_failure(options, outcome, make_event_sink(job, use_json_errors ? stderr : nullptr));
-    if (!use_json_errors) print_upload_errors("train", outcome);
+    if (!use_json_errors) {
+      print_upload_errors("train", outcome);
+      print_to(stderr, "To retry, run: {}\n", format_upload_command(options));
+    }
   }
 
   return rewrite_reports("train", options, report) == kDone;

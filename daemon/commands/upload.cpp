@@ -16,7 +16,7 @@ namespace hogwild::daemon {
 
 http::UploadOutcome upload_results(const ResultOptions& options, NodeReport& report,
                                    const std::function<void(UploadPlan&)>& on_start) {
-  report.upload = {options.upload, {}};
+  report.upload = {options.upload->text(), {}};
   http::UploadOutcome outcome;
   if (auto plan = plan_upload(options, report)) {
     on_start(*plan);
@@ -37,7 +37,7 @@ void print_upload_start(const ResultOptions& options, const UploadPlan& plan) {
   print_prose(
       stderr,
       fmt::format("sending {} files of {} ({}) to {}{}", plan.files.size(), options.out.string(),
-                  http::format_si(static_cast<double>(plan.bytes), "B"), options.upload,
+                  http::format_si(static_cast<double>(plan.bytes), "B"), options.upload->text(),
                   proxy ? " through the proxy " + proxy->server.text() : ""));
 }
 

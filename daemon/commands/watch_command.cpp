@@ -26,6 +26,7 @@
 #include "http/api/text_views.hpp"
 #include "http/client/client.hpp"
 #include "http/util/json.hpp"
+#include "http/util/strings.hpp"
 #include "sgd/base/strings.hpp"
 
 namespace hogwild::daemon {
@@ -35,6 +36,7 @@ namespace json = boost::json;
 using http::format_fixed;
 using http::from_json;
 using http::to_display;
+using http::to_printable;
 
 /// The timeout for a silent node. A healthy node sends a status event every second.
 constexpr std::chrono::seconds kEventTimeout{5};
@@ -304,6 +306,8 @@ class RunWatcher {
   /// follows, unless it was printed during the run.
   void print_upload_failure() const {
     print_summary_row(stdout, {"upload", *upload_error_});
+    // A summary row would be wrapped, and could not be pasted.
+    if (retry_command_) print_to(stdout, "retry     {}\n", to_printable(*retry_command_));
     if (table_) return;
 
     EvaluationTable table(http::is_regression_task(run_end_->status.run.task));
@@ -527,7 +531,10 @@ class RunWatcher {
     for (const http::ReportFile& file : end.report.files) {
       if (file.link) print_summary_row(stdout, describe_link(file.name, *file.link));
     }
-    if (upload.error) upload_error_ = "failed: " + *upload.error;
+    if (upload.error) {
+      upload_error_ = "failed: " + *upload.error;
+      retry_command_ = upload.retry_command;
+    }
     if (awaited_uploader_ == end.status.node.id) awaited_uploader_.reset();
     is_stream_done_ = true;
   }
@@ -548,6 +555,7 @@ class RunWatcher {
   /// The id of the member that uploads, until the outcome of its upload is known.
   std::optional<std::string> awaited_uploader_;
   std::optional<std::string> upload_error_;
+  std::optional<std::string> retry_command_;  ///< Sends the files of a failed upload again.
   std::vector<http::HistoryRow> history_;
   std::optional<EvaluationTable> table_;  ///< Set once a row is printed.
   std::string live_line_;                 ///< The live line of a terminal.

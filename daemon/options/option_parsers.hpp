@@ -215,7 +215,9 @@ ParseResult<void> set_option(const OptionSpec& option, std::string_view text, Op
 template <typename T>
 boost::json::value option_to_json(const OptionSpec& option, const T& value) {
   using boost::json::string;
-  if constexpr (http::OptionalLike<T>) {
+  if constexpr (std::same_as<T, std::optional<http::Url>>) {
+    return string(value ? value->text() : "none");
+  } else if constexpr (http::OptionalLike<T>) {
     return value ? option_to_json(option, *value) : nullptr;
   } else if constexpr (std::same_as<T, sgd::InstructionSet>) {
     return string(sgd::to_string(value));
@@ -454,13 +456,13 @@ inline ParseResult<std::uint64_t> parse_bandwidth_option(const OptionSpec& optio
   return check_range(option, http::parse_bandwidth(text), "a rate such as 200Mbit or 1Gbit");
 }
 
-/// Validates the URL of --upload and strips trailing slashes. Returns "" for `none`.
-inline ParseResult<std::string> parse_upload_url(const OptionSpec&, std::string_view text) {
-  if (text == "none") return std::string();
-  if (const auto url = http::parse_url(text); !url) {
-    return std::unexpected("expected none or a URL such as https://transfer.sh: " + url.error());
-  }
-  return std::string(text.substr(0, text.find_last_not_of('/') + 1));
+/// Parses the URL of --upload. Returns std::nullopt for `none`.
+inline ParseResult<std::optional<http::Url>> parse_upload_url(const OptionSpec&,
+                                                              std::string_view text) {
+  if (text == "none") return std::nullopt;
+  const auto url = http::parse_url(text);
+  if (url) return *url;
+  return std::unexpected("expected none or a URL such as https://transfer.sh: " + url.error());
 }
 
 /// Lists the kinds of columns for a message, in the form "a, b or c".

@@ -389,9 +389,18 @@ std::optional<std::string_view> find_intended_name(std::string_view word,
   return nearest;
 }
 
+std::string hide_credentials(std::string_view url) {
+  const std::string_view secret = http::find_credentials(url);
+  if (secret.empty()) return std::string(url);
+  const auto start = static_cast<std::size_t>(secret.data() - url.data());
+  return std::string(url).replace(start, secret.size(), "...");
+}
+
 std::string sanitize_for_message(std::string_view text) {
   constexpr std::size_t kMaxLength = 200;
-  return http::to_printable(text.substr(0, kMaxLength)) + (text.size() > kMaxLength ? "..." : "");
+  // After a typo, the URL of --upload may be quoted as any other argument.
+  const std::string safe = text.contains("://") ? hide_credentials(text) : std::string(text);
+  return http::to_printable(safe.substr(0, kMaxLength)) + (safe.size() > kMaxLength ? "..." : "");
 }
 
 std::vector<RawOption> collect_options(const CommandSpec& command,

@@ -48,6 +48,9 @@ struct RawOption {
 [[nodiscard]] std::optional<std::string_view> find_intended_name(
     std::string_view word, std::span<const std::string_view> names);
 
+/// Replaces the user name and password in `url` by "...", even if it is malformed.
+[[nodiscard]] std::string hide_credentials(std::string_view url);
+
 /// Makes user input safe to print in an error message: replaces control characters with '?', and
 /// truncates the text after 200 bytes.
 [[nodiscard]] std::string sanitize_for_message(std::string_view text);

@@ -350,7 +350,8 @@ constexpr OptionSpec kOptions[] = {
      "shorter interval, less work is lost in a crash, but more is written to disk.",
      member_target<&NodeOptions::checkpoint_interval>(), ValueRange{0.1, 24 * 3600}},
     {"upload", {"URL|none", ValueKind::kUrl}, kLearning | kReportCommand, "none", {},
-     "Upload statistics and logs to this server. Each file is sent with PUT URL/NAME. The "
+     "Upload statistics and logs to this server. Each file is sent with PUT URL/NAME. If the "
+     "server needs a password, write https://USER:PASSWORD@HOST. The "
      "variables http_proxy, https_proxy and no_proxy are respected. With `train`, this option "
      "requires --out, and no logs are sent.",
      parsed_target<parse_upload_url, &ResultOptions::upload>()},

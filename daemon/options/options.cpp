@@ -101,13 +101,7 @@ std::string format_value_for_error(const OptionSpec& option, std::string_view te
   std::string value(text);
   if (option.value.kind != ValueKind::kUrl) return sanitize_for_message(value);
 
-  // Hide everything between the scheme and the last `@`, even if the URL is malformed.
-  const auto authority_start =
-      static_cast<std::size_t>(http::UrlParts(text).authority.data() - text.data());
-  if (const auto at = value.rfind('@'); at != std::string::npos) {
-    const std::size_t first = at < authority_start ? 0 : authority_start;
-    value.replace(first, at - first, "...");
-  }
+  value = hide_credentials(value);
   if (value.contains('?')) value.replace(value.find('?'), std::string::npos, "?...");
   return sanitize_for_message(value);
 }
@@ -445,7 +439,7 @@ void validate_train_options(const TrainOptions& options, UsageErrors& errors) {
   if (options.learn.train.empty()) return;  // This error has been reported already.
   if (options.folds > 0) validate_cross_validation(options.learn, errors);
   validate_learning(options, options.learn, errors);
-  errors.add_if(!options.upload.empty() && options.out.empty(),
+  errors.add_if(options.upload && options.out.empty(),
                 "{} requires an output directory to upload from; add --out DIR",
                 options.option_source("upload"));
   validate_min_loss(options.learn, errors);
@@ -477,7 +471,7 @@ void validate_combinations(Options& options, UsageErrors& errors) {
   } else if (const auto* data = find_group<DataOptions>(options)) {
     validate_recipe(*data, *data, errors);
   } else if (const auto* report = find_group<ReportOptions>(options)) {
-    errors.add_if(!report->upload.empty() && report->format == OutputFormat::kJson,
+    errors.add_if(report->upload && report->format == OutputFormat::kJson,
                   "--json cannot be combined with --upload; upload first, then run with --json to "
                   "see the links");
   }

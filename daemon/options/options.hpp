@@ -142,9 +142,8 @@ struct ResultOptions {
   std::filesystem::path weights;  ///< The path of --weights-csv; may be empty.
   std::filesystem::path report;   ///< An extra path for the report; may be empty.
 
-  /// The http:// or https:// URL to upload results to, without a trailing slash; may be empty.
-  std::string upload;
-  bool upload_model = false;  ///< True to upload the model as well as statistics and logs.
+  std::optional<http::Url> upload;  ///< The server to upload the results to.
+  bool upload_model = false;        ///< True to upload the model as well as statistics and logs.
   /// A PEM file with the CA certificates to trust for HTTPS. If empty, the system's CAs.
   std::filesystem::path ca_file;
 };

@@ -64,19 +64,22 @@ void log_result(NodeReport report, std::string_view directory, const EventSink& 
 
 std::string format_upload_command(const ResultOptions& options) {
   using http::shell_quote;
+  std::string url = options.upload->text();
+  if (!options.upload->authorization.empty()) url.insert(url.find("//") + 2, "USER:PASSWORD@");
   return fmt::format(
-      "hogwild report {} --upload {}{}{}", shell_quote(options.out.native()),
-      shell_quote(options.upload), options.upload_model ? " --upload-model" : "",
+      "hogwild report {} --upload {}{}{}", shell_quote(options.out.native()), shell_quote(url),
+      options.upload_model ? " --upload-model" : "",
       options.ca_file.empty() ? "" : " --ca-file " + shell_quote(options.ca_file.native()));
 }
 
 void log_upload_start(const ResultOptions& options, const UploadPlan& plan, const EventSink& sink) {
+  const std::string url = options.upload->text();
   const auto& proxy = plan.destination.proxy;
   const std::string through = proxy ? proxy->server.text() : "no proxy";
   const std::string names =
       fmt::to_string(fmt::join(plan.files | std::views::transform(&http::Upload::name), ", "));
   const LogField fields[] = {
-      {"to", options.upload}, {"through", through}, {"files", names}, {"bytes", plan.bytes}};
+      {"to", url}, {"through", through}, {"files", names}, {"bytes", plan.bytes}};
   sink(LogLevel::kMinimal, "uploading", fields);
 }
 
@@ -87,8 +90,9 @@ void log_upload_failure(const ResultOptions& options, const http::UploadOutcome&
     sink({LogLevel::kMembership, Severity::kWarn}, "file_not_uploaded", fields);
   }
 
+  const std::string url = options.upload->text();
   const std::string retry_command = format_upload_command(options);
-  const LogField fields[] = {{"to", options.upload},
+  const LogField fields[] = {{"to", url},
                              {"reason", outcome.first_error},
                              {"files", options.out.native()},
                              {"retry_command", retry_command}};

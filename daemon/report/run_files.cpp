@@ -139,7 +139,7 @@ std::expected<void, std::string> validate_output_names(const ResultOptions& opti
 
 std::expected<UploadPlan, std::string> plan_upload(const ResultOptions& options,
                                                    NodeReport report) {
-  auto server = http::make_upload_options(options.upload, options.ca_file);
+  auto server = http::make_upload_options(*options.upload, options.ca_file);
   if (!server) return std::unexpected(server.error());
   UploadPlan upload{std::move(*server)};
 

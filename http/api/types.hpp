@@ -490,8 +490,9 @@ struct UploadStatus {
   std::string url;                     ///< The base URL that the files are uploaded to.
   bool done = false;                   ///< True if the upload has ended, successfully or not.
   std::optional<std::string> error{};  ///< The reason why the upload failed.
+  std::optional<std::string> retry_command{};  ///< The command that repeats a failed upload.
 };
-BOOST_DESCRIBE_STRUCT(UploadStatus, (), (url, done, error))
+BOOST_DESCRIBE_STRUCT(UploadStatus, (), (url, done, error, retry_command))
 
 /// The response of `GET /v1/report`: the run's output files and its most important features.
 struct ReportStatus {

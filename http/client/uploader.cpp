@@ -46,12 +46,17 @@ std::string format_status(const ResponseParser& parser) {
   return fmt::format("{} {}", parser.get().result_int(), to_printable(parser.get().reason()));
 }
 
-/// Returns true if `text` is a single HTTP or HTTPS URL that is safe to print.
+/// Returns the line of the header `name`, or "" if it has no `value`.
+std::string format_header(std::string_view name, std::string_view value) {
+  return value.empty() ? "" : fmt::format("{}: {}\r\n", name, value);
+}
+
+/// Returns true if `text` is a single HTTP or HTTPS URL that is safe to print, and has no password.
 bool is_link(std::string_view text) {
   constexpr std::size_t kMaxLinkBytes = 2048;
   const UrlParts parts(text);
-  return parts.is_http() && !parts.authority.empty() && text.size() <= kMaxLinkBytes &&
-         std::ranges::all_of(text, absl::ascii_isgraph);
+  return parts.is_http() && !parts.authority.empty() && !parts.authority.contains('@') &&
+         text.size() <= kMaxLinkBytes && std::ranges::all_of(text, absl::ascii_isgraph);
 }
 
 /// Returns true if the body of the response is probably HTML. The Content-Type alone does not
@@ -191,9 +196,10 @@ class Uploader::UploadTask {
     const bool is_forwarded = options_.proxy && !url.is_tls;
     return fmt::format(
         "PUT {} HTTP/1.1\r\nHost: {}\r\nUser-Agent: hogwild\r\nContent-Type: {}\r\n"
-        "Content-Length: {}\r\n{}Connection: close\r\n\r\n",
+        "Content-Length: {}\r\n{}{}Connection: close\r\n\r\n",
         is_forwarded ? url.link(name) : url.target(name), url.authority(), guess_content_type(name),
-        bytes, is_forwarded ? proxy_header() : "");
+        bytes, format_header("Authorization", url.authorization),
+        is_forwarded ? proxy_header() : "");
   }
 
   /// Makes one attempt to store a file: connects, sends the PUT request and reads the response.
@@ -336,6 +342,9 @@ class Uploader::UploadTask {
     }
 
     std::string text = options_.url.authority() + " responded with " + format_status(parser);
+    if (status == 401 && options_.url.authorization.empty()) {
+      text += "; put USER:PASSWORD@ before the host in the URL";
+    }
     if (status / 100 == 3) text += ", a redirect to '" + to_printable(response["Location"]) + '\'';
     return {is_retryable(status) ? AttemptResult::kRetryable : AttemptResult::kRejected, text};
   }
@@ -354,8 +363,7 @@ class Uploader::UploadTask {
 
   /// Returns the Proxy-Authorization line, or "" without credentials. REQUIRES: a proxy is set.
   [[nodiscard]] std::string proxy_header() const {
-    const std::string& value = options_.proxy->authorization;
-    return value.empty() ? "" : "Proxy-Authorization: " + value + "\r\n";
+    return format_header("Proxy-Authorization", options_.proxy->authorization);
   }
 
   const UploadOptions options_;
@@ -372,12 +380,10 @@ class Uploader::UploadTask {
 };
 
 std::expected<UploadOptions, std::string> make_upload_options(
-    const std::string& url, const std::filesystem::path& ca_file) {
-  const auto parsed = parse_url(url);
-  if (!parsed) return std::unexpected(url + ": " + parsed.error());
-  const auto proxy = find_proxy(*parsed);
+    const Url& url, const std::filesystem::path& ca_file) {
+  const auto proxy = find_proxy(url);
   if (!proxy) return std::unexpected(proxy.error());
-  return UploadOptions{.url = *parsed, .ca_file = ca_file, .proxy = *proxy};
+  return UploadOptions{.url = url, .ca_file = ca_file, .proxy = *proxy};
 }
 
 Uploader::Uploader(asio::io_context& context, UploadOptions options, std::vector<Upload> files,

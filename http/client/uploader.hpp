@@ -62,9 +62,9 @@ struct UploadOptions {
 
 /// Returns the default upload options for `url`, with the proxy that the environment specifies.
 /// `ca_file` holds the CA certificates to trust, or is empty for the system's. Returns an error
-/// message if the URL or the proxy setting is invalid.
+/// message if the proxy setting is invalid.
 [[nodiscard]] std::expected<UploadOptions, std::string> make_upload_options(
-    const std::string& url, const std::filesystem::path& ca_file);
+    const Url& url, const std::filesystem::path& ca_file);
 
 /// Uploads files asynchronously, one at a time, with `PUT URL/NAME`. As in the protocol of
 /// transfer.sh, the response body is the link to the file.

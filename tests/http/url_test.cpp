@@ -93,10 +93,25 @@ BOOST_AUTO_TEST_CASE(url_is_parsed_and_formatted) {
   BOOST_TEST(Url().target("aZ09-._~/ ?#%\r\n\xff") == "/aZ09-._~%2F%20%3F%23%25%0D%0A%FF");
   for (const std::string text :
        {"", "host", "ftp://host/", "http:/host", "http://", "http:///a", "http://:80", "http://h:0",
-        "http://h:", "http://u@h/", "http://h/?a", "http://h/#a", "http://h/a b", "http://[::1]x",
+        "http://h:", "http://u@/", "http://h/?a", "http://h/#a", "http://h/a b", "http://[::1]x",
         "http://h\r\n/", "http://h/\x80", "http://h:99999", "http://h/%zz"}) {
     BOOST_TEST(!parse_url(text).has_value(), text);
   }
+}
+
+// The expected values are what curl sends for these URLs.
+BOOST_AUTO_TEST_CASE(credentials_become_a_header_and_leave_the_text_of_the_url) {
+  for (const auto& [credentials, authorization] :
+       {std::pair("Aladdin:open%20sesame@", "Basic QWxhZGRpbjpvcGVuIHNlc2FtZQ=="),
+        {"token@", "Basic dG9rZW46"},
+        {"a:b%2Fc%40@", "Basic YTpiL2NA"},
+        {"", ""}}) {
+    const Url url = parse_url("https://" + std::string(credentials) + "host:444/p@q/").value();
+    BOOST_TEST(url.authorization == authorization);
+    BOOST_TEST(url.text() == "https://host:444/p@q");
+    BOOST_TEST(url.link("x") == "https://host:444/p@q/x");
+  }
+  BOOST_TEST(parse_url("http://a:?#@%@h").value().authorization == "Basic YTo/I0Al");
 }
 
 BOOST_AUTO_TEST_CASE(path_and_query_are_split_and_decoded) {

@@ -257,7 +257,7 @@ Bytes Transport::member_meta(const KeyRing& keys) const {
     meta.http = HostPort{"0.0.0.0", context_.options.http.port}.text();
   }
   for (const ClusterKey& key : keys) meta.keys.push_back(key.id);
-  meta.has_upload_url = !context_.options.upload.empty() && context_.options.writes_results();
+  meta.has_upload_url = context_.options.upload && context_.options.writes_results();
   return encode_meta(meta);
 }
 

@@ -149,7 +149,7 @@ NodeReport RunResults::build_report() const {
   report.timeline = timeline_.timeline();
 
   if (has_final_model()) report.links = upload_.links;
-  if (is_uploader()) report.upload = {context_.options.upload, list_upload_errors(upload_)};
+  if (is_uploader()) report.upload = {context_.options.upload->text(), list_upload_errors(upload_)};
   return report;
 }
 
@@ -333,12 +333,14 @@ bool RunResults::must_outlast_uploader(Instant now) const {
 
 std::optional<http::UploadStatus> RunResults::upload_status() const {
   if (!is_uploader() || stage_ < Stage::kUploading) return std::nullopt;
-  http::UploadStatus status{.url = context_.options.upload, .done = stage_ == Stage::kComplete};
+  http::UploadStatus status{.url = context_.options.upload->text(),
+                            .done = stage_ == Stage::kComplete};
   if (upload_.links.empty() && !upload_.errors.empty()) {
     status.error = upload_.errors.begin()->second;  // All files failed, so omit the name.
   } else if (!upload_.first_error.empty()) {
     status.error = upload_.first_error;
   }
+  if (status.error) status.retry_command = format_upload_command(context_.options);
   return status;
 }
 
@@ -447,7 +449,7 @@ void RunResults::complete() {
   // would upload its own files.
   if (is_uploader()) {
     write_report();
-  } else if (has_opened_directory() && !context_.options.upload.empty()) {
+  } else if (has_opened_directory() && context_.options.upload) {
     const std::string command = format_upload_command(context_.options);
     if (uploader_id_) {
       const std::string name = context_.members().name(uploader_id_->short_id());

@@ -186,7 +186,7 @@ BOOST_AUTO_TEST_CASE(a_node_without_flags_has_the_documented_defaults) {
     BOOST_TEST(http::format_json_value(config.settings.at(name)) == http::format_json_value(value),
                name);
   }
-  BOOST_TEST((options.upload.empty() && !options.fault.is_enabled() && options.sources.empty()));
+  BOOST_TEST((!options.upload && !options.fault.is_enabled() && options.sources.empty()));
 }
 
 BOOST_AUTO_TEST_CASE(every_node_flag_sets_its_field) {
@@ -212,7 +212,8 @@ BOOST_AUTO_TEST_CASE(every_node_flag_sets_its_field) {
   BOOST_TEST(
       (settings.loss_interval.text() == "1000i" && settings.broadcast_interval.text() == "200i"));
   BOOST_TEST((got.bandwidth_bits_per_second == 200'000'000U && got.fault.drop == 0.1));
-  BOOST_TEST((got.out == "o" && got.upload == "https://transfer.sh" && got.ca_file == "ca"));
+  BOOST_TEST(
+      (got.out == "o" && got.upload->text() == "https://transfer.sh" && got.ca_file == "ca"));
   BOOST_TEST((got.http.text() == "[::1]:8000" && got.http_token_file == "tok"));
   BOOST_TEST(got.http_hosts.at(0) == "x.example");
   BOOST_TEST((log.level == 3 && log.format == LogFormat::kJson && log.file == "l"));
@@ -274,7 +275,8 @@ BOOST_AUTO_TEST_CASE(file_commands_parse_their_options) {
   BOOST_TEST((got.table.columns ==
               decltype(got.table.columns){{"a=b", kText}, {"c", kIgnored}, {"d", kNumeric}}));
   const auto report = parse_or_fail<ReportOptions>("report out --upload https://x/ --ca-file ca");
-  BOOST_TEST((report.out == "out" && report.upload == "https://x" && report.ca_file == "ca"));
+  BOOST_TEST(
+      (report.out == "out" && report.upload->text() == "https://x" && report.ca_file == "ca"));
 }
 
 BOOST_AUTO_TEST_CASE(client_commands_parse_their_options) {
@@ -490,17 +492,27 @@ BOOST_AUTO_TEST_CASE(all_usage_errors_are_reported_at_once) {
 }
 
 // Error messages end up in logs and bug reports.
-BOOST_AUTO_TEST_CASE(password_in_a_url_is_rejected_and_never_printed) {
+BOOST_AUTO_TEST_CASE(password_in_an_invalid_url_is_never_printed) {
   for (const std::string url :
-       {"http://me:s3cret@host/x", "https://me:s3cret@host", "http://s3cret@host", "me:s3cret@host",
-        "ftp://me:s3cret@host", "http://me:s3/cret@host", "http://me:p@s3cret@host/",
+       {"http://me:s3cret@host/x?y", "https://me:s3cret@host:0", "me:s3cret@host",
+        "ftp://me:s3cret@host", "http://me:s3/cret@host", "http://me:p@s3cret@host/%",
         "https:/me:s3cret@host", "https://host/?token=s3cret", "http://me:s3cret@",
-        "HTTP://s3cret@h", "s3cret@h/?to=http://x"}) {
+        "http://me:s3://cret@host", "s3cret@h/?to=http://x"}) {
     for (const std::string& line :
          {"node --upload " + url, "HOGWILD_UPLOAD=" + url + " report out"}) {
       const std::string text = usage_errors(line).at(0);
       BOOST_TEST(text.contains("expected none or a URL"), text);
       BOOST_TEST((!text.contains("s3") && !text.contains("cret")), text);
+    }
+  }
+}
+
+BOOST_AUTO_TEST_CASE(password_is_not_printed_after_a_typo_in_another_place) {
+  for (const std::string prefix :
+       {"node --uplod ", "node --uplod=", "node -upload=", "report out ", "local 2 --epochs ",
+        "train a b ", "predict m a --upload ", "", "node --upload none --upload "}) {
+    for (const std::string& text : usage_errors(prefix + "https://me:s3cret@host")) {
+      BOOST_TEST(!text.contains("s3cret"), text);
     }
   }
 }

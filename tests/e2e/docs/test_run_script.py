@@ -125,7 +125,15 @@ def print_command(swarm, arguments):
     ],
 )
 def test_the_mode_may_be_a_flag(swarm, arguments, passed):
-    assert f"local {passed} --upload" in print_command(swarm, arguments)
+    assert f"local {passed} --train" in print_command(swarm, arguments)
+
+
+def test_the_upload_url_is_not_passed_as_an_argument(swarm):
+    program = swarm.write("program", '#!/bin/sh\necho "$@"\necho "$HOGWILD_UPLOAD" >&2\n')
+    program.chmod(0o755)
+    completed = run_script(swarm, BINARY=str(program), UPLOAD="https://me:s3cret@host")
+    assert "s3cret" not in completed.stdout
+    assert completed.stderr == "https://me:s3cret@host\n"
 
 
 def test_hints_about_the_speed_appear_only_where_they_apply(swarm):
@@ -147,7 +155,7 @@ def test_only_the_example_is_uploaded_by_default(swarm):
 
 
 @needs_wordnet
-def test_in_a_pipe_the_example_runs_at_full_speed_and_reports_a_failed_upload_in_one_line(swarm):
+def test_in_a_pipe_the_example_runs_at_full_speed_and_says_how_to_retry_a_failed_upload(swarm):
     completed = run_example(swarm, "async", "4", "1", UPLOAD="", https_proxy=UNREACHABLE, HOGWILD_FIRST_PORT="0")
     assert (completed.returncode, completed.stderr) == (0, ""), completed.stdout
     assert "slowed down" not in completed.stdout
@@ -156,7 +164,9 @@ def test_in_a_pipe_the_example_runs_at_full_speed_and_reports_a_failed_upload_in
     accuracy = float(re.search(r"(?m)^accuracy +([\d.]+) %", completed.stdout).group(1))
     assert accuracy == pytest.approx(95.1, abs=0.5)
     assert completed.stdout.count("test_loss") == 1  # the table of evaluations is not repeated
-    assert re.search(r"^upload +failed: .*refused", completed.stdout.splitlines()[-1])
+    failure, retry = completed.stdout.splitlines()[-2:]
+    assert re.fullmatch(r"upload +failed: .*refused", failure)
+    assert re.fullmatch(r"retry +hogwild report \S+/node-\d --upload https://transfer.sh", retry)
     nouns = swarm.directory / "checkout/build/wordnet-nouns.txt"
     labels = collections.Counter(line.split("\t")[0] for line in nouns.read_text().splitlines())
     assert labels == {"living": 26626, "other": 55489}

@@ -432,3 +432,11 @@ def test_a_failed_start_shows_the_reason(new_namespace):
     # An autoscaler could add a node, so run.sh shows the reason and keeps waiting.
     _, output = empty.start(f"HOGWILD_THREADS=9999 {START}", until="Waiting up to")
     assert re.search("A pod cannot be scheduled: .* Insufficient cpu", output.read_text())
+
+
+def test_the_password_of_the_upload_server_is_only_in_the_secret(namespace):
+    start = "UPLOAD=http://me:s3cret@upload.invalid " + START.replace("async 4", "async 1")
+    _, output = namespace.start(start, until="accuracy")
+    assert "s3cret" not in output.read_text() + namespace.shell("kubectl get configmaps,statefulsets,pods -o yaml")
+    namespace.shell(STOP)
+    namespace.await_log("hogwild-0", "--upload http://USER:PASSWORD@upload.invalid")

@@ -1,5 +1,6 @@
 """An HTTP server that receives the uploads of a run."""
 
+import base64
 import http.server
 import ssl
 import threading
@@ -25,15 +26,17 @@ class Target(http.server.ThreadingHTTPServer):
     """An upload server on a free port of `host`. It keeps each file in `stored`, and each path in `requests`.
 
     Each of the first requests consumes one entry of `faults`. An entry is either an HTTP error status, or "stall",
-    which sets `stalled` and blocks until `released` is set. `tls` is an optional ssl.SSLContext.
+    which sets `stalled` and blocks until `released` is set. `tls` is an optional ssl.SSLContext. With `credentials`,
+    such as "user:password", the server requires Basic authentication.
     """
 
     daemon_threads = True
 
-    def __init__(self, faults=(), tls=None, host="127.0.0.1"):
+    def __init__(self, faults=(), tls=None, host="127.0.0.1", credentials=None):
         super().__init__((host, 0), Handler)
         self.socket = tls.wrap_socket(self.socket, server_side=True) if tls else self.socket
         self.faults = list(faults)
+        self.authorization = credentials and "Basic " + base64.b64encode(credentials.encode()).decode()
         self.stored = {}
         self.requests = []
         self.stalled, self.released = threading.Event(), threading.Event()
@@ -59,6 +62,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
             self.close_connection = True
             return
         content = self.rfile.read(length)
+        if self.headers["Authorization"] != self.server.authorization:
+            fault = 401
         if fault:
             self.send_error(fault)
             return
