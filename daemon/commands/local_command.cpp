@@ -8,9 +8,11 @@
 #include <algorithm>
 #include <array>
 #include <atomic>
+#include <boost/thread/synchronized_value.hpp>
 #include <chrono>
 #include <csignal>
 #include <cstdio>
+#include <mutex>
 #include <optional>
 #include <string>
 #include <utility>
@@ -22,6 +24,7 @@
 #include "daemon/log/console.hpp"
 #include "daemon/log/errors.hpp"
 #include "daemon/log/progress_display.hpp"
+#include "daemon/log/screen_gate.hpp"
 #include "daemon/node/context/join_command.hpp"
 #include "daemon/node/context/node_hooks.hpp"
 #include "daemon/os/exit_code.hpp"
@@ -183,6 +186,7 @@ class LocalCluster {
         first_port_(options.first_port),
         nodes_(options.node_count) {
     for (std::size_t i = 0; i < nodes_.size(); ++i) nodes_[i].name = fmt::format("node-{}", i + 1);
+    options_.log.screen_gate = share_with_children<ScreenGate>();
   }
 
   /// Runs the cluster until all nodes have exited or a signal arrives. Returns the exit code.
@@ -573,7 +577,7 @@ class LocalCluster {
     const auto is_lost = [](const NodeProcess& node) {
       return !node.is_running() || node.is_hung();
     };
-    return has_added_member_ && std::ranges::all_of(nodes_, is_lost);
+    return !added_names_->empty() && std::ranges::all_of(nodes_, is_lost);
   }
 
   [[nodiscard]] bool has_run_started() const {
@@ -644,10 +648,13 @@ class LocalCluster {
         nodes_, [&](const NodeProcess& node) { return member.id == node.facts->id.data(); });
   }
 
-  /// Records whether the user has added any of the `live_members`.
+  /// Records which of the `live_members` the user has added.
   void record_members(const std::vector<http::MemberStatus>& live_members) {
-    has_added_member_ = std::ranges::any_of(
-        live_members, [this](const auto& member) { return !is_own_node(member); });
+    std::vector<std::string> names;
+    for (const http::MemberStatus& member : live_members) {
+      if (!is_own_node(member)) names.push_back(member.name);
+    }
+    added_names_ = std::move(names);
   }
 
   /// Returns true if all nodes of this process have gone without a result, but others remain.
@@ -742,20 +749,26 @@ class LocalCluster {
     print_to(stdout, "{} ended without a result (exit code {})\n", node.name, *node.exit_code);
   }
 
+  /// Says what becomes of the run and its model if the nodes of this process leave now.
+  [[nodiscard]] std::string describe_stop() const {
+    if (has_run_ended()) return "stopping the nodes";
+
+    if (const std::vector<std::string> added = added_names_.get(); !added.empty()) {
+      return fmt::format(
+          "leaving the run to the nodes that you have added ({}); no model will be saved here",
+          sgd::format_short_list(added));
+    }
+    if (!has_run_started()) return "stopping the nodes";
+    return "stopping the nodes; the model trained so far will be saved";
+  }
+
   /// Makes the remaining nodes leave, and kills them after a timeout or a second Ctrl-C. Returns
   /// the termination signal that had arrived before, or 0.
   int stop_nodes() {
     stop_watcher_.request_stop();
     const int signal = signal_;
-    const bool has_observer = nodes_.size() > node_count_;
-    if (signal != 0 && has_observer) {
-      print_to(stdout, "\n{}: leaving the run to the nodes that you have added\n",
-               describe_termination(signal));
-    } else if (signal != 0) {
-      print_to(stdout,
-               "\n{}: stopping the nodes; if the run is unfinished, the model trained so far will "
-               "be saved\n",
-               describe_termination(signal));
+    if (signal != 0) {
+      print_prose(stdout, fmt::format("\n{}: {}", describe_termination(signal), describe_stop()));
     }
 
     // Signals arrive one by one. Without the flag, the first node could hand the run over to a node
@@ -849,7 +862,7 @@ class LocalCluster {
   bool should_abort_ = false;  ///< Set by a second Ctrl-C.
   std::shared_ptr<std::atomic<bool>> is_stopping_ = share_with_children<std::atomic<bool>>();
   std::atomic<bool> is_result_printed_ = false;  ///< Set by the watcher thread.
-  std::atomic<bool> has_added_member_ = false;   ///< Set by the watcher thread.
+  boost::synchronized_value<std::vector<std::string>, std::mutex> added_names_;  ///< Likewise.
   std::stop_source stop_watcher_;
   std::future<WatchOutcome> watcher_;
   WatchOutcome watched_;  ///< The outcome of the last watch that has ended.

@@ -15,6 +15,7 @@
 #include "daemon/load/warm_start.hpp"
 #include "daemon/log/console.hpp"
 #include "daemon/log/errors.hpp"
+#include "daemon/log/screen_gate.hpp"
 #include "daemon/node/context/join_command.hpp"
 #include "daemon/node/context/run_options.hpp"
 #include "daemon/node/node.hpp"
@@ -87,6 +88,7 @@ class TerminalView {
     const pid_t foreground_group = ::tcgetpgrp(STDOUT_FILENO);
     options.log.has_viewer = foreground_group <= 0 || foreground_group == ::getpgrp();
     options.log.is_watched = true;
+    options.log.screen_gate = screen_gate_;
 
     hooks.on_join = print_join;
     hooks.on_end = [this](const http::NodeStatus& status) { last_status_ = status; };
@@ -102,6 +104,7 @@ class TerminalView {
     const bool has_printed_result = watcher_.get().exit_code.has_value();
     if (has_printed_result) return;
 
+    screen_gate_->close();
     if (last_status_.result) {
       print_summary(stdout, last_status_.summary);
       return;
@@ -156,11 +159,14 @@ class TerminalView {
     // The first node of a cluster is expected at the default port, so warn if it is elsewhere.
     const bool has_moved_port = is_address_default && started.gossip.port != kDefaultGossipPort;
     if (!has_moved_port) return;
-    print_prose(stdout, fmt::format("Port {} is in use, perhaps by a node from an earlier run. If "
-                                    "so, --join localhost would join that node instead of this one",
-                                    kDefaultGossipPort));
+    print_prose(stdout,
+                fmt::format("Port {} is in use, perhaps by another node. This node starts a "
+                            "separate cluster. To join that node instead, run:\t"
+                            "hogwild node --join localhost",
+                            kDefaultGossipPort));
   }
 
+  std::shared_ptr<ScreenGate> screen_gate_ = std::make_shared<ScreenGate>();
   std::stop_source stop_;
   std::future<WatchOutcome> watcher_;
   http::NodeStatus last_status_;

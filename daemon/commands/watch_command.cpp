@@ -17,6 +17,7 @@
 #include "daemon/log/console.hpp"
 #include "daemon/log/errors.hpp"
 #include "daemon/log/progress_display.hpp"
+#include "daemon/log/screen_gate.hpp"
 #include "daemon/net/addresses.hpp"
 #include "daemon/os/clocks.hpp"
 #include "daemon/os/exit_code.hpp"
@@ -295,6 +296,7 @@ class RunWatcher {
 
   /// Prints the summary of the run, and from log level 2 on its details.
   void print_result() const {
+    if (options_.log.screen_gate) options_.log.screen_gate->close();
     if (options_.log.level >= 2) {
       print_prose(stdout, fmt::to_string(fmt::join(run_end_->report.details, "\n")));
     }

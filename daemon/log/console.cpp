@@ -13,6 +13,7 @@
 #include <string>
 #include <utility>
 
+#include "daemon/log/screen_gate.hpp"
 #include "daemon/os/messages.hpp"
 #include "http/util/strings.hpp"
 
@@ -123,8 +124,22 @@ std::expected<void, std::string> Console::open() {
   return {};
 }
 
+/// Returns true if the lines appear between those of standard output: on a terminal, or after 2>&1.
+bool Console::is_beside_output() const {
+  struct stat log {};
+  struct stat output {};
+  if (!options_.file.empty() || ::fstat(descriptor_, &log) != 0) return false;
+  return ::isatty(descriptor_) != 0 || (::fstat(STDOUT_FILENO, &output) == 0 &&
+                                        log.st_dev == output.st_dev && log.st_ino == output.st_ino);
+}
+
 void Console::print(std::string_view line, LogPriority priority) {
-  write_line(options_.prefix + std::string(line), priority);
+  const auto write = [&] { write_line(options_.prefix + std::string(line), priority); };
+  if (options_.screen_gate && is_beside_output_) {
+    options_.screen_gate->print_if_open(write);
+  } else {
+    write();
+  }
 }
 
 void Console::print_sentence(std::string_view sentence, LogPriority priority) {

@@ -44,17 +44,20 @@ class Console {
   /// Opens --log-file, or reopens it after log rotation. Does nothing without --log-file. On
   /// failure, keeps the previous destination and returns a message that names the file.
   [[nodiscard]] std::expected<void, std::string> open();
-  /// Writes `line` and a newline. `priority` selects its colour on a terminal.
+  /// Writes `line` and a newline. `priority` selects its colour on a terminal. Does nothing
+  /// if the line would follow the result of the run; see LogOptions::screen_gate.
   void print(std::string_view line, LogPriority priority);
-  /// Writes `sentence` like print(), but wraps it between words on a terminal.
+  /// Writes `sentence` like print(), but even after the result. Wraps it on a terminal.
   void print_sentence(std::string_view sentence, LogPriority priority);
 
  private:
+  [[nodiscard]] bool is_beside_output() const;
   void write_line(std::string text, LogPriority priority);
 
   const LogOptions options_;
   int descriptor_;
   const bool is_terminal_ = terminal_width(descriptor_).has_value();
+  const bool is_beside_output_ = is_beside_output();
   bool is_stalled_ = false;
 };
 

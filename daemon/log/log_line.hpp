@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <filesystem>
 #include <functional>
+#include <memory>
 #include <span>
 #include <string>
 #include <string_view>
@@ -13,6 +14,8 @@
 #include "http/util/format.hpp"
 
 namespace hogwild::daemon {
+
+class ScreenGate;
 
 /// The format of log lines (--log-format): `key=value` text, or one JSON object per line.
 enum class LogFormat { kText, kJson };
@@ -27,6 +30,8 @@ struct LogOptions {
   bool is_watched = false;
   /// True if a watcher on the same terminal prints the run's result and upload errors.
   bool has_viewer = false;
+  /// Lets that watcher end the structured lines on its screen. May be null.
+  std::shared_ptr<ScreenGate> screen_gate{};
 };
 
 /// The verbosity of the log (--log-level). Each level includes the lower levels.

@@ -10,7 +10,8 @@
 //   ring buffers       the most recent lines of each level, for GET /v1/logs
 //
 // If a progress display shares standard error with the log, as in `hogwild local`, warnings and
-// errors are printed there as sentences. Structured lines appear only from verbosity 2 on.
+// errors are printed there as sentences. Structured lines appear only from verbosity 2 on, and
+// end when the result is printed (ScreenGate).
 //
 // Logging never blocks the caller: under overload, lines are dropped and counted. The two files may
 // be uploaded and /v1/logs needs no token, so text that quotes the user's data has its own type,

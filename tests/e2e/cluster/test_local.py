@@ -11,6 +11,7 @@ import subprocess
 import pytest
 
 from support import (
+    ANY_PORTS,
     DATA,
     ENDLESS,
     HOGWILD,
@@ -494,6 +495,58 @@ def test_ctrl_c_leaves_the_run_to_the_added_nodes(swarm):
     assert local.end() == 130, local.screen
     added.stop_run()
     added.assert_ends()
+
+
+def test_ctrl_c_names_the_added_node_instead_of_promising_a_model(swarm):
+    local = start_in_background(swarm, "local", "async", 2, *ENDLESS, "--first-port", 0)
+    seed = local.await_text(r"Add a node: .* --join (\S+)")[1]
+    local.await_text(ROW)
+    added = swarm.start("extra", "--join", seed, env={"HOGWILD_CLUSTER": ""})
+    added.await_own_updates()
+    rows = len(re.findall(ROW, local.screen))
+    wait_until(lambda: len(re.findall(ROW, local.screen)) > rows, "local has read the events so far")
+    local.process.send_signal(SIGINT)
+    assert local.end() == 130, local.screen
+    assert local.screen.endswith("to the nodes that you have added (extra); no model will be saved here\n")
+    assert not list((swarm.directory / "out").rglob("model.bin"))
+    added.stop_run()
+    added.assert_ends()
+
+
+@pytest.mark.extended(except_for=["sync-3"])
+@pytest.mark.parametrize("level", [0, 1, 2, 3])
+@pytest.mark.parametrize("mode", ["async", "sync"])
+def test_the_result_and_the_links_are_the_last_lines_and_the_log_files_are_complete(swarm, mode, level):
+    target = swarm.enter(Target(["stall"]))
+    arguments = ["local", mode, 6, level, "--epochs", 1, "--upload", target.url, "--first-port", 0]
+    local = start_in_background(swarm, *arguments)
+    local.await_text(r"(?m)^accuracy ")  # The result does not wait for the upload.
+    assert target.stalled.wait(LIMIT_SECONDS)
+    target.released.set()
+    assert local.end() == 0, local.screen
+
+    before, after = re.split(r"(?m)^accuracy ", local.screen)
+    assert (" event=" in before) == (level >= 2)
+    assert " event=" not in after
+    assert all(f"{target.url}/link/" in line for line in after.splitlines()[-len(SENT_FILES) :])
+    assert all(" event=left " in log.read_text() for log in swarm.directory.glob("out/*/filtered_logs.txt"))
+
+
+def test_a_log_that_is_redirected_on_its_own_continues_after_the_result(swarm):
+    arguments = build_arguments(swarm, "local", "async", 2, 2, "--epochs", 1, "--on-finish", "serve", "--first-port", 0)
+    local = swarm.spawn(*arguments, env=environment(swarm))
+    read_until(local, "Serving the result")
+    local.terminate()
+    assert local.communicate(timeout=LIMIT_SECONDS)[1].count(" event=leave_started ") == 2
+
+
+def test_the_result_is_the_last_output_of_a_node_on_a_terminal(swarm):
+    command = [HOGWILD, "node", *DATA, *ANY_PORTS, "--epochs", 1, "--log-level", 3, "--out", swarm.directory / "out"]
+    terminal = swarm.enter(Terminal(command))
+    assert terminal.end() == 0, terminal.read()
+    before, after = re.split(r"accuracy  \d", strip_ansi_escapes(terminal.read()))[-2:]
+    assert " event=" in before
+    assert " event=" not in after
 
 
 @pytest.mark.extended
