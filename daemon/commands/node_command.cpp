@@ -134,11 +134,10 @@ class TerminalView {
   }
 
   /// Prints that the node has joined `cluster`, in place of the live line.
-  static void print_join(std::string_view cluster, std::size_t node_count) {
+  static void print_join(std::string_view cluster) {
     ::flockfile(stdout);  // The watcher thread must not draw between the two calls.
     redraw_line(stdout);
-    print_prose(stdout, fmt::format("Joined the cluster \"{}\", which now has {} nodes",
-                                    http::to_printable(cluster), node_count));
+    print_prose(stdout, fmt::format("Joined the cluster \"{}\"", http::to_printable(cluster)));
     ::funlockfile(stdout);
   }
 

@@ -199,9 +199,10 @@ bool Logging::is_enabled(LogLevel level) const { return sink_->is_enabled(level)
 void Logging::set_level(LogLevel level) { sink_->level.store(level, std::memory_order_relaxed); }
 
 std::vector<http::LogLine> Logging::lines(const http::LogQuery& query) const {
+  const int level = query.level.value_or(std::to_underlying(sink_->level.load()));
   std::vector<http::LogLine> found;
   const std::scoped_lock lock(sink_->recent_mutex);
-  for (const auto& lines : sink_->recent | std::views::take(query.level + 1)) {
+  for (const auto& lines : sink_->recent | std::views::take(level + 1)) {
     // Only the newest `limit` lines of each level can be among the newest `limit` lines overall.
     for (auto i = lines.size() - std::min(lines.size(), query.limit); i < lines.size(); ++i) {
       if (lines[i].sequence > query.since) found.push_back(lines[i]);

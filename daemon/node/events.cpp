@@ -161,7 +161,7 @@ class EventHandler {
     has_announced_join_ = true;
     context_.log.event(LogLevel::kEvaluations, "cluster_joined",
                        {{"cluster", options.cluster}, {"nodes", node_count}});
-    if (context_.hooks.on_join) context_.hooks.on_join(options.cluster, node_count);
+    if (context_.hooks.on_join) context_.hooks.on_join(options.cluster);
   }
 
   /// Records that this node has taken the cluster name of its seed.

@@ -199,14 +199,14 @@ HandlerResult get_model(const ApiCall& call) {
 
 HandlerResult get_logs(const ApiCall& call) {
   const LogQuery defaults;
-  const auto level = call.get_integer("level", 0, 3, defaults.level);
-  if (!level) return make_parameter_error("level", "0, 1, 2 or 3");
+  const auto level = parse_integer(call.target.find("level").value_or(""), 0, 3);
+  if (!level && call.target.find("level")) return make_parameter_error("level", "0, 1, 2 or 3");
   const auto limit = call.get_integer<std::size_t>("limit", 1, 10'000, defaults.limit);
   if (!limit) return make_parameter_error("limit", "a number from 1 to 10000");
   const auto since = call.get_integer<std::uint64_t>("since", 0, UINT64_MAX, defaults.since);
   if (!since) return make_parameter_error("since", "the sequence number of a line");
 
-  return render(call, call.node().logs({.level = *level, .limit = *limit, .since = *since}));
+  return render(call, call.node().logs({.level = level, .limit = *limit, .since = *since}));
 }
 
 /// Responds with one of the run's output files.

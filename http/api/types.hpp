@@ -445,9 +445,9 @@ BOOST_DESCRIBE_STRUCT(Logs, (), (lines))
 
 /// The filter that selects log lines for `GET /v1/logs`.
 struct LogQuery {
-  int level = 3;            ///< Selects lines up to this verbosity.
-  std::size_t limit = 100;  ///< The maximum number of lines. The newest are returned.
-  std::uint64_t since = 0;  ///< Selects lines with a greater sequence number.
+  std::optional<int> level{};  ///< The highest verbosity to select. By default, the node's own.
+  std::size_t limit = 100;     ///< The maximum number of lines. The newest are returned.
+  std::uint64_t since = 0;     ///< Selects lines with a greater sequence number.
 };
 
 /// The result of one check of /livez, /readyz or /startupz. Both members must refer to string

@@ -22,7 +22,8 @@ class FakeBackend : public Backend {
   void metrics(MetricsWriter& out) const override { out.gauge("a", "A.").sample(1.0); }
   Health health() const override { return health_value; }
   Logs logs(const LogQuery& query) const override {
-    calls.push_back(fmt::format("logs {} {} {}", query.level, query.limit, query.since));
+    calls.push_back(
+        fmt::format("logs {} {} {}", query.level.value_or(-1), query.limit, query.since));
     return {logs_value};
   }
   Config config() const override { return config_value; }

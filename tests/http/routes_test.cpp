@@ -228,7 +228,7 @@ BOOST_AUTO_TEST_CASE(arguments_reach_the_backend_from_query_or_body) {
   check("POST /v1/join\n\n{\"address\":\"[::1]:7420\"}", 202, {"<join [::1]:7420>"});
   check_all(200, "PUT /v1/log-level", {"?level=2", "\n\n {\"level\":2} "}, {"<level 2>"});
   check("DELETE /v1/members/1f%20x", 200, {"<remove 1f x>"});
-  check("GET /v1/logs", 200, {"<logs 3 100 0>"});
+  check("GET /v1/logs", 200, {"<logs -1 100 0>"});
   check("GET /v1/logs?level=1&limit=10000&since=18446744073709551615", 200,
         {"<logs 1 10000 18446744073709551615>"});
   check("POST /v1/predict\n-Authorization\n\n1 5:1", 200, {"\n\n1 0.5\n<predict 0 false 1 5:1>"});

@@ -15,8 +15,8 @@ struct NodeHooks {
   /// Called once the node is listening, with its actual name, ports and `advertise` filled in, and
   /// with its member id.
   std::function<void(const NodeOptions&, std::string_view id)> on_start{};
-  /// Called once, when a node with --join has joined. `node_count` includes this node.
-  std::function<void(std::string_view cluster, std::size_t node_count)> on_join{};
+  /// Called once, when a node with --join has joined.
+  std::function<void(std::string_view cluster)> on_join{};
   /// Called with the node's last status, when all its files are written.
   std::function<void(const http::NodeStatus&)> on_end{};
   /// Called in each turn of the event loop, to show that the node does not hang.

@@ -64,7 +64,7 @@ std::string WaitMonitor::describe_join_failure() const {
 
   const HostPort& seed = context_.options.join.front();
   if (seed.is_loopback()) {
-    return "no response; run hogwild members to list the gossip addresses of live nodes";
+    return "no response; it seems that no node is listening there, so the run may have ended";
   }
   if (!context_.members().self().profile.gossip.is_v4()) {
     return "no response; it may be down or behind a firewall. To listen on IPv6, that node needs "

@@ -93,11 +93,14 @@ BOOST_AUTO_TEST_CASE(each_level_keeps_its_newest_lines_in_memory_and_a_query_mer
   };
   BOOST_TEST(lines({.level = 0}) == "a");
   BOOST_TEST(lines({.level = 2}) == "ad");
-  BOOST_TEST(lines({.limit = 3}) == "cde");
-  BOOST_TEST(lines({.since = 3}) == "de");
+  BOOST_TEST(lines({.level = 3, .limit = 3}) == "cde");
+  BOOST_TEST(lines({.level = 3, .since = 3}) == "de");
+  BOOST_TEST(lines({}) == "a");
+  log->set_level(LogLevel::kEvaluations);
+  BOOST_TEST(lines({}) == "ad");
   const std::string more(Logging::kRingLinesPerLevel - 2, 'f');
   for (std::size_t i = 0; i < more.size(); ++i) log->event(LogLevel::kTraffic, "f");
-  BOOST_TEST(lines({.limit = 10'000}) == "acde" + more);
+  BOOST_TEST(lines({.level = 3, .limit = 10'000}) == "acde" + more);
 }
 
 static_assert(!std::is_convertible_v<SensitiveText, LogValue>, "event() would take it");

@@ -33,7 +33,7 @@ def test_status_members_logs_and_metrics_show_the_rounds_and_their_coordinator(s
     assert "coordinator" in nodes[1].request("/v1/status?format=text")[2]
     coordinators = [each["name"] for each in nodes[1].json("/v1/members")["members"] if "coordinator" in each["roles"]]
     assert coordinators == [status["cluster"]["coordinator"]["name"]]
-    lines = nodes[1].json("/v1/logs?limit=10000")["lines"]
+    lines = nodes[1].json("/v1/logs?level=3&limit=10000")["lines"]
     assert {(line["level"], line["verbosity"]) for line in lines if " event=round " in line["text"]} == {("debug", 3)}
     metrics = [node.request("/metrics")[2] for node in nodes]
     assert sum("hogwild_coordinator 1\n" in text for text in metrics) == 1
