@@ -35,7 +35,7 @@ struct ScaledLoss {
 };
 
 /// Returns the most probable score factor, given the total `sums` of a gradient pass. A prior keeps
-/// the factor near Problem::score_factor unless the validation rows clearly favour another value.
+/// the factor near 1 unless the validation rows clearly favour another value.
 /// REQUIRES: the pass was run with LossFunction::tries_score_factors set, and included at least one
 /// validation row.
 [[nodiscard]] ScaledLoss choose_score_factor(std::span<const double> sums, const Problem& problem);

@@ -75,12 +75,17 @@ void select_group_penalties(Fit& fit) {
 }
 
 void use_evidence_for_aggregated_rows(Fit& fit) {
-  const bool is_first_stage =
-      fit.state().stage == SolverStage::kRevision || fit.state().stage == SolverStage::kSearchSetup;
-  if (!is_first_stage || !may_return_to_evidence(fit.problem())) return;
-  if (!fit.loss().take_census().is_aggregated) return;
+  // An update has no search to replace. It begins with the evidence, and skips it for other rows.
+  const bool is_update = fit.problem().is_update;
+  SolverStage& stage = fit.state().stage;
+  const SolverStage first = is_update ? SolverStage::kCommonPenalty : SolverStage::kSearchSetup;
+  if (stage != first || !may_return_to_evidence(fit.problem())) return;
+  if (!fit.loss().take_census().is_aggregated) {
+    if (is_update) stage = SolverStage::kWidth;
+    return;
+  }
 
-  fit.state().stage = SolverStage::kCommonPenalty;
+  stage = SolverStage::kCommonPenalty;
   fit.set_function({.loss = Loss::kLogistic, .width = fit.state().function.width});
 
   // The evidence starts from equal penalties.

@@ -73,8 +73,6 @@ static bool has_valid_stage(const SolverState& state, const Problem& problem,
       selection == L2Selection::kValidation && uses_requested_loss && validates;
 
   switch (state.stage) {
-    case SolverStage::kRevision:
-      return selection == L2Selection::kNewRows && uses_requested_loss && !validates;
     case SolverStage::kCommonPenalty:
     case SolverStage::kGroupPenalties:
       // In these stages, a classifier uses the logistic loss, whichever loss was requested.

@@ -14,7 +14,6 @@ namespace hogwild::sgd {
 
 /// The stages of solve(), in order. The starting stage depends on the L2Selection.
 enum class SolverStage : std::uint8_t {
-  kRevision,  ///< Revises the L2 strength. Used only with L2Selection::kNewRows.
   // For L2Selection::kEvidence.
   kCommonPenalty,   ///< Chooses one L2 strength for all weights.
   kGroupPenalties,  ///< Chooses an L2 strength for each of the Problem::penalty_groups.

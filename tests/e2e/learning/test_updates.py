@@ -259,6 +259,21 @@ def test_a_cluster_takes_up_a_column_like_one_machine(swarm, route):
     assert expected < 10
 
 
+@pytest.mark.parametrize("seed", range(3))
+def test_rows_that_the_model_already_classifies_do_not_weaken_the_penalty(swarm, seed):
+    rng = random.Random(seed)
+
+    def write_day(name, positives, distance):
+        labels = [1] * positives + [0] * (300 - positives)
+        return write(swarm, name, "a,b,label", [(rng.gauss(distance * y, 1), rng.gauss(0, 1), y) for y in labels])
+
+    first = update(swarm, [write_day("first", 30, 3)], "--loss", "hinge")
+    second = swarm.directory / "second.model"
+    easy = [(1.9, 0, 1), *((rng.gauss(-3, 0.5), rng.gauss(0, 1), 0) for _ in range(299))]
+    hogwild("train", write(swarm, "second", "a,b,label", easy), "--init", first, "--model", second)
+    assert read_lambda(second) == pytest.approx(read_lambda(first) / 2, rel=0.01)  # The rows have doubled.
+
+
 @pytest.mark.extended
 def test_updates_do_not_drive_the_lambda_of_a_classifier_towards_zero(swarm):
     rng = random.Random(1)
@@ -297,14 +312,14 @@ def test_first_files_without_a_signal_do_not_freeze_lambda(swarm, loss, empty_da
     assert_like_all_rows(swarm, days, test, "--columns", "shop=categorical", "--loss", loss)
 
 
-def test_a_hinge_revises_lambda_although_no_row_is_at_its_corner(swarm):
+def test_a_hinge_learns_after_first_files_without_a_signal(swarm):
     days, test = write_shops(swarm, 50, 5, to_label=lambda score: int(score > 0))
     updated = trained(days[-1], "--init", update(swarm, days[:-1], "--loss", "hinge"), "--test", test)
     assert updated["result"]["test_loss"] < 0.6  # All rows at once give about 0.5, and a constant about 1.
 
 
 @pytest.mark.slow
-def test_updates_revise_a_lambda_that_the_first_files_made_far_too_large(swarm):
+def test_updates_limit_a_lambda_that_the_first_files_made_far_too_large(swarm):
     rng = random.Random(1)
     users, items = ([rng.gauss(0, 0.5) for _ in range(1000)] for _ in range(2))
 
