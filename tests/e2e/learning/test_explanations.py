@@ -83,6 +83,14 @@ def make_row_with_rare_classes(gauss):
     return f"plan{plan}", year, "stays" if gauss(plan % 2, 0.4) > 0.5 else "leaves"
 
 
+def make_row_with_late_rare_classes(gauss):
+    """Three rare classes occur only in the last years, so both common classes get the same large weight for the year."""
+    plan, year = round(gauss(0, 100)) % 8, 1950 + gauss(0, 1000) % 70
+    if year > 2014 and gauss(0, 1) > 1.2:
+        return f"plan{plan}", year, f"late{round(gauss(0, 100)) % 3}"
+    return f"plan{plan}", year, "stays" if gauss(plan % 2, 0.4) > 0.5 else "leaves"
+
+
 def make_row_with_certain_label(gauss):
     """Two of three kinds decide the label with certainty, so the loss of their rows has no curvature."""
     kind, x = round(gauss(0, 100)) % 3, gauss(0, 1)
@@ -90,7 +98,7 @@ def make_row_with_certain_label(gauss):
 
 
 @pytest.mark.parametrize("options", [[], ["--loss", "hinge"]], ids=str)
-@pytest.mark.parametrize("make_row", [make_row_with_long_tail, make_row_with_rare_classes, make_row_with_certain_label])
+@pytest.mark.parametrize("make_row", [make_row_with_long_tail, make_row_with_rare_classes, make_row_with_late_rare_classes, make_row_with_certain_label])
 def test_a_classifier_relies_on_the_column_that_decides_most_rows(swarm, make_row, options):
     assert get_effects(explain(swarm, generate_table("main,other,label", make_row), *options))["main"] > 0.7
 
