@@ -53,6 +53,7 @@ nav:
       - docs/how-to/python.md
       - docs/how-to/daily.md
       - docs/how-to/corpus.md
+      - docs/how-to/rcv1.md
       - docs/how-to/several-machines.md
       - docs/how-to/large.md
       - docs/how-to/clusters.md

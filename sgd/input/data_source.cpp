@@ -119,13 +119,16 @@ bool are_table_files(const std::vector<std::string>& files) {
 }
 
 /// Detects the kind of the files at `path` from their names and first bytes. `format` is the format
-/// that the user has stated, if any.
-DataSource file_source(const std::string& path, std::optional<InputFormat> format) {
+/// that the user has stated, if any. Fails for the files of RCV1-v2.
+std::expected<DataSource, std::string> file_source(const std::string& path, std::optional<InputFormat> format) {
   if (auto arrays = parse_npy_paths(path)) {
-    return {.kind = Kind::kNpy, .text = path, .path = arrays->values, .arrays = *arrays};
+    return DataSource{.kind = Kind::kNpy, .text = path, .path = arrays->values, .arrays = *arrays};
   }
 
   const std::vector<std::string> files = list_files(path);
+  for (const std::string& file : files) {
+    if (auto advice = advise_on_lyrl2004_file(file)) return std::unexpected(std::move(*advice));
+  }
   if (is_parquet(files.front()) || (!format && are_table_files(files))) {
     format = InputFormat::kTable;
   }
@@ -140,7 +143,7 @@ DataSource file_source(const std::string& path, std::optional<InputFormat> forma
   } else if (format) {
     kind = Kind::kTableOrText;
   }
-  return {.kind = kind, .text = path, .path = path, .format = format};
+  return DataSource{.kind = kind, .text = path, .path = path, .format = format};
 }
 
 }  // namespace
@@ -176,6 +179,11 @@ std::expected<DataSource, std::string> parse_data_source(std::string_view text,
   const auto parsed = parse_settings(text.substr(text.find(':') + 1), source);
   if (!parsed) return fail(parsed.error());
   return source;
+}
+
+void inherit_topic(std::string_view train, DataSource& test) {
+  if (test.kind != Kind::kLyrl2004 || !test.topic.empty() || !train.starts_with("lyrl2004:")) return;
+  if (const auto source = parse_data_source(train)) test.topic = source->topic;
 }
 
 bool is_table_by_name(const std::string& text, std::optional<InputFormat> format) {

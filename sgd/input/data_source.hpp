@@ -77,6 +77,9 @@ struct DataSource {
     std::string_view text, std::optional<InputFormat> format = {},
     DataSplit default_split = DataSplit::kTrain);
 
+/// Gives a `lyrl2004:` source of `test` rows the topic of the DATA argument `train`, unless it has one.
+void inherit_topic(std::string_view train, DataSource& test);
+
 /// Returns true if the DATA argument `text` refers to a table or to text, judging only by `format`
 /// and the name of the first file. Does not read any files; use parse_data_source() to detect the
 /// format from the content.

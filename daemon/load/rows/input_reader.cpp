@@ -19,6 +19,7 @@ DataResult<void> InputReader::locate() {
                             located_.was_present, options_.handlers);
   if (!input) return std::unexpected(input.error());
   located_ = std::move(*input);
+  if (!is_train()) sgd::inherit_topic(learn.train, located_.source);
   return {};
 }
 

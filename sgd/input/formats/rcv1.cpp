@@ -181,6 +181,18 @@ Result<std::vector<std::string>> find_lyrl2004_vectors(const std::string& direct
 
 }  // namespace
 
+std::optional<std::string> advise_on_lyrl2004_file(std::string_view path) {
+  const std::size_t name_start = path.rfind('/') + 1;  // npos + 1 is 0.
+  std::string_view name = path.substr(name_start);
+  if (name.ends_with(".gz")) name.remove_suffix(3);
+  if (!name.starts_with("lyrl2004_vectors_") || !name.ends_with(".dat")) return std::nullopt;
+
+  return fmt::format(
+      "{} is a file of RCV1-v2, whose lines begin with a document id instead of a label. To read "
+      "the corpus with its topics, pass 'lyrl2004:{}?topic=CCAT'",
+      path, name_start == 0 ? "." : path.substr(0, name_start - 1));
+}
+
 Result<std::unique_ptr<Source>> open_lyrl2004(const std::string& directory, DataSplit split,
                                               const std::string& topic) {
   auto topics = read_topics(resolve_path(directory, kQrels));

@@ -1,6 +1,8 @@
 #pragma once
 
+#include <optional>
 #include <string>
+#include <string_view>
 
 #include "sgd/base/error.hpp"
 #include "sgd/data/dataset/source.hpp"
@@ -25,5 +27,9 @@ namespace hogwild::sgd {
 [[nodiscard]] Result<std::unique_ptr<Source>> open_lyrl2004(const std::string& directory,
                                                             DataSplit split,
                                                             const std::string& topic);
+
+/// Returns how to read the corpus if `path` is named like one of its vector files. Read as
+/// svmlight, such a file would train a regression on the document ids.
+[[nodiscard]] std::optional<std::string> advise_on_lyrl2004_file(std::string_view path);
 
 }  // namespace hogwild::sgd

@@ -6,12 +6,16 @@ Commands with fixed ports or host names need a network namespace, so the system 
 import contextlib
 import csv
 import gettext
+import gzip
 import importlib.util
+import itertools
+import json
+import random
 import re
 
 import pytest
 
-from support import REPOSITORY, free_port, own_network, shell
+from support import HOGWILD, REPOSITORY, free_port, own_network, shell
 from support.markdown import list_documents, parse_examples, parse_sections, shows
 from support.reader import Reader, terminal_shows
 from support.s3 import needs_s3
@@ -36,6 +40,7 @@ PAGES_WITH_OWN_TESTS = [
     "docs/how-to/better-model.md",
     "docs/how-to/corpus.md",
     "docs/how-to/daily.md",
+    "docs/how-to/rcv1.md",
     "docs/reference/security.md",
     "docs/how-to/clusters.md",  # test_cluster_guide.py, test_dask.py and test_spark.py
     "docs/how-to/kubernetes.md",  # test_kubernetes.py
@@ -115,6 +120,40 @@ def test_the_model_of_the_daily_job_predicts_the_same_when_it_is_served(isolated
     rows = list(csv.DictReader(answer.splitlines()))
     assert len(rows) == 5538
     assert all(row["predicted_late_"] == row["predicted_late"] for row in rows)
+
+
+def write_small_rcv1(swarm):
+    """Writes the six files of RCV1-v2, with 400 generated documents in each file of vectors."""
+    rng = random.Random(1)
+    ids, topics, files = itertools.count(2286), [], {}
+    for part in "train", "test_pt0", "test_pt1", "test_pt2", "test_pt3":
+        lines = files[f"lyrl2004_vectors_{part}.dat"] = []
+        for document in itertools.islice(ids, 400):
+            is_corporate = rng.random() < 0.5
+            words = [50 * k + rng.randint(1, 30) + 15 * is_corporate for k in range(8)]
+            lines.append(f"{document}  " + " ".join(f"{word}:0.35" for word in words))
+            topics += [f"{topic} {document} 1" for topic in (["C15", "CCAT"] if is_corporate else ["GCAT"])]
+
+    (swarm.directory / "rcv1").mkdir()
+    for name, lines in (files | {"rcv1-v2.topics.qrels": topics}).items():
+        swarm.write(f"rcv1/{name}.gz", gzip.compress("\n".join([*lines, ""]).encode()))
+
+
+def test_the_guide_to_rcv1_works_on_small_files_with_the_same_layout(swarm, reader):
+    write_small_rcv1(swarm)
+    (swarm.directory / "run.sh").write_text(f'BINARY={HOGWILD} HOGWILD_FIRST_PORT=0 exec sh {REPOSITORY}/run.sh "$@"')
+    reader.follow("docs/how-to/rcv1.md")
+
+    result = json.loads((swarm.directory / "hogwild-out/node-1/report.json").read_text())["result"]
+    assert (result["stop_reason"], result["metrics"]["rows"]) == ("min_loss", 400)
+    assert result["test_accuracy"] > 0.9
+
+
+@pytest.mark.parametrize("data", ["rcv1", "rcv1/lyrl2004_vectors_train.dat.gz", "'rcv1/*_pt*'", "rcv1/*_pt*"])
+def test_the_files_of_rcv1_are_refused_with_the_form_that_works(swarm, reader, data):
+    write_small_rcv1(swarm)
+    source = re.search(r"'lyrl2004:.*?'", shell(f"! {HOGWILD} train {data} 2>&1"))[0]
+    assert source == "'lyrl2004:rcv1?topic=CCAT'"
 
 
 def test_the_steps_of_a_key_rotation_replace_the_key(swarm, reader):
