@@ -75,7 +75,7 @@ BOOST_AUTO_TEST_CASE(all_logs_file_and_memory_keep_lines_that_the_level_filters_
   BOOST_TEST_REQUIRE(log->finish_files().has_value());
   BOOST_TEST(events("filtered_logs.txt") == "result evaluation slow ");
   BOOST_TEST(events("all_logs.txt") == "early result evaluation joined sent slow ");
-  const http::LogLine last = log->lines({}).at(5);
+  const http::LogLine last = log->lines({.level = 3}).at(5);
   BOOST_TEST((last.sequence == 6 && last.level == "warn" && last.verbosity == 0));
   BOOST_TEST(last.text == http::format_iso_8601(last.time) + " level=warn event=slow");
 }

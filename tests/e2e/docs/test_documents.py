@@ -12,6 +12,9 @@ from support.reader import NOT_RUN
 
 GUIDES = list_documents("docs/tutorials/*.md", "docs/how-to/*.md")
 THIRD_PARTY_OPTIONS = {
+    "--basedir",
+    "--listener",
+    "--provider",
     "--long",
     "--ignore-errors",
     "--tail",

@@ -138,7 +138,10 @@ def test_the_result_is_shown_during_the_upload_and_a_failure_afterwards(swarm):
         target.released.set()
         assert terminal.end() == 0, terminal.read()
     screen = strip_ansi_escapes(terminal.read())
-    assert re.search(rf"(?s)\naccuracy  9.*upload +failed: [^\n]* 403 [^\n]*\n\n{TABLE_HEADING}", screen)
+    assert re.search(
+        rf"(?s)\naccuracy  9.*upload +failed: [^\n]* 403 [^\n]*\nretry +hogwild report [^\n]*\n\n{TABLE_HEADING}",
+        screen,
+    )
     assert (screen.count("identical"), screen.count("event=")) == (1, 0), screen
 
 
