@@ -15,6 +15,7 @@
 #include "http/util/format.hpp"
 #include "http/util/strings.hpp"
 #include "sgd/base/strings.hpp"
+#include "sgd/input/formats/rcv1.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -319,6 +320,10 @@ struct OptionCollector {
   void reject_surplus(std::span<const std::string> surplus, const std::vector<RawOption>& given) {
     if (has_unknown_flag) return;
     for (const std::string& argument : surplus) {
+      if (const auto advice = sgd::advise_on_lyrl2004_file(argument)) {
+        errors.push_back(http::to_printable(*advice));
+        return;
+      }
       if (is_from_unquoted_pattern(argument, given)) {
         errors.add(
             "'{}': unexpected argument; to read several files, put the pattern in "

@@ -120,7 +120,8 @@ bool are_table_files(const std::vector<std::string>& files) {
 
 /// Detects the kind of the files at `path` from their names and first bytes. `format` is the format
 /// that the user has stated, if any. Fails for the files of RCV1-v2.
-std::expected<DataSource, std::string> file_source(const std::string& path, std::optional<InputFormat> format) {
+std::expected<DataSource, std::string> file_source(const std::string& path,
+                                                   std::optional<InputFormat> format) {
   if (auto arrays = parse_npy_paths(path)) {
     return DataSource{.kind = Kind::kNpy, .text = path, .path = arrays->values, .arrays = *arrays};
   }
@@ -182,7 +183,9 @@ std::expected<DataSource, std::string> parse_data_source(std::string_view text,
 }
 
 void inherit_topic(std::string_view train, DataSource& test) {
-  if (test.kind != Kind::kLyrl2004 || !test.topic.empty() || !train.starts_with("lyrl2004:")) return;
+  if (test.kind != Kind::kLyrl2004 || !test.topic.empty() || !train.starts_with("lyrl2004:")) {
+    return;
+  }
   if (const auto source = parse_data_source(train)) test.topic = source->topic;
 }
 

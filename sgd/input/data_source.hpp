@@ -77,7 +77,8 @@ struct DataSource {
     std::string_view text, std::optional<InputFormat> format = {},
     DataSplit default_split = DataSplit::kTrain);
 
-/// Gives a `lyrl2004:` source of `test` rows the topic of the DATA argument `train`, unless it has one.
+/// Gives a `lyrl2004:` source of `test` rows the topic of the DATA argument `train`, unless it has
+/// one.
 void inherit_topic(std::string_view train, DataSource& test);
 
 /// Returns true if the DATA argument `text` refers to a table or to text, judging only by `format`

@@ -141,8 +141,10 @@ def write_small_rcv1(swarm):
 
 def test_the_guide_to_rcv1_works_on_small_files_with_the_same_layout(swarm, reader):
     write_small_rcv1(swarm)
-    (swarm.directory / "run.sh").write_text(f'BINARY={HOGWILD} HOGWILD_FIRST_PORT=0 exec sh {REPOSITORY}/run.sh "$@"')
-    reader.follow("docs/how-to/rcv1.md")
+    run_script = f"BINARY={HOGWILD} HOGWILD_FIRST_PORT=0 sh {REPOSITORY}/run.sh"
+    for blocks in parse_sections("docs/how-to/rcv1.md").values():
+        for example in parse_examples(blocks):
+            reader.run(example.command.replace("sh run.sh", run_script), example.output)
 
     result = json.loads((swarm.directory / "hogwild-out/node-1/report.json").read_text())["result"]
     assert (result["stop_reason"], result["metrics"]["rows"]) == ("min_loss", 400)

@@ -3,6 +3,7 @@
 import contextlib
 import io
 import re
+import shlex
 import time
 
 from .markdown import parse_examples, parse_sections, shows
@@ -91,7 +92,7 @@ class Reader:
         if not command:
             self._await_earlier_output(output)
         elif command.startswith("export "):
-            self.environment.update(assignment.split("=") for assignment in command.split()[1:])
+            self.environment.update(assignment.split("=", 1) for assignment in shlex.split(command)[1:])
         elif command == "wait":
             self._await_success()
         elif kill := re.fullmatch(r"(kill .*)%(\d)", command):
