@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <cstdint>
 #include <expected>
+#include <numeric>
+#include <set>
 #include <string_view>
 #include <utility>
 
@@ -14,6 +16,7 @@
 #include "sgd/model/model_file.hpp"
 #include "sgd/model/positive_class.hpp"
 #include "sgd/table/recipe/recipe.hpp"
+#include "sgd/table/stats/table_stats.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -56,6 +59,27 @@ std::expected<sgd::JobOptions, std::string> continue_options(const sgd::JobOptio
   return given.or_else(kept);
 }
 
+/// Checks that --labels, if `given`, lists exactly the classes of a model or a recipe, which have
+/// the ascending `labels` and the `names`. Another list would number the classes differently.
+std::expected<void, std::string> validate_listed_classes(const sgd::JobOptions& given,
+                                                         std::span<const float> labels,
+                                                         std::span<const std::string> names) {
+  if (!given.labels) return {};
+
+  std::vector<std::string> listed;
+  for (const float label : *given.labels) {
+    listed.push_back(sgd::format_label(label, given.table.classes));
+  }
+  std::vector<std::string> known;
+  for (const float label : labels) known.push_back(sgd::format_label(label, names));
+
+  const std::set<std::string, sgd::KeyLess> listed_keys(listed.begin(), listed.end());
+  const auto is_listed = [&](const std::string& name) { return listed_keys.contains(name); };
+  if (listed.size() == known.size() && std::ranges::all_of(known, is_listed)) return {};
+  return std::unexpected(fmt::format("it has the classes {}, but --labels lists {}; omit --labels",
+                                     sgd::format_name_list(known), sgd::format_name_list(listed)));
+}
+
 /// Checks that the job of `learn` can continue from its --init `model`.
 DataResult<void> validate_init_model(const sgd::LinearModel& model, const LearnOptions& learn) {
   const std::string path = learn.init.string();
@@ -81,6 +105,12 @@ DataResult<void> validate_init_model(const sgd::LinearModel& model, const LearnO
         model.is_regression()
             ? "the model predicts numbers; use " + sgd::list_losses(is_similar)
             : "the model predicts classes; use a classification --loss, such as hinge");
+  }
+
+  if (!model.is_regression()) {
+    const auto valid = validate_listed_classes(given, model.ascending_labels(),
+                                               sgd::list_class_names(model.recipe));
+    if (!valid) return init_failure(kBadData, path, valid.error());
   }
 
   if (!model.intercept.empty() && given.bias == false) {
@@ -111,6 +141,14 @@ DataResult<JobInputs> load_job_inputs(LearnOptions& learn, bool defines_job) {
     const auto recipe = read_with_retries([&] { return sgd::load_recipe(learn.recipe.string()); });
     if (!recipe) return bad_data(recipe.error());
     job.table.recipe = *recipe;
+
+    const std::vector<std::string>& names = job.table.recipe->classes;
+    std::vector<float> labels(names.size());
+    std::iota(labels.begin(), labels.end(), 1.0F);
+    if (const auto valid = validate_listed_classes(job, labels, names); !valid && !names.empty()) {
+      return data_failure(kBadData,
+                          fmt::format("--recipe {}: {}", learn.recipe.string(), valid.error()));
+    }
   }
   if (learn.init.empty()) return inputs;
 

@@ -11,6 +11,7 @@
 #include "sgd/sampling/block_sampler.hpp"
 #include "sgd/sampling/partition_sampler.hpp"
 #include "sgd/table/recipe/recipe.hpp"
+#include "sgd/table/values/parse_values.hpp"
 
 namespace hogwild::sgd {
 
@@ -186,7 +187,10 @@ std::expected<void, std::string> validate_settings(const RunSettings& settings,
                            list_losses([](const LossTraits& each) { return each.has_exposures; }));
   }
 
-  const bool may_be_binary = settings.labels.size() <= 2;
+  // A class such as "NA" may yet turn out to mean a missing label.
+  const auto named_classes =
+      std::ranges::count_if(list_class_names(recipe), std::not_fn(is_missing));
+  const bool may_be_binary = settings.labels.size() <= 2 && named_classes <= 2;
   if (!settings.positive.empty() && !may_be_binary) {
     return std::unexpected(std::string(kPositiveRequirement));
   }

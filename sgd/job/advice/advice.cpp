@@ -57,10 +57,29 @@ std::string diagnose_length(const RunSpec& spec, const EvaluationReport& result,
   return {};
 }
 
+constexpr std::string_view kTinyClassAdvice =
+    "merge or drop the classes with fewer than five rows, because their huge weights harm the "
+    "others";
+
+/// Returns true if --class-weight balanced would let a few rows dominate the choice of λ.
+bool has_tiny_classes(const RunSpec& spec) {
+  constexpr std::uint64_t kMinRows = 5;
+  constexpr std::uint64_t kMinHarmfulWeight = 10;
+  const std::vector<std::uint64_t>& class_rows = spec.constants.class_rows;
+  const auto is_tiny = [&](std::uint64_t rows) {
+    const bool is_heavy = spec.constants.rows > kMinHarmfulWeight * class_rows.size() * rows;
+    return rows > 0 && rows < kMinRows && is_heavy;
+  };
+  // The counts of an update leave out the earlier rows.
+  return !spec.initial && class_rows.size() > 2 && std::ranges::any_of(class_rows, is_tiny);
+}
+
 /// Returns an option that makes a classifier predict its rare classes more often, or "".
 std::string suggest_for_rare_classes(const RunSpec& spec, const Metrics& metrics) {
   if (!metrics.is_binary() || !traits(spec.settings.loss).has_probabilities()) {
-    return "--class-weight balanced may help to detect the rare classes";
+    const std::string option = "--class-weight balanced may help to detect the rare classes";
+    return has_tiny_classes(spec) ? fmt::format("{}, but first {}", option, kTinyClassAdvice)
+                                  : option;
   }
 
   const LabelCounts& rare =
@@ -84,6 +103,31 @@ std::string suggest_for_rare_classes(const RunSpec& spec, const Metrics& metrics
   }
   return fmt::format("--threshold {:.{}f} may help to detect the rare class",
                      metrics.labels[metrics.positive].actual / metrics.weight, decimals);
+}
+
+/// Recommends the Poisson loss if a model of positive labels, such as prices, predicts negative
+/// values. Otherwise returns "". Where labels include 0, that loss has gained little.
+std::string suggest_for_negative_predictions(const RunSpec& spec, const Metrics& metrics) {
+  constexpr double kMinNegativeShare = 0.01;
+  const std::vector<PredictedValue>& sample = metrics.predictions;
+  if (spec.settings.loss != Loss::kSquared || sample.empty()) return {};
+  if (!std::ranges::all_of(spec.constants.profile.labels, [](double label) { return label > 0; })) {
+    return {};
+  }
+
+  std::size_t negatives = 0;
+  for (const auto& [label, prediction] : sample) {
+    if (label <= 0) return {};
+    if (prediction < 0) ++negatives;
+  }
+  const double share = static_cast<double>(negatives) / static_cast<double>(sample.size());
+  if (share < kMinNegativeShare) return {};
+
+  const bool is_table = spec.recipe && spec.recipe->format == InputFormat::kTable;
+  return fmt::format(
+      "{:.0f}% of the test predictions are negative, although the labels are positive; --loss "
+      "poisson{} may give a better model",
+      100 * share, is_table ? " --splines" : "");
 }
 
 /// Returns true if the model's log loss is no better than predicting constant probabilities.
@@ -215,6 +259,10 @@ std::optional<std::string> advise(const RunSpec& spec, const EvaluationReport& r
         "SGD ended early, because its gradient sums reached their limit. Use a smaller penalty to "
         "allow more updates, or --solver auto to refine the model on all rows";
   }
+  if (remedy.empty() && spec.settings.class_weight.is_balanced && has_tiny_classes(spec)) {
+    remedy = fmt::format("with --class-weight balanced, {}", kTinyClassAdvice);
+  }
+  if (remedy.empty()) remedy = suggest_for_negative_predictions(spec, metrics);
   if (const auto warning = describe_poor_metrics(metrics)) {
     add(*warning);
     if (remedy.empty() && !metrics.is_no_better_than_guessing()) {

@@ -79,7 +79,10 @@ std::string name_sources(std::span<const ColumnShare> columns,
   std::vector<std::string> names;
   double sum = 0.0;
   for (const ColumnShare& column : columns | std::views::take(kMaxNames)) {
-    if (sum < kLeadingShare) names.push_back(quote_value(column.name));
+    // The user needs the whole name for --columns.
+    const std::string name =
+        quote_value(column.name, /*escape_non_ascii=*/false, column.name.size());
+    if (sum < kLeadingShare) names.push_back(name);
     sum += column.share;
   }
   for (const std::uint32_t feature : features | std::views::take(kMaxNames)) {

@@ -154,17 +154,22 @@ std::string describe_outliers(std::span<const OutlierFeature> outliers,
 
     if (outlier.is_blurred) {
       blurred.push_back(name);
-    } else if (outlier.ratio >= kMinReportedRatio) {
+      continue;
+    }
+
+    if (outlier.ratio >= kMinReportedRatio) {
       findings.push_back(fmt::format(
           "feature {} has a few values that are much larger than the rest (for example, {})", name,
           value));
-      if (code_advice.empty() && may_be_integer_code(column, value)) {
-        code_advice = fmt::format(
-            ". If the numbers are ids or codes, use --columns '{}=categorical'", column.name);
-      }
     } else if (may_be_placeholder(value, outlier.gap)) {
       findings.push_back(fmt::format(
           "the value {} of feature {} is far from all other values of that feature", value, name));
+    } else {
+      continue;
+    }
+    if (code_advice.empty() && may_be_integer_code(column, value)) {
+      code_advice = fmt::format(". If the numbers are ids or codes, use --columns '{}=categorical'",
+                                column.name);
     }
   }
 

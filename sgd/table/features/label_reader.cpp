@@ -107,7 +107,8 @@ double LabelReader::read_numeric_label(std::string_view text, std::size_t row,
   const auto number = parse_number(text, input.decimal_separator());
   if (!number && !counts_all_labels()) {
     const char* const reason = options_.use == TableUse::kFit
-                                   ? " to predict"
+                                   ? " to predict. Rows with an empty label are skipped. If the "
+                                     "labels are classes, use --loss logistic"
                                    : ", because the recipe was fitted on numeric labels";
     input.fail(row,
                fmt::format("found the label {}; expected a number{}", quote_value(text), reason));

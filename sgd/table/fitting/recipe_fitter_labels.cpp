@@ -57,6 +57,7 @@ std::vector<float> list_label_values(std::span<const std::string> names, char de
 bool RecipeFitter::has_numbers_to_predict() const {
   std::map<double, std::uint64_t> numbers;
   std::uint64_t other_rows = 0;
+  std::size_t other_labels = 0;
   for (const auto& [label, occurrences] : stats_.labels) {
     const auto number =
         parse_formatted_number(strip_unit(label, profile_.label_unit), recipe_.decimal_separator);
@@ -65,11 +66,15 @@ bool RecipeFitter::has_numbers_to_predict() const {
       numbers[*number] += occurrences.count;
     } else if (!is_missing(label)) {
       other_rows += occurrences.count;
+      ++other_labels;
     }
   }
 
-  // Up to 1 % of typos do not turn prices into classes. Converting the rows reports the first typo.
-  return 100 * other_rows <= stats_.rows && look_like_targets(numbers);
+  // Neither occasional typos nor a few frequent words such as "on request" turn prices into
+  // classes. Converting the rows reports the first of them.
+  const bool are_others_stray =
+      10 * other_rows <= stats_.rows || 10 * other_labels <= numbers.size();
+  return are_others_stray && look_like_targets(numbers);
 }
 
 /// Returns the sorted labels that mean "no label". A label such as "NA" may be a class, for example

@@ -1,6 +1,7 @@
 """Input that cannot be used as it is gets advice. Each test follows that advice, and checks the model."""
 
 import json
+import math
 import random
 import re
 import subprocess
@@ -128,3 +129,86 @@ def test_shards_of_a_table_refuse_rates_that_are_many_only_together(swarm):
 def test_a_node_refuses_rates_in_svmlight_text(swarm, route):
     rates = swarm.write("rates.svm", [f"{i / 32} 1:1\n" for i in range(32)] * 5)
     swarm.launch("node", rates, route, "--loss", "logistic").assert_ends(3, "look like rates")
+
+
+def test_a_frequent_code_that_looks_like_an_outlier_gets_the_advice_for_codes(swarm):
+    rows = [f"{[212, 215, 215, 718][i % 4]},{i % 7},{int(i % 7 > i % 5)}\n" for i in range(2000)]
+    warning = hogwild("train", swarm.write("t.csv", ["area,calls,label\n", *rows])).stderr
+    assert "is far from all other values" in warning
+    assert "--columns 'area=categorical'" in warning
+
+
+def write_cars(swarm, smallest_price=1):
+    rng = random.Random(1)
+    cars = [(rng.randrange(16), 60 + int(150 * rng.random() ** 2)) for _ in range(3000)]
+    rows = [
+        f"{age},{power},{int(9000 * math.exp(0.01 * power - 0.2 * age + 0.4 * rng.random()))}\n" for age, power in cars
+    ]
+    return swarm.write("cars.csv", ["age,power,label\n", *rows, *[f"15,60,{smallest_price}\n"] * 30])
+
+
+@pytest.mark.parametrize("route", [[], ["--solver", "sgd"]], ids=str)
+def test_negative_prices_get_advice_that_halves_the_error(swarm, route):
+    job = [write_cars(swarm), "--test", "20%", *route]
+    result = trained(*job)["result"]
+    options = re.search(r"predictions are negative.*; (--loss poisson --splines) may", result["advice"])[1].split()
+    better = trained(*job, *options)["result"]
+    assert better["test_rmse"] < result["test_rmse"] / 2
+    assert "negative" not in (better["advice"] or "")
+
+
+@pytest.mark.parametrize("smallest_price", [0, -5])
+def test_negative_predictions_get_no_advice_unless_all_labels_are_positive(swarm, smallest_price):
+    assert trained(write_cars(swarm, smallest_price), "--test", "20%")["result"]["advice"] is None
+
+
+@pytest.mark.parametrize("command", [["train"], ["local", 2, "--split", "--first-port", 0, "--train"]], ids=str)
+@pytest.mark.parametrize(("word", "period"), [("on request", 30), ("<1.0", 12), ("ask", 3)])
+def test_words_among_prices_are_an_error_that_names_the_first_one(swarm, monkeypatch, command, word, period):
+    monkeypatch.chdir(swarm.directory)
+    rows = [f"{30 + i % 97},{5000 * (15 + i % 97 + i % 10) if i % period else word}\n" for i in range(1, 2000)]
+    message = hogwild(*command, swarm.write("flats.csv", ["area,label\n", *rows]), code=3).stderr
+    assert re.search(rf'flats.csv:{period + 1}:\d+: found the label "{word}".* empty label are skipped', message)
+
+    emptied = swarm.write("emptied.csv", ["area,label\n", *(row.replace(word, "") for row in rows)])
+    assert trained(emptied)["settings"]["loss"] == "squared"
+
+
+def test_balanced_weights_with_tiny_classes_get_the_advice_to_drop_them(swarm):
+    rng = random.Random(1)
+    common = [f"{rng.gauss(i % 3, 0.4):.3f},c{i % 3}\n" for i in range(900)]
+    for tiny, is_advised in [([], False), (["0.5,rare\n"] * 2, True)]:
+        table = swarm.write("t.csv", ["x,label\n", *common, *tiny])
+        advice = trained(table, "--class-weight", "balanced")["result"]["advice"] or ""
+        assert ("merge or drop" in advice) == is_advised
+
+
+@pytest.mark.parametrize("option", ["--init", "--recipe"])
+@pytest.mark.parametrize("listed", ["cat,fox", "cat,dog", "cat,dog,owl"])
+def test_labels_that_differ_from_the_classes_of_a_model_are_refused_by_name(swarm, option, listed):
+    table = swarm.write(
+        "t.csv", ["x,label\n", *(f"{i % 3 + i / 999},{['cat', 'dog', 'fox'][i % 3]}\n" for i in range(99))]
+    )
+    model = swarm.directory / "my.model"
+    hogwild("train", table, "--model", model)
+    assert re.search(
+        r"classes cat, dog.* fox, but --labels lists cat", refuse(table, option, model, "--labels", listed)
+    )
+    hogwild("train", table, option, model, "--labels", "fox,dog,cat")
+
+
+def test_a_leak_warning_has_the_whole_name_of_the_column(swarm):
+    name = "reason_that_the_customer_gave_when_cancelling_the_contract"
+    table = swarm.write("t.csv", [f"{name},x,label\n", *(f"r{i % 4},{i % 7},{i % 2}\n" for i in range(2000))])
+    assert f'"{name}"' in hogwild("train", table, "--test", "20%").stdout
+
+
+def test_a_threshold_for_many_classes_is_refused_before_all_rows_are_read(swarm):
+    (swarm.directory / "rows").mkdir()
+    rows = [f"{i},c{i % 5}\n" for i in range(200_000)]
+    first = swarm.write("rows/0.csv", ["x,label\n", *rows])
+    for part in range(1, 60):
+        first.with_stem(str(part)).hardlink_to(first)
+    swarm.write("rows/33-malformed.csv", ["x,label\n", *rows, "1,c1,a surplus field\n", *rows])
+    assert "malformed" in refuse(swarm.directory / "rows")
+    assert "--threshold" in refuse(swarm.directory / "rows", "--threshold", 0.2)

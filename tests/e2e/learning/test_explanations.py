@@ -98,7 +98,10 @@ def make_row_with_certain_label(gauss):
 
 
 @pytest.mark.parametrize("options", [[], ["--loss", "hinge"]], ids=str)
-@pytest.mark.parametrize("make_row", [make_row_with_long_tail, make_row_with_rare_classes, make_row_with_late_rare_classes, make_row_with_certain_label])
+@pytest.mark.parametrize(
+    "make_row",
+    [make_row_with_long_tail, make_row_with_rare_classes, make_row_with_late_rare_classes, make_row_with_certain_label],
+)
 def test_a_classifier_relies_on_the_column_that_decides_most_rows(swarm, make_row, options):
     assert get_effects(explain(swarm, generate_table("main,other,label", make_row), *options))["main"] > 0.7
 
