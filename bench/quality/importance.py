@@ -26,7 +26,7 @@ JOBS = {
     "squared-hinge": "churn plebiscite",
     "poisson": "doctor-visits pharmacy-visits computers saratoga weekly-wages",
 }
-SHUFFLES = 5
+SHUFFLES = 20
 MAX_CLASS_LOSS = 10  # Without a limit, the few rows that receive an extreme value would decide the importance.
 
 
@@ -72,9 +72,9 @@ def compare_shares(hogwild: Path, name: str, loss: str) -> pd.DataFrame:
     scores = sum(parts.values())
 
     # The model is additive, so shuffling a column is the same as shuffling its contributions.
-    random = np.random.default_rng(1)
     shares = pd.DataFrame(columns=["reported", "shuffled"], dtype=float)
     for group in model["column_shares"]:
+        random = np.random.default_rng(1)  # The reference must not depend on the order of the reported shares.
         part = sum((parts[model["recipe"]["columns"][term]["name"]] for term in group["terms"]), np.zeros_like(scores))
         losses = [measure_loss(loss, scores - part + random.permutation(part), y) for _ in range(SHUFFLES)]
         shares.loc[group["name"]] = float(group["share"]), max(0, np.mean(losses) - measure_loss(loss, scores, y))
