@@ -12,6 +12,7 @@
 // For losses other than least squares, a change in the score matters more for some rows than for
 // others: a classifier's score can move from −10 to −40 without changing the prediction. Both the
 // means and the covariances therefore weight each row and class by the curvature of the loss.
+// Adding the same amount to the scores of all classes changes no prediction, and so does not count.
 //
 // Two simpler measures were rejected. The plain variance of a contribution would rank two nearly
 // equal columns with opposite weights above all others. The covariance of a contribution with the
@@ -53,6 +54,7 @@ class ColumnContributions {
   [[nodiscard]] std::vector<ColumnShare> compute_shares(std::span<const double> moments) const;
 
  private:
+  [[nodiscard]] std::vector<double> compute_centring() const;
   [[nodiscard]] double find_cutoff(RowSpan span, double relative_weight) const;
   [[nodiscard]] std::vector<double> sum_sampled_rows(const TrainingRows& rows, RowSpan span,
                                                      double span_weight, RowSpan range) const;
@@ -67,7 +69,8 @@ class ColumnContributions {
   /// For each feature index, the position of its column in names_.
   std::vector<std::uint32_t> feature_positions_;
   std::vector<std::uint32_t> term_positions_;  ///< For each term, its position in names_.
-  std::uint64_t stride_ = 0;                   ///< About one in this many rows is sampled.
+  std::vector<double> centring_;  ///< Added to the contributions; shape [outputs, columns].
+  std::uint64_t stride_ = 0;      ///< About one in this many rows is sampled.
 };
 
 }  // namespace hogwild::sgd

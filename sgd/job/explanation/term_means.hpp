@@ -111,6 +111,8 @@ class RunTerms {
   /// Applies Decomposition::impute() to the loaded `rows` in `span`, and adds the results to
   /// `scores`, which has the shape [rows, outputs].
   void impute(const TrainingRows& rows, RowSpan span, std::span<double> scores) const;
+  /// Calls Decomposition::list_means().
+  void list_means(const Decomposition::Sink& add) const { decomposition_.list_means(add); }
   /// Calls Decomposition::move_effects() for `row`.
   void move_effects(const TrainingRows& rows, std::uint64_t row, RunRowDecoder::Buffer& buffer,
                     const Decomposition::Sink& add) const;
