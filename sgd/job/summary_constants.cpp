@@ -53,7 +53,7 @@ void set_features(const ColumnSummary& columns, const StandardizationOptions& op
                                         : std::sqrt(columns.entry_stats(j).mean_square(centre));
     mean_squares[j] = std::pow(root_mean_square * constants.total_scale(j), 2);
   }
-  constants.preconditioner = compute_preconditioner(mean_squares, constants.rows);
+  constants.preconditioner = compute_preconditioner(mean_squares, columns.rows);
 }
 
 /// Returns the statistics of the regression targets minus `offset`. The median and its deviation

@@ -312,6 +312,19 @@ def test_first_files_without_a_signal_do_not_freeze_lambda(swarm, loss, empty_da
     assert_like_all_rows(swarm, days, test, "--columns", "shop=categorical", "--loss", loss)
 
 
+@pytest.mark.parametrize(("shops", "strength", "new_rows"), [(800, 0.1, 5), (800, 0.1, 300), (3000, 0.5, 30)])
+def test_a_small_update_keeps_the_strong_penalty_of_a_weak_signal(swarm, shops, strength, new_rows):
+    rng = random.Random(3)
+    effects = [rng.gauss(0, strength) for _ in range(shops)]
+
+    def write_day(name, count):
+        visited = (rng.randrange(shops) for _ in range(count))
+        return write(swarm, name, "shop,label", [(f"s{shop}", effects[shop] + rng.gauss(0, 1)) for shop in visited])
+
+    days = [write_day("day-0", 5 * shops), write_day("day-1", new_rows)]
+    assert_like_all_rows(swarm, days, write_day("test", 4000), "--columns", "shop=categorical", limit=1.01)
+
+
 def test_a_hinge_learns_after_first_files_without_a_signal(swarm):
     days, test = write_shops(swarm, 50, 5, to_label=lambda score: int(score > 0))
     updated = trained(days[-1], "--init", update(swarm, days[:-1], "--loss", "hinge"), "--test", test)
