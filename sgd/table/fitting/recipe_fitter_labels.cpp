@@ -73,7 +73,8 @@ bool RecipeFitter::has_numbers_to_predict() const {
   // Neither occasional typos nor a few frequent words such as "on request" turn prices into
   // classes. Converting the rows reports the first of them.
   const bool are_others_stray =
-      10 * other_rows <= stats_.rows || 10 * other_labels <= numbers.size();
+      10 * other_rows <= stats_.rows ||
+      (2 * other_rows <= stats_.rows && 10 * other_labels <= numbers.size());
   return are_others_stray && look_like_targets(numbers);
 }
 

@@ -212,3 +212,8 @@ def test_a_threshold_for_many_classes_is_refused_before_all_rows_are_read(swarm)
     swarm.write("rows/33-malformed.csv", ["x,label\n", *rows, "1,c1,a surplus field\n", *rows])
     assert "malformed" in refuse(swarm.directory / "rows")
     assert "--threshold" in refuse(swarm.directory / "rows", "--threshold", 0.2)
+
+
+def test_numeric_codes_are_classes_if_most_rows_have_a_word(swarm):
+    rows = [f"{i % 150},{'normal' if i % 5 else 100 + 7 * (i % 150)}\n" for i in range(3000)]
+    assert trained(swarm.write("t.csv", ["x,label\n", *rows]))["settings"]["loss"] == "logistic"
