@@ -214,7 +214,8 @@ class RowConverter::Conversion {
 
   /// Reports an error at the last row so far, if the rows have more than `max_values` values.
   void enforce_value_limit() {
-    const std::size_t values = block_.entry_count() + (kept_ ? kept_->size() : 0);
+    std::size_t values = block_.entry_count() + (kept_ ? kept_->size() : 0);
+    if (term_entries_) values += out_.rows.label.size() * term_entries_->size();
     if (values <= options_.max_values) return;
 
     position_ = 0;  // The error concerns no particular column.
