@@ -118,7 +118,12 @@ void Node::open_ports() {
 void Node::init_name_and_directories() {
   NodeOptions& options = context_.options;
   if (options.name.empty()) options.name = default_node_name(host_name(), options.gossip.port);
-  if (options.out.empty()) options.out = "hogwild-out/" + options.name;
+  if (options.out.empty()) {
+    options.out = "hogwild-out/" + options.name;
+    if (const std::error_code error = remove_link(options.out)) {
+      throw std::system_error(error, options.out.string() + ": cannot remove this link");
+    }
+  }
 
   if (!options.state.empty()) {
     auto lock = DirectoryLock::acquire(options.state);

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from support import DATA, ENDLESS, FILES, LIMIT_SECONDS, hogwild
+from support import ANY_PORTS, DATA, ENDLESS, FILES, LIMIT_SECONDS, hogwild
 from support.upload_server import Target
 
 SECRET = "the content of a private file"
@@ -74,10 +74,13 @@ def test_an_earlier_run_is_archived_beside_a_link_and_not_through_it(swarm, priv
     assert (out / link / "model.bin").read_text() == "planted"
 
 
-def test_a_local_node_does_not_write_through_a_link_in_place_of_its_directory(swarm, private):
-    out = swarm.directory / "out"
+@pytest.mark.parametrize(
+    "command", [["local", 1, "--first-port", 0], ["node", "--name", "node-1", *ANY_PORTS]], ids=str
+)
+def test_a_node_does_not_write_through_a_link_in_place_of_its_default_directory(swarm, private, command):
+    out = swarm.directory / "hogwild-out"
     out.mkdir()
     (out / "node-1").symlink_to(private)
-    hogwild("local", 1, *DATA, "--epochs", 1, "--first-port", 0, "--out", out)
+    hogwild(*command, *DATA, "--epochs", 1, cwd=swarm.directory)
     assert_untouched(private)
     assert (out / "node-1/model.bin").exists()
