@@ -177,10 +177,13 @@ std::expected<Url, std::string> parse_url(std::string_view text) {
   if (parts.authority.contains('#') || parts.rest.find_first_of("?#") != std::string_view::npos) {
     return std::unexpected("it must not contain '?' or '#'");
   }
+  // The path could be the rest of a password, which would then be printed.
+  if (parts.rest.contains('@')) {
+    return std::unexpected("write '/' in a password as %2F, and '@' in a path as %40");
+  }
   if (parts.authority.empty()) return std::unexpected("it has no host");
 
   const auto server = parse_destination(parts.authority, default_port_for(parts.is_tls()));
-  if (!server && parts.rest.contains('@')) return std::unexpected("write '/' in a password as %2F");
   if (!server) return std::unexpected(server.error());
   if (!urls::parse_path(parts.rest)) {
     return std::unexpected("spaces and special characters in its path must be percent-encoded");

@@ -582,6 +582,12 @@ void apply_raw_option(const RawOption& raw, const CommandSpec& command, Options&
       errors.add("{}: {}", raw.source, describe_refused_url(text, option, command));
       continue;
     }
+    // Taken for a path, such a URL would appear in later messages with its password.
+    if (option.value.kind != ValueKind::kUrl && http::UrlParts(text).is_http() &&
+        text.contains('@')) {
+      errors.add("{}: only --upload takes a URL with a password", raw.source);
+      continue;
+    }
 
     const NodeMode mode_before = mode();
     if (const auto set = option.target.set(option, text, options); !set) {

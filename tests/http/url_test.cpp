@@ -106,10 +106,10 @@ BOOST_AUTO_TEST_CASE(credentials_become_a_header_and_leave_the_text_of_the_url) 
         {"token@", "Basic dG9rZW46"},
         {"a:b%2Fc%40@", "Basic YTpiL2NA"},
         {"", ""}}) {
-    const Url url = parse_url("https://" + std::string(credentials) + "host:444/p@q/").value();
+    const Url url = parse_url("https://" + std::string(credentials) + "host:444/p/").value();
     BOOST_TEST(url.authorization == authorization);
-    BOOST_TEST(url.text() == "https://host:444/p@q");
-    BOOST_TEST(url.link("x") == "https://host:444/p@q/x");
+    BOOST_TEST(url.text() == "https://host:444/p");
+    BOOST_TEST(url.link("x") == "https://host:444/p/x");
   }
   BOOST_TEST(parse_url("http://a:?#@%@h").value().authorization == "Basic YTo/I0Al");
 }

@@ -495,9 +495,9 @@ BOOST_AUTO_TEST_CASE(all_usage_errors_are_reported_at_once) {
 BOOST_AUTO_TEST_CASE(password_in_an_invalid_url_is_never_printed) {
   for (const std::string url :
        {"http://me:s3cret@host/x?y", "https://me:s3cret@host:0", "me:s3cret@host",
-        "ftp://me:s3cret@host", "http://me:s3/cret@host", "http://me:p@s3cret@host/%",
-        "https:/me:s3cret@host", "https://host/?token=s3cret", "http://me:s3cret@",
-        "http://me:s3://cret@host", "s3cret@h/?to=http://x"}) {
+        "ftp://me:s3cret@host", "http://me:s3/cret@host", "http://me:1234/s3cret@host",
+        "http://me:p@s3cret@host/%", "https:/me:s3cret@host", "https://host/?token=s3cret",
+        "http://me:s3cret@", "http://me:s3://cret@host", "s3cret@h/?to=http://x"}) {
     for (const std::string& line :
          {"node --upload " + url, "HOGWILD_UPLOAD=" + url + " report out"}) {
       const std::string text = usage_errors(line).at(0);
@@ -509,8 +509,9 @@ BOOST_AUTO_TEST_CASE(password_in_an_invalid_url_is_never_printed) {
 
 BOOST_AUTO_TEST_CASE(password_is_not_printed_after_a_typo_in_another_place) {
   for (const std::string prefix :
-       {"node --uplod ", "node --uplod=", "node -upload=", "report out ", "local 2 --epochs ",
-        "train a b ", "predict m a --upload ", "", "node --upload none --upload "}) {
+       {"node --uplod ", "node --uplod=", "node -upload=", "report out ", "report ",
+        "report out --ca-file ", "node --out ", "local 2 --epochs ", "train a b ",
+        "predict m a --upload ", "", "node --upload none --upload "}) {
     for (const std::string& text : usage_errors(prefix + "https://me:s3cret@host")) {
       BOOST_TEST(!text.contains("s3cret"), text);
     }
