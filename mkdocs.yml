@@ -15,7 +15,7 @@ extra:
     - sgd/cluster/state/election.hpp
     - sgd/learn/kernels/sgd_loop.hpp
     - sgd/learn/workers/atomic_tiles.hpp
-    - sgd/replica/replica.hpp
+    - sgd/cluster/replica/replica.hpp
 
 validation:
   omitted_files: warn

@@ -19,8 +19,8 @@ MAX_UNITS_PER_FOLDER = 15  # a header and its source file are one unit
 ISOLATED = [
     (
         "training on one machine includes nothing of the network protocol",
-        ("daemon/commands/train_", "daemon/load/", "sgd/train/"),
-        ("membership/", "sgd/replica/", "sgd/cluster/", "daemon/core/", "daemon/net/"),
+        ("daemon/commands/train_", "daemon/load/", "sgd/job/local/"),
+        ("membership/", "sgd/cluster/", "daemon/core/", "daemon/net/"),
     ),
     (
         "the code that the simulator runs includes no socket and no clock",
@@ -31,7 +31,7 @@ ISOLATED = [
 ]
 
 # This file reads its input from a child process through a socket pair. The simulator links it, but never calls it.
-NOT_SIMULATED = "sgd/table/parquet/python_process.cpp"
+NOT_SIMULATED = "sgd/input/table/parquet/python_process.cpp"
 
 # (rule, files that start with these prefixes, except these, must not contain code that matches this pattern)
 FORBIDDEN = [
@@ -52,7 +52,7 @@ FORBIDDEN = [
     ("use http::format_json_value(), which repairs invalid UTF-8", ("daemon/",), (), r"json::serialize"),
     (
         "the protocols and the learner do not sleep or lock",
-        ("membership/", "sgd/learn/", "sgd/refinement/", "sgd/sampling/", "sgd/replica/", "sgd/cluster/"),
+        ("membership/", "sgd/learn/", "sgd/refinement/", "sgd/job/sampling/", "sgd/cluster/"),
         (),
         r"sleep_for|sleep_until|std::mutex|\.detach\(\)",
     ),

@@ -24,7 +24,7 @@ FITTED_RUNS = [run for run in SCALING_RUNS if run.machines > 1]
 # A busy node publishes once per send window: about 25 times while the window grows to 4 % of a large run, and 25 times
 # afterwards. See "Overload" in docs/internals/protocol.md.
 DELTAS_PER_NODE = 50
-BYTES_PER_DELTA_ENTRY = 2  # see sgd/replica/delta.hpp
+BYTES_PER_DELTA_ENTRY = 2  # see sgd/cluster/replica/delta.hpp
 
 
 class Job(NamedTuple):

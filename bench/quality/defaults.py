@@ -84,7 +84,7 @@ def train_alone(hogwild: Path, model: Path, *arguments: str | Path) -> Training:
 
 
 def find_unit(column: pd.Series) -> float:
-    """Return the unit in which a column counts in hogwild's objective (see sgd/data/training/column_scale.hpp)."""
+    """Return the unit in which a column counts in hogwild's objective (see sgd/rows/training/column_scale.hpp)."""
     deviation = column.std(ddof=0)
     if column.nunique() <= 2:
         return column.max() - column.min() or 1.0

@@ -17,7 +17,7 @@
 #include <vector>
 
 #include "daemon/load/rows/row_loader.hpp"
-#include "sgd/train/local_trainer.hpp"
+#include "sgd/job/local/local_trainer.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -19,13 +19,13 @@
 #include "daemon/os/messages.hpp"
 #include "daemon/os/output_file.hpp"
 #include "http/util/json.hpp"
-#include "sgd/data/dataset/labels.hpp"
 #include "sgd/input/data_source.hpp"
 #include "sgd/input/formats/row_file.hpp"
 #include "sgd/input/formats/svmlight.hpp"
+#include "sgd/input/table/recipe/input_schema.hpp"
+#include "sgd/input/table/recipe/recipe.hpp"
 #include "sgd/model/model_file.hpp"
-#include "sgd/table/recipe/input_schema.hpp"
-#include "sgd/table/recipe/recipe.hpp"
+#include "sgd/rows/dataset/labels.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -22,13 +22,13 @@
 #include "daemon/report/result_text.hpp"
 #include "http/util/json.hpp"
 #include "sgd/base/strings.hpp"
-#include "sgd/data/io/file_type.hpp"
-#include "sgd/data/io/input_file.hpp"
 #include "sgd/input/data_source.hpp"
+#include "sgd/input/table/recipe/recipe.hpp"
 #include "sgd/model/positive_class.hpp"
 #include "sgd/model/prediction_table.hpp"
 #include "sgd/model/predictor.hpp"
-#include "sgd/table/recipe/recipe.hpp"
+#include "sgd/rows/io/file_type.hpp"
+#include "sgd/rows/io/input_file.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -35,11 +35,11 @@
 #include "http/util/json.hpp"
 #include "sgd/base/strings.hpp"
 #include "sgd/job/advice/advice.hpp"
+#include "sgd/job/local/train.hpp"
 #include "sgd/job/refinement.hpp"
 #include "sgd/job/stages/export_model.hpp"
 #include "sgd/job/stages/plan.hpp"
 #include "sgd/job/update/update_check.hpp"
-#include "sgd/train/train.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -21,10 +21,10 @@
 
 #include "sgd/base/block_hash.hpp"
 #include "sgd/base/mix64.hpp"
-#include "sgd/data/io/line_reader.hpp"
-#include "sgd/data/io/storage_call.hpp"
+#include "sgd/input/table/readers/table_reader.hpp"
 #include "sgd/job/run_spec.hpp"
-#include "sgd/table/readers/table_reader.hpp"
+#include "sgd/rows/io/line_reader.hpp"
+#include "sgd/rows/io/storage_call.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -7,8 +7,8 @@
 
 #include "daemon/load/data_failure.hpp"
 #include "daemon/load/read_retry.hpp"
-#include "sgd/data/io/input_file.hpp"
 #include "sgd/input/data_source.hpp"
+#include "sgd/rows/io/input_file.hpp"
 
 namespace hogwild::daemon {
 

@@ -15,9 +15,9 @@
 
 #include "daemon/os/memory_limits.hpp"
 #include "daemon/os/thread_limits.hpp"
-#include "sgd/data/dataset/row_store.hpp"
-#include "sgd/data/io/progress.hpp"
 #include "sgd/job/run_spec.hpp"
+#include "sgd/rows/dataset/row_store.hpp"
+#include "sgd/rows/io/progress.hpp"
 
 namespace hogwild::daemon {
 

@@ -8,7 +8,7 @@
 
 #include "daemon/log/errors.hpp"
 #include "daemon/os/clocks.hpp"
-#include "sgd/data/io/storage_call.hpp"
+#include "sgd/rows/io/storage_call.hpp"
 
 namespace hogwild::daemon {
 namespace {

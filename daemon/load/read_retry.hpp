@@ -18,7 +18,7 @@
 #include <string>
 
 #include "sgd/base/error.hpp"
-#include "sgd/data/dataset/source.hpp"
+#include "sgd/rows/dataset/source.hpp"
 
 namespace hogwild::daemon {
 

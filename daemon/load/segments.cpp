@@ -8,10 +8,10 @@
 #include <vector>
 
 #include "sgd/base/mix64.hpp"
-#include "sgd/data/io/line_reader.hpp"
-#include "sgd/data/training/rare_features.hpp"
 #include "sgd/input/data_source.hpp"
 #include "sgd/job/update/initial_model_tester.hpp"
+#include "sgd/rows/io/line_reader.hpp"
+#include "sgd/rows/training/rare_features.hpp"
 
 namespace hogwild::daemon {
 

@@ -12,11 +12,11 @@
 
 #include "daemon/load/input.hpp"
 #include "daemon/os/exit_code.hpp"
+#include "sgd/input/table/recipe/recipe.hpp"
+#include "sgd/input/table/stats/table_stats.hpp"
 #include "sgd/learn/losses/loss.hpp"
 #include "sgd/model/model_file.hpp"
 #include "sgd/model/positive_class.hpp"
-#include "sgd/table/recipe/recipe.hpp"
-#include "sgd/table/stats/table_stats.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -19,7 +19,7 @@
 #include "daemon/log/log_line.hpp"
 #include "http/api/types.hpp"
 #include "sgd/base/ids.hpp"
-#include "sgd/data/io/progress.hpp"
+#include "sgd/rows/io/progress.hpp"
 
 namespace hogwild::daemon {
 

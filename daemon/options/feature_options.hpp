@@ -3,7 +3,7 @@
 #include <string>
 #include <vector>
 
-#include "sgd/table/recipe/recipe.hpp"
+#include "sgd/input/table/recipe/recipe.hpp"
 
 namespace hogwild::daemon {
 

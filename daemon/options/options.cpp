@@ -17,10 +17,10 @@
 #include "daemon/os/version.hpp"
 #include "http/util/strings.hpp"
 #include "sgd/base/strings.hpp"
-#include "sgd/data/io/line_reader.hpp"
-#include "sgd/data/io/storage_call.hpp"
 #include "sgd/input/data_source.hpp"
-#include "sgd/table/values/parse_values.hpp"
+#include "sgd/input/table/values/parse_values.hpp"
+#include "sgd/rows/io/line_reader.hpp"
+#include "sgd/rows/io/storage_call.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -37,12 +37,12 @@
 #include "http/url.hpp"
 #include "http/util/format.hpp"
 #include "sgd/base/ids.hpp"
-#include "sgd/data/dataset/labels.hpp"
+#include "sgd/input/table/recipe/recipe.hpp"
 #include "sgd/job/memory_estimate.hpp"
 #include "sgd/job/options/job_options.hpp"
 #include "sgd/learn/kernels/kernels.hpp"
 #include "sgd/learn/losses/loss.hpp"
-#include "sgd/table/recipe/recipe.hpp"
+#include "sgd/rows/dataset/labels.hpp"
 
 namespace hogwild::daemon {
 

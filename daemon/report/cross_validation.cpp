@@ -4,8 +4,8 @@
 #include <cmath>
 #include <functional>
 
-#include "sgd/data/training/value_sketch.hpp"
 #include "sgd/job/advice/advice.hpp"
+#include "sgd/rows/training/value_sketch.hpp"
 
 namespace hogwild::daemon {
 namespace {

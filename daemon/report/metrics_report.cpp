@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cmath>
 
-#include "sgd/data/dataset/labels.hpp"
+#include "sgd/rows/dataset/labels.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -8,9 +8,9 @@
 
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/version.hpp"
+#include "sgd/input/table/recipe/recipe.hpp"
 #include "sgd/job/advice/advice.hpp"
 #include "sgd/job/refinement.hpp"
-#include "sgd/table/recipe/recipe.hpp"
 
 namespace hogwild::daemon {
 namespace {

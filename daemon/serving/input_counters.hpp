@@ -7,7 +7,7 @@
 #include <string>
 
 #include "http/api/prometheus.hpp"
-#include "sgd/table/recipe/recipe.hpp"
+#include "sgd/input/table/recipe/recipe.hpp"
 
 namespace hogwild::daemon {
 

@@ -14,8 +14,8 @@
 #include "sgd/base/strings.hpp"
 #include "sgd/base/text_buffer.hpp"
 #include "sgd/input/formats/svmlight.hpp"
-#include "sgd/table/features/key_checks.hpp"
-#include "sgd/table/features/table_notes.hpp"
+#include "sgd/input/table/features/key_checks.hpp"
+#include "sgd/input/table/features/table_notes.hpp"
 
 namespace hogwild::daemon {
 namespace {

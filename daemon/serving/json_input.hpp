@@ -10,10 +10,10 @@
 #include <string_view>
 #include <vector>
 
-#include "sgd/data/dataset/row_batch.hpp"
-#include "sgd/table/features/row_converter.hpp"
-#include "sgd/table/json/json_rows.hpp"
-#include "sgd/table/recipe/input_schema.hpp"
+#include "sgd/input/table/features/row_converter.hpp"
+#include "sgd/input/table/json/json_rows.hpp"
+#include "sgd/input/table/recipe/input_schema.hpp"
+#include "sgd/rows/dataset/row_batch.hpp"
 
 namespace hogwild::daemon {
 

@@ -12,12 +12,12 @@
 #include "daemon/serving/json_input.hpp"
 #include "daemon/serving/json_output.hpp"
 #include "http/util/strings.hpp"
-#include "sgd/data/io/line_reader.hpp"
 #include "sgd/input/formats/svmlight.hpp"
+#include "sgd/input/table/features/key_checks.hpp"
+#include "sgd/input/table/values/parse_values.hpp"
 #include "sgd/model/feature_importance.hpp"
 #include "sgd/model/prediction_table.hpp"
-#include "sgd/table/features/key_checks.hpp"
-#include "sgd/table/values/parse_values.hpp"
+#include "sgd/rows/io/line_reader.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -21,9 +21,9 @@
 
 #include "daemon/serving/input_counters.hpp"
 #include "http/api/backend.hpp"
+#include "sgd/input/table/features/row_converter.hpp"
 #include "sgd/model/model_file.hpp"
 #include "sgd/model/predictor.hpp"
-#include "sgd/table/features/row_converter.hpp"
 
 namespace hogwild::daemon {
 

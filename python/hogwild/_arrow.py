@@ -1,4 +1,4 @@
-"""Encodes Arrow columns for the program, which reads them as sgd/table/values/arrow_batch.hpp describes.
+"""Encodes Arrow columns for the program, which reads them as sgd/input/table/values/arrow_batch.hpp describes.
 
 The buffers of numbers, times and strings are passed as they are. Other types are first converted to one of these. Each
 column also states what its type says about its meaning, and the program alone decides its kind from that.
@@ -21,7 +21,7 @@ Parts = list[bytes | pa.Buffer]
 
 
 class WriterType(IntEnum):
-    """The meaning of a column, as in sgd/table/values/record_batch.hpp."""
+    """The meaning of a column, as in sgd/input/table/values/record_batch.hpp."""
 
     UNKNOWN, STRING, CATEGORY, NUMBER_OR_ID, NUMBER, DURATION, TIME, LIST = range(8)
 

@@ -1,7 +1,7 @@
 """Hands X, y and the sample weights to the program.
 
 The program inherits a descriptor from which it reads them: a dense array in NumPy's format, a sparse matrix as a row
-file (docs/reference/formats.md), and a table as a frame file (sgd/table/readers/frame_file.hpp).
+file (docs/reference/formats.md), and a table as a frame file (sgd/input/table/readers/frame_file.hpp).
 """
 
 import struct

@@ -1,6 +1,6 @@
 """Reads Parquet files for the program, which contains this module and _arrow.py, and runs them in a child process.
 
-sgd/table/parquet/python_process.hpp describes the transport. Requests and frames consist of fields between zero bytes:
+sgd/input/table/parquet/python_process.hpp describes the transport. Requests and frames consist of fields between zero bytes:
 
     request                frames of the response
     open PATH...           a batch without rows; FILE...; HASH CHANGED_MS SEGMENT_BYTES...; any warnings

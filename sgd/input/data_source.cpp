@@ -8,14 +8,14 @@
 
 #include "sgd/base/decimal.hpp"
 #include "sgd/base/strings.hpp"
-#include "sgd/data/io/file_type.hpp"
-#include "sgd/data/io/input_file.hpp"
-#include "sgd/data/io/line_reader.hpp"
 #include "sgd/input/formats/rcv1.hpp"
 #include "sgd/input/formats/row_file.hpp"
 #include "sgd/input/formats/svmlight.hpp"
 #include "sgd/input/formats/svmlight_source.hpp"
 #include "sgd/input/formats/synthetic.hpp"
+#include "sgd/rows/io/file_type.hpp"
+#include "sgd/rows/io/input_file.hpp"
+#include "sgd/rows/io/line_reader.hpp"
 
 namespace hogwild::sgd {
 namespace {

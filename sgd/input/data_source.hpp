@@ -5,13 +5,13 @@
 //   DATA argument
 //     | parse_data_source(), open_source()
 //     v
-//   Source        one for each format: numeric formats in formats/, tables and text in sgd/table/
+//   Source        one for each format: numeric formats in formats/, tables and text in table/
 //     | read_segments()
 //     v
-//   batches       in a RowStore, with the ids, values and labels of the input (sgd/data/dataset/)
+//   batches       in a RowStore, with the ids, values and labels of the input (sgd/rows/dataset/)
 //     | summarize_columns(), then the job's settings are resolved, then encode_rows()
 //     v
-//   TrainingRows  renumbered, scaled and shuffled (sgd/data/training/)
+//   TrainingRows  renumbered, scaled and shuffled (sgd/rows/training/)
 //
 // The rows never depend on the number of threads. Invalid input is reported as a DataError with its
 // position. Running out of memory or disk space throws an exception.
@@ -24,10 +24,10 @@
 #include <vector>
 
 #include "sgd/base/error.hpp"
-#include "sgd/data/dataset/row_batch.hpp"
 #include "sgd/input/formats/npy_file.hpp"
-#include "sgd/table/recipe/recipe.hpp"
-#include "sgd/table/table_source.hpp"
+#include "sgd/input/table/recipe/recipe.hpp"
+#include "sgd/input/table/table_source.hpp"
+#include "sgd/rows/dataset/row_batch.hpp"
 
 namespace hogwild::sgd {
 

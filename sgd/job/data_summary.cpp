@@ -7,8 +7,8 @@
 #include <map>
 #include <utility>
 
-#include "sgd/data/dataset/labels.hpp"
-#include "sgd/table/fitting/shard_statistics.hpp"
+#include "sgd/input/table/fitting/shard_statistics.hpp"
+#include "sgd/rows/dataset/labels.hpp"
 
 namespace hogwild::sgd {
 namespace {

@@ -18,11 +18,11 @@
 #include <vector>
 
 #include "sgd/base/codec.hpp"
-#include "sgd/data/training/column_summary.hpp"
-#include "sgd/data/training/encoding.hpp"
+#include "sgd/input/table/recipe/input_schema.hpp"
+#include "sgd/input/table/recipe/recipe.hpp"
 #include "sgd/job/run_spec.hpp"
-#include "sgd/table/recipe/input_schema.hpp"
-#include "sgd/table/recipe/recipe.hpp"
+#include "sgd/rows/training/column_summary.hpp"
+#include "sgd/rows/training/encoding.hpp"
 
 namespace hogwild::sgd {
 

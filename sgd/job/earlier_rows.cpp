@@ -3,7 +3,7 @@
 #include <cmath>
 #include <utility>
 
-#include "sgd/data/training/feature_totals.hpp"
+#include "sgd/rows/training/feature_totals.hpp"
 
 namespace hogwild::sgd {
 namespace {

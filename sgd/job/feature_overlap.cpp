@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cstdint>
 
-#include "sgd/data/training/feature_index.hpp"
+#include "sgd/rows/training/feature_index.hpp"
 
 namespace hogwild::sgd {
 namespace {

@@ -16,10 +16,10 @@
 #include <cmath>
 #include <utility>
 
+#include "sgd/input/table/recipe/recipe.hpp"
 #include "sgd/job/refinement.hpp"
 #include "sgd/job/run_spec.hpp"
 #include "sgd/learn/rule/validation_rows.hpp"
-#include "sgd/table/recipe/recipe.hpp"
 
 namespace hogwild::sgd {
 namespace {

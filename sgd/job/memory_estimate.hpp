@@ -6,8 +6,8 @@
 
 #include <cstdint>
 
+#include "sgd/input/table/features/feature_names.hpp"
 #include "sgd/learn/rule/sums_layout.hpp"
-#include "sgd/table/features/feature_names.hpp"
 
 namespace hogwild::sgd {
 

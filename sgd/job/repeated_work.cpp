@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "sgd/sampling/block_sampler.hpp"
+#include "sgd/job/sampling/block_sampler.hpp"
 
 namespace hogwild::sgd {
 namespace {

@@ -3,7 +3,7 @@
 #include <cstdint>
 
 #include "sgd/job/run_spec.hpp"
-#include "sgd/sampling/block_counts.hpp"
+#include "sgd/job/sampling/block_counts.hpp"
 
 namespace hogwild::sgd {
 

@@ -7,11 +7,11 @@
 #include <limits>
 #include <utility>
 
+#include "sgd/input/table/recipe/recipe.hpp"
+#include "sgd/input/table/values/parse_values.hpp"
+#include "sgd/job/sampling/block_sampler.hpp"
+#include "sgd/job/sampling/partition_sampler.hpp"
 #include "sgd/model/positive_class.hpp"
-#include "sgd/sampling/block_sampler.hpp"
-#include "sgd/sampling/partition_sampler.hpp"
-#include "sgd/table/recipe/recipe.hpp"
-#include "sgd/table/values/parse_values.hpp"
 
 namespace hogwild::sgd {
 

@@ -35,20 +35,20 @@
 
 #include "sgd/base/codec.hpp"
 #include "sgd/base/ids.hpp"
-#include "sgd/data/dataset/labels.hpp"
-#include "sgd/data/dataset/source.hpp"
-#include "sgd/data/training/rare_features.hpp"
-#include "sgd/data/training/standardization.hpp"
+#include "sgd/input/table/recipe/recipe.hpp"
 #include "sgd/job/memory_estimate.hpp"
 #include "sgd/job/options/job.hpp"
+#include "sgd/job/sampling/partition.hpp"
 #include "sgd/learn/metrics/probability.hpp"
 #include "sgd/learn/metrics/update_test.hpp"
 #include "sgd/learn/rule/solution.hpp"
 #include "sgd/learn/rule/sums_layout.hpp"
 #include "sgd/learn/rule/update_rule.hpp"
 #include "sgd/model/model_file.hpp"
-#include "sgd/sampling/partition.hpp"
-#include "sgd/table/recipe/recipe.hpp"
+#include "sgd/rows/dataset/labels.hpp"
+#include "sgd/rows/dataset/source.hpp"
+#include "sgd/rows/training/rare_features.hpp"
+#include "sgd/rows/training/standardization.hpp"
 
 namespace hogwild::sgd {
 

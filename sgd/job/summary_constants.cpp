@@ -10,11 +10,11 @@
 #include "sgd/base/block_hash.hpp"
 #include "sgd/base/mix64.hpp"
 #include "sgd/base/strings.hpp"
+#include "sgd/input/table/recipe/input_schema.hpp"
+#include "sgd/input/table/recipe/recipe.hpp"
 #include "sgd/job/data_summary.hpp"
 #include "sgd/job/earlier_rows.hpp"
 #include "sgd/model/positive_class.hpp"
-#include "sgd/table/recipe/input_schema.hpp"
-#include "sgd/table/recipe/recipe.hpp"
 
 namespace hogwild::sgd {
 namespace {

@@ -6,7 +6,7 @@
 #include <set>
 #include <utility>
 
-#include "sgd/table/recipe/recipe.hpp"
+#include "sgd/input/table/recipe/recipe.hpp"
 
 namespace hogwild::sgd {
 

@@ -6,10 +6,10 @@
 #include <string>
 #include <vector>
 
-#include "sgd/data/dataset/row_batch.hpp"
-#include "sgd/data/training/feature_index.hpp"
 #include "sgd/model/decomposition.hpp"
 #include "sgd/model/model_file.hpp"
+#include "sgd/rows/dataset/row_batch.hpp"
+#include "sgd/rows/training/feature_index.hpp"
 
 namespace hogwild::sgd {
 

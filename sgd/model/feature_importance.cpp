@@ -11,9 +11,9 @@
 
 #include "sgd/base/decimal.hpp"
 #include "sgd/base/parallel.hpp"
+#include "sgd/input/table/csv/csv_reader.hpp"
+#include "sgd/input/table/features/feature_names.hpp"
 #include "sgd/model/term_layout.hpp"
-#include "sgd/table/csv/csv_reader.hpp"
-#include "sgd/table/features/feature_names.hpp"
 
 namespace hogwild::sgd {
 namespace {

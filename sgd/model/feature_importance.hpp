@@ -5,10 +5,10 @@
 #include <string_view>
 #include <vector>
 
-#include "sgd/data/dataset/source.hpp"
+#include "sgd/input/table/recipe/recipe.hpp"
 #include "sgd/learn/metrics/evaluation_report.hpp"
 #include "sgd/model/model_file.hpp"
-#include "sgd/table/recipe/recipe.hpp"
+#include "sgd/rows/dataset/source.hpp"
 
 namespace hogwild::sgd {
 

@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "sgd/table/recipe/recipe.hpp"
+#include "sgd/input/table/recipe/recipe.hpp"
 
 namespace hogwild::sgd {
 namespace {

@@ -9,8 +9,8 @@
 
 #include "sgd/base/decimal.hpp"
 #include "sgd/base/parallel.hpp"
-#include "sgd/table/features/kept_values.hpp"
-#include "sgd/table/recipe/input_schema.hpp"
+#include "sgd/input/table/features/kept_values.hpp"
+#include "sgd/input/table/recipe/input_schema.hpp"
 
 namespace hogwild::sgd {
 namespace {

@@ -4,10 +4,10 @@
 #include <string>
 
 #include "sgd/base/error.hpp"
-#include "sgd/data/dataset/source.hpp"
+#include "sgd/input/table/recipe/recipe.hpp"
 #include "sgd/model/model_file.hpp"
 #include "sgd/model/predictor.hpp"
-#include "sgd/table/recipe/recipe.hpp"
+#include "sgd/rows/dataset/source.hpp"
 
 namespace hogwild::sgd {
 

@@ -26,11 +26,11 @@
 #include <string>
 #include <vector>
 
-#include "sgd/data/dataset/row_batch.hpp"
-#include "sgd/data/training/feature_index.hpp"
 #include "sgd/learn/metrics/metric_sums.hpp"
 #include "sgd/model/contributions.hpp"
 #include "sgd/model/model_file.hpp"
+#include "sgd/rows/dataset/row_batch.hpp"
+#include "sgd/rows/training/feature_index.hpp"
 
 namespace hogwild::sgd {
 

@@ -4,8 +4,8 @@
 #include <string>
 #include <vector>
 
+#include "sgd/input/table/columns/column_parts.hpp"
 #include "sgd/model/feature_importance.hpp"
-#include "sgd/table/columns/column_parts.hpp"
 
 namespace hogwild::sgd {
 

@@ -7,7 +7,7 @@
 #include <span>
 #include <vector>
 
-#include "sgd/table/recipe/recipe.hpp"
+#include "sgd/input/table/recipe/recipe.hpp"
 
 // To explain a model, its terms (columns and crosses) are divided into the following parts:
 //

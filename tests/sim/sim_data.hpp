@@ -5,8 +5,8 @@
 #include <optional>
 
 #include "sgd/cluster/member/local_member.hpp"
-#include "sgd/data/training/training_rows.hpp"
 #include "sgd/job/stages/finalize.hpp"
+#include "sgd/rows/training/training_rows.hpp"
 
 namespace hogwild::sim {
 

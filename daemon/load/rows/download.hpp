@@ -4,8 +4,8 @@
 #include <string>
 
 #include "daemon/load/data_failure.hpp"
-#include "sgd/data/training/training_rows.hpp"
 #include "sgd/job/run_spec.hpp"
+#include "sgd/rows/training/training_rows.hpp"
 
 namespace hogwild::daemon {
 

@@ -5,7 +5,7 @@
 #include "daemon/load/memory_budget.hpp"
 #include "daemon/load/read_retry.hpp"
 #include "daemon/load/warm_start.hpp"
-#include "sgd/table/recipe/input_schema.hpp"
+#include "sgd/input/table/recipe/input_schema.hpp"
 
 namespace hogwild::daemon {
 

@@ -13,7 +13,8 @@
 // RowLoader::load_whole_input(), then whole_input.cpp, and then raw_rows.cpp.
 //
 // The parent folder has the parts that other commands use too: input.hpp opens files with retries,
-// and memory_budget.hpp decides what stays in memory. The formats are in sgd/input/ and sgd/table/.
+// and memory_budget.hpp decides what stays in memory. The formats are in sgd/input/ and
+// sgd/input/table/.
 
 #include <optional>
 #include <string>

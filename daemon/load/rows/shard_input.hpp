@@ -5,7 +5,7 @@
 #include "daemon/load/rows/raw_rows.hpp"
 #include "daemon/load/rows/test_input.hpp"
 #include "daemon/load/rows/training_input.hpp"
-#include "sgd/table/fitting/shard_rounds.hpp"
+#include "sgd/input/table/fitting/shard_rounds.hpp"
 
 namespace hogwild::daemon {
 
@@ -13,7 +13,7 @@ namespace hogwild::daemon {
 ///
 /// Numeric rows, and tables with a given recipe, are read once. Other tables and texts are read
 /// twice: first to collect the statistics from which all shards fit a common recipe, and then with
-/// that recipe. sgd/table/fitting/shard_statistics.hpp describes the three rounds of this
+/// that recipe. sgd/input/table/fitting/shard_statistics.hpp describes the three rounds of this
 /// agreement.
 class ShardInput final : public TrainingInput {
  public:

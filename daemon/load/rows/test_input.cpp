@@ -6,9 +6,9 @@
 #include <utility>
 #include <vector>
 
-#include "sgd/data/io/file_type.hpp"
-#include "sgd/data/training/row_sampler.hpp"
 #include "sgd/job/data_summary.hpp"
+#include "sgd/rows/io/file_type.hpp"
+#include "sgd/rows/training/row_sampler.hpp"
 
 namespace hogwild::daemon {
 namespace {

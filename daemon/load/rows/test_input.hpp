@@ -4,7 +4,7 @@
 #include <optional>
 
 #include "daemon/load/rows/input_reader.hpp"
-#include "sgd/data/training/encoding.hpp"
+#include "sgd/rows/training/encoding.hpp"
 
 namespace hogwild::daemon {
 

@@ -28,9 +28,9 @@
 #include "http/api/backend.hpp"
 #include "http/server/server.hpp"
 #include "sgd/base/ids.hpp"
+#include "sgd/cluster/replica/wire.hpp"
 #include "sgd/learn/metrics/history.hpp"
 #include "sgd/model/model_file.hpp"
-#include "sgd/replica/wire.hpp"
 
 namespace hogwild::daemon {
 

@@ -37,7 +37,7 @@
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/process.hpp"
 #include "daemon/os/task.hpp"
-#include "sgd/data/io/progress.hpp"
+#include "sgd/rows/io/progress.hpp"
 
 namespace hogwild::daemon {
 

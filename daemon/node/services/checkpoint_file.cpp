@@ -9,7 +9,7 @@
 #include "sgd/base/block_hash.hpp"
 #include "sgd/base/byte_io.hpp"
 #include "sgd/base/mix64.hpp"
-#include "sgd/data/io/input_file.hpp"
+#include "sgd/rows/io/input_file.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -14,7 +14,7 @@
 #include "daemon/report/run_files.hpp"
 #include "daemon/report/run_report.hpp"
 #include "http/client/uploader.hpp"
-#include "sgd/data/training/feature_index.hpp"
+#include "sgd/rows/training/feature_index.hpp"
 
 namespace hogwild::daemon {
 

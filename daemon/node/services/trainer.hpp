@@ -8,7 +8,7 @@
 #include "daemon/node/context/node_context.hpp"
 #include "daemon/node/context/transport.hpp"
 #include "daemon/os/wake_signal.hpp"
-#include "sgd/train/worker_pool.hpp"
+#include "sgd/job/local/worker_pool.hpp"
 
 namespace hogwild::daemon {
 

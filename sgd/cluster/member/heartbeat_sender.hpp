@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "sgd/cluster/member/local_member.hpp"
-#include "sgd/replica/replica.hpp"
+#include "sgd/cluster/replica/replica.hpp"
 
 namespace hogwild::sgd {
 

@@ -2,7 +2,7 @@
 
 #include <cassert>
 
-#include "sgd/table/recipe/recipe.hpp"
+#include "sgd/input/table/recipe/recipe.hpp"
 
 namespace hogwild::sgd {
 

@@ -14,7 +14,7 @@
 #include "sgd/cluster/member/timeouts.hpp"
 #include "sgd/cluster/member/wait.hpp"
 #include "sgd/cluster/messages/snapshot.hpp"
-#include "sgd/replica/wire.hpp"
+#include "sgd/cluster/replica/wire.hpp"
 
 namespace hogwild::sgd {
 

@@ -14,7 +14,7 @@
 // * outbox.hpp: RunOutbox, in which Run returns datagrams, TCP requests and events to its caller.
 // * events.hpp: the event types, which are either commands or notices.
 //
-// Deltas, which carry the training updates, are defined in sgd/replica/delta.hpp.
+// Deltas, which carry the training updates, are defined in sgd/cluster/replica/delta.hpp.
 //
 // Each message has one code() function that both encodes and decodes it (sgd/base/codec.hpp).
 // Decoding checks sizes and ranges, because any field may come from a faulty member.
@@ -27,10 +27,10 @@
 #include <vector>
 
 #include "sgd/base/ids.hpp"
+#include "sgd/cluster/replica/replica.hpp"
 #include "sgd/job/run_spec.hpp"
 #include "sgd/job/stages/stop_rule.hpp"
 #include "sgd/learn/metrics/history.hpp"
-#include "sgd/replica/replica.hpp"
 
 namespace hogwild::sgd {
 

@@ -7,8 +7,8 @@
 #include "sgd/base/ids.hpp"
 #include "sgd/cluster/messages/events.hpp"
 #include "sgd/cluster/messages/rpc_stream.hpp"
-#include "sgd/data/dataset/row_batch.hpp"
-#include "sgd/replica/delta.hpp"
+#include "sgd/cluster/replica/delta.hpp"
+#include "sgd/rows/dataset/row_batch.hpp"
 
 namespace hogwild::sgd {
 

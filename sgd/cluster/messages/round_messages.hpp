@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "sgd/base/ids.hpp"
-#include "sgd/replica/wire.hpp"
+#include "sgd/cluster/replica/wire.hpp"
 
 namespace hogwild::sgd {
 

@@ -5,15 +5,15 @@
 #include <numeric>
 
 #include "sgd/base/mix64.hpp"
-#include "sgd/data/dataset/labels.hpp"
-#include "sgd/data/io/archive.hpp"
+#include "sgd/input/table/fitting/shard_statistics.hpp"
 #include "sgd/job/explanation/term_means.hpp"
 #include "sgd/job/update/continuation.hpp"
 #include "sgd/learn/rule/finite.hpp"
 #include "sgd/learn/rule/update_rule.hpp"
 #include "sgd/model/model_file.hpp"
 #include "sgd/refinement/passes/sparse_floats.hpp"
-#include "sgd/table/fitting/shard_statistics.hpp"
+#include "sgd/rows/dataset/labels.hpp"
+#include "sgd/rows/io/archive.hpp"
 
 namespace hogwild::sgd {
 namespace {

@@ -11,10 +11,10 @@
 #include "sgd/cluster/messages/heartbeat.hpp"
 #include "sgd/cluster/messages/outbox.hpp"
 #include "sgd/cluster/messages/round_messages.hpp"
+#include "sgd/cluster/replica/replica.hpp"
 #include "sgd/job/run_spec.hpp"
 #include "sgd/job/stages/outcome.hpp"
 #include "sgd/learn/metrics/history.hpp"
-#include "sgd/replica/replica.hpp"
 
 namespace hogwild::sgd {
 

@@ -5,7 +5,7 @@
 #include <utility>
 #include <vector>
 
-#include "sgd/table/fitting/shard_statistics.hpp"
+#include "sgd/input/table/fitting/shard_statistics.hpp"
 
 namespace hogwild::sgd {
 namespace {

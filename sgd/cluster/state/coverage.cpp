@@ -4,7 +4,7 @@
 #include <iterator>
 #include <utility>
 
-#include "sgd/sampling/partition_sampler.hpp"
+#include "sgd/job/sampling/partition_sampler.hpp"
 
 namespace hogwild::sgd {
 namespace {

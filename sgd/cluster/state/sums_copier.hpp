@@ -4,7 +4,7 @@
 #include <memory>
 #include <utility>
 
-#include "sgd/replica/replica.hpp"
+#include "sgd/cluster/replica/replica.hpp"
 
 namespace hogwild::sgd {
 

@@ -10,7 +10,7 @@
 #include "sgd/cluster/member/timeouts.hpp"
 #include "sgd/cluster/messages/outbox.hpp"
 #include "sgd/cluster/messages/round_messages.hpp"
-#include "sgd/replica/replica.hpp"
+#include "sgd/cluster/replica/replica.hpp"
 
 namespace hogwild::sgd {
 

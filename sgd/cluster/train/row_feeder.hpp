@@ -16,9 +16,9 @@
 #include "sgd/base/rates.hpp"
 #include "sgd/cluster/state/commit_policy.hpp"
 #include "sgd/cluster/state/coverage.hpp"
+#include "sgd/job/sampling/block_sampler.hpp"
+#include "sgd/job/sampling/partition_sampler.hpp"
 #include "sgd/learn/workers/worker_channel.hpp"
-#include "sgd/sampling/block_sampler.hpp"
-#include "sgd/sampling/partition_sampler.hpp"
 
 namespace hogwild::sgd {
 

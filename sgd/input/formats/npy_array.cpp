@@ -14,7 +14,7 @@
 #include "sgd/base/decimal.hpp"
 #include "sgd/base/strings.hpp"
 #include "sgd/base/text_buffer.hpp"
-#include "sgd/data/io/file_type.hpp"
+#include "sgd/rows/io/file_type.hpp"
 
 namespace hogwild::sgd {
 namespace {

@@ -9,7 +9,7 @@
 
 #include "sgd/base/array.hpp"
 #include "sgd/base/error.hpp"
-#include "sgd/data/io/input_file.hpp"
+#include "sgd/rows/io/input_file.hpp"
 
 namespace hogwild::sgd {
 

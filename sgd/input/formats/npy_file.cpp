@@ -11,8 +11,8 @@
 #include "sgd/base/parallel.hpp"
 #include "sgd/base/strings.hpp"
 #include "sgd/base/text_buffer.hpp"
-#include "sgd/data/io/file_type.hpp"
 #include "sgd/input/formats/npy_array.hpp"
+#include "sgd/rows/io/file_type.hpp"
 
 namespace hogwild::sgd {
 namespace {

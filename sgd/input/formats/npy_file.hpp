@@ -4,7 +4,7 @@
 #include <string>
 
 #include "sgd/base/error.hpp"
-#include "sgd/data/dataset/source.hpp"
+#include "sgd/rows/dataset/source.hpp"
 
 namespace hogwild::sgd {
 

@@ -16,9 +16,9 @@
 
 #include "sgd/base/decimal.hpp"
 #include "sgd/base/strings.hpp"
-#include "sgd/data/io/line_reader.hpp"
 #include "sgd/input/formats/svmlight.hpp"
 #include "sgd/input/formats/svmlight_source.hpp"
+#include "sgd/rows/io/line_reader.hpp"
 
 namespace hogwild::sgd {
 namespace {

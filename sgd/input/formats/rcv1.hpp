@@ -5,7 +5,7 @@
 #include <string_view>
 
 #include "sgd/base/error.hpp"
-#include "sgd/data/dataset/source.hpp"
+#include "sgd/rows/dataset/source.hpp"
 
 namespace hogwild::sgd {
 

@@ -13,9 +13,9 @@
 
 #include "sgd/base/block_hash.hpp"
 #include "sgd/base/mix64.hpp"
-#include "sgd/data/dataset/row_selection.hpp"
-#include "sgd/data/io/file_type.hpp"
-#include "sgd/data/io/input_file.hpp"
+#include "sgd/rows/dataset/row_selection.hpp"
+#include "sgd/rows/io/file_type.hpp"
+#include "sgd/rows/io/input_file.hpp"
 
 namespace hogwild::sgd {
 namespace {

@@ -14,8 +14,8 @@
 #include <vector>
 
 #include "sgd/base/byte_io.hpp"
-#include "sgd/data/dataset/source.hpp"
-#include "sgd/data/training/training_rows.hpp"
+#include "sgd/rows/dataset/source.hpp"
+#include "sgd/rows/training/training_rows.hpp"
 
 namespace hogwild::sgd {
 

@@ -11,8 +11,8 @@
 
 #include "sgd/base/decimal.hpp"
 #include "sgd/base/parallel.hpp"
-#include "sgd/data/dataset/labels.hpp"
-#include "sgd/data/io/file_type.hpp"
+#include "sgd/rows/dataset/labels.hpp"
+#include "sgd/rows/io/file_type.hpp"
 
 namespace hogwild::sgd {
 namespace {

@@ -1,7 +1,8 @@
 #pragma once
 
 // sgd/input/formats/ contains a reader for each format that stores numeric features directly, and
-// writers for some of these formats. CSV and plain text need feature extraction; see sgd/table/.
+// writers for some of these formats. CSV and plain text need feature extraction; see
+// sgd/input/table/.
 //
 //   svmlight         parses and writes svmlight/LIBSVM text in memory
 //   svmlight_source  reads one or more such files, which may be compressed
@@ -16,7 +17,7 @@
 
 #include "sgd/base/error.hpp"
 #include "sgd/base/text_buffer.hpp"
-#include "sgd/data/dataset/row_batch.hpp"
+#include "sgd/rows/dataset/row_batch.hpp"
 
 namespace hogwild::sgd {
 

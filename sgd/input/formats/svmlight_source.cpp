@@ -13,7 +13,7 @@
 
 #include "sgd/base/decimal.hpp"
 #include "sgd/base/strings.hpp"
-#include "sgd/data/io/line_reader.hpp"
+#include "sgd/rows/io/line_reader.hpp"
 
 namespace hogwild::sgd {
 namespace {

@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "sgd/data/dataset/source.hpp"
 #include "sgd/input/formats/svmlight.hpp"
+#include "sgd/rows/dataset/source.hpp"
 
 namespace hogwild::sgd {
 

@@ -2,7 +2,7 @@
 
 #include <cstdint>
 
-#include "sgd/data/dataset/source.hpp"
+#include "sgd/rows/dataset/source.hpp"
 
 namespace hogwild::sgd {
 

@@ -17,7 +17,7 @@
 #include <vector>
 
 #include "sgd/base/text_buffer.hpp"
-#include "sgd/data/training/feature_index.hpp"
+#include "sgd/rows/training/feature_index.hpp"
 
 namespace hogwild::sgd {
 namespace {

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "sgd/base/text_buffer.hpp"
-#include "sgd/table/recipe/recipe.hpp"
+#include "sgd/input/table/recipe/recipe.hpp"
 
 namespace hogwild::sgd {
 namespace {

@@ -5,9 +5,9 @@
 #include <string>
 #include <vector>
 
-#include "sgd/data/dataset/row_selection.hpp"
-#include "sgd/data/training/standardization.hpp"
-#include "sgd/table/recipe/recipe.hpp"
+#include "sgd/input/table/recipe/recipe.hpp"
+#include "sgd/rows/dataset/row_selection.hpp"
+#include "sgd/rows/training/standardization.hpp"
 
 namespace hogwild::sgd {
 

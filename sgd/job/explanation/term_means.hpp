@@ -20,10 +20,10 @@
 #include <span>
 #include <vector>
 
-#include "sgd/data/training/feature_index.hpp"
 #include "sgd/job/run_spec.hpp"
 #include "sgd/learn/metrics/evaluation_report.hpp"
 #include "sgd/model/decomposition.hpp"
+#include "sgd/rows/training/feature_index.hpp"
 
 namespace hogwild::sgd {
 

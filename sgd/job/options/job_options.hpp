@@ -14,8 +14,8 @@
 #include <string>
 #include <vector>
 
+#include "sgd/input/table/recipe/recipe.hpp"
 #include "sgd/job/options/settings.hpp"
-#include "sgd/table/recipe/recipe.hpp"
 
 namespace hogwild::sgd {
 

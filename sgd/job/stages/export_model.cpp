@@ -11,10 +11,10 @@
 
 #include "sgd/base/array.hpp"
 #include "sgd/base/parallel.hpp"
+#include "sgd/input/table/recipe/recipe.hpp"
 #include "sgd/job/refinement.hpp"
 #include "sgd/job/stages/pruning.hpp"
 #include "sgd/job/update/continuation.hpp"
-#include "sgd/table/recipe/recipe.hpp"
 
 namespace hogwild::sgd {
 namespace {

@@ -2,12 +2,12 @@
 
 #include <memory>
 
-#include "sgd/data/training/feature_index.hpp"
 #include "sgd/job/run_spec.hpp"
 #include "sgd/learn/rule/solution.hpp"
 #include "sgd/learn/rule/weights.hpp"
 #include "sgd/model/feature_importance.hpp"
 #include "sgd/model/model_file.hpp"
+#include "sgd/rows/training/feature_index.hpp"
 
 namespace hogwild::sgd {
 

@@ -1,7 +1,7 @@
 #pragma once
 
-#include "sgd/data/training/training_rows.hpp"
 #include "sgd/job/run_spec.hpp"
+#include "sgd/rows/training/training_rows.hpp"
 
 namespace hogwild::sgd {
 

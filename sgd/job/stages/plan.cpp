@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "sgd/input/table/recipe/recipe.hpp"
 #include "sgd/job/defaults.hpp"
 #include "sgd/model/term_layout.hpp"
-#include "sgd/table/recipe/recipe.hpp"
 
 namespace hogwild::sgd {
 namespace {

@@ -4,13 +4,13 @@
 #include <cmath>
 #include <utility>
 
-#include "sgd/data/training/feature_index.hpp"
 #include "sgd/job/class_dispersion.hpp"
 #include "sgd/job/earlier_rows.hpp"
 #include "sgd/job/refinement.hpp"
 #include "sgd/refinement/methods/laplace_prior.hpp"
 #include "sgd/refinement/methods/temperature.hpp"
 #include "sgd/refinement/passes/pass_layout.hpp"
+#include "sgd/rows/training/feature_index.hpp"
 
 namespace hogwild::sgd {
 namespace {

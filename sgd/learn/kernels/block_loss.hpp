@@ -5,10 +5,10 @@
 #include <span>
 #include <vector>
 
-#include "sgd/data/dataset/labels.hpp"
 #include "sgd/learn/kernels/block_kernels.hpp"
 #include "sgd/learn/rule/class_weight.hpp"
 #include "sgd/learn/rule/target_scale.hpp"
+#include "sgd/rows/dataset/labels.hpp"
 
 namespace hogwild::sgd {
 

@@ -39,12 +39,12 @@
 #include <vector>
 
 #include "sgd/base/row_range.hpp"
-#include "sgd/data/training/training_rows.hpp"
 #include "sgd/learn/kernels/dense_products.hpp"
 #include "sgd/learn/losses/loss.hpp"
 #include "sgd/learn/rule/class_weight.hpp"
 #include "sgd/learn/rule/sums_layout.hpp"
 #include "sgd/learn/rule/validation_rows.hpp"
+#include "sgd/rows/training/training_rows.hpp"
 
 namespace hogwild::sgd {
 

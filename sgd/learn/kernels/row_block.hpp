@@ -13,8 +13,8 @@
 #include <span>
 #include <vector>
 
-#include "sgd/data/dataset/row_matrix.hpp"
 #include "sgd/learn/kernels/block_kernels.hpp"
+#include "sgd/rows/dataset/row_matrix.hpp"
 
 namespace hogwild::sgd {
 

@@ -18,7 +18,7 @@ namespace {
 
 /// The maximum number of fixed-point units that one exchange adds to a cell. A larger gradient is
 /// spread over several exchanges, because nodes reject deltas with huge values
-/// (sgd/replica/delta.hpp).
+/// (sgd/cluster/replica/delta.hpp).
 constexpr float kMaxMergeUnits = 1 << 22;
 
 /// Rounds `units` to the nearest integer and clamps it to ±kMaxMergeUnits. NaN is mapped to the

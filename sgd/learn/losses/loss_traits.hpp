@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <string_view>
 
-#include "sgd/data/dataset/labels.hpp"
+#include "sgd/rows/dataset/labels.hpp"
 
 namespace hogwild::sgd {
 

@@ -23,12 +23,12 @@
 #include <functional>
 #include <span>
 
-#include "sgd/data/training/training_rows.hpp"
 #include "sgd/learn/losses/loss.hpp"
 #include "sgd/learn/metrics/metric_sums.hpp"
 #include "sgd/learn/metrics/probability.hpp"
 #include "sgd/learn/rule/update_rule.hpp"
 #include "sgd/learn/rule/weights.hpp"
+#include "sgd/rows/training/training_rows.hpp"
 
 namespace hogwild::sgd {
 

@@ -8,9 +8,9 @@
 #include <utility>
 #include <vector>
 
-#include "sgd/data/training/value_sketch.hpp"
 #include "sgd/learn/losses/loss.hpp"
 #include "sgd/learn/metrics/metrics.hpp"
+#include "sgd/rows/training/value_sketch.hpp"
 
 namespace hogwild::sgd {
 

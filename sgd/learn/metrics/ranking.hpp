@@ -11,7 +11,7 @@
 #include <cstddef>
 #include <optional>
 
-#include "sgd/data/training/value_sketch.hpp"
+#include "sgd/rows/training/value_sketch.hpp"
 
 namespace hogwild::sgd {
 

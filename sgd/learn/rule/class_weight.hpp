@@ -8,7 +8,7 @@
 #include <string_view>
 #include <vector>
 
-#include "sgd/data/dataset/labels.hpp"
+#include "sgd/rows/dataset/labels.hpp"
 
 namespace hogwild::sgd {
 

@@ -1,7 +1,7 @@
 #pragma once
 
-#include "sgd/data/training/value_sketch.hpp"
 #include "sgd/learn/losses/loss.hpp"
+#include "sgd/rows/training/value_sketch.hpp"
 
 namespace hogwild::sgd {
 

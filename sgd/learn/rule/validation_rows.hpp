@@ -18,7 +18,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "sgd/data/training/training_rows.hpp"
+#include "sgd/rows/training/training_rows.hpp"
 
 namespace hogwild::sgd {
 

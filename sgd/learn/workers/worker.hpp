@@ -46,7 +46,6 @@
 #include <span>
 #include <vector>
 
-#include "sgd/data/training/training_rows.hpp"
 #include "sgd/learn/kernels/kernels.hpp"
 #include "sgd/learn/rule/shared_sums.hpp"
 #include "sgd/learn/rule/update_rule.hpp"
@@ -55,6 +54,7 @@
 #include "sgd/learn/workers/round_barrier.hpp"
 #include "sgd/learn/workers/row_queue.hpp"
 #include "sgd/learn/workers/worker_control.hpp"
+#include "sgd/rows/training/training_rows.hpp"
 
 namespace hogwild::sgd {
 

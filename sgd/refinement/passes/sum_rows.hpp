@@ -2,9 +2,9 @@
 
 #include <span>
 
-#include "sgd/data/io/progress.hpp"
 #include "sgd/learn/kernels/kernels.hpp"
 #include "sgd/refinement/passes/pass_request.hpp"
+#include "sgd/rows/io/progress.hpp"
 
 namespace hogwild::sgd {
 

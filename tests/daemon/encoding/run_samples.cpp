@@ -5,12 +5,12 @@
 #include <numeric>
 
 #include "sgd/cluster/messages/snapshot.hpp"
+#include "sgd/cluster/replica/delta.hpp"
 #include "sgd/cluster/transfer/transfer.hpp"
+#include "sgd/input/table/fitting/shard_statistics.hpp"
 #include "sgd/job/data_summary.hpp"
 #include "sgd/refinement/passes/census.hpp"
 #include "sgd/refinement/passes/pass_layout.hpp"
-#include "sgd/replica/delta.hpp"
-#include "sgd/table/fitting/shard_statistics.hpp"
 #include "tests/daemon/encoding/samples.hpp"
 
 namespace hogwild::samples {

@@ -7,10 +7,10 @@
 
 #include "daemon/load/rows/download.hpp"
 #include "sgd/input/formats/row_file.hpp"
+#include "sgd/input/table/fitting/shard_statistics.hpp"
 #include "sgd/job/stages/plan.hpp"
 #include "sgd/job/training_sums.hpp"
 #include "sgd/model/model_file.hpp"
-#include "sgd/table/fitting/shard_statistics.hpp"
 #include "tests/support/temporary_directory.hpp"
 
 namespace hogwild::daemon {

@@ -9,8 +9,8 @@
 #include "daemon/load/read_retry.hpp"
 #include "daemon/node/context/failure_report.hpp"
 #include "daemon/os/clocks.hpp"
-#include "sgd/data/io/storage_call.hpp"
-#include "sgd/data/training/training_rows.hpp"
+#include "sgd/rows/io/storage_call.hpp"
+#include "sgd/rows/training/training_rows.hpp"
 
 namespace hogwild::daemon {
 

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "sgd/base/text_buffer.hpp"
-#include "tests/sgd/data/datasets.hpp"
+#include "tests/sgd/rows/datasets.hpp"
 
 namespace hogwild::sgd {
 namespace {

@@ -5,8 +5,8 @@
 #include <string>
 
 #include "sgd/cluster/start/compatibility.hpp"
+#include "tests/sgd/cluster/replica/decoding.hpp"
 #include "tests/sgd/cluster/toy_run.hpp"
-#include "tests/sgd/replica/decoding.hpp"
 
 namespace hogwild::sgd {
 

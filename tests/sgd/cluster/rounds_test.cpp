@@ -5,7 +5,7 @@
 #include <memory>
 #include <set>
 
-#include "tests/sgd/replica/decoding.hpp"
+#include "tests/sgd/cluster/replica/decoding.hpp"
 #include "tests/support/print_ids.hpp"
 
 namespace hogwild::sgd {

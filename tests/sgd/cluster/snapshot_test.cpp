@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "sgd/refinement/passes/pass_layout.hpp"
-#include "tests/sgd/replica/decoding.hpp"
+#include "tests/sgd/cluster/replica/decoding.hpp"
 #include "tests/support/fuzz.hpp"
 #include "tests/support/print_ids.hpp"
 

@@ -4,8 +4,8 @@
 #include <cstdint>
 
 #include "sgd/cluster/messages/heartbeat.hpp"
+#include "sgd/cluster/replica/delta.hpp"
 #include "sgd/job/run_spec.hpp"
-#include "sgd/replica/delta.hpp"
 #include "tests/support/print_ids.hpp"
 
 namespace hogwild::sgd {

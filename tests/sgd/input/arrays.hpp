@@ -4,7 +4,7 @@
 #include <string>
 #include <string_view>
 
-#include "sgd/data/io/file_type.hpp"
+#include "sgd/rows/io/file_type.hpp"
 
 namespace hogwild::sgd {
 

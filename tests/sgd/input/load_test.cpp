@@ -15,9 +15,9 @@
 
 #include "sgd/input/data_source.hpp"
 #include "sgd/input/formats/svmlight.hpp"
-#include "tests/sgd/data/datasets.hpp"
-#include "tests/sgd/data/files.hpp"
-#include "tests/sgd/table/tables.hpp"
+#include "tests/sgd/input/table/tables.hpp"
+#include "tests/sgd/rows/datasets.hpp"
+#include "tests/sgd/rows/files.hpp"
 #include "tests/support/labels.hpp"
 
 namespace hogwild::sgd {

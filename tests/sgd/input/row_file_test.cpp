@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "sgd/base/block_hash.hpp"
-#include "tests/sgd/data/datasets.hpp"
+#include "tests/sgd/rows/datasets.hpp"
 
 namespace hogwild::sgd {
 

@@ -10,8 +10,8 @@
 
 #include "sgd/cluster/messages/snapshot.hpp"
 #include "sgd/job/data_summary.hpp"
-#include "tests/sgd/data/datasets.hpp"
-#include "tests/sgd/replica/decoding.hpp"
+#include "tests/sgd/cluster/replica/decoding.hpp"
+#include "tests/sgd/rows/datasets.hpp"
 
 namespace hogwild::sgd {
 

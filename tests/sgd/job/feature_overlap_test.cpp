@@ -5,7 +5,7 @@
 #include <memory>
 #include <string>
 
-#include "tests/sgd/data/datasets.hpp"
+#include "tests/sgd/rows/datasets.hpp"
 
 namespace hogwild::sgd {
 

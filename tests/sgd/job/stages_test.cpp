@@ -12,8 +12,8 @@
 #include "sgd/job/stages/plan.hpp"
 #include "sgd/job/stages/stepwise_evaluation.hpp"
 #include "sgd/job/stages/stop_rule.hpp"
-#include "tests/sgd/data/datasets.hpp"
 #include "tests/sgd/learn/toy_rows.hpp"
+#include "tests/sgd/rows/datasets.hpp"
 
 namespace hogwild::sgd {
 namespace {

@@ -8,7 +8,7 @@
 
 #include "sgd/base/decimal.hpp"
 #include "sgd/job/data_summary.hpp"
-#include "tests/sgd/data/datasets.hpp"
+#include "tests/sgd/rows/datasets.hpp"
 
 namespace hogwild::sgd {
 

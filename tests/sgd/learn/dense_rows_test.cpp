@@ -9,9 +9,9 @@
 #include "sgd/refinement/methods/kronecker_preconditioner.hpp"
 #include "sgd/refinement/methods/mean_loss.hpp"
 #include "sgd/refinement/solver/solver.hpp"
-#include "tests/sgd/data/training_set.hpp"
 #include "tests/sgd/learn/objective.hpp"
 #include "tests/sgd/refinement/dense_problem.hpp"
+#include "tests/sgd/rows/training_set.hpp"
 
 namespace hogwild::sgd {
 

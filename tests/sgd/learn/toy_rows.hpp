@@ -6,9 +6,9 @@
 #include <utility>
 #include <vector>
 
-#include "sgd/data/training/training_rows.hpp"
 #include "sgd/learn/rule/weights.hpp"
-#include "tests/sgd/data/training_set.hpp"
+#include "sgd/rows/training/training_rows.hpp"
+#include "tests/sgd/rows/training_set.hpp"
 
 namespace hogwild::sgd {
 

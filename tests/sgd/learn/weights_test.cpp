@@ -9,9 +9,9 @@
 
 #include "sgd/learn/metrics/evaluate.hpp"
 #include "sgd/learn/rule/update_rule.hpp"
-#include "tests/sgd/data/training_set.hpp"
 #include "tests/sgd/learn/objective.hpp"
 #include "tests/sgd/learn/toy_rows.hpp"
+#include "tests/sgd/rows/training_set.hpp"
 
 namespace hogwild::sgd {
 

@@ -14,9 +14,9 @@
 #include "sgd/model/feature_importance.hpp"
 #include "sgd/model/liblinear.hpp"
 #include "sgd/model/predictor.hpp"
-#include "tests/sgd/data/datasets.hpp"
-#include "tests/sgd/data/files.hpp"
 #include "tests/sgd/model/dense_model.hpp"
+#include "tests/sgd/rows/datasets.hpp"
+#include "tests/sgd/rows/files.hpp"
 
 namespace hogwild::sgd {
 namespace {

@@ -2,8 +2,8 @@
 
 #include <boost/test/unit_test.hpp>
 
+#include "tests/sgd/input/table/tables.hpp"
 #include "tests/sgd/model/dense_model.hpp"
-#include "tests/sgd/table/tables.hpp"
 
 namespace hogwild::sgd {
 namespace {

@@ -6,9 +6,9 @@
 #include <functional>
 #include <set>
 
-#include "tests/sgd/data/training_set.hpp"
 #include "tests/sgd/learn/objective.hpp"
 #include "tests/sgd/refinement/dense_problem.hpp"
+#include "tests/sgd/rows/training_set.hpp"
 
 namespace hogwild::sgd {
 

@@ -4,7 +4,7 @@
 #include <map>
 #include <stdexcept>
 
-#include "sgd/sampling/block_sampler.hpp"
+#include "sgd/job/sampling/block_sampler.hpp"
 
 namespace hogwild::sim {
 namespace {

@@ -1,0 +1,244 @@
+#include "sgd/input/table/columns/categorical_column.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <bit>
+
+#include "sgd/base/block_hash.hpp"
+#include "sgd/input/table/values/parse_values.hpp"
+#include "sgd/input/table/values/tokenizer.hpp"
+#include "sgd/rows/io/archive.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+/// Finds a value among the listed categories of one column, by its hash_chunk().
+///
+/// This is a hash table with linear probing. The tables of many columns together exceed the CPU
+/// cache, so unlike a library's map, it stores no strings and lets the caller prefetch slots.
+///
+/// The lower bits of a hash select a slot, which holds the upper 48 bits of the hash and the index
+/// of the category. About one lookup in 10¹⁴ mistakes a value for another.
+class CategoryTable {
+ public:
+  explicit CategoryTable(std::span<const std::string> categories)
+      : slots_(std::bit_ceil(2 * categories.size() + (categories.empty() ? 1 : kSpareSlots)),
+               kEmpty),
+        mask_(slots_.size() - 1) {
+    for (std::size_t i = 0; i < categories.size(); ++i) {
+      const std::uint64_t hash = hash_chunk(categories[i]);
+      slots_[find_slot(hash)] = (hash & ~kIndexBits) | i;
+    }
+  }
+
+  void prefetch(std::uint64_t hash) const { __builtin_prefetch(&slots_[hash & mask_]); }
+
+  /// Returns the index of the category with `hash`, if it is listed.
+  [[nodiscard, gnu::always_inline]] std::optional<std::uint32_t> find(std::uint64_t hash) const {
+    const std::uint64_t slot = slots_[find_slot(hash)];
+    if (slot == kEmpty) return std::nullopt;
+    return static_cast<std::uint32_t>(slot & kIndexBits);
+  }
+
+ private:
+  static constexpr std::uint64_t kIndexBits = 0xffff;
+  static constexpr std::uint64_t kEmpty = ~std::uint64_t{0};
+  /// Collisions cost mispredicted branches, which a small table can avoid cheaply.
+  static constexpr std::size_t kSpareSlots = 64;
+  static_assert(kMaxCategories < kIndexBits);
+
+  /// Returns the slot that has the upper bits of `hash`, or else the empty slot where they belong.
+  [[nodiscard, gnu::always_inline]] std::size_t find_slot(std::uint64_t hash) const {
+    std::size_t at = hash & mask_;
+    while ((slots_[at] ^ hash) > kIndexBits && slots_[at] != kEmpty) at = (at + 1) & mask_;
+    return at;
+  }
+
+  std::vector<std::uint64_t> slots_;
+  std::size_t mask_;
+};
+
+/// The one-hot encoder of a CategoricalColumn.
+class CategoricalEncoder final : public ColumnEncoder {
+ public:
+  CategoricalEncoder(const CategoricalColumn& column, const EncoderSetup& setup)
+      : column_(column), setup_(setup), table_(column.categories) {
+    for (std::uint32_t i = 0; setup.weighted_features && i < column.categories.size(); ++i) {
+      is_novel_.push_back(setup.is_unseen(setup.features.listed + i));
+    }
+  }
+
+  /// One-hot encodes a batch. Each category listed in the recipe has its own feature, and any other
+  /// category is hashed to a bucket. Each lane of `block` is an array with one entry per row.
+  /// During prediction, "novel" categories that did not occur in training are counted for a
+  /// warning.
+  void encode(ColumnInput& input, FeatureBlock& block, NameProposals& names) const override {
+    // Fast path: look up all values as they are written. An entry with the value 0 is a miss.
+    const std::span<const std::string_view> texts = input.texts();
+    const std::span<FeatureEntry> listed = block.add_lane(setup_.features.listed);
+    const std::size_t misses = look_up(texts, listed);
+    // If the column is part of a cross, that cross later reads each row's category from `crossed`.
+    const std::span<CrossValue> crossed =
+        setup_.is_crossed ? block.add_cross_values(setup_.index) : std::span<CrossValue>();
+    const bool may_list_novel = !is_novel_.empty();  // is_novel_ is only filled for prediction.
+    const bool needs_second_pass = misses > 0 || !crossed.empty() || may_list_novel;
+    if (!needs_second_pass) return;
+
+    const bool reports_novel = setup_.weighted_features.has_value();
+    std::span<FeatureEntry> hashed;  // Allocated when the first row needs it.
+    for (std::size_t row = 0; row < texts.size(); ++row) {
+      std::string_view key = texts[row];
+      // After a miss, try the canonical spelling of the value, which is what the recipe lists.
+      if (listed[row].value == 0.0F) {
+        key = to_key(key, setup_.decimal_separator);
+        if (key != texts[row]) listed[row] = find_entry(hash_chunk(key));
+      }
+
+      const bool is_listed = listed[row].value != 0.0F;
+      if (is_listed) {
+        const std::uint32_t index = listed[row].feature - setup_.features.listed;
+        if (may_list_novel && is_novel_[index]) input.count(&UnexpectedValues::novel, row);
+        if (!crossed.empty()) crossed[row] = {static_cast<double>(index), 1.0F};
+      } else if (is_training(input.use()) || !column_.has_all_categories) {
+        // Training hashes an unlisted category, so its bucket may have a weight.
+        if (hashed.empty()) hashed = block.add_hashed_lane();
+        hashed[row] = {hash_key(key, row, input, names), 1.0F};
+        if (!crossed.empty()) crossed[row] = {.multiplier = 1.0F, .unlisted = block.keep(key)};
+      } else if (reports_novel) {
+        // Training has certainly not seen this category. It gets no feature, not even in crosses,
+        // because a hash could only collide with the weights of other features.
+        input.count(&UnexpectedValues::novel, row);
+      }
+    }
+  }
+
+  void observe(ColumnInput& input, FeatureBlock& /*block*/, ColumnValues& values) const override {
+    const std::span<const std::string_view> texts = input.texts();
+    for (std::size_t row = 0; row < texts.size(); ++row) {
+      if (input.is_trained(row)) {
+        values.categories.add(to_key(texts[row], setup_.decimal_separator));
+      }
+    }
+  }
+
+ private:
+  /// Returns the indicator of the category with `hash`, or an empty entry if it is not listed.
+  [[nodiscard]] FeatureEntry find_entry(std::uint64_t hash) const {
+    const auto index = table_.find(hash);
+    return index ? FeatureEntry{setup_.features.listed + *index, 1.0F} : FeatureEntry();
+  }
+
+  /// Sets `lane` to the indicator of each of `texts`. Returns the number of texts that are not
+  /// listed in exactly that spelling.
+  std::size_t look_up(std::span<const std::string_view> texts, std::span<FeatureEntry> lane) const {
+    std::array<std::uint64_t, 32> hashes;
+    std::size_t misses = 0;
+    for (std::size_t first = 0; first < texts.size(); first += hashes.size()) {
+      const std::size_t count = std::min(hashes.size(), texts.size() - first);
+
+      // Prefetch a group of slots before reading any, so that their cache misses overlap.
+      for (std::size_t i = 0; i < count; ++i) {
+        hashes[i] = hash_chunk(texts[first + i]);
+        table_.prefetch(hashes[i]);
+      }
+      for (std::size_t i = 0; i < count; ++i) {
+        lane[first + i] = find_entry(hashes[i]);
+        misses += lane[first + i].value == 0.0F ? 1U : 0U;
+      }
+    }
+    return misses;
+  }
+
+  /// Returns the hash bucket of the unlisted category `key`. Also counts the value of `row` in the
+  /// statistics, and proposes a name for the bucket.
+  std::uint32_t hash_key(std::string_view key, std::size_t row, ColumnInput& input,
+                         NameProposals& names) const {
+    const std::uint32_t bucket = hash_to_bucket(key, setup_.hash_bits, seed_);
+    input.count_unlisted(row);
+    if (names.needs_name(bucket)) names.add(bucket, setup_.index, {setup_.name, "=", key});
+    if (setup_.is_unseen(setup_.first_hashed + bucket)) input.count(&UnexpectedValues::novel, row);
+    return bucket;
+  }
+
+  const CategoricalColumn& column_;
+  const EncoderSetup setup_;
+  const CategoryTable table_;
+  const std::uint32_t seed_ = murmur3(setup_.name);
+  std::vector<bool> is_novel_;  ///< Per listed category; empty unless they are checked.
+};
+
+/// Returns the axis `name` with one level for each of `categories`. The axis is ordered if the
+/// categories are a few numbers, such as hours.
+ChartAxis make_category_axis(const std::string& name, std::span<const std::string> categories) {
+  // More numbers than this are probably ids, whose order means nothing.
+  constexpr std::size_t kMaxSteps = 100;
+  const auto parse = [](const std::string& text) { return parse_formatted_number(text, '.'); };
+  const auto is_step = [&](const std::string& text) { return text.empty() || parse(text); };
+  const bool is_ordered =
+      categories.size() <= kMaxSteps && std::ranges::all_of(categories, is_step);
+
+  ChartAxis axis{name, is_ordered ? AxisKind::kSteps : AxisKind::kCategories};
+  for (const std::string& category : categories) {
+    axis.levels.push_back({category, is_ordered ? parse(category) : std::nullopt});
+  }
+  return axis;
+}
+
+}  // namespace
+
+std::unique_ptr<ColumnEncoder> CategoricalColumn::make_encoder(const EncoderSetup& setup) const {
+  return std::make_unique<CategoricalEncoder>(*this, setup);
+}
+
+void CategoricalColumn::fit(const ColumnSample& sample, std::uint64_t /*documents*/) {
+  categories.clear();
+  for (const CategoryCount& category : sample.categories) categories.push_back(category.key);
+}
+
+void CategoricalColumn::archive(Archive& archive) {
+  archive.field("has_all_categories", has_all_categories);
+  archive.field("is_thinned", is_thinned);
+  archive.field("categories", categories);
+  archive.check(categories.size() <= kMaxCategories && is_sorted_and_unique(categories));
+}
+
+void CategoricalColumn::describe_features(const std::string& name, const ColumnFeatures& first,
+                                          std::span<FeatureDescription> features) const {
+  for (std::size_t i = 0; i < categories.size(); ++i) {
+    // Concatenation with + could allocate twice the length, which the memory check does not allow.
+    features[first.listed + i] = {fmt::format("{}={}", name, categories[i]),
+                                  FeatureRole::kCategory};
+  }
+}
+
+std::vector<ChartPlan> CategoricalColumn::plan_charts(const std::string& name,
+                                                      const ColumnFeatures& first,
+                                                      std::span<const double> /*numbers*/) const {
+  ChartPlan plan{make_category_axis(name, categories)};
+  for (std::uint32_t i = 0; i < categories.size(); ++i) {
+    plan.points.push_back({{{first.listed + i, 1.0}}, {static_cast<double>(i), 1.0F}});
+  }
+  return {plan};
+}
+
+std::string CategoricalColumn::describe_novel(const std::string& name, const ColumnStats& stats) {
+  const Occurrences& novel = stats.unexpected.novel;
+  std::string note = describe_values(name, novel, stats.rows, "did not occur in training");
+  if (novel.value.empty()) {
+    note +=
+        "; an empty value is treated as a separate category, distinct from values such as \"NA\"";
+  }
+  return note;
+}
+
+std::string CategoricalColumn::format_example() const {
+  const auto is_control = [](char c) { return static_cast<unsigned char>(c) < ' ' || c == '\x7f'; };
+  const auto found = std::ranges::find_if(categories, [&](const std::string& category) {
+    return !is_missing(category) && std::ranges::none_of(category, is_control);
+  });
+  return found == categories.end() ? "" : *found;
+}
+
+}  // namespace hogwild::sgd

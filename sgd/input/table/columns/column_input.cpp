@@ -1,0 +1,82 @@
+#include "sgd/input/table/columns/column_input.hpp"
+
+#include <cmath>
+
+#include "sgd/input/table/values/parse_values.hpp"
+
+namespace hogwild::sgd {
+
+void ColumnInput::select(std::size_t index, const ValueArray& values,
+                         std::span<const float> sample_weights) {
+  index_ = index;
+  values_ = &values;
+  sample_weights_ = sample_weights;
+  texts_.reset();
+  last_missing_.clear();
+}
+
+std::string ColumnInput::format_text(std::size_t row) const {
+  std::string text;
+  values_->append_text(row, decimal_separator_, text);
+  return text;
+}
+
+std::span<double> ColumnInput::make_numbers() {
+  numbers_.resize(size());
+  return numbers_;
+}
+
+bool ColumnInput::check_missing(std::string_view text) {
+  if (text == last_missing_) return true;
+  if (!is_missing(text)) return false;
+
+  last_missing_ = text;
+  if (use_ == TableUse::kFit) stats_.unexpected[index_].missing.add(text);
+  return true;
+}
+
+void ColumnInput::measure(std::span<const double> numbers, std::uint64_t calendar) {
+  if (!is_training(use_)) return;
+
+  if (!sample_weights_.empty()) {
+    trained_numbers_.clear();
+    for (std::size_t row = 0; row < numbers.size(); ++row) {
+      if (is_trained(row)) trained_numbers_.push_back(numbers[row]);
+    }
+    numbers = trained_numbers_;
+  }
+
+  NumberStats stats = NumberStats::measure(numbers);
+  stats.calendar = calendar;
+  stats_.numbers[index_].merge(stats);
+}
+
+void ColumnInput::collect(std::span<const double> numbers, std::vector<double>& collected) const {
+  for (std::size_t row = 0; row < numbers.size(); ++row) {
+    if (!std::isnan(numbers[row]) && is_trained(row)) collected.push_back(numbers[row]);
+  }
+}
+
+void ColumnInput::describe_first(std::size_t row, Occurrences& occurrences) const {
+  occurrences = locate_(row);
+  occurrences.count = 1;
+  occurrences.value = format_text(row);
+}
+
+void ColumnInput::count_misfit(Occurrences UnexpectedValues::*member, std::size_t row) {
+  UnexpectedValues& unexpected = stats_.unexpected[index_];
+  count(unexpected.*member, row);
+  ++unexpected.misfits;
+  if (use_ == TableUse::kFit && unexpected.examples.size() < UnexpectedValues::kMaxExamples) {
+    unexpected.examples.push_back(format_text(row));
+  }
+}
+
+void ColumnInput::fail(std::size_t row, std::string reason) {
+  const Occurrences place = locate_(row);
+  if (status_ || place.position.line < status_.error().line) {
+    status_ = error_at(place.file, place.position, std::move(reason));
+  }
+}
+
+}  // namespace hogwild::sgd

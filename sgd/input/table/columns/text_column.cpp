@@ -1,0 +1,156 @@
+#include "sgd/input/table/columns/text_column.hpp"
+
+#include <algorithm>
+#include <cmath>
+
+#include "sgd/input/table/values/tokenizer.hpp"
+#include "sgd/rows/io/archive.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+/// A term counts in the norm of a text if this many sampled texts have it. Higher values begin to
+/// cost accuracy on real texts.
+constexpr std::uint32_t kMinCommonFrequency = 5;
+/// The squared norm of a text is at least this share of the average. New words can then inflate an
+/// average text by at most √2. A share of 1 costs half a point of accuracy on WordNet's short
+/// texts.
+constexpr double kMinSquaredNormShare = 0.5;
+
+/// Splits the texts of one column into terms, and hashes them. Thread safety: not thread-safe.
+class TermHasher {
+ public:
+  TermHasher(const EncoderSetup& setup, bool keeps_digits)
+      : setup_(setup), words_(setup.ngrams, keeps_digits) {}
+
+  /// Calls visit(bucket, parts...) for each term of `text`. The parts make up its name.
+  void for_each(std::string_view text, const auto& visit) {
+    const unsigned bits = setup_.hash_bits;
+    words_.for_each(text, [&, bits, seed = seed_](std::string_view word) {
+      visit(hash_to_bucket(word, bits, seed), word);
+    });
+    if (!setup_.has_char_ngrams) return;
+    pieces_.for_each(text, [&, bits, seed = seed_ + 1](std::string_view piece) {
+      visit(hash_to_bucket(piece, bits, seed), "[", piece, "]");
+    });
+  }
+
+ private:
+  const EncoderSetup& setup_;
+  /// Hash seed that separates this column's terms from other columns. It is 0 for an unnamed
+  /// column.
+  const std::uint32_t seed_ = murmur3(setup_.name);
+  Tokenizer words_;
+  CharacterTokenizer pieces_;
+};
+
+class TextEncoder final : public ColumnEncoder {
+ public:
+  TextEncoder(const TextColumn& column, const EncoderSetup& setup)
+      : setup_(setup),
+        min_norm_(setup.term_weights.compute_min_norm(column.mean_terms)),
+        keeps_digits_(column.keeps_digits) {}
+
+  /// Adds the normalized tf-idf values of the hashed terms of each text.
+  void encode(ColumnInput& input, FeatureBlock& block, NameProposals& names) const override {
+    EntryLists& lists = block.add_hashed_lists();
+    TermHasher hasher(setup_, keeps_digits_);
+    EntrySorter sorter(setup_.hash_bits);
+
+    std::vector<FeatureEntry> terms;
+    const std::string_view colon = setup_.name.empty() ? "" : ":";
+    const auto add_term = [&](std::uint32_t bucket, auto... name) {
+      terms.push_back({bucket, 1.0F});
+      if (names.needs_name(bucket)) names.add(bucket, setup_.index, {setup_.name, colon, name...});
+    };
+
+    for (const std::string_view text : input.texts()) {
+      terms.clear();
+      hasher.for_each(text, add_term);
+      sorter.sort_and_sum(terms);
+      setup_.term_weights.weigh(terms, min_norm_);
+
+      lists.entries.insert(lists.entries.end(), terms.begin(), terms.end());
+      lists.ends.push_back(static_cast<std::uint32_t>(lists.entries.size()));
+    }
+  }
+
+  void observe(ColumnInput& input, FeatureBlock& /*block*/, ColumnValues& values) const override {
+    TermHasher hasher(setup_, keeps_digits_);
+    const auto add_term = [&](std::uint32_t bucket, auto... /*name*/) {
+      values.terms.push_back(bucket);
+    };
+
+    const std::span<const std::string_view> texts = input.texts();
+    for (std::size_t row = 0; row < texts.size(); ++row) {
+      if (input.is_trained(row)) hasher.for_each(texts[row], add_term);
+      values.term_ends.push_back(static_cast<std::uint32_t>(values.terms.size()));
+    }
+  }
+
+ private:
+  const EncoderSetup setup_;
+  const float min_norm_;
+  const bool keeps_digits_;
+};
+
+}  // namespace
+
+TermWeights::TermWeights(const DocumentFrequencies& frequencies, std::uint64_t documents,
+                         unsigned hash_bits) {
+  // idf = ln((1 + N)/(1 + df)) + 1, if df of the N texts have the term.
+  const auto compute_idf = [texts = static_cast<double>(documents)](double frequency) {
+    return static_cast<float>(std::log((1.0 + texts) / (1.0 + frequency)) + 1.0);
+  };
+  idf_.assign(std::size_t{1} << hash_bits, compute_idf(0.0));
+  max_common_idf_ = compute_idf(kMinCommonFrequency);
+
+  // mean_square_ = Σ df·idf² / Σ df, where only common terms count in the numerator.
+  double terms = 0.0;
+  double squares = 0.0;
+  for (const auto& [bucket, frequency] : frequencies) {
+    idf_[bucket] = compute_idf(frequency);
+    const double idf = idf_[bucket];
+    terms += frequency;
+    if (frequency >= kMinCommonFrequency) squares += frequency * idf * idf;
+  }
+  if (terms > 0.0) mean_square_ = squares / terms;
+}
+
+float TermWeights::compute_min_norm(double mean_terms) const {
+  return static_cast<float>(std::sqrt(kMinSquaredNormShare * mean_terms * mean_square_));
+}
+
+void TermWeights::weigh(std::span<FeatureEntry> terms, float min_norm) const {
+  double squares = 0.0;
+  for (auto& [bucket, value] : terms) {
+    value = std::sqrt(value) * idf_[bucket];
+    const bool is_common = idf_[bucket] <= max_common_idf_;
+    squares += is_common ? std::pow(double{value}, 2) : 0.0;
+  }
+
+  // Divide by the norm of the common terms. A rare term counts only in its own divisor, so its
+  // value is at most 1 and does not affect the other terms.
+  const float norm = std::max(static_cast<float>(std::sqrt(squares)), min_norm);
+  for (auto& [bucket, value] : terms) {
+    const bool is_common = idf_[bucket] <= max_common_idf_;
+    value /= is_common ? norm : std::sqrt(norm * norm + value * value);
+  }
+}
+
+std::unique_ptr<ColumnEncoder> TextColumn::make_encoder(const EncoderSetup& setup) const {
+  return std::make_unique<TextEncoder>(*this, setup);
+}
+
+void TextColumn::archive(Archive& archive) {
+  constexpr double kMaxTerms = 1U << 24U;  // The maximum number of hash buckets.
+  archive.field("mean", mean_terms);
+  archive.check(mean_terms >= 0.0 && mean_terms <= kMaxTerms);
+  if (archive.is_reading() || reads_lists) archive.field("reads_lists", reads_lists);
+
+  // Older models do not have this field. Omitting it on writing preserves their recipe hash.
+  if (archive.is_reading()) keeps_digits = false;
+  if (archive.is_reading() || keeps_digits) archive.field("keeps_digits", keeps_digits);
+}
+
+}  // namespace hogwild::sgd

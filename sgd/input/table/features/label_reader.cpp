@@ -1,0 +1,167 @@
+#include "sgd/input/table/features/label_reader.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <boost/unordered/unordered_flat_map.hpp>
+#include <cmath>
+#include <limits>
+
+#include "sgd/base/block_hash.hpp"
+#include "sgd/base/text_buffer.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+bool fits_float(double number) { return std::abs(number) <= std::numeric_limits<float>::max(); }
+
+/// Lets a map with string keys be searched with a view.
+struct TextHash {
+  using is_transparent = void;
+  using is_avalanching = void;
+  std::size_t operator()(std::string_view text) const { return hash_chunk(text); }
+};
+
+}  // namespace
+
+/// The meaning of one distinct label text.
+struct LabelReader::KnownLabel {
+  std::optional<double> label{};       ///< Unset if the text means that the row has no label.
+  Occurrences* occurrences = nullptr;  ///< Where to count it, or null.
+};
+
+/// Saves looking up a class more than once per chunk.
+struct LabelReader::Cache {
+  static constexpr std::size_t kMaxSize = 4096;
+
+  boost::unordered_flat_map<std::string, KnownLabel, TextHash, std::equal_to<>> labels;
+};
+
+LabelReader::LabelReader(const Recipe& recipe, const ClassIndices& classes,
+                         const ConversionOptions& options, bool has_labels, TableStats& stats)
+    : recipe_(recipe),
+      classes_(classes),
+      options_(options),
+      has_labels_(has_labels),
+      stats_(stats),
+      cache_(std::make_unique<Cache>()) {}
+
+LabelReader::~LabelReader() = default;
+
+void LabelReader::read(const RecordBatch& batch, ColumnInput& input,
+                       std::vector<std::uint32_t>& rows, RowVector<double>& labels) {
+  rows.clear();
+  const std::size_t first = labels.size();
+
+  // Spreadsheets and editors leave blank records, which are not worth a report of a missing label.
+  const bool skips_blank = options_.use != TableUse::kPredict && has_labels_;
+  for (std::uint32_t row = 0; row < batch.row_count(); ++row) {
+    const std::optional<double> label = convert(row, input);
+    if (!label) {
+      if (skips_blank && std::ranges::binary_search(batch.blank_rows, row)) continue;
+      input.count(stats_.unlabeled, row);
+      if (options_.skips_unlabeled) continue;
+    }
+    rows.push_back(row);
+    labels.push_back(label.value_or(kNoLabel));
+  }
+
+  if (recipe_.classes.empty()) measure_targets(std::span(labels).subspan(first), rows, input);
+}
+
+inline std::optional<double> LabelReader::convert(std::size_t row, ColumnInput& input) {
+  // Unless labels are class names or are tallied by their text, a number from a binary input such
+  // as Parquet is used as it is.
+  const ValueArray& values = input.values();
+  const bool needs_only_number = recipe_.classes.empty() && !counts_all_labels();
+  if (needs_only_number && values.has_plain_numbers() &&
+      values.type != ValueArray::Type::kBooleans && fits_float(values.numbers[row])) {
+    return values.numbers[row];
+  }
+
+  const std::string_view text = input.texts()[row];
+  if (text.empty()) return std::nullopt;
+  if (needs_only_number) {
+    if (const auto number = parse_number(text, input.decimal_separator())) return number;
+  }
+
+  // Class labels repeat, so the meaning of each distinct text is cached.
+  const auto cached = cache_->labels.find(text);
+  const bool is_cached = cached != cache_->labels.end();
+  const KnownLabel known = is_cached ? cached->second : look_up(text, row, input);
+  if (!is_cached && cache_->labels.size() < Cache::kMaxSize) cache_->labels.emplace(text, known);
+
+  if (known.occurrences != nullptr) input.count(*known.occurrences, row);
+  return known.label;
+}
+
+std::optional<double> LabelReader::parse_number(std::string_view text, char separator) const {
+  const auto number = parse_formatted_number(strip_unit(text, recipe_.label_unit), separator);
+  return number && fits_float(*number) ? number : std::nullopt;
+}
+
+/// Returns the number in `text`, or kNoLabel. A text that is not a number is an error, unless the
+/// fitter may still decide that the labels are class names.
+double LabelReader::read_numeric_label(std::string_view text, std::size_t row,
+                                       ColumnInput& input) const {
+  const auto number = parse_number(text, input.decimal_separator());
+  if (!number && !counts_all_labels()) {
+    const char* const reason = options_.use == TableUse::kFit
+                                   ? " to predict. Rows with an empty label are skipped. If the "
+                                     "labels are classes, use --loss logistic"
+                                   : ", because the recipe was fitted on numeric labels";
+    input.fail(row,
+               fmt::format("found the label {}; expected a number{}", quote_value(text), reason));
+  }
+  return number.value_or(kNoLabel);
+}
+
+/// Returns the number that the label `text` in `row` stands for, which is unset for a missing
+/// label. If rows with this label must be tallied, the result also points to the counter, which the
+/// caller increments. Reports an invalid label to `input`.
+LabelReader::KnownLabel LabelReader::look_up(std::string_view text, std::size_t row,
+                                             ColumnInput& input) {
+  const std::vector<std::string>& names = recipe_.classes;
+  KnownLabel known;
+  if (counts_all_labels()) known.occurrences = &stats_.labels[std::string(text)];
+
+  // A recipe without class names has numbers as its labels.
+  if (names.empty()) {
+    if (!is_missing(text)) known.label = read_numeric_label(text, row, input);
+    return known;
+  }
+  if (std::ranges::binary_search(recipe_.missing_labels, text)) return known;
+
+  // Classes are numbered from 1, and an unknown class gets the number after the last.
+  const auto found = classes_.find(text);
+  const bool is_class = found != classes_.end();
+  known.label = static_cast<double>((is_class ? found->second : names.size()) + 1);
+  if (is_class || options_.use == TableUse::kFit) return known;
+
+  // A fitted recipe cannot gain a class, so the label is counted, and is an error in training.
+  known.occurrences = &stats_.labels[std::string(text)];
+  if (!is_training(options_.use)) return known;
+  input.fail(row, fmt::format("found the label {}; expected one of {} (the classes from the "
+                              "recipe, the --init model or the --split sample). To allow more "
+                              "classes, list all classes in --labels when you first train or fit",
+                              quote_value(text), format_name_list(names)));
+  return known;
+}
+
+/// Adds `targets`, the labels of the records `rows`, to the statistics. Remembers where the target
+/// with the largest magnitude is, for a warning about outliers.
+void LabelReader::measure_targets(std::span<const double> targets,
+                                  std::span<const std::uint32_t> rows, const ColumnInput& input) {
+  const NumberStats measured = NumberStats::measure(targets);
+  const double largest = measured.largest_magnitude();
+  if (largest > stats_.targets.largest_magnitude()) {
+    const auto extreme =
+        std::ranges::find(targets, largest, [](double target) { return std::abs(target); });
+    const auto index = static_cast<std::size_t>(extreme - targets.begin());
+    stats_.extreme_target = {};
+    input.count(stats_.extreme_target, rows[index]);
+  }
+  stats_.targets.merge(measured);
+}
+
+}  // namespace hogwild::sgd

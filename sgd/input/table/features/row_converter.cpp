@@ -1,0 +1,471 @@
+#include "sgd/input/table/features/row_converter.hpp"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <deque>
+#include <utility>
+
+#include "sgd/base/decimal.hpp"
+#include "sgd/base/strings.hpp"
+#include "sgd/input/table/features/kept_values.hpp"
+#include "sgd/input/table/json/json_rows.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+/// Returns the idf table of `recipe`, or an empty table if the conversion encodes no text.
+TermWeights make_term_weights(const Recipe& recipe, const ConversionOptions& options) {
+  const auto has_words = [](const Column& column) {
+    return column.find_hashed_role() == FeatureRole::kWord;
+  };
+  if (options.is_sample || std::ranges::none_of(recipe.columns, has_words)) return {};
+  return {recipe.document_frequency, recipe.document_count, recipe.hash_bits};
+}
+
+/// Returns the label in a list as pandas prints it to CSV: spam for ['spam'], 3 for [3], and an
+/// empty text for []. Returns any other `text` as it is.
+std::string_view unwrap_printed_label(std::string_view text) {
+  if (!text.starts_with('[') || !text.ends_with(']')) return text;
+  const std::string_view element = text.substr(1, text.size() - 2);
+  if (element.empty() || parse_number<double>(element)) return element;
+
+  const char quote = element.front();
+  const bool is_one_string =
+      (quote == '\'' || quote == '"') && element.find(quote, 1) == element.size() - 1;
+  return is_one_string ? trim(element.substr(1, element.size() - 2)) : text;
+}
+
+}  // namespace
+
+/// Converts the records of one BatchReader on one thread.
+class RowConverter::Conversion {
+ public:
+  Conversion(const RowConverter& converter, BatchReader& reader, const FeatureNames* names,
+             bool keeps_terms, std::shared_ptr<KeptValues> kept = nullptr)
+      : converter_(converter),
+        reader_(reader),
+        names_(names != nullptr ? names->collect_in(out_.names) : NameProposals()),
+        term_entries_(keeps_terms ? std::make_shared<std::vector<EntryLists>>(recipe_.term_count())
+                                  : nullptr),
+        kept_(std::move(kept)) {}
+
+  /// Converts all records, which start on `first_line`. Reserves room for `usual_entries` nonzeros.
+  Result<ConvertedChunk> run(std::uint64_t first_line, std::size_t usual_entries) && {
+    if (auto bound = bind_columns(); !bound) return std::unexpected(bound.error());
+    if (auto bound = bind_kept_columns(); !bound) return std::unexpected(bound.error());
+
+    // fields_[0] is the label's field in the file.
+    const bool has_labels = is_text() ? file_.has_labeled_lines : fields_[0] != kNoField;
+    LabelReader labels(recipe_, converter_.classes_, options_, has_labels, out_.stats);
+    const bool builds_sparse_rows = !options_.is_sample && !options_.lists_positions;
+    if (builds_sparse_rows) block_.reserve(usual_entries);
+    out_.rows.name = file_.name;
+    out_.rows.lines_before = first_line - 1;
+    next_line_ = first_line;
+
+    // Stop at the first error. input_ reports invalid values, and reader_ malformed records.
+    while (input_.status() && reader_.read(fields_, batch_)) convert_batch(labels);
+    if (const Result<void> done = input_.status() ? reader_.status() : input_.status(); !done) {
+      return std::unexpected(done.error());
+    }
+
+    out_.stats.rows = out_.rows.label.size();
+    out_.rows.feature_count = block_.feature_count();
+    out_.rows.rows = std::move(block_).take_rows();
+    out_.rows.term_entries = std::move(term_entries_);
+    out_.rows.kept = std::move(kept_);
+    out_.json_keys.assign(reader_.json_keys().begin(), reader_.json_keys().end());
+    return std::move(out_);
+  }
+
+  Result<void> validate_columns() && { return bind_columns(); }
+
+ private:
+  [[nodiscard]] bool is_text() const { return file_.format == InputFormat::kText; }
+  [[nodiscard]] bool is_fitting() const { return options_.use == TableUse::kFit; }
+
+  /// Looks up the file's field index for the label and for each column that has an encoder. Fails
+  /// if a required column is absent. In a line of text, field 0 is the label and field 1 is the
+  /// text. Any key may be absent from a JSON chunk, so key_checks.hpp checks all chunks together.
+  Result<void> bind_columns() {
+    // Columns with sample weights come first, because the statistics of the other columns leave out
+    // the rows whose sample weight is 0.
+    for (const bool is_weight : {true, false}) {
+      for (std::size_t i = 0; i < recipe_.columns.size(); ++i) {
+        const Column& column = recipe_.columns[i];
+        if (column.traits().is_weight != is_weight || !converter_.encoders_[i]) continue;
+
+        const std::size_t field = is_text() ? 1 : file_.find_field(column.name);
+        if (field != kNoField || (file_.is_json && is_required(column.traits()))) {
+          columns_.push_back(i);
+          fields_.push_back(field);
+        } else if (is_required(column.traits())) {
+          return missing_column_error(column.name, column.traits().if_absent);
+        }
+      }
+    }
+
+    // The first element was reserved for the label, so columns_[i] has the field fields_[i + 1].
+    fields_[0] = is_text() ? 0 : file_.find_field(recipe_.label_column);
+    if (is_fitting() && !recipe_.label_column.empty() && fields_[0] == kNoField && !file_.is_json) {
+      return missing_column_error(recipe_.label_column, {});
+    }
+
+    out_.stats.numbers.resize(recipe_.columns.size());
+    out_.stats.unlisted.resize(recipe_.columns.size());
+    if (options_.is_sample) out_.values.resize(recipe_.columns.size());
+    return {};
+  }
+
+  /// Appends the fields of the kept columns to `fields_`. Fails if a selected column is absent.
+  Result<void> bind_kept_columns() {
+    if (!kept_) return {};
+
+    const std::vector<std::string>& names = kept_->names();
+    batch_.columns.resize(fields_.size());
+    for (std::size_t i = 0; i < names.size(); ++i) {
+      // Only a whole table has columns without a name.
+      const std::size_t field = names[i].empty() && !file_.is_json ? i : file_.find_field(names[i]);
+      if (field == kNoField && kept_->is_selection() && !file_.is_json) {
+        return missing_column_error(names[i], "which is listed in --keep; the columns are " +
+                                                  format_column_names(file_.names, names[i]));
+      }
+      fields_.push_back(field);
+      batch_.columns.push_back({.is_verbatim = kept_->is_selection()});
+    }
+    return {};
+  }
+
+  [[nodiscard]] bool is_required(const ColumnTraits& traits) const {
+    return is_fitting() ? traits.presence != ColumnTraits::Presence::kNever : traits.is_input();
+  }
+
+  /// Returns the error for the absent column `name`. An `explanation` replaces the usual advice.
+  [[nodiscard]] Result<void> missing_column_error(const std::string& name,
+                                                  std::string_view explanation) const {
+    const std::string advice =
+        explanation.empty() ? explain_missing_column(name) : std::string(explanation);
+    return error_at(file_.name, {}, fmt::format(R"(no column "{}", {})", name, advice));
+  }
+
+  /// Returns why the column `name` is needed, and what the user can do about it.
+  [[nodiscard]] std::string explain_missing_column(const std::string& name) const {
+    const std::string names = format_column_names(file_.names, name);
+    if (is_fitting()) return "which is present in the first file; the header has " + names;
+
+    // A first line without any known name is probably a row of values.
+    const auto is_present = [&](const std::string& each) {
+      return !each.empty() && file_.find_field(each) != kNoField;
+    };
+    const bool has_known_name = is_present(recipe_.label_column) ||
+                                std::ranges::any_of(recipe_.columns, is_present, &Column::name);
+    if (!has_known_name) {
+      return "or any other column that the model was trained with; the first line must name the "
+             "columns, but it has " +
+             names;
+    }
+
+    return fmt::format(
+        "which the model was trained with; the header has {}. Add the column (it may be empty), or "
+        "train a new model with --columns '{}=ignored'",
+        names, name);
+  }
+
+  /// Returns the place in the file of the value in `row` of the current column.
+  [[nodiscard]] Occurrences locate(std::size_t row) const {
+    // The label column has all records, and the other columns only the records that give a row.
+    const std::size_t record = position_ == 0 ? row : rows_[row];
+    const std::size_t field = fields_[position_];
+    return reader_.locate(record, field == kNoField ? 0 : field);
+  }
+
+  /// Converts `batch_`, and appends the result to `out_`.
+  void convert_batch(LabelReader& labels) {
+    const std::size_t first_row = out_.rows.label.size();
+    joined_lists_.clear();
+    count_joined_rows();
+    convert_labels(labels);
+    if (kept_) copy_kept_values();
+
+    // convert_column() encodes batch_.columns[position_] into block_. Position 0 was the label.
+    block_.start_batch(std::span(out_.rows.label).subspan(first_row));
+    for (position_ = 1; position_ <= columns_.size(); ++position_) convert_column();
+    append_row_properties();
+
+    // Two callers need no sparse rows. Fitting a recipe on a sample needs only the values that the
+    // encoders have just collected. The search for crosses needs each row's raw number or category
+    // index in each column, which is called its position.
+    if (options_.is_sample) return;
+    if (options_.lists_positions) {
+      append_positions();
+      return;
+    }
+
+    // Add the features of the crosses. The terms of a model are its columns and then its crosses.
+    for (std::size_t i = 0; i < recipe_.crosses.size(); ++i) {
+      converter_.cross_encoders_[i].encode(block_, names_);
+      finish_term(recipe_.columns.size() + i);
+    }
+    block_.finish_batch();
+    enforce_value_limit();
+  }
+
+  /// Reports an error at the last row so far, if the rows have more than `max_values` values.
+  void enforce_value_limit() {
+    std::size_t values = block_.entry_count() + (kept_ ? kept_->size() : 0);
+    if (term_entries_) values += out_.rows.label.size() * term_entries_->size();
+    if (values <= options_.max_values) return;
+
+    position_ = 0;  // The error concerns no particular column.
+    input_.fail(batch_.row_count() - 1,
+                fmt::format("the rows up to here have {} features and fields, but the limit is {}; "
+                            "send fewer rows at once",
+                            values, options_.max_values));
+  }
+
+  /// Appends the kept columns of the batch to `kept_`. REQUIRES: each record gives a row.
+  void copy_kept_values() {
+    const auto columns = std::span(batch_.columns).last(kept_->names().size());
+    for (const std::uint32_t row : rows_) kept_->add_row(columns, row);
+
+    for (std::size_t i = 0; i < columns.size() && kept_->is_selection(); ++i) {
+      if (columns[i].object_rows.empty()) continue;
+      input_.fail(columns[i].object_rows.front(),
+                  fmt::format(R"(--keep: "{0}" is an object; name its fields, as in {0}.NAME)",
+                              kept_->names()[i]));
+    }
+  }
+
+  /// Counts the records of the batch in which stray quotes may have joined several rows.
+  void count_joined_rows() {
+    for (const std::uint32_t row : batch_.joined_rows) {
+      Occurrences joined = reader_.locate(row, 0);
+      joined.count = 1;
+      out_.stats.joined.merge(joined);
+    }
+  }
+
+  /// Replaces each list among `values` by a string, in which blanks separate its values. If
+  /// `needs_single_value`, lists with several or with nested values stay as they are.
+  void join_lists(ValueArray& values, bool needs_single_value) {
+    for (const std::uint32_t row : std::exchange(values.list_rows, {})) {
+      std::string& text = joined_lists_.emplace_back();
+      values.append_text(row, file_.decimal_separator, text);
+
+      const JsonList list = read_json_list(text, file_.decimal_separator);
+      if (needs_single_value && (list.values.size() > 1 || list.is_nested)) {
+        values.list_rows.push_back(row);
+      } else {
+        text = fmt::to_string(fmt::join(list.values, " "));
+      }
+      values.strings[row] = trim(text);
+    }
+    if (values.has_lists()) values.type = ValueArray::Type::kStrings;
+  }
+
+  /// Replaces the label ["spam"] by spam, and [] by a missing label, unless the model has a class
+  /// of that very name.
+  void unwrap_labels(ValueArray& labels) {
+    if (labels.type == ValueArray::Type::kStrings && !file_.is_json && !file_.is_binary) {
+      for (std::string_view& label : labels.strings) {
+        if (!label.starts_with('[') || converter_.classes_.contains(label)) continue;
+        label = unwrap_printed_label(label);
+      }
+    }
+    join_lists(labels, /*needs_single_value=*/true);
+  }
+
+  /// Appends the labels of the batch to `out_`, and sets `rows_` to the records that give a row.
+  void convert_labels(LabelReader& labels) {
+    const std::size_t first_row = out_.rows.label.size();
+    position_ = 0;
+    unwrap_labels(batch_.columns[0]);
+    input_.select(0, batch_.columns[0], /*sample_weights=*/{});
+    for (const auto* nested : {&batch_.columns[0].list_rows, &batch_.columns[0].object_rows}) {
+      if (nested->empty()) continue;
+      input_.fail(nested->front(),
+                  fmt::format(R"(the label "{}" is a list of several values, or an object; )"
+                              "expected one class or number. To train on several tags, repeat the "
+                              "row for each tag, and predict with --top",
+                              recipe_.label_column));
+    }
+    labels.read(batch_, input_, rows_, out_.rows.label);
+
+    // Record the lines that start no row, so that messages can name the line of any row.
+    for (std::size_t i = 0; i < rows_.size(); ++i) {
+      const std::uint64_t line = batch_.lines[rows_[i]];
+      out_.rows.skip_lines(first_row + i, line - next_line_);
+      next_line_ = line + 1;
+    }
+  }
+
+  /// Appends to `out_` the sample weights, groups and exposures that the columns have set.
+  void append_row_properties() {
+    RowBatch& rows = out_.rows;
+    rows.weight.insert(rows.weight.end(), block_.sample_weights().begin(),
+                       block_.sample_weights().end());
+    rows.group.insert(rows.group.end(), block_.groups().begin(), block_.groups().end());
+    if (options_.use == TableUse::kPredict) {
+      rows.exposure.insert(rows.exposure.end(), block_.exposures().begin(),
+                           block_.exposures().end());
+    }
+  }
+
+  /// Appends the values of the batch to ConvertedChunk::positions.
+  void append_positions() {
+    out_.positions.resize(recipe_.columns.size());
+    for (const std::size_t column : columns_) {
+      const auto lanes = block_.list_cross_values(column);
+      out_.positions[column].resize(lanes.size());
+      for (std::size_t i = 0; i < lanes.size(); ++i) {
+        std::ranges::transform(lanes[i], std::back_inserter(out_.positions[column][i]),
+                               &CrossValue::position);
+      }
+    }
+  }
+
+  /// Passes the column at `position_` to its encoder.
+  void convert_column() {
+    ValueArray& values = batch_.columns[position_];
+    if (rows_.size() < batch_.row_count()) values.keep_rows(rows_);
+    const std::size_t index = columns_[position_ - 1];
+    const auto* const text = std::get_if<TextColumn>(&recipe_.columns[index].reading);
+    if (text != nullptr && text->reads_lists) join_lists(values, /*needs_single_value=*/false);
+    input_.select(index, values, block_.sample_weights());
+    reject_nested_values(values, recipe_.columns[index]);
+
+    const ColumnEncoder& encoder = *converter_.encoders_[index];
+    if (options_.is_sample) {
+      encoder.observe(input_, block_, out_.values[index]);
+    } else {
+      encoder.encode(input_, block_, names_);
+    }
+    finish_term(index);
+  }
+
+  /// Reports a list or an object among `values` as an error, unless `column` can read it.
+  void reject_nested_values(const ValueArray& values, const Column& column) {
+    const ColumnTraits& traits = column.traits();
+    if (traits.presence == ColumnTraits::Presence::kNever) return;
+
+    const auto reject = [&](std::span<const std::uint32_t> rows, std::string_view found) {
+      if (rows.empty()) return;
+      const char* const expected =
+          traits.reads_lists ? "a list of numbers" : "a string, a number, a boolean";
+      std::string advice;
+      if (column.find_hashed_role() == FeatureRole::kWord && !is_text() &&
+          values.object_rows.empty()) {
+        advice =
+            fmt::format("; to read lists, train a new model with --columns '{}=text'", column.name);
+      } else if (is_fitting()) {
+        advice = fmt::format("; use --columns '{}=ignored' to leave the column out", column.name);
+      }
+      input_.fail(rows.front(),
+                  fmt::format(R"(found {} in the {} column "{}"; expected {} or null{})", found,
+                              traits.name, is_text() ? "text" : column.name, expected, advice));
+    };
+    reject(values.object_rows, "an object");
+    if (!traits.reads_lists) reject(values.list_rows, "a list");
+  }
+
+  /// Attributes the features that were just added to the column or cross `term`, if requested.
+  void finish_term(std::size_t term) {
+    if (term_entries_) block_.copy_new_entries((*term_entries_)[term]);
+  }
+
+  // Fixed after construction.
+  const RowConverter& converter_;
+  const Recipe& recipe_ = converter_.recipe_;
+  const ConversionOptions& options_ = converter_.options_;
+  BatchReader& reader_;
+  const TableFile& file_ = reader_.file();
+  // Fixed after bind_columns().
+  std::vector<std::size_t> columns_;           ///< Indices of Recipe::columns.
+  std::vector<std::size_t> fields_{kNoField};  ///< The label, then `columns_`, then `kept_`.
+  // All batches so far.
+  ConvertedChunk out_;
+  NameProposals names_;
+  std::shared_ptr<std::vector<EntryLists>> term_entries_;  ///< Null unless requested.
+  std::shared_ptr<KeptValues> kept_;                       ///< Null unless requested.
+  FeatureBlock block_{converter_.layout_.first_hashed, recipe_.hash_bits};
+  std::uint64_t next_line_ = 1;
+  // The current batch.
+  RecordBatch batch_;
+  std::deque<std::string> joined_lists_;  ///< Owns the strings of join_lists().
+  std::vector<std::uint32_t> rows_;       ///< The records that give a row.
+  std::size_t position_ = 0;              ///< The column of `input_`, as an index of `fields_`.
+  ColumnInput input_{options_.use, file_.decimal_separator,
+                     [this](std::size_t row) { return locate(row); }, out_.stats};
+};
+
+RowConverter::RowConverter(const Recipe& recipe, const ConversionOptions& options)
+    : recipe_(recipe),
+      options_(options),
+      layout_(recipe),
+      term_weights_(make_term_weights(recipe, options)) {
+  // The crosses come first, because the encoder of a column must know if a cross reads its values.
+  // The search for crosses (`lists_positions`) reads all columns in that way. Fitting a recipe on a
+  // sample (`is_sample`) only collects statistics, and so encodes no crosses.
+  std::vector<bool> is_crossed(recipe.columns.size(), options.lists_positions);
+  if (!options.is_sample) {
+    for (std::size_t i = 0; i < recipe.crosses.size(); ++i) {
+      const Cross& cross = recipe.crosses[i];
+      for (const Factor& factor : cross.factors) is_crossed[factor.column] = true;
+      cross_encoders_.emplace_back(cross, recipe.columns, layout_.crosses[i], recipe.hash_bits);
+    }
+  }
+
+  options_.number_uses.resize(recipe.columns.size());
+  for (std::size_t i = 0; i < recipe.columns.size(); ++i) {
+    encoders_.push_back(
+        recipe.columns[i].make_encoder({.name = recipe.columns[i].name,
+                                        .index = i,
+                                        .features = layout_.columns[i],
+                                        .first_hashed = layout_.first_hashed,
+                                        .hash_bits = recipe.hash_bits,
+                                        .ngrams = recipe.ngrams,
+                                        .has_char_ngrams = recipe.has_char_ngrams,
+                                        .decimal_separator = recipe.decimal_separator,
+                                        .is_crossed = is_crossed[i],
+                                        .collects_numbers = options_.number_uses[i].has_any(),
+                                        .term_weights = term_weights_,
+                                        .weighted_features = options.model_features,
+                                        .unweighted_features = recipe.unweighted_features}));
+  }
+
+  for (std::size_t i = 0; i < recipe.classes.size(); ++i) classes_.emplace(recipe.classes[i], i);
+}
+
+Result<ConvertedChunk> RowConverter::convert(const TableChunk& chunk, const FeatureNames* names,
+                                             bool keeps_terms) const {
+  constexpr std::size_t kUsualBytesPerEntry = 4;
+  const auto reader = make_batch_reader(chunk);
+  const auto kept = options_.keeps_records
+                        ? std::make_shared<KeptValues>(chunk.file, options_.kept_columns)
+                        : nullptr;
+  return Conversion(*this, *reader, names, keeps_terms, kept)
+      .run(chunk.first_line, chunk.text.size() / kUsualBytesPerEntry);
+}
+
+Result<ConvertedChunk> RowConverter::convert(BatchReader& reader, bool keeps_terms) const {
+  return Conversion(*this, reader, /*names=*/nullptr, keeps_terms)
+      .run(/*first_line=*/1, /*usual_entries=*/0);
+}
+
+Result<void> RowConverter::validate_columns(const TableChunk& chunk) const {
+  const auto reader = make_batch_reader(chunk);
+  return Conversion(*this, *reader, /*names=*/nullptr, /*keeps_terms=*/false).validate_columns();
+}
+
+std::set<std::string> RowConverter::list_needed_columns() const {
+  std::set<std::string> names{recipe_.label_column};
+  names.insert(options_.kept_columns.begin(), options_.kept_columns.end());
+  for (std::size_t i = 0; i < encoders_.size(); ++i) {
+    if (encoders_[i]) names.insert(recipe_.columns[i].name);
+  }
+  return names;
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,218 @@
+#include "sgd/input/table/features/table_notes.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <map>
+
+#include "sgd/base/strings.hpp"
+#include "sgd/base/text_buffer.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+/// Returns true if the target with the largest magnitude causes over a quarter of the variance, and
+/// lies more than ten standard deviations from the others.
+bool has_extreme_target(const NumberStats& targets) {
+  constexpr std::uint64_t kMinTargets = 20;
+  if (targets.count < kMinTargets) return false;
+
+  // Removing x from n targets lowers their sum of squared deviations by (x − mean)²·n/(n − 1).
+  const double extreme =
+      -targets.range.min > targets.range.max ? targets.range.min : targets.range.max;
+  const auto others = static_cast<double>(targets.count - 1);
+  const double share = std::pow(extreme - targets.mean, 2) * (others + 1) / others;
+  return share > targets.squares / 4 && share > 10 * 10 * (targets.squares - share) / others;
+}
+
+/// Adds a line to `notes` for each set of `classes` that differ only in upper and lower case.
+void add_class_spelling_notes(const std::vector<std::string>& classes,
+                              std::vector<std::string>& notes) {
+  std::map<std::string, std::vector<std::string>> spellings;
+  for (const std::string& name : classes) spellings[to_lower(name)].push_back(name);
+
+  for (const auto& [lower, names] : spellings) {
+    if (names.size() < 2) continue;
+    notes.push_back(fmt::format(
+        "{} are treated as {} different classes; if they mean the same thing, use one spelling",
+        format_name_list(names), names.size()));
+  }
+}
+
+/// Adds a line to `notes` for each label such as "NA", which says whether it counts as a class.
+void add_missing_label_notes(const Recipe& recipe, const TableStats& stats,
+                             std::vector<std::string>& notes) {
+  for (const auto& [label, occurrences] : stats.labels) {
+    if (std::ranges::binary_search(recipe.missing_labels, label)) {
+      notes.push_back(
+          fmt::format("the label {} counts as missing, as it does in the numeric "
+                      "columns; if it is a class, list all classes in --labels",
+                      quote_value(label)));
+    } else if (is_missing(label)) {
+      notes.push_back(
+          fmt::format("the label {} is treated as a class, with {} rows; if it means that the "
+                      "label is missing, leave the field empty",
+                      quote_value(label), occurrences.count));
+    }
+  }
+}
+
+/// Adds a line to `notes` if the class names are mostly numbers, and so may not be meant as names.
+void add_numeric_class_note(const Recipe& recipe, const TableStats& stats,
+                            std::vector<std::string>& notes) {
+  std::uint64_t numeric_rows = 0;
+  const Occurrences* stray = nullptr;  // The first label that is not a number.
+  for (const auto& [label, occurrences] : stats.labels) {
+    if (std::ranges::binary_search(recipe.missing_labels, label) || is_missing(label)) continue;
+    if (parse_formatted_number(strip_unit(label, find_unit(label)), recipe.decimal_separator)) {
+      numeric_rows += occurrences.count;
+    } else if (stray == nullptr) {
+      stray = &occurrences;
+    }
+  }
+
+  // This covers labels such as "$5" and "5 kg". Training has its own note for plain numbers.
+  if (recipe.classes.size() > kManyClasses && numeric_rows > stats.rows / 2) {
+    notes.push_back(fmt::format(
+        R"(column "{}" has {} different numbers, each treated as a class; use --loss squared to predict numbers)",
+        recipe.label_column, recipe.classes.size()));
+  } else if (stray != nullptr && 100 * numeric_rows >= 99 * stats.rows) {
+    notes.push_back(fmt::format(
+        "the labels are numbers, but {}{} is also treated as a class; delete that row if it is a "
+        "mistake",
+        quote_value(stray->value), stray->file.empty() ? "" : " in " + stray->format_place()));
+  }
+}
+
+/// Returns the parts of the class `name` between `separator`s, without brackets and quotes.
+std::vector<std::string_view> split_tags(std::string_view name, char separator) {
+  constexpr std::string_view kDecoration = " []{}()'\"";
+  std::vector<std::string_view> tags;
+  while (!name.empty()) {
+    const std::string_view part = take_until(name, separator);
+    const std::size_t first = part.find_first_not_of(kDecoration);
+    if (first == std::string_view::npos) continue;
+    tags.push_back(part.substr(first, part.find_last_not_of(kDecoration) + 1 - first));
+  }
+  return tags;
+}
+
+/// Returns describe_tag_lists() for tags between `separator`s.
+std::optional<std::string> describe_separated_tags(std::span<const std::string> classes,
+                                                   char separator) {
+  struct Roles {
+    bool leads = false;    ///< True if the tag starts a list of several tags.
+    bool follows = false;  ///< True if the tag comes later in a list.
+  };
+  std::map<std::string_view, Roles> roles;
+  std::vector<std::string_view> lists;
+  for (const std::string& name : classes) {
+    const std::vector<std::string_view> tags = split_tags(name, separator);
+    if (tags.size() > 1) lists.push_back(name);
+    for (std::size_t i = 0; i < tags.size(); ++i) {
+      Roles& tag = roles[tags[i]];
+      tag.leads |= i == 0 && tags.size() > 1;
+      tag.follows |= i > 0;
+    }
+  }
+
+  // A few tags produce many classes, and a tag's position depends on which other tags are present.
+  // In contrast, the parts of names such as "Paris, France" or "red, large" keep their positions.
+  // The limits are heuristics.
+  constexpr std::size_t kMinLists = 3;
+  constexpr std::ptrdiff_t kMaxTagsPerMovingTag = 8;
+  const auto moving_tags = std::ranges::count_if(
+      roles, [](const auto& tag) { return tag.second.leads && tag.second.follows; });
+  if (lists.size() < kMinLists || classes.size() <= roles.size()) return std::nullopt;
+  if (kMaxTagsPerMovingTag * moving_tags < std::ssize(roles)) return std::nullopt;
+
+  return fmt::format(
+      "the {} classes look like lists of {} tags, such as {}, but each list counts as one class. "
+      "To predict several labels per row, repeat the row for each tag, and predict with --top",
+      classes.size(), roles.size(), quote_value(lists.front()));
+}
+
+}  // namespace
+
+std::vector<std::string> describe_invalid_values(const Recipe& recipe, const TableStats& stats) {
+  std::vector<std::string> notes;
+  for (const auto& [index, values] : stats.unexpected) {
+    std::ranges::move(recipe.columns[index].describe_invalid(stats.column(index)),
+                      std::back_inserter(notes));
+  }
+
+  if (stats.joined.count > 0) {
+    notes.push_back(fmt::format(
+        "some quoted fields contain lines that look like rows ({} in total, the first in {}). Use "
+        "--quoting none if these lines are rows, or --quoting standard if they are not",
+        stats.joined.count, stats.joined.format_place()));
+  }
+
+  std::vector<std::string> hashed;
+  for (std::size_t i = 0; i < stats.unlisted.size(); ++i) {
+    if (stats.unlisted[i] > 0) {
+      hashed.push_back(
+          fmt::format("{} ({} of {} rows)", recipe.columns[i].name, stats.unlisted[i], stats.rows));
+    }
+  }
+  if (!hashed.empty()) {
+    notes.push_back(
+        fmt::format("some categories are hashed, and may share a weight: {}. A model stores only "
+                    "up to {} categories per column, sampled from its initial training data. "
+                    "Increase --hash to reduce collisions",
+                    format_name_list(hashed), kMaxCategories));
+  }
+  return notes;
+}
+
+std::vector<std::string> describe_novel_values(const Recipe& recipe, const TableStats& stats) {
+  std::vector<std::string> notes;
+  for (const auto& [index, values] : stats.unexpected) {
+    const Column& column = recipe.columns[index];
+    if (values.out_of_reach().count > 0) {
+      notes.push_back(column.describe_novel(stats.column(index)));
+    }
+    if (values.novel_missing.count > 0) {
+      notes.push_back(fmt::format(
+          "{}; the model has not learnt how to handle missing values in this column, so they count "
+          "as {}",
+          describe_values(column.name, values.novel_missing, stats.rows, "are missing"),
+          column.scale() ? column.format_number(column.scale()->mean) : "an average value"));
+    }
+  }
+
+  // With a fitted recipe, `stats` counts only the labels that are not among its classes.
+  if (stats.labels.empty()) return notes;
+  std::uint64_t count = 0;
+  for (const auto& [label, occurrences] : stats.labels) count += occurrences.count;
+  notes.push_back(fmt::format("{} of {} labels did not occur in training, {}; the classes are {}",
+                              count, stats.rows, stats.labels.begin()->second.format_example(),
+                              format_name_list(recipe.classes)));
+  return notes;
+}
+
+std::optional<std::string> describe_tag_lists(std::span<const std::string> classes) {
+  for (const char separator : {',', ';', '|', ' '}) {
+    if (auto note = describe_separated_tags(classes, separator)) return note;
+  }
+  return std::nullopt;
+}
+
+void add_label_notes(const Recipe& recipe, const TableStats& stats, bool is_regression,
+                     std::vector<std::string>& notes) {
+  if (auto note = describe_tag_lists(recipe.classes)) notes.push_back(std::move(*note));
+
+  if (!recipe.classes.empty()) {
+    add_class_spelling_notes(recipe.classes, notes);
+    add_missing_label_notes(recipe, stats, notes);
+    add_numeric_class_note(recipe, stats, notes);
+  }
+
+  if (is_regression && has_extreme_target(stats.targets)) {
+    notes.push_back(fmt::format(
+        R"(column "{}" has an extreme value in {}, which can distort the model; if it is a total or a mistake, delete that row)",
+        recipe.label_column, stats.extreme_target.format_place()));
+  }
+}
+
+}  // namespace hogwild::sgd

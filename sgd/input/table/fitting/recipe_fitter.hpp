@@ -1,0 +1,139 @@
+#pragma once
+
+// sgd/input/table/fitting/ fits a Recipe. It collects and merges statistics first, and then makes
+// each decision once:
+//
+//   sample -> TableProfile -> fit_column() -> SampleSummary -> Column::fit() -> Recipe
+//             counts by type  the kinds       categories,      the parameters
+//                                             knots, words
+//
+// A single machine runs these steps in sequence. Private shards merge their profiles and summaries
+// between the steps (shard_statistics.hpp), and so arrive at the same recipe as a single machine.
+//
+// The recipe is needed before the rows can be converted, so it is fitted on a sample that is spread
+// over the files. The conversion pass then collects statistics on all rows. If these contradict the
+// recipe, for example because a class was missing from the sample, the recipe is corrected and the
+// input is read again. The alternative, a separate full pass for the statistics, would double the
+// time of every large job for the sake of a rare case.
+
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "sgd/base/error.hpp"
+#include "sgd/input/table/fitting/fit_column.hpp"
+#include "sgd/input/table/fitting/shard_statistics.hpp"
+
+namespace hogwild::sgd {
+
+/// Fits a Recipe on a sample of a table, and corrects it if the full data contradicts the sample.
+///
+/// Call fit() first. Then convert all rows with recipe() and pass their statistics to confirm().
+/// Repeat the conversion until confirm() returns true. The result does not depend on the number of
+/// threads.
+/// Thread safety: not thread-safe.
+class RecipeFitter {
+ public:
+  /// Creates a fitter. `name` identifies the input in messages. If `is_shard` is true, the recipe
+  /// is only used to collect statistics. It then has no crosses, and the fitter defers errors that
+  /// rows in other shards may resolve.
+  RecipeFitter(RecipeOptions options, std::string name, bool is_shard = false);
+
+  /// Determines the label, the column kinds and the column parameters from `sample`.
+  /// Errors: any error from profile_table() or fit_column(); an invalid cross; too many classes; a
+  /// column that is declared numeric but contains no numbers.
+  [[nodiscard]] Result<void> fit(const TableSample& sample, unsigned threads);
+  /// Checks the recipe against `stats`, the statistics of all rows. If the recipe is consistent
+  /// with them, records the column ranges and returns true. Otherwise, corrects the recipe and
+  /// returns false; the rows must then be converted again. Returns the same errors as fit().
+  [[nodiscard]] Result<bool> confirm(const TableStats& stats);
+  /// Sets the categories, knots and document frequencies from `sample`, which must be the sample
+  /// passed to fit(). Call this whenever confirm() returns false, because column kinds may have
+  /// changed.
+  [[nodiscard]] Result<void> observe_sample(const TableSample& sample, unsigned threads);
+
+  /// With --auto-features, drops the curves if they are not worthwhile, and adds the crosses found
+  /// by search_crosses(). Call this after fit() and observe_sample(), with the same `sample`.
+  /// Returns the same errors as draw_search_sample().
+  [[nodiscard]] Result<void> choose_auto_features(const TableSample& sample, TableReader& reader,
+                                                  std::size_t segments, unsigned threads);
+
+  /// Returns a recipe that can be used without confirm(), for nodes that each read only some of the
+  /// rows. Unless the sample was complete, the recipe tolerates invalid values and keeps constant
+  /// columns. Its ranges are computed from the sample alone, so they must be widened later.
+  [[nodiscard]] Recipe make_provisional_recipe() const;
+
+  // ── The three rounds in which shards agree on a recipe ──
+  // REQUIRES: confirm() has returned true.
+
+  /// Returns this shard's answer for round 1.
+  [[nodiscard]] ShardStatistics share_profile() const;
+  /// Returns a fitter whose column kinds and classes are derived from `all`, the merged statistics
+  /// of all shards. If the statistics include a sample summary, calling make_provisional_recipe()
+  /// on the result returns the common recipe. Returns the same errors as fit().
+  [[nodiscard]] Result<RecipeFitter> adopt(const ShardStatistics& all) const;
+  /// Returns this shard's summary of `sample` for round 2. `common` comes from adopt().
+  [[nodiscard]] Result<SampleSummary> share_sample(const RecipeFitter& common,
+                                                   const TableSample& sample,
+                                                   unsigned threads) const;
+
+  [[nodiscard]] const Recipe& recipe() const { return recipe_; }
+  /// Returns the conversion options to use for the rows whose statistics are passed to confirm().
+  [[nodiscard]] ConversionOptions conversion_options() const;
+  /// Returns a user-facing summary that lists the columns by kind.
+  [[nodiscard]] std::vector<std::string> summary() const;
+  /// Returns one warning for each decision or value that may be a mistake.
+  [[nodiscard]] std::vector<std::string> warnings() const;
+
+ private:
+  [[nodiscard]] std::size_t find_column(const std::string& name) const;
+  [[nodiscard]] Result<void> decide_columns();
+  [[nodiscard]] Result<bool> revise_columns();
+  [[nodiscard]] Result<bool> revise_column(std::size_t index);
+  [[nodiscard]] Result<void> find_crosses();
+  [[nodiscard]] Result<void> validate_crosses() const;
+  [[nodiscard]] bool has_excess_curves() const;
+  void omit_curves();
+  void add_misfit_categories(const Recipe& recipe, SampleSummary& summary) const;
+  void fit_parameters(const SampleSummary& summary);
+  [[nodiscard]] Result<bool> update_scales(bool is_forced);
+  [[nodiscard]] Result<bool> update_labels(bool is_complete);
+  [[nodiscard]] Result<std::vector<std::string>> list_class_labels(
+      const std::vector<std::string>& missing) const;
+  [[nodiscard]] bool are_numeric_classes(std::span<const std::string> names) const;
+  [[nodiscard]] bool has_numbers_to_predict() const;
+  [[nodiscard]] std::vector<std::string> list_missing_labels() const;
+  [[nodiscard]] Result<void> validate_class_count(std::span<const std::string> names,
+                                                  bool are_numbers, bool is_complete) const;
+  [[nodiscard]] Result<void> validate_numbers() const;
+
+  RecipeOptions options_;
+  std::string name_;
+  bool is_shard_;
+  TableProfile profile_;
+  /// The decision for each of Recipe::columns. It does not include the fitted parameters.
+  std::vector<FittedColumn> decisions_;
+  /// The values that caused a column's kind to be revised, keyed by column name. They are stored
+  /// because the sample may not contain them.
+  std::map<std::string, std::vector<std::string>> misfit_values_;
+  /// Previous decisions, by column name.
+  std::map<std::string, std::vector<Column>> earlier_decisions_;
+  Recipe recipe_;
+  TableStats stats_;  ///< The most recent statistics, computed from either the sample or all rows.
+  /// The quantiles, histogram and categories of each column; kept only for --auto-features.
+  std::vector<ColumnSample> column_summaries_;
+  bool is_sample_complete_ = false;
+  bool is_sample_spread_ = true;
+  /// If the cross search sampled only from the start of the input, this is the number of rows in
+  /// that prefix. Unset if it sampled the whole input.
+  std::optional<std::uint64_t> searched_prefix_rows_;
+  bool may_memorize_neighbours_ = false;  ///< See ChosenCrosses.
+};
+
+/// Fails if `stats` shows so many invalid values in a column of `recipe` that the column's kind
+/// must be wrong. The error names the column. `options` must be the options used to fit the recipe.
+[[nodiscard]] Result<void> validate_column_kinds(const Recipe& recipe, const TableStats& stats,
+                                                 const RecipeOptions& options);
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,219 @@
+// Decides what the labels of a table are: class names, numeric classes or numbers to predict.
+// Without --labels, the decision is stored as follows:
+//
+//   labels                  meaning              stored as
+//   no, yes                 class names          recipe_.classes = {"no", "yes"}
+//   0, 1, NA                numeric classes      no names; NA means that a row has no label
+//   many different prices   numbers to predict   no names, and profile_.is_regression
+//
+// RecipeFitter decides from a sample first, and decides again when it has counted the labels of all
+// rows. For example, a late row with the label "maybe" turns the classes {"no", "yes"} into
+// {"maybe", "no", "yes"}. The rows that were converted with the old list are then out of date,
+// which is why update_labels() reports whether the meaning of any label has changed.
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cmath>
+#include <map>
+#include <set>
+#include <utility>
+
+#include "sgd/input/table/features/table_notes.hpp"
+#include "sgd/input/table/fitting/recipe_fitter.hpp"
+#include "sgd/rows/dataset/labels.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+/// Returns true if the label `text` is a plain number. "5 %" and "$5" are class names instead. So
+/// is "02134", which would lose its leading zero as a number.
+bool is_plain_number(std::string_view text, char decimal_separator) {
+  if (text.find_first_not_of("+-0123456789.,eE") != std::string_view::npos) return false;
+  if (has_leading_zero(text)) return false;
+
+  constexpr double kMaxLabel = 1e38;  // The largest power of ten that a float holds.
+  const auto number = parse_formatted_number(text, decimal_separator);
+  return number && std::abs(*number) < kMaxLabel;
+}
+
+/// Returns the values of the labels in `names` that are numbers in any format, such as 0.05 or 5%.
+std::vector<float> list_label_values(std::span<const std::string> names, char decimal_separator) {
+  std::vector<float> values;
+  for (const std::string& name : names) {
+    const auto number = parse_formatted_number(name, decimal_separator);
+    if (number && std::abs(*number) <= double{kMaxClassLabel}) {
+      values.push_back(static_cast<float>(*number));
+    }
+  }
+  return values;
+}
+
+}  // namespace
+
+/// Returns true if the labels look like regression targets. This only decides whether labels such
+/// as "$5" are parsed as numbers. The task follows later from the converted labels, as in every
+/// format.
+bool RecipeFitter::has_numbers_to_predict() const {
+  std::map<double, std::uint64_t> numbers;
+  std::uint64_t other_rows = 0;
+  std::size_t other_labels = 0;
+  for (const auto& [label, occurrences] : stats_.labels) {
+    const auto number =
+        parse_formatted_number(strip_unit(label, profile_.label_unit), recipe_.decimal_separator);
+    if (has_leading_zero(label)) return false;
+    if (number) {
+      numbers[*number] += occurrences.count;
+    } else if (!is_missing(label)) {
+      other_rows += occurrences.count;
+      ++other_labels;
+    }
+  }
+
+  // Neither occasional typos nor a few frequent words such as "on request" turn prices into
+  // classes. Converting the rows reports the first of them.
+  const bool are_others_stray =
+      10 * other_rows <= stats_.rows ||
+      (2 * other_rows <= stats_.rows && 10 * other_labels <= numbers.size());
+  return are_others_stray && look_like_targets(numbers);
+}
+
+/// Returns the sorted labels that mean "no label". A label such as "NA" may be a class, for example
+/// a region. It counts as missing only if a numeric or date column spells missing values that way.
+std::vector<std::string> RecipeFitter::list_missing_labels() const {
+  std::set<std::string> spellings;
+  for (std::size_t i = 0; i < profile_.columns.size(); ++i) {
+    const MissingSpellings& missing = profile_.columns[i].missing;
+    if (recipe_.columns[i].scale()) spellings.insert(missing.texts.begin(), missing.texts.end());
+  }
+
+  // A spelling stays a class if --labels lists it, or if fewer than two classes would remain.
+  for (const std::string& name : options_.classes) spellings.erase(name);
+  const auto is_class = [&](const auto& label) { return !spellings.contains(label.first); };
+  const auto classes = std::ranges::count_if(stats_.labels, is_class);
+  if (classes < 2 && options_.classes.empty()) {
+    for (const auto& [label, occurrences] : stats_.labels) spellings.erase(label);
+  }
+  return {spellings.begin(), spellings.end()};
+}
+
+/// Returns the sorted labels in stats_, excluding those in `missing`. Fails if --labels is given
+/// and does not include all of them.
+Result<std::vector<std::string>> RecipeFitter::list_class_labels(
+    const std::vector<std::string>& missing) const {
+  const std::vector<std::string>& allowed = options_.classes;
+  const std::set<std::string_view, KeyLess> allowed_keys(allowed.begin(), allowed.end());
+  std::vector<std::string> names;
+  for (const auto& [label, occurrences] : stats_.labels) {
+    if (std::ranges::binary_search(missing, label)) continue;
+
+    // Other shards may yet show that a label such as "NA" means a missing value.
+    const bool is_allowed =
+        allowed.empty() || allowed_keys.contains(label) || (is_shard_ && is_missing(label));
+    if (!is_allowed) {
+      const std::string reason = fmt::format("found the label {}; expected one of --labels: {}",
+                                             quote_value(label), format_name_list(allowed));
+      return occurrences.file.empty() ? file_error(name_, reason) : occurrences.error(reason);
+    }
+    names.push_back(label);
+  }
+
+  std::ranges::sort(names);
+  return names;
+}
+
+/// Returns true if the labels `names` include a number, and all others are numbers or missing
+/// values.
+bool RecipeFitter::are_numeric_classes(std::span<const std::string> names) const {
+  // For training, a class must be exact as a float. `hogwild data convert` keeps any number.
+  constexpr double kExactFloatLimit = 0x1p24;
+  const char separator = recipe_.decimal_separator;
+  bool has_number = false;
+  for (const std::string& label : names) {
+    const bool is_number = is_plain_number(label, separator) &&
+                           (!options_.needs_labels ||
+                            std::abs(*parse_formatted_number(label, separator)) < kExactFloatLimit);
+    if (!is_number && !is_missing(label)) return false;
+    has_number |= is_number;
+  }
+  return has_number;
+}
+
+/// Decides from stats_ whether the labels are regression targets, numeric classes or class names,
+/// and updates the recipe. `is_complete` says that stats_ covers all rows. Returns true if the
+/// meaning of any label has changed.
+Result<bool> RecipeFitter::update_labels(bool is_complete) {
+  if (profile_.is_regression) return false;
+  if (options_.label_kind == LabelKind::kGuess && has_numbers_to_predict()) {
+    profile_.is_regression = true;
+    recipe_.label_unit = profile_.label_unit;
+    recipe_.classes.clear();
+    recipe_.missing_labels.clear();
+    return true;
+  }
+
+  // The labels are classes. Separate their names from the spellings of "no label", such as "NA".
+  std::vector<std::string> missing = list_missing_labels();
+  auto labels = list_class_labels(missing);
+  if (!labels) return std::unexpected(labels.error());
+  std::vector<std::string> names = std::move(*labels);
+  const bool are_numbers = are_numeric_classes(names);
+  if (auto valid = validate_class_count(names, are_numbers, is_complete); !valid) {
+    return std::unexpected(valid.error());
+  }
+
+  // Numeric classes need no names, unless --labels lists them. Among numbers, every spelling of a
+  // missing value means "no label", so these need no list either.
+  if (are_numbers) names.clear();
+  if (!options_.classes.empty()) names = options_.classes;
+  if (names.empty()) missing.clear();
+
+  const auto changes_meaning = [&](const auto& label) {
+    return std::ranges::binary_search(missing, label.first) !=
+           std::ranges::binary_search(recipe_.missing_labels, label.first);
+  };
+  const bool has_changed =
+      recipe_.classes != names || std::ranges::any_of(stats_.labels, changes_meaning);
+  recipe_.classes = std::move(names);
+  recipe_.missing_labels = std::move(missing);
+  return has_changed;
+}
+
+/// Fails if the distinct labels `names` are too many to be classes, which suggests a wrong label
+/// column or a wrong loss. `is_complete` says that they come from all rows.
+Result<void> RecipeFitter::validate_class_count(std::span<const std::string> names,
+                                                bool are_numbers, bool is_complete) const {
+  if (options_.needs_labels && options_.label_kind == LabelKind::kClasses &&
+      options_.classes.empty()) {
+    const auto valid = reject_rates(list_label_values(names, recipe_.decimal_separator));
+    if (!valid) return file_error(name_, valid.error());
+  }
+
+  const bool is_table = recipe_.format == InputFormat::kTable;
+  if (names.size() > kMaxOutputs) {
+    // No model has so many classes. Only a conversion without training can pass numbers through.
+    if (are_numbers && !options_.needs_labels) return {};
+  } else {
+    // Inferred classes can also be too many for the rows, which only a whole table shows.
+    const bool can_judge =
+        options_.needs_labels && is_complete && !is_shard_ && is_table && options_.classes.empty();
+    if (!can_judge || !has_too_many_classes(names.size(), stats_.rows)) return {};
+  }
+
+  const auto is_amount = [&](const std::string& name) {
+    return is_missing(name) || parse_formatted_number(name, recipe_.decimal_separator);
+  };
+  std::string advice =
+      std::ranges::all_of(names, is_amount)
+          ? "numbers; use --loss squared to predict numbers"
+          : fmt::format("values in {} rows; use --label to choose a column with only a few classes",
+                        stats_.rows);
+  if (const auto note = describe_tag_lists(names)) advice += "; " + *note;
+  return error_at(
+      name_, {},
+      fmt::format(R"(column "{}" has {}{} different {})", is_table ? recipe_.label_column : "LABEL",
+                  names.size() > kMaxOutputs ? "more than " : "",
+                  std::min<std::size_t>(names.size(), kMaxOutputs), advice));
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,173 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <set>
+#include <span>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+#include <vector>
+
+#include "sgd/base/error.hpp"
+#include "sgd/base/text_buffer.hpp"
+#include "sgd/input/table/csv/csv_reader.hpp"
+#include "sgd/input/table/recipe/recipe.hpp"
+
+namespace hogwild::sgd {
+
+class ArrowBatch;
+
+/// The field index that means "no such column".
+inline constexpr std::size_t kNoField = static_cast<std::size_t>(-1);
+
+/// The syntax and column names of one table file or plain text file. A line of plain text is
+/// treated as a record with two unnamed fields: the label, which may be empty, and the text.
+struct TableFile {
+  std::string name{};  ///< The file name to use in messages.
+  bool is_one_of_several = false;
+  InputFormat format = InputFormat::kTable;
+  bool is_binary = false;  ///< True if each chunk is an ArrowBatch rather than text.
+  bool is_json = false;    ///< True for JSON Lines, where each chunk may have different columns.
+  CsvDialect dialect{};
+  /// True until the first quote is seen and the quoting style is detected.
+  bool is_quoting_pending = false;
+  char decimal_separator = '.';
+  bool has_header = false;            ///< True if the file contains column names.
+  std::size_t header_bytes = 0;       ///< The length of the text before the first record.
+  std::vector<std::string> header{};  ///< The header fields, exactly as they appear in the file.
+  /// The unique name of each column, or an empty string for an unnamed column.
+  std::vector<std::string> names{};
+  /// Maps each name to its index in `names`.
+  std::unordered_map<std::string, std::size_t> fields{};
+  /// The subset of `names` that refers to fields of nested objects, such as a.b.
+  std::set<std::string> nested_names{};
+  bool has_bare_quotes = false;      ///< True if unquoted fields contain quotes, as in `5" pipe`.
+  bool has_labeled_lines = false;    ///< Text only: true if the first lines have a label.
+  std::vector<std::string> notes{};  ///< Guesses to report to the user.
+  /// Values of the partition columns, which come from the file's path and are last in `names`.
+  std::vector<std::string> partition_values{};
+
+  /// Returns the number of fields in a record, excluding the partition columns.
+  [[nodiscard]] std::size_t width() const { return names.size() - partition_values.size(); }
+  /// Returns the index of the field that holds the column `column_name`, or kNoField.
+  [[nodiscard]] std::size_t find_field(const std::string& column_name) const {
+    const auto found = fields.find(column_name);
+    return found == fields.end() ? kNoField : found->second;
+  }
+};
+
+/// Properties of a CSV or text file that are known before it is read.
+struct TableHints {
+  InputFormat format = InputFormat::kTable;
+  CsvOptions csv{};
+  const Recipe* recipe = nullptr;  ///< The recipe, or null while it is being fitted.
+};
+
+/// Detects the syntax and the column names of the file `name` from `head`, its first lines.
+///
+/// `is_whole` is true if `head` is the entire file. `first` is the first file of the same input, or
+/// null. A later file without a header inherits the columns of `first`. Fails if the text is not
+/// UTF-8, if the header is malformed, or if a file without a header has a different number of
+/// columns than the recipe.
+[[nodiscard]] Result<TableFile> inspect_table(std::string name, std::string_view head,
+                                              bool is_whole, const TableHints& hints,
+                                              const TableFile* first = nullptr);
+
+/// Returns the description of the binary file `name`. The columns are taken from `first`, the
+/// file's first batch.
+[[nodiscard]] TableFile describe_binary_table(std::string name, const ArrowBatch& first,
+                                              const TableHints& hints);
+
+/// Adds a column for each `NAME=VALUE` directory in the path of `file`. Hive and Spark write
+/// partitioned tables this way. A directory is skipped if the file already has a column of that
+/// name.
+void add_partition_columns(TableFile& file);
+
+/// Detects the quoting style of `file` from `text`, which holds the first records that contain a
+/// quote. `is_whole` is true if `text` extends to the end of the file.
+void settle_quoting(std::string_view text, bool is_whole, TableFile& file);
+
+/// A sequence of complete records from one file, which is the unit of work for a thread.
+struct TableChunk {
+  std::shared_ptr<const TableFile> file{};
+  TextBuffer text{};
+  /// The number of bytes to skip if the chunk is at the start of a file.
+  std::size_t header_bytes = 0;
+  std::uint64_t first_line = 1;  ///< The line on which `text` starts.
+  std::uint64_t line_count = 0;
+  /// True if `first_line` is an absolute line number, rather than relative to some point within the
+  /// file.
+  bool has_true_lines = true;
+};
+
+/// Returns all of `text` as one chunk, as if it were the file `name`. Returns the same errors as
+/// inspect_table().
+[[nodiscard]] Result<TableChunk> make_table_chunk(std::string name, TextBuffer text,
+                                                  const TableHints& hints);
+
+/// Sets `file.decimal_separator` from the numbers in `chunks`, which are parts of that file.
+///
+/// Unambiguous values such as 2,5 determine the separator. If there are only ambiguous values such
+/// as 2,125, and the file uses the same delimiter as the training data, it is assumed to use the
+/// same decimal separator too. Otherwise, the interpretation closer to the training data is chosen,
+/// and a note is added.
+void detect_decimal_separator(std::span<const TableChunk> chunks, const TableHints& hints,
+                              TableFile& file);
+
+/// Iterates over the records in a textual TableChunk. Each record has exactly one field per column.
+///
+/// The cursor skips repeated header lines, which occur in concatenated files. It also skips blank
+/// lines, except in plain text and in single-column tables, where a blank line is a valid record.
+/// Thread safety: not thread-safe.
+class RecordCursor {
+ public:
+  /// Creates a cursor before the first record of `chunk`, which must outlive it.
+  explicit RecordCursor(const TableChunk& chunk);
+
+  /// Advances to the next record. Returns false at the end or on an error; see status().
+  [[nodiscard]] bool next();
+  /// Returns the error that stopped the cursor, if any: either malformed quoting or a wrong number
+  /// of fields.
+  [[nodiscard]] const Result<void>& status() const { return status_; }
+
+  /// Returns the fields of the current record. Their text remains valid for the lifetime of this
+  /// cursor.
+  [[nodiscard]] std::span<const std::string_view> fields() const { return fields_; }
+  /// Returns fields()[index] with its surrounding whitespace intact.
+  [[nodiscard]] std::string_view read_untrimmed(std::size_t index) {
+    const bool is_csv_field = file_.format == InputFormat::kTable && index < file_.width();
+    return is_csv_field ? reader_.read_untrimmed(index) : fields_[index];
+  }
+  /// Returns the text of the current record, as a view of the chunk.
+  [[nodiscard]] std::string_view record() const { return record_; }
+  /// Returns the line on which the current record starts.
+  [[nodiscard]] std::uint64_t line() const { return line_; }
+  /// Returns true if the current record may consist of several rows merged by two stray quotes.
+  [[nodiscard]] bool may_join_rows() const { return may_join_rows_; }
+
+ private:
+  [[nodiscard]] bool next_line();
+  [[nodiscard]] bool next_csv_record();
+  [[nodiscard]] bool is_repeated_header();
+  [[nodiscard]] bool fit_to_header();
+
+  const TableFile& file_;
+  std::string_view rest_;  ///< Text only: the unread lines.
+  std::uint64_t line_;
+  CsvReader reader_;
+  std::array<std::string_view, 2> line_fields_{};
+  std::span<const std::string_view> fields_;
+  std::string_view record_;
+  bool may_join_rows_ = false;
+  Result<void> status_;
+};
+
+/// Formats `names` as a list for an error message, sorted by similarity to `wanted`. Adds a hint if
+/// the names look like a title line.
+[[nodiscard]] std::string format_column_names(const std::vector<std::string>& names,
+                                              std::string_view wanted = {});
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,577 @@
+#include "sgd/input/table/table_source.hpp"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <cassert>
+#include <map>
+#include <mutex>
+#include <optional>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "sgd/base/strings.hpp"
+#include "sgd/input/table/features/key_checks.hpp"
+#include "sgd/input/table/features/table_notes.hpp"
+#include "sgd/input/table/fitting/recipe_fitter.hpp"
+#include "sgd/input/table/fitting/undecided_columns.hpp"
+#include "sgd/input/table/parquet/parquet_table.hpp"
+#include "sgd/input/table/readers/frame_file.hpp"
+#include "sgd/input/table/readers/text_table.hpp"
+#include "sgd/input/table/recipe/input_schema.hpp"
+#include "sgd/input/table/stats/segment_stats.hpp"
+#include "sgd/rows/io/file_type.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+/// Fails if a test set has a label that a model of two classes does not know. That nearly always
+/// means that the files spell a label differently.
+Result<void> reject_third_class(const Recipe& recipe, const TableStats& stats) {
+  if (recipe.classes.size() != 2 || stats.labels.empty()) return {};
+  const Occurrences& first = stats.labels.begin()->second;
+  return first.error(
+      fmt::format("found the label {}; expected {} or {}, the classes of the training data",
+                  quote_value(first.value), recipe.classes[0], recipe.classes[1]));
+}
+
+/// Returns the reader for the format of `input`. Both arguments must outlive the reader.
+Result<std::unique_ptr<TableReader>> make_table_reader(TableInput& input,
+                                                       const SourceOptions& options,
+                                                       bool will_sample) {
+  // If a stray file lies beside Parquet files, the reader of Parquet names it.
+  const auto is_named_parquet = [](const TableInput::File& file) {
+    return file.path.ends_with(".parquet");
+  };
+  if (is_parquet(input.files.front().path) || std::ranges::any_of(input.files, is_named_parquet)) {
+    return make_parquet_reader(input);
+  }
+
+  const TableHints hints{options.fitting.format, options.fitting.csv};
+  if (read_file_prefix(input.name, kFrameFileMagic.size()) == kFrameFileMagic) {
+    return make_frame_reader(input.name, hints);
+  }
+
+  // Taking a sample means reading twice, so a pipe must be copied first.
+  if (will_sample) {
+    const auto copied = input.make_seekable(options.storage, options.progress);
+    if (!copied) return std::unexpected(copied.error());
+  }
+  return make_text_reader(input, {hints.format, hints.csv, options.recipe.get()},
+                          options.is_divided, options.threads);
+}
+
+/// The Source of a table or of text. It obtains a recipe, and applies it to the chunks of a reader.
+class TableSource final : public Source {
+ public:
+  TableSource(const std::string& path, SourceOptions options)
+      : input_(path), options_(std::move(options)) {}
+
+  /// Opens the files and fits a recipe unless one is given.
+  Result<void> open() {
+    if (auto opened = open_reader(); !opened) return opened;
+    if (options_.initial_recipe) {
+      init_model_converter_.emplace(
+          *options_.initial_recipe,
+          ConversionOptions{.use = TableUse::kPredict,
+                            .skips_unlabeled = options_.fitting.needs_labels});
+    }
+
+    if (may_extend_recipe()) return extend_recipe();
+    if (!options_.recipe && !options_.fitted_recipe) return fit_recipe();
+    use_recipe(options_.recipe ? options_.recipe : options_.fitted_recipe);
+    return {};
+  }
+
+  Result<void> validate_header() override {
+    const auto inspect = [&](const TableReader::ChunkStream& next,
+                             const TextSegment& origin) -> Result<void> {
+      const std::optional<TableChunk> chunk = next();
+      if (!chunk || chunk->file->names.empty()) return {};
+      const Result<void> valid = converter_->validate_columns(*chunk);
+      if (!valid) return std::unexpected(locate_error(origin, valid.error()));
+
+      // Labels may still come from another file, or from later rows of JSON.
+      const TableFile& file = *chunk->file;
+      const bool needs_label_column = options_.fitting.needs_labels &&
+                                      file.format == InputFormat::kTable && !file.is_json &&
+                                      input_.files.size() == 1;
+      if (needs_label_column && file.find_field(recipe_->label_column) == kNoField) {
+        return std::unexpected(no_labels_error(input_.name));
+      }
+      return {};
+    };
+
+    // Each check reads a chunk, so only the first files are checked. Parquet files share one
+    // schema.
+    constexpr std::size_t kMaxCheckedFiles = 16;
+    const std::size_t limit = is_parquet(input_.files.front().path) ? 1 : kMaxCheckedFiles;
+    const std::set<std::string> columns = converter_->list_needed_columns();
+    for (std::size_t i = 0; i < std::min(limit, segment_bytes().size()); ++i) {
+      const Result<void> valid = reader_->read(i, {*recipe_, &columns, ReadOptions()}, inspect);
+      if (!valid) return valid;
+    }
+    return {};
+  }
+
+  Result<void> read(std::size_t index, const ReadOptions& options, const BatchSink& sink) override {
+    const std::set<std::string> columns = converter_->list_needed_columns();
+    TableStats stats;
+    JsonKeys keys(columns);
+    const auto consume = [&](const TableReader::ChunkStream& next, const TextSegment& origin) {
+      const auto convert = [&](TableChunk chunk, OrderedTicket& ticket) {
+        return convert_chunk(chunk, origin, sink, ticket, stats, keys);
+      };
+      const Result<void> done = parallel_for_ordered(options.threads, next, convert);
+      return done ? check_file_keys(origin, keys) : done;
+    };
+
+    const bool needs_all_columns = options_.keeps_records && options_.kept_columns.empty();
+    const TableReader::Request request{
+        .recipe = *recipe_, .columns = needs_all_columns ? nullptr : &columns, .options = options};
+    const Result<void> done = reader_->read(index, request, consume);
+
+    const std::lock_guard lock(mutex_);
+    if (done) segment_stats_.add(index, std::move(stats));
+    keys_.add(keys.list());
+    return done;
+  }
+
+  /// Checks the recipe against the rows that were read. Returns true if the rows stand, and false
+  /// if the recipe was corrected, so that they must be read again.
+  Result<bool> confirm() override {
+    // Resume a correction that an error has interrupted.
+    if (is_revising_) return revise_recipe();
+    if (fitter_ && !has_sought_late_keys_ && !list_late_keys(*recipe_, keys_).empty()) {
+      return refit_with_late_keys();
+    }
+    if (auto valid = validate_all_keys(); !valid) return std::unexpected(valid.error());
+
+    const TableStats stats = segment_stats_.take();
+    findings().skipped_records = options_.fitting.needs_labels ? stats.unlabeled.count : 0;
+
+    const bool may_correct_recipe = fitter_.has_value();
+    if (may_correct_recipe) {
+      const Result<bool> is_confirmed = confirm_recipe(stats);
+      // Stop after an error or a correction. With a preliminary recipe, the warnings would be
+      // premature.
+      if (!is_confirmed || !*is_confirmed || is_preliminary()) return is_confirmed;
+    } else if (const auto valid = check_and_widen_recipe(stats); !valid) {
+      return std::unexpected(valid.error());
+    }
+
+    // Publish the readable names of the hashed features, if they were collected, and the warnings.
+    if (names_) findings().names = names_->list();
+    add_warnings("", reader_->list_guesses());
+    warn_of_keys();
+    warn_of_values(stats);
+    return true;
+  }
+
+  Result<InputVersion> fetch_version() const override { return reader_->fetch_version(); }
+
+  DataError no_rows_error(const std::string& name) const override {
+    if (!segment_stats_.has_unlabeled_records()) {
+      return empty_table_error(name, recipe_->format, reader_->has_columns());
+    }
+    return no_labels_error(name);
+  }
+
+ private:
+  [[nodiscard]] DataError no_labels_error(const std::string& name) const {
+    const std::string reason = "no row has a label; expected ";
+    if (recipe_->format == InputFormat::kText) {
+      return {.file = name,
+              .reason = reason + "lines of LABEL<TAB>TEXT",
+              .cause = DataError::Cause::kMissingLabel};
+    }
+    return empty_input_error(
+        name, fmt::format(R"({}values in the column "{}")", reason, recipe_->label_column));
+  }
+
+  /// Creates the reader for the format of the input, and registers its segments.
+  Result<void> open_reader() {
+    const bool will_sample = !options_.recipe || may_extend_recipe();
+    auto reader = make_table_reader(input_, options_, will_sample);
+    if (!reader) return std::unexpected(reader.error());
+    reader_ = std::move(*reader);
+
+    const auto sizes = reader_->open(findings());
+    if (!sizes) return std::unexpected(sizes.error());
+    for (const std::uint64_t bytes : *sizes) add_segment(bytes);
+    return {};
+  }
+
+  /// Converts `chunk`, passes its rows to `sink`, and adds to `stats` and `keys`. Several threads
+  /// call this concurrently, and `ticket` lets them merge their results in input order.
+  Result<void> convert_chunk(const TableChunk& chunk, const TextSegment& origin,
+                             const BatchSink& sink, OrderedTicket& ticket, TableStats& stats,
+                             JsonKeys& keys) {
+    if (chunk.file->names.empty()) return {};  // The file has only blank lines.
+
+    auto converted = converter_->convert(chunk, names_ ? &*names_ : nullptr, options_.keeps_terms);
+    if (!converted) return std::unexpected(locate_error(origin, converted.error()));
+    converted->rows.first_byte = origin.first;
+
+    // A run with --init first tests the old model on the new rows. Values that this model has not
+    // seen get other features in prediction than in training, so such a chunk is converted twice.
+    if (init_model_converter_ && has_new_values(converted->stats)) {
+      const Result<void> added = add_rows_as_predicted(chunk, *converted);
+      if (!added) return std::unexpected(locate_error(origin, added.error()));
+    }
+    converted->rows.may_be_empty = options_.use == TableUse::kPredict;
+
+    const Result<void> taken = sink(std::move(converted->rows), ticket);
+    if (!taken || !ticket.wait()) return taken;
+
+    stats.merge(std::move(converted->stats));
+    keys.add(converted->json_keys);
+    const std::lock_guard lock(mutex_);
+    if (!first_file_) first_file_ = chunk.file;
+    if (names_) names_->add(converted->names);
+    return {};
+  }
+
+  /// Returns true if training rows with these `stats` have a value that the --init model has not
+  /// seen. Only such values get other features in prediction than in training.
+  [[nodiscard]] bool has_new_values(const TableStats& stats) const {
+    for (std::size_t i = 0; i < recipe_->columns.size(); ++i) {
+      const Column& old = options_.initial_recipe->columns[i];
+      const bool is_taken_up = old.traits().name != recipe_->columns[i].traits().name;
+      if (is_taken_up || stats.unlisted[i] > 0) return true;
+
+      if (old.scale() == nullptr || !old.scale()->range) continue;
+      const NumberRange known = *old.scale()->range;
+      const NumberRange seen = stats.numbers[i].range;
+      if (seen.min < known.min || seen.max > known.max) return true;
+    }
+    return false;
+  }
+
+  /// Converts `chunk` once more, as the --init model would, and adds the rows and their novel
+  /// values to `converted`. The old and the new recipe have the same order of columns.
+  Result<void> add_rows_as_predicted(const TableChunk& chunk, ConvertedChunk& converted) const {
+    auto predicted = init_model_converter_->convert(chunk);
+    if (!predicted) return std::unexpected(predicted.error());
+    assert(predicted->rows.row_count() == converted.rows.row_count());
+
+    converted.rows.rows_as_predicted = std::move(predicted->rows.rows);
+    for (auto& [column, values] : predicted->stats.unexpected) {
+      converted.stats.unexpected[column].novel = std::move(values.novel);
+      converted.rows.has_clamped_outliers |= values.clamped_outliers.count > 0;
+    }
+    return {};
+  }
+
+  // ── The recipe ──
+
+  /// Returns true if the recipe only serves to collect statistics, and is not reported to the user.
+  [[nodiscard]] bool is_preliminary() const { return options_.fitting.is_shard; }
+
+  /// Fits a recipe on a sample of the input, and starts to use it.
+  Result<void> fit_recipe() {
+    const auto sample = reader_->sample(options_.fitting);
+    if (!sample) return std::unexpected(sample.error());
+
+    fitter_.emplace(options_.fitting, input_.name, is_preliminary());
+    if (auto fitted = fitter_->fit(*sample, options_.threads); !fitted) return fitted;
+    if (auto chosen = choose_auto_features(*sample); !chosen) return chosen;
+
+    const auto recipe = std::make_shared<const Recipe>(
+        options_.is_divided ? fitter_->make_provisional_recipe() : fitter_->recipe());
+    if (options_.is_divided) {
+      // All nodes must keep the same recipe, so the rows of this node may not correct it.
+      report_decisions(*fitter_);
+      fitter_.reset();
+    }
+    use_recipe(recipe);
+    return {};
+  }
+
+  Result<void> choose_auto_features(const TableSample& sample) {
+    return fitter_->choose_auto_features(sample, *reader_, segment_bytes().size(),
+                                         options_.threads);
+  }
+
+  [[nodiscard]] bool may_extend_recipe() const {
+    return options_.recipe && options_.extension != Extension::kNone &&
+           std::ranges::any_of(options_.recipe->columns, &Column::is_undecided);
+  }
+
+  /// Uses the given recipe, extended by the ignored columns that the new rows make usable.
+  Result<void> extend_recipe() {
+    const auto sample = reader_->sample(options_.fitting);
+    if (!sample) return std::unexpected(sample.error());
+
+    const bool is_shard = options_.extension == Extension::kDeclared;
+    auto extended =
+        take_up_columns(*options_.recipe, *sample, options_.fitting, is_shard, options_.threads);
+    if (!extended) return std::unexpected(extended.error());
+
+    add_warnings("", extended->notes);
+    use_recipe(std::make_shared<const Recipe>(std::move(extended->recipe)));
+    return {};
+  }
+
+  void report_decisions(const RecipeFitter& fitter) {
+    findings().summary = fitter.summary();
+    add_warnings("", fitter.warnings());
+  }
+
+  /// Publishes `recipe` in the findings, and prepares the conversion of rows with it.
+  void use_recipe(const SharedRecipe& recipe) {
+    findings().recipe = recipe;
+    // The ranges do not cover the segments of other nodes yet, so they must not clamp any value.
+    recipe_ = options_.is_divided ? copy_without_ranges(recipe) : recipe;
+
+    const ConversionOptions given{.use = options_.is_divided ? TableUse::kTrainShare : options_.use,
+                                  .skips_unlabeled = options_.fitting.needs_labels,
+                                  .model_features = options_.model_features,
+                                  .keeps_records = options_.keeps_records,
+                                  .kept_columns = options_.kept_columns};
+    converter_.emplace(*recipe_, fitter_ ? fitter_->conversion_options() : given);
+    segment_stats_.clear();
+    keys_ = JsonKeys(converter_->list_needed_columns());
+    if (fitter_ && !is_preliminary()) findings().summary = fitter_->summary();
+    if (options_.finds_names) names_.emplace(*recipe_);
+  }
+
+  /// Checks the fitted recipe against `stats`, which cover all rows. Returns true if the recipe is
+  /// final, and false if it was corrected.
+  Result<bool> confirm_recipe(const TableStats& stats) {
+    const Result<bool> is_confirmed = fitter_->confirm(stats);
+    if (!is_confirmed) return is_confirmed;
+    if (*is_confirmed) {
+      finish_fitting();
+      return true;
+    }
+
+    // One correction can cause another: a new kind of a column changes its scale, and new classes
+    // change the set of rows. No table needs more passes than this, unless it changes while it is
+    // read.
+    constexpr int kMaxPasses = 6;
+    ++passes_;
+    if (passes_ == kMaxPasses) {
+      return file_error(input_.name,
+                        "the rows changed between two reads of the input; do not modify the files "
+                        "while they are being read");
+    }
+
+    is_revising_ = true;  // If revise_recipe() fails, the next confirm() calls it again.
+    return revise_recipe();
+  }
+
+  /// Publishes the confirmed recipe, and gives up the fitter.
+  void finish_fitting() {
+    findings().recipe = std::make_shared<const Recipe>(fitter_->recipe());
+    if (is_preliminary()) {
+      findings().fitter = std::make_shared<const RecipeFitter>(std::move(*fitter_));
+    } else {
+      report_decisions(*fitter_);
+    }
+    fitter_.reset();
+  }
+
+  /// Refits the parameters and the crosses after a correction of the recipe. Returns false, which
+  /// tells the caller of confirm() to read the rows again.
+  Result<bool> revise_recipe() {
+    // The sample is read again, because keeping it would take memory during the pass over all rows.
+    const auto sample = reader_->sample(options_.fitting);
+    if (!sample) return std::unexpected(sample.error());
+
+    if (auto listed = fitter_->observe_sample(*sample, options_.threads); !listed) {
+      return std::unexpected(listed.error());
+    }
+    if (auto chosen = choose_auto_features(*sample); !chosen) {
+      return std::unexpected(chosen.error());
+    }
+
+    is_revising_ = false;
+    use_recipe(std::make_shared<const Recipe>(fitter_->recipe()));
+    return false;
+  }
+
+  /// Checks `stats` against a recipe that cannot be corrected, and widens its ranges.
+  Result<void> check_and_widen_recipe(const TableStats& stats) {
+    if (options_.use == TableUse::kTest) return reject_third_class(*recipe_, stats);
+    if (options_.use == TableUse::kPredict) {
+      for (const auto& [label, rows] : stats.labels) findings().unknown_classes.push_back(label);
+    }
+    if (options_.use == TableUse::kTrain) {
+      const auto widened = std::make_shared<Recipe>(*findings().recipe);
+      widen_ranges(stats, *widened);
+      findings().recipe = widened;
+    }
+
+    if (options_.recipe || options_.fitted_recipe) return {};
+    // With --split, the kinds come from a sample, and no pass has checked them yet.
+    return validate_column_kinds(*recipe_, stats, options_.fitting);
+  }
+
+  // ── The keys of JSON Lines ──
+
+  /// Fits a new recipe, on a sample that also has the keys which the first sample has missed.
+  /// Returns false, which tells the caller of confirm() to read the rows again.
+  Result<bool> refit_with_late_keys() {
+    options_.fitting.late_keys = list_late_keys(*recipe_, keys_);
+    if (auto fitted = fit_recipe(); !fitted) return std::unexpected(fitted.error());
+    has_sought_late_keys_ = true;
+    return false;
+  }
+
+  /// Records which columns of a given recipe, and which --keep columns, are missing from the `keys`
+  /// of `origin`. Fails if the file seems to use different names for all inputs. No conclusion is
+  /// drawn from only part of a file.
+  Result<void> check_file_keys(const TextSegment& origin, const JsonKeys& keys) {
+    if (!options_.recipe || !origin.is_whole || keys.list().empty()) return {};
+    const auto valid = validate_keys(*recipe_, keys);
+    if (!valid && !list_late_keys(*recipe_, keys).empty()) {
+      return file_error(origin.file, valid.error());
+    }
+
+    const std::lock_guard lock(mutex_);
+    for (const auto& names : {list_input_keys(*recipe_), options_.kept_columns}) {
+      for (const std::string& name : names) {
+        if (!keys.has_column(name)) files_without_key_[name].insert(origin.file);
+      }
+    }
+    return {};
+  }
+
+  /// Fails if no row has an input of a given recipe, or if none has one of the keys of --keep. Only
+  /// the end of the input can show that.
+  [[nodiscard]] Result<void> validate_all_keys() const {
+    if (const auto valid = validate_keys(*recipe_, keys_); !valid && options_.recipe) {
+      return file_error(input_.name, valid.error());
+    }
+
+    for (const std::string& name : options_.kept_columns) {
+      if (keys_.list().empty() || keys_.has_column(name)) continue;
+      return file_error(
+          input_.name,
+          fmt::format(
+              R"(no column "{}", which is listed in --keep; the rows have {})", name,
+              format_keys(find_similar_names(name, keys_.list_columns(), JsonKeys::kMaxKeys))));
+    }
+    return {};
+  }
+
+  /// Warns of columns that no row has, and of keys that came too late for the recipe or the output.
+  void warn_of_keys() {
+    if (keys_.list().empty()) return;
+    const std::string prefix = input_.name + ": ";
+
+    if (options_.recipe) {
+      if (const auto absent = describe_absent_keys(*recipe_, keys_)) {
+        add_warnings(options_.is_divided ? "in this node's part of the data, " : prefix, {*absent});
+      }
+    } else if (const auto late = list_late_keys(*recipe_, keys_); !late.empty()) {
+      add_warnings(prefix,
+                   {fmt::format("these keys are ignored, because they were not in the sampled "
+                                "rows: {}; use --columns '{}=KIND' to include a key",
+                                format_keys(late), late.front())});
+    }
+
+    for (const auto& [name, files] : files_without_key_) {
+      if (!keys_.has_column(name)) continue;  // That was reported above.
+      add_warnings("", {fmt::format("column \"{}\" is absent from {} of {} files (for example, "
+                                    "{}); its values are treated as missing in those files",
+                                    name, files.size(), input_.files.size(), *files.begin())});
+    }
+
+    if (!options_.keeps_records || !options_.kept_columns.empty()) return;
+    std::vector<std::string> uncopied = keys_.list_columns();
+    std::erase_if(uncopied,
+                  [&](const std::string& name) { return first_file_->fields.contains(name); });
+    if (uncopied.empty()) return;
+    add_warnings(prefix, {fmt::format("these keys are omitted from the output, because the first "
+                                      "rows do not have them: {}; use --keep to choose the columns",
+                                      format_keys(uncopied))});
+  }
+
+  // ── Warnings ──
+
+  void add_warnings(const std::string& prefix, const std::vector<std::string>& lines) {
+    for (const std::string& line : lines) findings().warnings.push_back(prefix + line);
+  }
+
+  /// Adds warnings about invalid values, values unlike the training data, and missing labels.
+  void warn_of_values(const TableStats& stats) {
+    const Recipe& recipe = *findings().recipe;
+    const bool is_test = options_.use == TableUse::kTest;
+    // Say where the values are if that is not evident: in the test file, or in the part of the
+    // input that this node reads under --split (`is_divided`).
+    const std::string place =
+        options_.is_divided ? "in this node's part of the data, " : input_.name + ": ";
+    const std::string prefix = is_test || options_.is_divided ? place : "";
+
+    add_warnings(prefix, describe_invalid_values(recipe, stats));
+    if (options_.use == TableUse::kPredict) {
+      add_warnings(prefix, describe_novel_values(recipe, stats));
+      return;
+    }
+    if (is_test) add_warnings(prefix, describe_novel_values(recipe, stats));
+    // A run with --init also tests the old model on these training rows.
+    if (init_model_converter_) {
+      for (const std::string& line : describe_novel_values(*options_.initial_recipe, stats)) {
+        findings().suspicious_values.push_back(prefix + "when testing the old model, " + line);
+      }
+    }
+
+    const bool needs_labels = options_.fitting.needs_labels;
+    const Occurrences& unlabeled = stats.unlabeled;
+    const bool is_unlabeled_table = !needs_labels && unlabeled.count == stats.rows;
+    if (unlabeled.count == 0 || is_unlabeled_table) return;
+    add_warnings(place, {fmt::format("some rows have no label{} ({} in total, the first in {})",
+                                     needs_labels ? " and are left out" : "", unlabeled.count,
+                                     unlabeled.format_place())});
+  }
+
+  TableInput input_;
+  SourceOptions options_;
+  std::unique_ptr<TableReader> reader_;
+  std::optional<RecipeFitter> fitter_;  ///< Set while the rows may still correct the recipe.
+  int passes_ = 0;
+  bool is_revising_ = false;  ///< True while a correction of the recipe awaits the sample.
+  bool has_sought_late_keys_ = false;
+  SharedRecipe recipe_;  ///< The recipe of `converter_`.
+  std::optional<RowConverter> converter_;
+  std::optional<RowConverter> init_model_converter_;  ///< Applies SourceOptions::initial_recipe.
+
+  std::mutex mutex_;  ///< Guards the changes that read() makes to the members below.
+  SegmentStats segment_stats_{/*expects_gaps=*/options_.is_divided};
+  std::optional<FeatureNames> names_;
+  JsonKeys keys_;  ///< Of all rows that were read with `recipe_`.
+  std::map<std::string, std::set<std::string>> files_without_key_;
+  std::shared_ptr<const TableFile> first_file_;  ///< Gives a table of predictions its columns.
+};
+
+}  // namespace
+
+Result<std::unique_ptr<Source>> open_table(const std::string& path, InputFormat format,
+                                           SourceOptions options) {
+  if (options.recipe) {
+    if (auto valid = validate_input({options.recipe->format}, {format}); !valid) {
+      return file_error(path, valid.error());
+    }
+  }
+  options.fitting.format = format;
+  auto source = std::make_unique<TableSource>(path, std::move(options));
+  if (const auto opened = source->open(); !opened) return std::unexpected(opened.error());
+  return source;
+}
+
+Result<TableSample> read_table_sample(const std::string& path, InputFormat format,
+                                      SourceOptions options) {
+  options.fitting.format = format;
+  TableInput input(path);
+  const auto reader = make_table_reader(input, options, /*will_sample=*/true);
+  if (!reader) return std::unexpected(reader.error());
+
+  SourceFindings ignored;
+  if (const auto opened = (*reader)->open(ignored); !opened) return std::unexpected(opened.error());
+  return (*reader)->sample(options.fitting);
+}
+
+}  // namespace hogwild::sgd

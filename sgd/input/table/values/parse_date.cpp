@@ -1,0 +1,410 @@
+// Parses dates, times and durations; see parse_time() and parse_seconds().
+#include <absl/strings/match.h>
+#include <absl/time/time.h>
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <chrono>
+#include <cmath>
+#include <cstddef>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "sgd/base/decimal.hpp"
+#include "sgd/base/strings.hpp"
+#include "sgd/input/table/values/parse_values.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+constexpr int kHourSeconds = 3600;
+constexpr std::array kMonths{"January", "February", "March",     "April",   "May",      "June",
+                             "July",    "August",   "September", "October", "November", "December"};
+
+/// One component of a date or time: a number, or a month name.
+struct DateField {
+  int value = 0;
+  std::size_t digits = 0;  ///< 0 for a month name
+
+  [[nodiscard]] bool is_name() const { return digits == 0; }
+  [[nodiscard]] bool is_long_year() const { return digits == 4; }
+};
+
+/// Consumes up to `max_digits` leading digits. Returns nullopt if there are none.
+std::optional<DateField> take_number(std::string_view& text, std::size_t max_digits) {
+  DateField field;
+  while (field.digits < max_digits && !text.empty() && is_digit(text.front())) {
+    field.value = 10 * field.value + (text.front() - '0');
+    ++field.digits;
+    text.remove_prefix(1);
+  }
+  return field.digits > 0 ? std::optional(field) : std::nullopt;
+}
+
+/// Consumes a full or abbreviated English month name, such as `Aug`, `August` or `Sept`.
+std::optional<DateField> take_month(std::string_view& text) {
+  const std::size_t length = std::min(text.find_first_of(" -/.,"), text.size());
+  if (length < 3) return std::nullopt;
+
+  const absl::string_view word(text.data(), length);
+  const auto found = std::ranges::find_if(
+      kMonths, [&](const char* month) { return absl::StartsWithIgnoreCase(month, word); });
+  if (found == kMonths.end()) return std::nullopt;
+
+  text.remove_prefix(length);
+  return DateField{.value = static_cast<int>(found - kMonths.begin()) + 1};
+}
+
+/// Consumes the first character of `text` and returns true, if it is one of `any_of`.
+bool take(std::string_view& text, std::string_view any_of) {
+  if (text.empty() || any_of.find(text.front()) == std::string_view::npos) return false;
+  text.remove_prefix(1);
+  return true;
+}
+
+/// Consumes and returns a separator, and skips a space after it. Returns '\0' if there is none.
+char take_separator(std::string_view& text) {
+  const char separator = text.empty() ? '\0' : text.front();
+  if (!take(text, "-/., ")) return '\0';
+  if (separator != ' ') take(text, " ");
+  return separator;
+}
+
+/// The three components of a date.
+using DateFields = std::array<DateField, 3>;
+
+/// The components of a date in the order in which they are written.
+struct WrittenDateFields {
+  DateFields fields{};
+  std::size_t count = 0;  ///< The number of `fields` in use: 2 or 3.
+  char separator = '\0';  ///< The separator after the first field.
+};
+
+/// Consumes two or three numbers or month names with their separators, or returns nullopt.
+std::optional<WrittenDateFields> take_date_fields(std::string_view& text) {
+  WrittenDateFields written;
+  while (written.count < written.fields.size()) {
+    if (written.count > 0) {
+      const char separator = take_separator(text);
+      if (separator == '\0') break;
+      if (written.count == 1) written.separator = separator;
+    }
+
+    auto field = take_number(text, /*max_digits=*/4);
+    if (!field) field = take_month(text);
+    if (!field) return std::nullopt;
+    written.fields[written.count] = *field;
+    ++written.count;
+  }
+
+  if (written.count < 2) return std::nullopt;
+  return written;
+}
+
+/// Reorders the `written` fields into year, month and day, or returns nullopt if they are not a
+/// date. A four-digit year and a month name are unambiguous, and `order` resolves the rest.
+std::optional<DateFields> to_year_month_day(const WrittenDateFields& written, DateOrder order) {
+  const auto [first, second, third] = written.fields;
+  const bool has_dots = written.separator == '.';
+
+  // Two fields are a year and a month, as in 2026-08 or Aug 2026. But 2026.08 is a decimal number.
+  if (written.count == 2) {
+    constexpr DateField kFirstDay{.value = 1, .digits = 1};
+    if (has_dots) return std::nullopt;
+    if (first.is_long_year()) return DateFields{first, second, kFirstDay};
+    if (second.is_long_year()) return DateFields{second, first, kFirstDay};
+    return std::nullopt;
+  }
+
+  if (first.is_long_year()) return written.fields;
+
+  // Without a year of four digits, the first or the last field must be a year of two digits.
+  if (!third.is_long_year()) {
+    // 1.2.24 is more likely a version number than a date, unlike 01.02.24.
+    const bool is_padded = first.digits == 2 && second.digits == 2 && third.digits == 2;
+    if (has_dots && !is_padded) return std::nullopt;
+
+    const bool is_year_first = order == DateOrder::kYearFirst && !first.is_name();
+    const DateField year = is_year_first ? first : third;
+    if (year.digits != 2) return std::nullopt;
+    if (is_year_first) return written.fields;
+  }
+
+  // The year comes last, so it remains to tell the month from the day.
+  const bool prefers_month_first =
+      order == DateOrder::kMonthFirst || (order == DateOrder::kBySeparator && !has_dots);
+  const bool is_month_first = first.is_name() || (!second.is_name() && prefers_month_first);
+  return is_month_first ? DateFields{third, first, second} : DateFields{third, second, first};
+}
+
+/// Returns the full `year`. Two digits mean the year in [first_year, first_year + 100) that ends in
+/// these digits.
+int expand_short_year(DateField year, int first_year) {
+  if (year.is_long_year()) return year.value;
+  return first_year + (year.value + 100 - first_year % 100) % 100;
+}
+
+/// Consumes a date from the front of `text`. Returns the days since 1970-01-01, or nullopt if there
+/// is no valid date. See parse_time() for `order` and `first_year`.
+std::optional<double> take_date(std::string_view& text, DateOrder order, int first_year) {
+  const auto written = take_date_fields(text);
+  if (!written) return std::nullopt;
+
+  // Spaces and commas only separate a date that names its month. "1 2 2026" is a list of numbers.
+  const auto name_count = std::ranges::count_if(
+      written->fields.begin(), written->fields.begin() + written->count, &DateField::is_name);
+  const bool needs_name = written->separator == ' ' || written->separator == ',';
+  if (name_count > 1 || (name_count == 0 && needs_name)) return std::nullopt;
+
+  const auto ordered = to_year_month_day(*written, order);
+  if (!ordered) return std::nullopt;
+  const auto& [year, month, day] = *ordered;
+  const bool has_misplaced_name = name_count == 1 && !month.is_name();
+  if (has_misplaced_name || month.digits > 2 || day.digits > 2) return std::nullopt;
+
+  const std::chrono::year_month_day date(std::chrono::year{expand_short_year(year, first_year)},
+                                         std::chrono::month(static_cast<unsigned>(month.value)),
+                                         std::chrono::day(static_cast<unsigned>(day.value)));
+  if (!date.ok()) return std::nullopt;
+  return std::chrono::sys_days(date).time_since_epoch().count();
+}
+
+/// Consumes a time such as `14:30` or `14:30:15.250`, and returns it in seconds.
+std::optional<double> take_clock(std::string_view& text) {
+  const auto hour = take_number(text, 2);
+  if (!hour || !take(text, ":")) return std::nullopt;
+  const auto minute = take_number(text, 2);
+  if (!minute || minute->digits != 2 || minute->value > 59) return std::nullopt;
+  double seconds = kHourSeconds * hour->value + 60 * minute->value;
+
+  // The seconds are optional. They are 60 in a leap second.
+  if (!take(text, ":")) return seconds;
+  const auto second = take_number(text, 2);
+  if (!second || second->digits != 2 || second->value > 60) return std::nullopt;
+  seconds += second->value;
+
+  // A fraction of a second is optional too.
+  if (!take(text, ".,")) return seconds;
+  double divisor = 10.0;
+  while (const auto digit = take_number(text, 1)) {
+    seconds += digit->value / divisor;
+    divisor *= 10.0;
+  }
+  return seconds;
+}
+
+/// Parses all of `text` as an offset such as `-05`, `+0530` or `+05:30`, and returns its seconds.
+std::optional<int> parse_utc_offset(std::string_view text) {
+  const int sign = text.starts_with('-') ? -1 : 1;
+  if (!take(text, "+-")) return std::nullopt;
+
+  const auto hours = take_number(text, 2);
+  take(text, ":");
+  const int minutes = take_number(text, 2).value_or(DateField{}).value;
+  if (!hours || hours->value > 23 || minutes > 59 || !text.empty()) return std::nullopt;
+  return sign * (kHourSeconds * hours->value + 60 * minutes);
+}
+
+/// Parses all of `text` as a zone, such as `Z`, `+02:00` or `+02:00[Europe/Rome]`. Returns the
+/// local `time` converted from that zone to UTC, or nullopt if `text` is no zone.
+std::optional<WrittenTime> apply_written_zone(WrittenTime time, std::string_view text) {
+  const std::string_view offset = text.ends_with(']') ? text.substr(0, text.find('[')) : text;
+  const bool is_utc = offset == "Z" || offset == "z" || offset == "UTC" || offset == "GMT";
+  time.offset_seconds = is_utc ? 0 : parse_utc_offset(offset);
+  if (!time.offset_seconds) return std::nullopt;
+  time.seconds -= *time.offset_seconds;
+
+  const std::string_view bracketed_name = text.substr(offset.size());
+  if (!bracketed_name.empty()) {
+    time.zone_name = bracketed_name.substr(1, bracketed_name.size() - 2);
+  } else if (is_utc) {
+    time.zone_name = "UTC";
+  }
+  return time;
+}
+
+/// Parses all of `text` as a time of day, with an optional AM or PM and an optional zone.
+std::optional<WrittenTime> parse_time_of_day(std::string_view text) {
+  constexpr double kNoon = kDaySeconds / 2;
+  const auto clock = take_clock(text);
+  if (!clock || *clock >= kDaySeconds) return std::nullopt;
+  WrittenTime time{.seconds = *clock};
+
+  // On a 12-hour clock, the hours go from 1 to 12, and 12 stands for 0.
+  take(text, " ");
+  if (const std::string half = to_lower(text.substr(0, 2)); half == "am" || half == "pm") {
+    if (*clock < kHourSeconds || *clock >= kNoon + kHourSeconds) return std::nullopt;
+    time.seconds = std::fmod(*clock, kNoon) + (half == "pm" ? kNoon : 0.0);
+    text = trim(text.substr(2));
+  }
+
+  if (text.empty()) return time;
+  return apply_written_zone(time, text);
+}
+
+/// Consumes a number and the `unit` after it. Returns 0, and consumes nothing, if either is absent.
+double take_amount(std::string_view& text, std::string_view unit) {
+  const std::size_t end = text.find(unit);
+  const auto amount = end == text.npos ? std::nullopt : parse_number<double>(text.substr(0, end));
+  if (amount) text.remove_prefix(end + unit.size());
+  return amount.value_or(0.0);
+}
+
+/// Consumes an ISO 8601 duration after its `P`, such as `2DT1H30M`, and returns its seconds.
+double take_iso_duration(std::string_view& text) {
+  double seconds = kDaySeconds * take_amount(text, "D");
+  if (take(text, "T")) {
+    seconds += kHourSeconds * take_amount(text, "H");
+    seconds += 60 * take_amount(text, "M");
+    seconds += take_amount(text, "S");
+  }
+  return seconds;
+}
+
+/// Consumes a duration as pandas writes it, such as `2 days 01:30:00` or `-1 days +23:00:00`.
+/// Returns its seconds, or NaN if the time after the days is invalid.
+double take_pandas_duration(std::string_view& text) {
+  double seconds = kDaySeconds * take_amount(text, text.contains(" days") ? " days" : " day");
+  if (take(text, " ")) {
+    take(text, "+");
+    seconds += take_clock(text).value_or(std::nan(""));
+  }
+  return seconds;
+}
+
+}  // namespace
+
+std::optional<WrittenTime> parse_time(std::string_view text, DateOrder order, unsigned first_year) {
+  text = trim(text);
+  if (text.empty()) return std::nullopt;
+  const bool starts_with_hour = text.find(':') <= 2;
+  if (starts_with_hour) return parse_time_of_day(text);
+
+  const auto days = take_date(text, order, static_cast<int>(first_year));
+  if (!days) return std::nullopt;
+
+  // A time of day may follow after a space or a T. Without one, the time is midnight.
+  if (!text.empty() && !take(text, " Tt")) return std::nullopt;
+  auto time = text.empty() ? WrittenTime() : parse_time_of_day(text);
+  if (!time) return std::nullopt;
+
+  time->seconds += *days * kDaySeconds;
+  time->has_date = true;
+  return time;
+}
+
+std::optional<double> parse_date(std::string_view text, DateOrder order, unsigned first_year) {
+  const auto time = parse_time(text, order, first_year);
+  return time ? std::optional(time->to_days(0)) : std::nullopt;
+}
+
+std::optional<double> parse_seconds(std::string_view text) {
+  const bool is_negated = text.starts_with("-P");
+  if (is_negated) text.remove_prefix(1);
+
+  double seconds = 0.0;
+  if (text.size() > 2 && text.starts_with('P')) {
+    text.remove_prefix(1);
+    seconds = take_iso_duration(text);
+  } else if (text.contains(" day")) {
+    seconds = take_pandas_duration(text);
+  } else {
+    return std::nullopt;
+  }
+
+  if (!text.empty() || !std::isfinite(seconds)) return std::nullopt;
+  return is_negated ? -seconds : seconds;
+}
+
+double WrittenTime::to_days(double offset) const {
+  const double local = seconds + offset;
+  if (has_date) return local / kDaySeconds;
+
+  // A time without a date wraps around at midnight.
+  return (local - kDaySeconds * std::floor(local / kDaySeconds)) / kDaySeconds;
+}
+
+std::string WrittenTime::format_zone() const {
+  if (has_date && !zone_name.empty()) return std::string(zone_name);
+  const int minutes = std::abs(*offset_seconds) / 60;
+  return fmt::format("{}{:02}:{:02}", offset_seconds < 0 ? '-' : '+', minutes / 60, minutes % 60);
+}
+
+std::optional<TimeZone> TimeZone::load(const std::string& name) {
+  if (const auto offset = parse_utc_offset(name)) {
+    return TimeZone{.name = name, .offsets = {static_cast<double>(*offset)}};
+  }
+
+  // The name may come from the data, and Abseil would open any path.
+  const bool is_path = name.starts_with('/') || name.find_first_of(".:") != name.npos;
+  absl::TimeZone rules;
+  if (is_path || name == "localtime" || !absl::LoadTimeZone(name, &rules)) return std::nullopt;
+
+  // Copy the offset at the start of 1900, and then each change of the offset up to 2100.
+  absl::Time time = absl::FromCivil(absl::CivilYear(1900), rules);
+  TimeZone zone{.name = name, .offsets = {static_cast<double>(rules.At(time).offset)}};
+  absl::TimeZone::CivilTransition next;
+  while (rules.NextTransition(time, &next) && next.to.year() <= 2100) {
+    // Abseil gives a transition in local time. Advance by the distance to it on the local clock.
+    time += absl::Seconds(next.from - rules.At(time).cs);
+    zone.transitions.push_back(static_cast<double>(absl::ToUnixSeconds(time)));
+    zone.offsets.push_back(rules.At(time).offset);
+  }
+  return zone;
+}
+
+double TimeZone::find_offset(double seconds) const {
+  const auto next = std::ranges::upper_bound(transitions, seconds);
+  return offsets[static_cast<std::size_t>(next - transitions.begin())];
+}
+
+std::string describe_time_type(bool has_date, const std::optional<std::string>& zone) {
+  const std::string noun = has_date ? "a date" : "a time of day";
+  return noun + (zone ? " in the time zone " + *zone : " without a time zone");
+}
+
+std::string describe_value_type(std::string_view text, DateOrder order) {
+  if (const auto time = parse_time(text, order)) {
+    return describe_time_type(
+        time->has_date, time->offset_seconds ? std::optional(time->format_zone()) : std::nullopt);
+  }
+  if (parse_seconds(text)) return "a duration";
+  return parse_formatted_number(text) ? "a number" : "";
+}
+
+std::string format_date(double days) {
+  const absl::Time time = absl::FromUnixSeconds(std::llround(days * kDaySeconds));
+  return absl::FormatTime(days == std::floor(days) ? "%E4Y-%m-%d" : "%E4Y-%m-%d %T", time,
+                          absl::UTCTimeZone());
+}
+
+std::array<unsigned, kCalendarParts.size()> find_calendar_values(double days) {
+  namespace chrono = std::chrono;
+  // Rounding to milliseconds undoes the error of the fraction, which would turn 14:00 into 13:59.
+  const chrono::sys_time<chrono::milliseconds> time{
+      chrono::milliseconds(std::llround(days * 86'400'000.0))};
+  const auto day = chrono::floor<chrono::days>(time);
+
+  const auto hour = static_cast<unsigned>((time - day) / chrono::hours(1));
+  const unsigned weekday = chrono::weekday(day).iso_encoding() - 1;  // Monday is 0.
+  const unsigned month = static_cast<unsigned>(chrono::year_month_day(day).month()) - 1;
+  return {hour, kCalendarParts[1].first + weekday, kCalendarParts[2].first + month};
+}
+
+const std::string& format_calendar_value(unsigned value) {
+  static const std::vector<std::string> kNames = [] {
+    std::vector<std::string> names;
+    while (names.size() < kCalendarParts[0].count) {
+      names.push_back("hour " + std::to_string(names.size()));
+    }
+    names.insert(names.end(),
+                 {"Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday"});
+    names.insert(names.end(), kMonths.begin(), kMonths.end());
+    return names;
+  }();
+  return kNames.at(value);
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,170 @@
+#include "sgd/rows/training/feature_index.hpp"
+
+#include <algorithm>
+#include <bit>
+#include <boost/sort/spreadsort/integer_sort.hpp>
+#include <numeric>
+
+#include "sgd/base/parallel.hpp"
+
+namespace hogwild::sgd {
+
+// The size limits below are heuristics that trade memory for lookup speed.
+
+FeatureIndex FeatureIndex::from_features(Features features, unsigned threads) {
+  constexpr std::size_t kMaxBytesPerFeature = 128;
+  constexpr std::size_t kAlwaysAcceptableBytes = std::size_t{16} << 20U;
+  return build(features, std::max(kAlwaysAcceptableBytes, kMaxBytesPerFeature * features.size()),
+               threads);
+}
+
+FeatureIndex FeatureIndex::make_compact(Features features) {
+  constexpr std::size_t kMaxBytesPerFeature = 16;
+  return build(features, kMaxBytesPerFeature * features.size(), /*threads=*/1);
+}
+
+FeatureIndex FeatureIndex::build(Features features, std::size_t max_bytes, unsigned threads) {
+  FeatureIndex result;
+  result.features_ = Array<std::uint32_t>::copy_of(features);
+
+  const std::size_t table_size = features.empty() ? 0 : std::size_t{std::ranges::max(features)} + 1;
+  if (table_size * sizeof(std::uint32_t) <= max_bytes) {
+    result.build_table(table_size, threads);
+  } else if (table_size / kWordBits * sizeof(BitmapWord) <= max_bytes) {
+    result.build_bitmap(table_size);
+  } else {
+    result.build_ranges(table_size);
+  }
+  return result;
+}
+
+/// Builds a table that has an index, or kNoIndex, for every id below `table_size`.
+void FeatureIndex::build_table(std::size_t table_size, unsigned threads) {
+  constexpr std::size_t kSlotsPerTask = 1U << 19U;  // one huge page
+  indices_ = Array<std::uint32_t>(table_size);
+  parallel_for_ranges(table_size, kSlotsPerTask, threads, [&](std::size_t first, std::size_t last) {
+    std::fill_n(&indices_[first], last - first, kNoIndex);
+  });
+
+  parallel_for_ranges(size(), kCheapItemsPerTask, threads,
+                      [&](std::size_t first, std::size_t last) {
+                        for (std::size_t i = first; i < last; ++i) {
+                          indices_[features_[i]] = static_cast<std::uint32_t>(i);
+                        }
+                      });
+}
+
+/// Builds a bitmap of the ids. The slot of an id in ids_ and indices_ is the number of set bits
+/// before its own bit.
+void FeatureIndex::build_bitmap(std::size_t table_size) {
+  bitmap_ = Array<BitmapWord>(table_size / kWordBits + 1);
+  std::ranges::fill(bitmap_.span(), BitmapWord{});
+  for (const std::uint32_t id : features()) bitmap_[id / kWordBits].bits |= 1U << (id % kWordBits);
+
+  // Each word stores the number of bits before it, so that a lookup counts within one word only.
+  std::uint32_t slot = 0;
+  for (BitmapWord& word : bitmap_.span()) {
+    word.first_slot = slot;
+    slot += static_cast<std::uint32_t>(std::popcount(word.bits));
+  }
+
+  ids_.resize(size());
+  indices_ = Array<std::uint32_t>(size());
+  const Array<std::uint32_t> slots = find_bitmap_slots(features());
+  for (std::uint32_t index = 0; index < size(); ++index) {
+    ids_[slots[index]] = features_[index];
+    indices_[slots[index]] = index;
+  }
+}
+
+/// Builds a sorted list of the ids for binary search, and a directory that narrows each search down
+/// to a few ids. All ids are below `table_size`.
+void FeatureIndex::build_ranges(std::size_t table_size) {
+  // Sort the pairs of feature and index by feature, and unpack them into ids_ and indices_.
+  std::vector<std::uint64_t> keys;  // feature in the high half, index in the low half
+  keys.reserve(size());
+  for (const std::uint64_t feature : features()) keys.push_back(feature << 32U | keys.size());
+  boost::sort::spreadsort::integer_sort(keys.begin(), keys.end());
+
+  indices_ = Array<std::uint32_t>(keys.size());
+  ids_.reserve(keys.size());
+  for (const std::uint64_t key : keys) {
+    indices_[ids_.size()] = static_cast<std::uint32_t>(key);
+    ids_.push_back(static_cast<std::uint32_t>(key >> 32U));
+  }
+
+  // Divide the ids into ranges of 2^range_shift_, which is about their mean distance. Count the ids
+  // in each range; the running total then gives the start of each range in ids_.
+  range_shift_ = static_cast<int>(std::bit_width(table_size / size() / 2));
+  range_starts_.resize((table_size >> range_shift_) + 2);
+  for (const std::uint32_t id : ids_) ++range_starts_[(id >> range_shift_) + 1];
+  std::partial_sum(range_starts_.begin(), range_starts_.end(), range_starts_.begin());
+}
+
+std::vector<std::pair<std::uint32_t, std::uint32_t>> FeatureIndex::list_partition(
+    std::size_t partition, std::size_t partition_count) const {
+  const std::size_t first = indices_.size() * partition / partition_count;
+  const std::size_t last = indices_.size() * (partition + 1) / partition_count;
+
+  // The entry of an unused id is overwritten by the next entry. A branch would be unpredictable.
+  std::vector<std::pair<std::uint32_t, std::uint32_t>> entries(last - first);
+  std::size_t count = 0;
+  for (std::size_t slot = first; slot < last; ++slot) {
+    const std::uint32_t feature = ids_.empty() ? static_cast<std::uint32_t>(slot) : ids_[slot];
+    entries[count] = {feature, indices_[slot]};
+    count += indices_[slot] != kNoIndex ? 1U : 0U;
+  }
+  entries.resize(count);
+  return entries;
+}
+
+Array<std::uint32_t> FeatureIndex::to_indices(Features features) const {
+  if (bitmap_.size() > 0) {
+    Array<std::uint32_t> slots = find_bitmap_slots(features);
+    for (std::uint32_t& slot : slots.span()) slot = slot < size() ? indices_[slot] : kNoIndex;
+    return slots;
+  }
+
+  Array<std::uint32_t> indices(features.size());
+  for (std::size_t i = 0; i < features.size(); ++i) {
+    // Lookups in a large table miss the cache, so prefetch the slot of a later feature.
+    const std::size_t ahead = i + kPrefetchDistance;
+    if (ahead < features.size() && features[ahead] < indices_.size()) {
+      __builtin_prefetch(&indices_[features[ahead]]);
+    }
+    indices[i] = to_index(features[i]);
+  }
+  return indices;
+}
+
+std::uint32_t FeatureIndex::find_bitmap_slot(std::uint32_t feature) const {
+  if (feature / kWordBits >= bitmap_.size()) return kNoIndex;
+  const auto [bits, first_slot] = bitmap_[feature / kWordBits];
+  const std::uint32_t bit = 1U << (feature % kWordBits);
+  if ((bits & bit) == 0) return kNoIndex;
+
+  const std::uint32_t lower_bits = bits & (bit - 1);
+  return first_slot + static_cast<std::uint32_t>(std::popcount(lower_bits));
+}
+
+Array<std::uint32_t> FeatureIndex::find_bitmap_slots(Features features) const {
+  Array<std::uint32_t> slots(features.size());
+  for (std::size_t i = 0; i < features.size(); ++i) {
+    const std::size_t ahead = features[std::min(i + kPrefetchDistance, features.size() - 1)];
+    __builtin_prefetch(&bitmap_[std::min(ahead / kWordBits, bitmap_.size() - 1)]);
+    slots[i] = find_bitmap_slot(features[i]);
+  }
+  return slots;
+}
+
+std::size_t FeatureIndex::find_slot(std::uint32_t feature) const {
+  if (bitmap_.size() > 0) return find_bitmap_slot(feature);
+  if (feature > ids_.back()) return indices_.size();
+
+  const std::size_t range = feature >> range_shift_;
+  const auto found = std::lower_bound(ids_.begin() + range_starts_[range],
+                                      ids_.begin() + range_starts_[range + 1], feature);
+  return *found == feature ? static_cast<std::size_t>(found - ids_.begin()) : indices_.size();
+}
+
+}  // namespace hogwild::sgd
