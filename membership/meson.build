@@ -1,4 +1,4 @@
-# daemon/meson.build compiles these files together with the rest of the logic of a node.
+# SWIM, as a library that needs only the standard library. See membership_test in tests/meson.build.
 membership_sources = files(
   'prober.cpp',
   'swim.cpp',
@@ -18,6 +18,6 @@ membership_sources = files(
   'view/view_suspicion.cpp',
 )
 
-# The same files as a standalone library, which needs only the standard library. See membership_test in tests/meson.build.
 membership_lib = static_library('hogwild_membership', membership_sources, include_directories: root_include,
-  build_by_default: false)
+  cpp_args: warm_code_args, override_options: warm_code_options)
+membership_dep = declare_dependency(link_with: membership_lib, include_directories: root_include)
