@@ -10,6 +10,9 @@ has_sanitizer = get_option('b_sanitize') != 'none'
 # Meson 1.0 does not accept cpp_std=c++23, although g++ 12 supports the features that we use, such as std::expected.
 project_args = ['-std=c++23', '-Wconversion', '-Wshadow']
 
+# A new value of an enum must not compile until every switch handles it.
+project_args += '-Werror=switch'
+
 # These warnings give false positives in the std::string and std::vector of g++ 12 (GCC bugs 105329 and 105762).
 project_args += ['-Wno-restrict', '-Wno-stringop-overflow']
 

@@ -4,12 +4,34 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
 #include "sgd/base/byte_io.hpp"
 
 namespace hogwild::sgd {
+
+/// Returns true if `kValue` has a name. GCC and Clang print any other value as a cast: `(Mode)7`.
+template <auto kValue>
+consteval bool is_enumerator() {
+  return std::string_view(__PRETTY_FUNCTION__).find("= (") == std::string_view::npos;
+}
+
+/// Returns how many of `kValues` are enumerators. Fails to compile unless they are the first ones.
+template <typename Enum, std::size_t... kValues>
+consteval std::size_t count_enumerators(std::index_sequence<kValues...> /*candidates*/) {
+  constexpr std::size_t kCount = (std::size_t{is_enumerator<static_cast<Enum>(kValues)>()} + ...);
+  static_assert(((is_enumerator<static_cast<Enum>(kValues)>() == (kValues < kCount)) && ...),
+                "the enumerators must be numbered from 0, without gaps");
+  static_assert(kCount < sizeof...(kValues), "the enum is too large for kEnumSize");
+  return kCount;
+}
+
+/// The number of values of a scoped enum. It follows the enum's definition, so a new value cannot
+/// be forgotten in a codec or in a table of names.
+template <typename Enum>
+inline constexpr std::size_t kEnumSize = count_enumerators<Enum>(std::make_index_sequence<32>());
 
 /// Serializes or deserializes a record, so that each wire format is described only once.
 ///
@@ -66,6 +88,11 @@ class Codec {
     } else {
       writer_->varint(number);
     }
+  }
+  /// Writes or reads `value` as a varint. Rejects numbers that are not values of its enum.
+  template <typename Enum>
+  void enumerator(Enum& value) {
+    bounded(value, kEnumSize<Enum> - 1);
   }
   /// Writes or reads each value as a varint. Rejects values above ByteReader::kMaxCounter.
   void counter(std::same_as<std::uint64_t> auto&... values) {

@@ -48,7 +48,7 @@ void code(Codec& codec, Ack& ack) {
 void code(Codec& codec, StopOrder& stop) {
   codec.counter(stop.updates);
   codec.fixed(stop.peer);
-  codec.bounded(stop.reason, StopReason::kSumLimit);
+  codec.enumerator(stop.reason);
   codec.array(stop.note, StopOrder::kMaxNoteBytes);
 }
 
@@ -85,8 +85,8 @@ bool Heartbeat::fits_phase() const {
 void code(Codec& codec, Heartbeat& heartbeat) {
   codec.tag(MessageType::kHeartbeat);
   codec.counter(heartbeat.number, heartbeat.sent_us, heartbeat.echo_us, heartbeat.progress);
-  codec.bounded(heartbeat.phase, Phase::kDone);
-  codec.bounded(heartbeat.rows, RowState::kReady);
+  codec.enumerator(heartbeat.phase);
+  codec.enumerator(heartbeat.rows);
   codec.flags(heartbeat.is_summing, heartbeat.is_overloaded);
   codec.fixed(heartbeat.run, heartbeat.job_key, heartbeat.reading_key);
   code(codec, heartbeat.job);

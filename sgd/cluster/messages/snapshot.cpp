@@ -442,7 +442,7 @@ void code(Codec& codec, Subtree& shares) {
 // Encodes or decodes a request to sum something over a member's rows. `format.spec` is null while
 // there is no run yet.
 void code(Codec& codec, ReduceRequest& request, const ReduceFormat& format) {
-  codec.bounded(request.kind, ReduceKind::kMetrics);
+  codec.enumerator(request.kind);
 
   // Reading and statistics are requested before a run, and all other kinds only in a run.
   const bool is_before_run = request.kind <= ReduceKind::kStatistics;

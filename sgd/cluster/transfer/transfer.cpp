@@ -27,7 +27,7 @@ std::vector<PeerId> find_tree_neighbours(const std::vector<MemberByAge>& members
 }  // namespace
 
 void code(Codec& codec, TransferRequest& request) {
-  codec.bounded(request.kind, TransferKind::kTest);
+  codec.enumerator(request.kind);
   codec.fixed(request.run, request.offset);
 }
 

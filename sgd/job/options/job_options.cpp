@@ -51,7 +51,7 @@ static void code(Codec& codec, DeclaredColumn& column) {
 
 /// Encodes or decodes `table`. Decoding accepts only values within the ranges of their options.
 static void code(Codec& codec, TableOptions& table) {
-  code_within(codec, table.format, InputFormat::kText, InputFormat::kTable);
+  code_within(codec, table.format, InputFormat{}, InputFormat{kEnumSize<InputFormat> - 1});
   code_setting(codec, table.label);
   codec.strings(table.classes, kMaxOutputs, Codec::kAnySize);
   codec.list(table.columns, kMaxFeatures);

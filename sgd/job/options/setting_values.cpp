@@ -37,12 +37,10 @@ std::string format_setting(const std::vector<float>& labels) { return format_lab
 
 void code_setting(Codec& codec, bool& flag) { codec.flags(flag); }
 void code_setting(Codec& codec, std::string& text) { codec.array(text, Codec::kAnySize); }
-void code_setting(Codec& codec, Mode& mode) { codec.bounded(mode, Mode::kSync); }
+void code_setting(Codec& codec, Mode& mode) { codec.enumerator(mode); }
 void code_setting(Codec& codec, Loss& loss) { codec.bounded(loss, kLossNames.size() - 1); }
-void code_setting(Codec& codec, SolverKind& solver) { codec.bounded(solver, SolverKind::kSgd); }
-void code_setting(Codec& codec, Refinement& refinement) {
-  codec.bounded(refinement, Refinement::kExactWithLambda);
-}
+void code_setting(Codec& codec, SolverKind& solver) { codec.enumerator(solver); }
+void code_setting(Codec& codec, Refinement& refinement) { codec.enumerator(refinement); }
 
 void code_setting(Codec& codec, double& number) {
   codec.fixed(number);

@@ -29,7 +29,8 @@ struct Interval {
 /// Selects how the nodes of a run exchange their updates (--mode).
 enum class Mode : std::uint8_t { kAsync, kSync };
 /// The names of the Mode values in options, settings and reports.
-inline constexpr std::array<std::string_view, 2> kModeNames{"async", "sync"};
+inline constexpr auto kModeNames = std::to_array<std::string_view>({"async", "sync"});
+static_assert(kModeNames.size() == kEnumSize<Mode>);
 
 /// Selects the learner (--solver).
 enum class SolverKind : std::uint8_t {
@@ -37,7 +38,8 @@ enum class SolverKind : std::uint8_t {
   kSgd,   ///< Hogwild! alone.
 };
 /// The names of the SolverKind values in options, settings and reports.
-inline constexpr std::array<std::string_view, 2> kSolverNames{"auto", "sgd"};
+inline constexpr auto kSolverNames = std::to_array<std::string_view>({"auto", "sgd"});
+static_assert(kSolverNames.size() == kEnumSize<SolverKind>);
 
 /// Selects the refinement that follows SGD. It is chosen by apply_defaults(), not by a command-line
 /// option.
@@ -47,8 +49,9 @@ enum class Refinement : std::uint8_t {
   kExactWithLambda,  ///< Like kExact, but also chooses λ from the data.
 };
 /// The names of the Refinement values in settings and reports.
-inline constexpr std::array<std::string_view, 3> kRefinementNames{"none", "exact",
-                                                                  "exact-with-lambda"};
+inline constexpr auto kRefinementNames =
+    std::to_array<std::string_view>({"none", "exact", "exact-with-lambda"});
+static_assert(kRefinementNames.size() == kEnumSize<Refinement>);
 
 /// The maximum value of --lambda and --l1.
 inline constexpr double kMaxPenalty = 1e6;

@@ -3,11 +3,14 @@
 #include <algorithm>
 #include <array>
 
+#include "sgd/base/codec.hpp"
+
 namespace hogwild::sgd {
 
 std::string_view to_string(StopReason reason) {
   constexpr std::array kNames{"epochs",      "updates",      "max_time",  "min_loss", "overflow",
                               "interrupted", "data_missing", "requested", "sum_limit"};
+  static_assert(kNames.size() == kEnumSize<StopReason>);
   return kNames[static_cast<std::size_t>(reason)];
 }
 

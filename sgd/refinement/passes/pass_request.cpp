@@ -70,13 +70,13 @@ bool PassSums::is_finite() const {
 void code(Codec& codec, LossFunction& function) {
   codec.flags(function.tries_score_factors);
   codec.bounded(function.loss, kLossNames.size() - 1);
-  codec.bounded(function.validation, Validation::kByPosition);
+  codec.enumerator(function.validation);
   codec.bounded(function.fold, kMaxFolds - 1);
   codec.fixed(function.width);
 }
 
 void code(Codec& codec, PassRequest& request, const ProblemSize& size, const ArrayPool& pool) {
-  codec.bounded(request.kind, PassKind::kCensus);
+  codec.enumerator(request.kind);
   code(codec, request.function);
   codec.flags(request.computes_in_floats, request.is_second_sample);
   codec.bounded(request.hessian.head_columns, kMaxSmallModelParameters);

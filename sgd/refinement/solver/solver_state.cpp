@@ -37,7 +37,7 @@ static void code(Codec& codec, AcceptedScales& fallback) {
 // Writes or reads `pass`, depending on the direction of `codec`. Reading enforces the given limits.
 void code(Codec& codec, SolverPass& pass, const ProblemSize& size, const ArrayPool& pool) {
   SolverState& state = pass.state;
-  codec.bounded(state.stage, SolverStage::kLastSteps);
+  codec.enumerator(state.stage);
   codec.counter(state.passes);
 
   // The present objective.

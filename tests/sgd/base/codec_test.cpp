@@ -42,6 +42,21 @@ BOOST_AUTO_TEST_CASE(the_writer_and_the_reader_accept_a_limit_and_refuse_one_mor
   }
 }
 
+namespace {
+
+enum class Colour : std::uint8_t { kRed, kGreen, kBlue };
+
+void code(Codec& codec, Colour& colour) { codec.enumerator(colour); }
+
+}  // namespace
+
+BOOST_AUTO_TEST_CASE(each_value_of_an_enum_is_coded_and_no_other_number) {
+  static_assert(kEnumSize<Colour> == 3);
+  BOOST_CHECK(decode<Colour>(encode(Colour::kBlue)) == Colour::kBlue);
+  BOOST_TEST(encode(Colour{3}).empty());
+  BOOST_TEST(!decode<Colour>(Bytes{std::byte{3}}).has_value());
+}
+
 BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace hogwild::sgd

@@ -35,7 +35,8 @@ namespace hogwild::sgd {
 enum class InputFormat : std::uint8_t { kText, kTable };
 
 /// The names of the InputFormat values in options, model files and messages.
-inline constexpr std::array<std::string_view, 2> kInputFormatNames{"text", "csv"};
+inline constexpr auto kInputFormatNames = std::to_array<std::string_view>({"text", "csv"});
+static_assert(kInputFormatNames.size() == kEnumSize<InputFormat>);
 
 /// Returns the name of `value`. `words` must list the enumerators' names in declaration order.
 template <std::size_t N, typename Enum>
