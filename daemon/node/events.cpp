@@ -348,7 +348,7 @@ class EventHandler {
       const auto* text = std::get_if<std::string>(&value);
       fields.push_back({key, text ? LogValue(*text) : LogValue(std::get<std::uint64_t>(value))});
     }
-    context_.log.event(kLogWarning, warning.name, fields);
+    context_.log.event(warning.is_error ? kLogError : kLogWarning, warning.name, fields);
   }
 
   /// Prepares the services for the run that this node has created, resumed or joined.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cassert>
+#include <utility>
 
 namespace hogwild::sgd {
 namespace {
@@ -105,7 +106,14 @@ void HeartbeatSender::send(Heartbeat heartbeat, std::span<const PeerId> to, Repl
     if (rotation) rotation->choose(peer, heartbeat.running->version_vector);
 
     for (Bytes& fragment : encode_heartbeat(heartbeat)) {
-      out.datagrams.push_back({id, std::move(fragment)});
+      if (!fragment.empty()) {
+        out.datagrams.push_back({id, std::move(fragment)});
+      } else if (!std::exchange(has_reported_failure_, true)) {
+        out.events.emplace_back(notice::Warning{
+            .name = "heartbeat_invalid",
+            .fields = {{"reason", "a heartbeat cannot be encoded; please report this bug"}},
+            .is_error = true});
+      }
     }
   }
 }

@@ -25,7 +25,7 @@ class HeartbeatSender {
 
   /// Sends `heartbeat` to each of the live members in `to`. Each copy echoes the receiver's last
   /// timestamp, and includes a rotating subset of the replica's version vector. `replica` is null
-  /// before the first run.
+  /// before the first run. The first heartbeat that cannot be encoded adds an error to `out`.
   void send(Heartbeat heartbeat, std::span<const PeerId> to, Replica* replica, Instant now,
             RunOutbox& out);
 
@@ -44,6 +44,7 @@ class HeartbeatSender {
   LocalMember& local_;
   std::uint64_t number_ = 0;  ///< Number of the newest heartbeat.
   std::uint64_t sweep_count_ = 0;
+  bool has_reported_failure_ = false;
   Instant last_sweep_at_{};
   Instant last_change_at_{};
   /// Rate limit for heartbeats in early sweeps. The burst size is enough for 100 members.

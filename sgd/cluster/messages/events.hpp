@@ -105,6 +105,7 @@ struct Warning {
   using Value = std::variant<std::string, std::uint64_t, PeerId>;
   std::string_view name;
   std::vector<std::pair<std::string_view, Value>> fields;
+  bool is_error = false;  ///< True to log it with the severity of an error.
 };
 /// This member now holds the spec and the state of a run.
 struct RunEntered {

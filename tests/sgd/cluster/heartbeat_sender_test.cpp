@@ -25,6 +25,18 @@ BOOST_FIXTURE_TEST_CASE(changes_trigger_early_sweeps_until_the_budget_is_used_up
   BOOST_CHECK(sender.next_sweep_at(1s, now) == now + 1s);
 }
 
+BOOST_FIXTURE_TEST_CASE(a_heartbeat_that_cannot_be_encoded_is_reported_once, ToyCluster) {
+  add_members({1, 2});
+  out = {};
+  HeartbeatSender sender(local);
+  sender.send({.rows = RowState{99}}, sender.begin_sweep(1s, now), /*replica=*/nullptr, now, out);
+
+  BOOST_TEST(out.datagrams.empty());
+  BOOST_TEST_REQUIRE(out.events.size() == 1U);
+  BOOST_TEST(last_event<notice::Warning>(out.events).name == "heartbeat_invalid");
+  BOOST_TEST(last_event<notice::Warning>(out.events).is_error);
+}
+
 BOOST_FIXTURE_TEST_CASE(an_idle_member_slows_down_in_two_steps, ToyCluster) {
   HeartbeatSender sender(local);
   sender.reset_idle_period(now);
