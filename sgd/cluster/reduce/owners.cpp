@@ -45,12 +45,7 @@ void ReduceOwners::set_readers(const std::vector<PeerId>& readers) {
 
   // Sort the readers in the order in which they would succeed this member as the coordinator.
   readers_ = readers;
-  std::ranges::sort(readers_, {}, [&](PeerId id) {
-    const Peer* peer = local_->peers().find(id);
-    if (peer == nullptr) return CoordinatorRank{};  // This member comes first.
-    return CoordinatorRank{
-        .is_missing_test = !peer->heartbeat.has_test, .start_time = peer->start_time, .id = id};
-  });
+  std::ranges::sort(readers_, {}, [&](PeerId id) { return rank_successor(*local_, id); });
   owners_ = divide(suspects_);
 
   // On the first call in a run, record what has been parsed so far: the initial members hold the

@@ -224,17 +224,6 @@ std::optional<Wait> Bootstrap::find_wait_for_newcomers(Instant now) const {
 
 // ── Creating a run ──
 
-/// Returns the rank of member `id` in the election of the run's creator. The oldest member that
-/// defines the job wins. All members that define the job would plan the same run.
-CoordinatorRank Bootstrap::compute_rank(PeerId id) const {
-  const Peer* peer = local_.peers().find(id);
-  if (peer == nullptr) {  // `id` is this member.
-    return {
-        .is_unable = !local_.options().defines_job(), .start_time = local_.start_time(), .id = id};
-  }
-  return {.is_unable = !peer->heartbeat.job.is_defined, .start_time = peer->start_time, .id = id};
-}
-
 std::vector<PeerId> Bootstrap::list_candidates(const RunSettings& settings) const {
   return local_.peers().filter([&](const Peer& peer) {
     const Heartbeat& heartbeat = peer.heartbeat;
@@ -457,10 +446,12 @@ Bootstrap::Step Bootstrap::plan_run(const Job& job, Instant now, RunOutbox& out)
 /// unable to reach a member that it waits for.
 std::optional<Wait> Bootstrap::await_creator(const std::vector<PeerId>& readers, Instant now) {
   const Peers& peers = local_.peers();
-  CoordinatorRanking ranking(compute_rank(local_.id()));
+  CoordinatorRanking ranking(rank_creator(local_, local_.id()));
   std::vector<PeerId> others = readers;
   const bool is_reader = std::erase(others, local_.id()) > 0;
-  for (const PeerId id : others) ranking.add(compute_rank(id), peers.find(id)->last_active_at);
+  for (const PeerId id : others) {
+    ranking.add(rank_creator(local_, id), peers.find(id)->last_active_at);
+  }
 
   // Collecting the statistics may take any time. Postpone a takeover as long as both hold: a member
   // ahead is active, and the work makes progress. The earlier of the two times is the last at which
@@ -477,7 +468,7 @@ std::optional<Wait> Bootstrap::await_creator(const std::vector<PeerId>& readers,
   std::string creator_name = "another node";
   if (!others.empty()) {
     const PeerId creator =
-        std::ranges::min(others, {}, [this](PeerId id) { return compute_rank(id); });
+        std::ranges::min(others, {}, [this](PeerId id) { return rank_creator(local_, id); });
     creator_name = peers.find(creator)->name;
   }
   const Wait wait = local_.awaits_data()

@@ -136,7 +136,6 @@ class Bootstrap {
                                              std::optional<std::uint64_t> job_key) const;
   [[nodiscard]] std::expected<std::vector<PeerId>, Wait> count_members(
       const RunSettings& settings, std::optional<std::uint64_t> job_key) const;
-  [[nodiscard]] CoordinatorRank compute_rank(PeerId id) const;
   [[nodiscard]] RunPlan draft_plan(const Job& job, const std::vector<PeerId>& members) const;
   [[nodiscard]] Step plan_run(const Job& job, Instant now, RunOutbox& out);
   [[nodiscard]] std::optional<Wait> await_creator(const std::vector<PeerId>& readers, Instant now);

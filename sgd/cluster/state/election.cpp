@@ -3,11 +3,37 @@
 #include "sgd/cluster/state/evaluation.hpp"
 
 namespace hogwild::sgd {
+namespace {
 
-/// The properties of a member that determine its rank.
+/// Returns a rank with the criteria of every election. `peer` is null if `id` is the `local`
+/// member.
+CoordinatorRank rank_member(const LocalMember& local, PeerId id, const Peer* peer) {
+  return {.start_time = peer != nullptr ? peer->start_time : local.start_time(), .id = id};
+}
+
+}  // namespace
+
+CoordinatorRank rank_creator(const LocalMember& local, PeerId id) {
+  const Peer* const peer = local.peers().find(id);
+  CoordinatorRank rank = rank_member(local, id, peer);
+  rank.is_unable =
+      peer != nullptr ? !peer->heartbeat.job.is_defined : !local.options().defines_job();
+  return rank;
+}
+
+CoordinatorRank rank_successor(const LocalMember& local, PeerId id) {
+  const Peer* const peer = local.peers().find(id);
+  if (peer == nullptr) return {};
+
+  CoordinatorRank rank = rank_member(local, id, peer);
+  rank.is_missing_test = !peer->heartbeat.has_test;
+  return rank;
+}
+
+/// The properties of a member that determine its rank in a run.
 struct Election::Candidate {
   PeerId id;
-  std::uint64_t start_time;
+  const Peer* peer;  ///< Null for this member.
   std::uint64_t updates;
   bool has_test;
   bool has_train;
@@ -21,16 +47,17 @@ CoordinatorRank Election::rank(const Candidate& member, std::uint64_t highest_up
   const std::optional<PeerId> incumbent = commits_.coordinator();
   const std::optional<FinalRecord>& record = local_.lifecycle().final_record();
   const bool has_stopped = local_.lifecycle().phase() >= Phase::kStopped;
-  return {.is_not_record_author = record && record->coordinator != member.id,
-          .is_unable = has_stopped && !member.has_train,
-          .lacks_memory = has_stopped && member.lacks_memory,
-          .is_behind = has_stopped && is_clearly_ahead(highest_updates, member.updates),
-          .is_missing_test = !member.has_test,
-          .is_missing_train = !member.has_train,
-          .is_slow = member.is_slow,
-          .is_not_incumbent = incumbent && *incumbent != member.id,
-          .start_time = member.start_time,
-          .id = member.id};
+
+  CoordinatorRank result = rank_member(local_, member.id, member.peer);
+  result.is_not_record_author = record && record->coordinator != member.id;
+  result.is_unable = has_stopped && !member.has_train;
+  result.lacks_memory = has_stopped && member.lacks_memory;
+  result.is_behind = has_stopped && is_clearly_ahead(highest_updates, member.updates);
+  result.is_missing_test = !member.has_test;
+  result.is_missing_train = !member.has_train;
+  result.is_slow = member.is_slow;
+  result.is_not_incumbent = incumbent && *incumbent != member.id;
+  return result;
 }
 
 CoordinatorRanking Election::ranking(Instant seen_since) const {
@@ -43,7 +70,7 @@ CoordinatorRanking Election::ranking(Instant seen_since) const {
   }
 
   const Candidate self{.id = local_.id(),
-                       .start_time = local_.start_time(),
+                       .peer = nullptr,
                        .updates = state_.updates(),
                        .has_test = coverage_.can_evaluate(),
                        .has_train = coverage_.can_train(),
@@ -57,7 +84,7 @@ CoordinatorRanking Election::ranking(Instant seen_since) const {
     if (!heartbeat.running || peer.last_heartbeat_at < seen_since) continue;
 
     const Candidate other{.id = id,
-                          .start_time = peer.start_time,
+                          .peer = &peer,
                           .updates = heartbeat.running->updates,
                           .has_test = heartbeat.has_test,
                           .has_train = heartbeat.has_train(),

@@ -6,7 +6,8 @@
 // There is no voting. Every member sorts the live members by the same key, CoordinatorRank, and
 // treats the first as the coordinator. SWIM reports which members are alive, heartbeats report
 // which data each member has, and Election::ranking() combines the two. Before a run exists,
-// Bootstrap uses the same key to choose the member that creates the run.
+// rank_creator() uses the same key to choose the member that creates the run. All ranks are
+// computed in election.cpp.
 //
 // A coordinator is replaced in two cases:
 //
@@ -58,6 +59,13 @@ struct CoordinatorRank {
 
   friend auto operator<=>(const CoordinatorRank&, const CoordinatorRank&) = default;
 };
+
+/// Returns the rank of the live member `id` in the election of a run's creator. The oldest member
+/// that defines the job wins. All members that define the job would plan the same run.
+[[nodiscard]] CoordinatorRank rank_creator(const LocalMember& local, PeerId id);
+/// Returns a rank that sorts the live members in the order in which they would succeed the `local`
+/// member as the coordinator. The local member comes first.
+[[nodiscard]] CoordinatorRank rank_successor(const LocalMember& local, PeerId id);
 
 /// This member's position in the order of succession for the coordinator. Construct it with the
 /// local rank, then add() the rank of every other member.
