@@ -1,0 +1,107 @@
+#include "sgd/cluster/end/termination.hpp"
+
+#include <boost/test/unit_test.hpp>
+#include <chrono>
+#include <string>
+#include <vector>
+
+#include "tests/sgd/cluster/toy_cluster.hpp"
+
+namespace hogwild::sgd {
+
+BOOST_AUTO_TEST_SUITE(termination)
+
+using namespace std::chrono_literals;
+
+BOOST_FIXTURE_TEST_CASE(termination_waits_for_training_members_and_lists_lost_members, ToyCluster) {
+  add_members({12, 17});
+  stop_rules.request_stop(StopReason::kRequested, now, out);
+  run.clock().note_stopped(now);
+  const auto stop = [](Heartbeat& heartbeat) { set_phase(heartbeat, Phase::kStopped); };
+  const auto is_evaluating = [&] {
+    termination.await_record(now, out);
+    return run.evaluator().is_busy();
+  };
+  send_heartbeat(12, stop);
+  BOOST_TEST(!termination.is_barrier_complete());
+  BOOST_TEST(!is_evaluating());
+  send_heartbeat(17, stop);
+  BOOST_TEST(termination.is_barrier_complete());
+  BOOST_TEST(is_evaluating());
+
+  termination.on_evaluated({}, *run.evaluator().complete({.number = evaluation_number()}), now,
+                           out);
+  send_heartbeat(12, [&](Heartbeat& heartbeat) {
+    set_phase(heartbeat, Phase::kConfirmed);
+    heartbeat.ending->final_record_id = local.lifecycle().final_record().value().id();
+  });
+  termination.await_confirmations(now + 10s, out);
+  BOOST_CHECK(local.lifecycle().phase() == Phase::kConfirmed);
+  termination.await_confirmations(now + 16s, out);
+  BOOST_CHECK(local.lifecycle().phase() == Phase::kDone);
+  BOOST_TEST(termination.confirmation().lost == std::vector<std::string>{"node17"});
+}
+
+BOOST_AUTO_TEST_CASE(a_finished_member_vouches_for_a_silent_member_only_if_it_has_counted_it) {
+  for (const unsigned counted : {3U, 2U}) {
+    ToyCluster cluster;
+    cluster.add_members({12, 17});
+    cluster.confirm(/*coordinator=*/12);
+    const auto finish = [&](Heartbeat& heartbeat) {
+      set_phase(heartbeat, Phase::kDone);
+      heartbeat.ending->final_record_id = cluster.local.lifecycle().final_record().value().id();
+      heartbeat.ending->is_barrier_complete = true;
+      heartbeat.ending->confirmed_members = counted;
+    };
+    cluster.send_heartbeat(12, finish);
+    const auto wait = cluster.termination.await_confirmations(cluster.now, cluster.out);
+    BOOST_TEST_REQUIRE(wait.has_value() == (counted == 2));
+
+    if (wait) {
+      cluster.add_members({12});  // The news arrives that member 17 has died.
+      cluster.send_heartbeat(12, finish);
+      BOOST_TEST(!cluster.termination.await_confirmations(cluster.now, cluster.out));
+    }
+    BOOST_TEST(cluster.termination.confirmation().confirmed == counted);
+    BOOST_TEST(cluster.termination.confirmation().lost.size() == 3 - counted);
+  }
+}
+
+BOOST_FIXTURE_TEST_CASE(a_member_with_different_deltas_delays_termination_for_ten_seconds,
+                        ToyCluster) {
+  add_members({12});
+  stop_rules.request_stop(StopReason::kRequested, now, out);
+  run.clock().note_stopped(now);
+  send_heartbeat(12, [](Heartbeat& heartbeat) {
+    set_phase(heartbeat, Phase::kStopped);
+    heartbeat.running->applied_hash = 1;
+  });
+  BOOST_CHECK(time_until<command::Evaluate>([&] { termination.await_record(now, out); }) ==
+              10'100ms);
+}
+
+BOOST_FIXTURE_TEST_CASE(a_finished_member_without_peers_exits_at_once, ToyCluster) {
+  finish(kSelf);
+  BOOST_TEST(termination.can_exit(now));
+}
+
+BOOST_FIXTURE_TEST_CASE(a_record_of_an_early_stop_with_far_fewer_updates_is_rejected, ToyCluster) {
+  add_members({3});
+  train(30, 1, 100'000);
+  FinalRecord record{.run = kRun, .coordinator = 3, .updates = 50'000, .stop = {}, .result = {}};
+  record.stop.reason = StopReason::kRequested;
+  termination.adopt(record, now, out);
+  BOOST_TEST(!local.lifecycle().final_record());
+  Heartbeat heartbeat = make_heartbeat(kRun);
+  set_phase(heartbeat, Phase::kStopped);
+  heartbeat.ending->final_record_id = record.id();
+  BOOST_TEST(!termination.needs_report_from(heartbeat));
+  record.updates = 90'000;
+  record.digest = 1;
+  termination.adopt(record, now, out);
+  BOOST_TEST(local.lifecycle().final_record().has_value());
+}
+
+BOOST_AUTO_TEST_SUITE_END()
+
+}  // namespace hogwild::sgd
