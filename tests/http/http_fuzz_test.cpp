@@ -84,6 +84,8 @@ std::expected<void, std::string> validate_responses(std::string_view sent,
   return {};
 }
 
+BOOST_AUTO_TEST_SUITE(http_fuzz)
+
 BOOST_AUTO_TEST_CASE(fuzzed_requests_get_complete_responses_and_the_next_client_is_served) {
   // Disable event streams, because they would never end.
   RunningServer node({.max_streams = 0, .linger_timeout = std::chrono::milliseconds(20)});
@@ -114,4 +116,6 @@ BOOST_AUTO_TEST_CASE(fuzzed_requests_get_complete_responses_and_the_next_client_
 }
 
 }  // namespace
+BOOST_AUTO_TEST_SUITE_END()
+
 }  // namespace hogwild::http

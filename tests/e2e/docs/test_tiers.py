@@ -19,3 +19,8 @@ def test_each_file_of_unit_tests_is_built():
         for name in re.findall(r"'([^']+\.cpp)'", build_file.read_text())
     }
     assert set(TESTS.rglob("*_test.cpp")) <= listed
+
+
+def test_each_file_of_unit_tests_has_a_suite_by_which_one_sh_selects_its_cases():
+    suite = re.compile(r'BOOST_\w*TEST_SUITE\("?[a-z]')
+    assert [path for path in TESTS.rglob("*_test.cpp") if not suite.search(path.read_text())] == []
