@@ -3,7 +3,7 @@
 speed    `train`, and eight nodes with --split
 vw       Vowpal Wabbit on eight machines, until it has hogwild's test loss
 sgd      Hogwild! alone
-faults   a killed member, a killed coordinator, and a slow member
+faults   a member that is killed during SGD or after it, a killed coordinator, and a slow member
 modes    Hogwild! in async and sync mode, also with latency and with a slow coordinator
 wide     the shape of kddb on one machine and on eight: with and without --min-count, and Vowpal Wabbit
 scaling  the paths on 2, 4, 16 and 32 nodes, once each, beside `train` and eight nodes
@@ -21,21 +21,17 @@ Needs root, 3 GB of disk space, Debian 12 among apt's sources, its packages ipro
     pip install numpy polars vowpalwabbit
 """
 
-import hashlib
 import os
-import platform
-import re
 import sys
 from argparse import ArgumentParser, Namespace
 from collections import Counter
 from pathlib import Path
 from typing import NamedTuple
 
-from bench import harness
 from bench.experiments import runner
 from bench.experiments.data import prepare_data
 from bench.experiments.plan import DATA_NAMES, EXPERIMENTS, MACHINES, Run, schedule
-from bench.experiments.store import RESULTS, Store
+from bench.experiments.store import RESULTS, Store, describe_build_and_host
 from bench.harness import RunError, add_jobs, find_program, make_parser, print_header, print_row
 
 HOST_CORES = len(os.sched_getaffinity(0))
@@ -51,13 +47,8 @@ class Series(NamedTuple):
 
 
 def describe_setup(options: Namespace) -> dict:
-    processor = re.search(r"model name\s*: (.*)", Path("/proc/cpuinfo").read_text())
-    commit = re.search(r"\((.+)\)", harness.run([options.hogwild, "--version"]).stdout)
     return {
-        "commit": commit[1] if commit else "unknown",
-        "program": hashlib.sha256(options.hogwild.read_bytes()).hexdigest()[:12],
-        "processor": processor[1] if processor else platform.machine(),
-        "host_cores": HOST_CORES,
+        **describe_build_and_host(options.hogwild),
         "rmem_max": int(Path("/proc/sys/net/core/rmem_max").read_text()),
         "cores": options.cores,
         "scale": options.scale,

@@ -27,7 +27,8 @@ class Run(NamedTuple):
     round_trip_ms : int
         The latency that the network adds.
     killed : str or None
-        "member" or "coordinator", which is killed after half of the baseline's time.
+        "member" or "coordinator", which is killed after half of the baseline's time; or "trainer", a member that is
+        killed after half of the baseline's SGD.
     slowed : str or None
         "member", which has SLOW_SPEED from its start; or "coordinator", which has it once the run exists.
     nodes : int
@@ -77,6 +78,7 @@ class Run(NamedTuple):
 
 
 FAULT_RUNS = {
+    "one is killed during SGD": Run("paths", killed="trainer"),
     "one is killed halfway": Run("paths", killed="member"),
     "the coordinator is killed halfway": Run("paths", killed="coordinator"),
     "one runs at a quarter of the speed": Run("paths", slowed="member"),
@@ -97,6 +99,7 @@ WIDE_RUNS = {
 }
 SCALING_RUNS = [Run("paths", "train"), *(Run("paths", nodes=nodes) for nodes in (2, 4, 8, 16, 32))]
 LINK_RUNS = [Run(data, link_gbit=1) for data in ("paths", "clicks")]
+KEY_RUNS = [Run(data, has_key=True) for data in ("paths", "clicks")]
 # A baseline comes before the runs that depend on its time or its loss.
 EXPERIMENTS = {
     "speed": [Run(data, route) for route in ("train", "split") for data in SPEED_DATA],
@@ -107,7 +110,7 @@ EXPERIMENTS = {
     "wide": [run for pair in WIDE_RUNS.values() for run in pair],
     "scaling": SCALING_RUNS,
     "link": [run for limited in LINK_RUNS for run in (limited.baseline, limited)],
-    "key": [Run(data, has_key=has_key) for data in ("paths", "clicks") for has_key in (False, True)],
+    "key": [run for encrypted in KEY_RUNS for run in (encrypted.baseline, encrypted)],
 }
 
 

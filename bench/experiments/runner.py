@@ -20,7 +20,7 @@ from bench.harness.network import WITHOUT_NET_ADMIN, count_received_bytes, creat
 
 from .data import format_source, load_into_page_cache, prepare_data
 from .plan import SLOW_SPEED, Run
-from .store import Store
+from .store import Store, measure_sgd_seconds
 
 
 def summarize_report(report: dict) -> dict:
@@ -54,7 +54,9 @@ class Measurement:
         self.directory = Path(resources.enter_context(tempfile.TemporaryDirectory(prefix="hogwild-bench-")))
         self.survivors = list(range(run.machines))
         self.slow_cores = SLOW_SPEED * options.cores
-        self.kill_seconds = store.median(run.baseline) / 2 if run.killed else 0
+        figure = measure_sgd_seconds if run.killed == "trainer" else "seconds"
+        self.fault_delay = store.median(run.baseline, figure) / 2 if run.killed else 0
+        self.fault_seconds = None  # the time at which the fault was caused
         self.awaits_fault = bool(run.killed) or run.slowed == "coordinator"
         self.samples = []  # the time, and the last node's received bytes and CPU time on its network thread
 
@@ -103,7 +105,7 @@ class Measurement:
 
     def poll(self) -> bool:
         """Take a sample, cause the fault if it is due, and return whether the run has ended."""
-        if self.awaits_fault and self.group.seconds >= self.kill_seconds:
+        if self.awaits_fault and self.is_fault_due():
             coordinator = self.find_coordinator()
             if coordinator is not None:
                 self.cause_fault(coordinator)
@@ -111,12 +113,19 @@ class Measurement:
             self.samples.append((self.group.seconds, count, read_main_thread_seconds(pid)))
         return self.group.poll()
 
+    def is_fault_due(self) -> bool:
+        starts = self.find_event("training_started") if self.run.killed == "trainer" else [0]
+        return bool(starts) and self.group.seconds >= min(starts) + self.fault_delay
+
     def find_coordinator(self) -> int | None:
         """Return the node that has created the run, which coordinates it until a fault. Return None before that."""
         return next((index for index in self.survivors if "event=run_created" in self.group.read_log(index)), None)
 
     def cause_fault(self, coordinator: int) -> None:
         self.awaits_fault = False
+        self.fault_seconds = round(self.group.seconds, 3)
+        if self.run.killed == "trainer" and self.find_event("training_stopped"):
+            raise RunError(f"{self.run}: SGD ended before the fault")
         if self.run.killed:
             victim = coordinator if self.run.killed == "coordinator" else (coordinator + 1) % self.run.machines
             self.group.kill(victim)
@@ -158,6 +167,7 @@ class Measurement:
             "delta_cpu_seconds": round(delta_seconds, 4),
             "sgd_start_seconds": round(min(starts), 3),
             "sgd_end_seconds": round(end, 3),
+            "fault_seconds": self.fault_seconds,
         }
 
     def measure_test_loss(self) -> float:

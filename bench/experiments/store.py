@@ -1,10 +1,15 @@
 """Keeps the raw results in a file, as one JSON object per line."""
 
+import hashlib
 import json
+import os
+import platform
+import re
 import statistics
 from collections.abc import Callable
 from pathlib import Path
 
+from bench import harness
 from bench.harness import RunError
 
 from .plan import Run
@@ -12,6 +17,18 @@ from .plan import Run
 RESULTS = Path(__file__).with_name("results.jsonl")
 
 Figure = str | Callable[[dict], float]  # a key of a result, or a function of it
+
+
+def describe_build_and_host(hogwild: Path) -> dict:
+    """Return what identifies the program `hogwild` and this host, for the `setup` of a result."""
+    processor = re.search(r"model name\s*: (.*)", Path("/proc/cpuinfo").read_text())
+    commit = re.search(r"\((.+)\)", harness.run([hogwild, "--version"]).stdout)
+    return {
+        "commit": commit[1] if commit else "unknown",
+        "program": hashlib.sha256(hogwild.read_bytes()).hexdigest()[:12],
+        "processor": processor[1] if processor else platform.machine(),
+        "host_cores": len(os.sched_getaffinity(0)),
+    }
 
 
 def find_max_cpu_seconds(result: dict) -> float:
@@ -22,6 +39,11 @@ def find_max_cpu_seconds(result: dict) -> float:
 def find_max_link_megabytes(result: dict) -> float:
     """Return the traffic of the busiest link, in both directions together."""
     return max(result["link_bytes"]) / 1e6
+
+
+def measure_sgd_seconds(result: dict) -> float:
+    """Return the time from the first node's start of SGD to the last node's end."""
+    return result["sgd_end_seconds"] - result["sgd_start_seconds"]
 
 
 class Store:

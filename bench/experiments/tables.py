@@ -10,8 +10,8 @@ from collections import Counter
 from bench.harness import format_table
 
 from .estimate import FITTED_RUNS, Job, fit_costs, read_job, read_whole_core_seconds
-from .plan import FAULT_RUNS, LINK_RUNS, MACHINES, MODE_RUNS, MODES, SCALING_RUNS, SPEED_DATA, WIDE_RUNS, Run
-from .store import Figure, Store, find_max_cpu_seconds, find_max_link_megabytes
+from .plan import FAULT_RUNS, KEY_RUNS, LINK_RUNS, MACHINES, MODE_RUNS, MODES, SCALING_RUNS, SPEED_DATA, WIDE_RUNS, Run
+from .store import Figure, Store, find_max_cpu_seconds, find_max_link_megabytes, measure_sgd_seconds
 
 PATHS = Run("paths")
 SGD = Run("paths", solver="sgd")
@@ -166,18 +166,29 @@ def format_faults(store: Store) -> str:
 
 
 def format_modes(store: Store) -> str:
-    def measure_sgd(result: dict) -> float:
-        return result["sgd_end_seconds"] - result["sgd_start_seconds"]
-
     def make_row(name: str, run: Run) -> list:
         runs = [run._replace(mode=mode) for mode in MODES]
-        times = [store.median(each, measure_sgd) for each in runs]
+        times = [store.median(each, measure_sgd_seconds) for each in runs]
         losses = ", ".join(f"{store.median(each, 'test_loss'):.4f}" for each in runs)
-        cells = [format_seconds(store, each, measure_sgd) for each in runs]
+        cells = [format_seconds(store, each, measure_sgd_seconds) for each in runs]
         return [name, *cells, f"**{times[0] / times[1]:.2f}**", losses]
 
     names = ["seconds of SGD", *MODES, "ratio", "test losses"]
     return format_table(names, [make_row(name, run) for name, run in MODE_RUNS.items()])
+
+
+def format_key(store: Store) -> str:
+    def make_row(run: Run) -> list:
+        pair = run.baseline, run
+        passes = ", ".join(f"{store.median(each, 'passes'):.0f}" for each in pair)
+        return [
+            run.data,
+            *(format_seconds(store, each) for each in pair),
+            format_ratio(store, run, run.baseline),
+            passes,
+        ]
+
+    return format_table(["", "seconds without a key", "with a key", "ratio", "passes"], map(make_row, KEY_RUNS))
 
 
 def format_costs(store: Store) -> str:
@@ -267,6 +278,7 @@ TABLES = {
     "scaling": format_scaling,
     "faults": format_faults,
     "modes": format_modes,
+    "key": format_key,
     "costs": format_costs,
     "predictions": format_predictions,
     "rule": format_rule,
