@@ -37,14 +37,20 @@ import pandas as pd
 from bench.data.paths import path_files
 from bench.data.real import read_source, read_wordnet, read_wordnet_topics
 from bench.experiments.data import PATH_STRIDES, Data, count_rows, format_source, load_into_page_cache, prepare_data
+from bench.experiments.overview import (
+    compute_medians,
+    find_fastest_peer,
+    find_most_accurate_peer,
+    format_details,
+    format_summary,
+)
+from bench.experiments.store import describe_build_and_host
 from bench.harness import (
     Command,
     add_jobs,
     cached_file,
     find_program,
-    format_table,
     make_parser,
-    median_by_field,
     require_tool,
     run,
     scratch_directory,
@@ -53,7 +59,6 @@ from bench.harness import (
 )
 from bench.peers.default_logistic import Fit, fit_peer
 
-LOSS_MARGIN = 0.02
 TIME_MARGIN = 0.5  # Single runs vary, so a peer that was this much slower may yet have the lowest median.
 TEST_ONE_IN = 8
 ONE_PASS = "hogwild, one pass"
@@ -75,14 +80,6 @@ JOBS = {
     "images": Job("images (array)", ("scikit-learn",)),
 }
 PEERS = sorted({peer for job in JOBS.values() for peer in job.peers})
-
-
-class Comparison(NamedTuple):
-    """The results of one job: the median fit of each program and its number of runs, by the program's name."""
-
-    title: str
-    fits: dict[str, Fit]
-    runs: dict[str, int]
 
 
 def read_flights() -> pd.DataFrame:
@@ -125,72 +122,32 @@ def fit_hogwild(build: Command, data: Data) -> Fit:
         return Fit(timing.seconds, json.loads(Path("test.json").read_text())["metrics"]["log_loss"])
 
 
-def find_fastest_peer(fits: dict[str, Fit]) -> str:
-    return min((program for program in fits if program in PEERS), key=lambda peer: fits[peer].seconds)
-
-
-def find_most_accurate_peer(fits: dict[str, Fit]) -> str:
-    """Return the fastest peer whose test loss is within LOSS_MARGIN of the peers' lowest."""
-    max_loss = (1 + LOSS_MARGIN) * min(fit.test_loss for program, fit in fits.items() if program in PEERS)
-    return find_fastest_peer({program: fit for program, fit in fits.items() if fit.test_loss <= max_loss})
-
-
 def select_peers(name: str, options: argparse.Namespace) -> list[str]:
     return [peer for peer in JOBS[name].peers if peer in (options.peer or PEERS)]
 
 
-def compare(name: str, builds: dict[str, Command], peers: list[str], peer_process: Executor, runs: int) -> Comparison:
-    """Measure the job `name` with the hogwild programs in `builds`, and with `peers`."""
+def compare(name: str, builds: dict[str, Command], peers: list[str], peer_process: Executor, runs: int) -> list[dict]:
+    """Measure the job `name` with the hogwild programs in `builds`, and with `peers`. Return a result for each fit."""
     data = prepare_files(name)
     load_into_page_cache([data.train])
+    title = f"{data.rows:,} {JOBS[name].title}"
 
-    def measure(program: str) -> Fit:
+    def measure(program: str) -> dict:
         is_peer = program in peers
         fit = peer_process.submit(fit_peer, program, data).result() if is_peer else fit_hogwild(builds[program], data)
-        print(f"{name}, {program}: {format_fit(fit)}", file=sys.stderr)
-        return fit
+        print(f"{name}, {program}: {fit.seconds:.2f} s ({fit.test_loss:.3f})", file=sys.stderr)
+        figures = {key: round(float(value), 6) for key, value in fit._asdict().items()}
+        return {"data": title, "program": program, "is_peer": is_peer, **figures}
 
-    first = {program: measure(program) for program in (*builds, *peers)}
-    max_seconds = (1 + TIME_MARGIN) * first[find_fastest_peer(first)].seconds
-    rivals = [peer for peer in peers if first[peer].seconds <= max_seconds or peer == find_most_accurate_peer(first)]
-    repeated = [*builds, *rivals]
-    later = dict(zip(repeated, take_turns(measure, repeated, runs - 1)))
-    fits = {program: [fit, *later.get(program, [])] for program, fit in first.items()}
-    return Comparison(
-        f"{data.rows:,} {JOBS[name].title}",
-        {program: median_by_field(own_fits) for program, own_fits in fits.items()},
-        {program: len(own_fits) for program, own_fits in fits.items()},
-    )
-
-
-def format_fit(fit: Fit) -> str:
-    return f"{fit.seconds:.2f} s ({fit.test_loss:.3f})"
-
-
-def format_ratio(fits: dict[str, Fit], program: str) -> str:
-    """Return the time of `program` over that of the fastest peer."""
-    return f"{fits[program].seconds / fits[find_fastest_peer(fits)].seconds:.2f}"
-
-
-def format_details(comparisons: list[Comparison]) -> str:
-    """Return a table with a row for each job and program."""
-    rows = []
-    for title, fits, runs in comparisons:
-        for program, fit in fits.items():
-            times = f"{fit.seconds:.2f}", f"{fit.conversion_seconds:.2f}" if program in PEERS else ""
-            rows.append([title, program, runs[program], *times, f"{fit.test_loss:.4f}", format_ratio(fits, program)])
-    return format_table(["data", "program", "runs", "s", "of which conversion", "test log loss", "ratio"], rows)
-
-
-def format_summary(comparisons: list[Comparison]) -> str:
-    """Return a table with a row for each job."""
-    rows = []
-    for title, fits, _ in comparisons:
-        peers = [
-            f"{format_fit(fits[peer])}, {peer}" for peer in (find_most_accurate_peer(fits), find_fastest_peer(fits))
-        ]
-        rows.append([title, format_fit(fits["hogwild"]), *peers, format_ratio(fits, "hogwild")])
-    return format_table(["time (test log loss)", "hogwild", "most accurate peer", "fastest peer", "ratio"], rows)
+    results = [measure(program) for program in (*builds, *peers)]
+    first = compute_medians(results)[title]
+    max_seconds = (1 + TIME_MARGIN) * find_fastest_peer(first).seconds
+    repeated = [
+        each.program
+        for each in first
+        if not each.is_peer or each.seconds <= max_seconds or each == find_most_accurate_peer(first)
+    ]
+    return results + [result for later in take_turns(measure, repeated, runs - 1) for result in later]
 
 
 def main() -> None:
@@ -198,6 +155,7 @@ def main() -> None:
     add_jobs(parser, JOBS)
     parser.add_argument("--baseline", type=find_program, help="a second hogwild program, such as an older build")
     parser.add_argument("--peer", action="append", choices=PEERS, help="may be repeated (default: all)")
+    parser.add_argument("--results", type=Path, help="a file for the raw results, one JSON object per fit")
     options = parser.parse_args()
     peers = {name: select_peers(name, options) for name in options.jobs}
     for name in options.jobs:
@@ -211,8 +169,14 @@ def main() -> None:
     # NumPy and SciPy each bring an OpenBLAS, whose idle threads would spin. Only a new process reads this variable.
     os.environ["OPENBLAS_THREAD_TIMEOUT"] = "4"
     with ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as peer_process:
-        comparisons = [compare(name, builds, peers[name], peer_process, options.runs) for name in options.jobs]
-    print(f"{format_details(comparisons)}\n\n{format_summary(comparisons)}\n")
+        results = [
+            fit for name in options.jobs for fit in compare(name, builds, peers[name], peer_process, options.runs)
+        ]
+
+    if options.results:
+        setup = describe_build_and_host(options.hogwild)
+        options.results.write_text("".join(json.dumps(result | {"setup": setup}) + "\n" for result in results))
+    print(f"{format_details(results)}\n\n{format_summary(results)}\n")
     versions = {name: run([program, "--version"]).stdout.splitlines()[0] for name, program in programs.items()}
     version = ", with the baseline ".join(versions.values())
     print(f"{version}; {len(os.sched_getaffinity(0))} cores; medians of {options.runs} runs.")
