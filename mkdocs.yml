@@ -9,7 +9,7 @@ exclude_docs: |
   site_layout.py
   __pycache__/
 extra:
-  outside_pages: [README.md, CHANGELOG.md, CONTRIBUTING.md, SECURITY.md, bench/README.md]
+  outside_pages: [README.md, CHANGELOG.md, CONTRIBUTING.md, SECURITY.md, bench/README.md, daemon/README.md, sgd/README.md, tests/README.md]
   linked_sources:
     - membership/swim.hpp
     - sgd/cluster/state/election.hpp
@@ -76,6 +76,8 @@ nav:
       - docs/reference/compatibility.md
   - Internals:
       - docs/internals/architecture.md
+      - sgd/README.md
+      - daemon/README.md
       - docs/internals/algorithm.md
       - docs/internals/protocol.md
       - docs/internals/membership.md
@@ -84,4 +86,5 @@ nav:
   - Project:
       - CHANGELOG.md
       - CONTRIBUTING.md
+      - tests/README.md
       - SECURITY.md

@@ -63,7 +63,7 @@ def list_anchors(document):
 def test_each_link_leads_to_a_file_and_a_heading():
     broken = [
         f"{document}: {path}#{anchor}"
-        for document in list_documents("*.md", "docs/**/*.md", "bench/*.md", "python/*.md", "tests/*/*.md")
+        for document in list_documents("*.md", "docs/**/*.md", "*/README.md", "tests/*/*.md")
         for path, anchor in list_links(document)
         if not path.exists() or (anchor and anchor not in list_anchors(path))
     ]

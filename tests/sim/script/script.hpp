@@ -1,6 +1,6 @@
 #pragma once
 
-// tests/sim/script/ runs the scripted protocol tests in tests/sim/traces/. CONTRIBUTING.md
+// tests/sim/script/ runs the scripted protocol tests in tests/sim/traces/. tests/README.md
 // describes their language.
 //
 //   Script        a parsed test: steps of commands, each with its expected output
