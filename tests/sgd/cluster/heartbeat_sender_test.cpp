@@ -29,7 +29,9 @@ BOOST_FIXTURE_TEST_CASE(a_heartbeat_that_cannot_be_encoded_is_reported_once, Toy
   add_members({1, 2});
   out = {};
   HeartbeatSender sender(local);
-  sender.send({.rows = RowState{99}}, sender.begin_sweep(1s, now), /*replica=*/nullptr, now, out);
+  Heartbeat heartbeat = make_heartbeat(kRun, kOrigin);
+  heartbeat.rows = RowState{99};
+  sender.send(heartbeat, sender.begin_sweep(1s, now), /*replica=*/nullptr, now, out);
 
   BOOST_TEST(out.datagrams.empty());
   BOOST_TEST_REQUIRE(out.events.size() == 1U);
