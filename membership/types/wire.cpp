@@ -64,6 +64,35 @@ class WireCodec {
   bool ok_ = true;
 };
 
+// These switches have no default, so a new enumerator does not compile until it is listed.
+// clang-format off
+bool is_enumerator(MemberState state) {
+  switch (state) {
+    using enum MemberState;
+    case kAlive: case kSuspect: case kDead: case kLeft: return true;
+  }
+  return false;
+}
+
+bool is_enumerator(PacketType type) {
+  switch (type) {
+    using enum PacketType;
+    case kPing: case kAck: case kPingRequest: case kNack: case kRelayedAck: case kGossip:
+    case kLeave: case kLeaveAck: return true;
+  }
+  return false;
+}
+
+bool is_enumerator(TcpMessageType type) {
+  switch (type) {
+    using enum TcpMessageType;
+    case kPushPullRequest: case kPushPullResponse: case kProbe: case kProbeResponse: case kLookup:
+    case kLookupResponse: return true;
+  }
+  return false;
+}
+// clang-format on
+
 /// Writes or reads an endpoint. Only the last 4 bytes of a v4-mapped address are sent.
 void code(WireCodec& codec, Endpoint& endpoint) {
   std::uint8_t family = endpoint.is_v4() ? kFamilyV4 : kFamilyV6;
@@ -111,7 +140,7 @@ void code(WireCodec& codec, MemberUpdate& update) {
   if (update.state == MemberState::kDead) codec.fields(update.declared_by);
   if (update.state == MemberState::kLeft) codec.raw(codec.counted(update.leave_reason));
 
-  codec.require(update.state <= MemberState::kLeft && update.subject != 0 &&
+  codec.require(is_enumerator(update.state) && update.subject != 0 &&
                 update.incarnation <= kMaxIncarnation &&
                 update.leave_reason.size() <= kMaxLeaveReasonBytes);
 }
@@ -121,7 +150,7 @@ bool has_digest(PacketType type) { return type == PacketType::kPing || type == P
 /// Writes or reads the fields of a packet that precede its updates.
 void code_header(WireCodec& codec, Packet& packet) {
   codec.fields(packet.type);
-  codec.require(packet.type >= PacketType::kPing && packet.type <= PacketType::kLeaveAck);
+  codec.require(is_enumerator(packet.type));
 
   if (packet.type != PacketType::kGossip) codec.fields(packet.sequence);
   if (has_digest(packet.type)) codec.fields(packet.digest);
@@ -135,13 +164,13 @@ void code_header(WireCodec& codec, Packet& packet) {
 void code_header(WireCodec& codec, TcpMessage& message) {
   using enum TcpMessageType;
   codec.fields(message.type, message.member);
-  codec.require(message.type >= kPushPullRequest && message.type <= kLookupResponse);
+  codec.require(is_enumerator(message.type));
 
   if (message.type == kPushPullRequest) {
     for (MemberSummary& summary : codec.counted<std::uint32_t>(message.summaries, kSummaryBytes)) {
       codec.fields(summary.short_id, summary.incarnation, summary.state);
       codec.require(summary.short_id != 0 && summary.incarnation <= kMaxIncarnation &&
-                    summary.state <= MemberState::kLeft);
+                    is_enumerator(summary.state));
     }
   } else if (message.type == kPushPullResponse) {
     codec.raw(codec.counted<std::uint32_t>(message.wanted, sizeof(std::uint64_t)));

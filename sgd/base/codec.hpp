@@ -24,7 +24,7 @@ consteval std::size_t count_enumerators(std::index_sequence<kValues...> /*candid
   constexpr std::size_t kCount = (std::size_t{is_enumerator<static_cast<Enum>(kValues)>()} + ...);
   static_assert(((is_enumerator<static_cast<Enum>(kValues)>() == (kValues < kCount)) && ...),
                 "the enumerators must be numbered from 0, without gaps");
-  static_assert(kCount < sizeof...(kValues), "the enum is too large for kEnumSize");
+  static_assert(kCount > 0 && kCount < sizeof...(kValues), "kEnumSize cannot count this enum");
   return kCount;
 }
 

@@ -115,7 +115,7 @@ static void code(Codec& codec, MetricSums& sums, const LabelEncoding& encoding) 
               sums.absolute_error, sums.squared_error, sums.target_mean, sums.target_scatter);
   codec.flags(sums.deviance);
   if (sums.deviance) {
-    codec.bounded(sums.deviance->loss, kLossNames.size() - 1);
+    codec.enumerator(sums.deviance->loss);
     codec.fixed(sums.deviance->at_zero);
   }
 

@@ -43,7 +43,8 @@ static void code_setting(Codec& codec, LambdaOption& lambda) {
 
 static void code(Codec& codec, DeclaredColumn& column) {
   code_setting(codec, column.name);
-  codec.bounded(column.kind, kColumnKindNames.size() - 1);
+  static_assert(kColumnKindNames.size() == kEnumSize<ColumnKind>);
+  codec.enumerator(column.kind);
   code_within(codec, column.date_order, DateOrder{}, DateOrder{kDateOrderNames.size() - 1});
   code_within(codec, column.first_year, 1U, unsigned{kMaxFirstYear});
   code_setting(codec, column.zone);
@@ -65,6 +66,7 @@ static void code(Codec& codec, TableOptions& table) {
 
   code_within(codec, table.delimiter, '\t', '~');
   code_within(codec, table.decimal_separator, ',', '.');
+  static_assert(kQuotingNames.size() == kEnumSize<Quoting>);
   code_within(codec, table.quoting, Quoting{}, Quoting{kQuotingNames.size() - 1});
   code_setting(codec, table.has_header);
   code(codec, table.recipe);

@@ -38,7 +38,8 @@ std::string format_setting(const std::vector<float>& labels) { return format_lab
 void code_setting(Codec& codec, bool& flag) { codec.flags(flag); }
 void code_setting(Codec& codec, std::string& text) { codec.array(text, Codec::kAnySize); }
 void code_setting(Codec& codec, Mode& mode) { codec.enumerator(mode); }
-void code_setting(Codec& codec, Loss& loss) { codec.bounded(loss, kLossNames.size() - 1); }
+static_assert(kLossNames.size() == kEnumSize<Loss>);
+void code_setting(Codec& codec, Loss& loss) { codec.enumerator(loss); }
 void code_setting(Codec& codec, SolverKind& solver) { codec.enumerator(solver); }
 void code_setting(Codec& codec, Refinement& refinement) { codec.enumerator(refinement); }
 

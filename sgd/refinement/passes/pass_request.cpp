@@ -69,7 +69,7 @@ bool PassSums::is_finite() const {
 
 void code(Codec& codec, LossFunction& function) {
   codec.flags(function.tries_score_factors);
-  codec.bounded(function.loss, kLossNames.size() - 1);
+  codec.enumerator(function.loss);
   codec.enumerator(function.validation);
   codec.bounded(function.fold, kMaxFolds - 1);
   codec.fixed(function.width);
