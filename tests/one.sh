@@ -4,7 +4,7 @@
 #   sh tests/one.sh FILE [PATTERN]
 #
 # FILE is a C++ or Python test, a script in tests/sim/traces, or a transcript in tests/e2e/cli/transcripts.
-# PATTERN selects the cases whose names contain it.
+# PATTERN selects the cases whose names contain it. A file of tests/sim/traces always runs as a whole.
 set -eu
 
 case ${1:--h} in -h | --help) exec sed -n '2,/^set/s/^# \{0,1\}//p' "$0" ;; esac
@@ -38,7 +38,9 @@ run_cases() {
 run_python_tests() {
   prepare_build
   compile "$edit" daemon/hogwild daemon/hogwild-other-version
+  install_end_to_end_tools
   prepare_pytest tests/requirements.txt
+  PATH=$build/servers/usr/bin:$build/servers/usr/sbin:$PATH # unpacked by the tier `system`
   E2E_HOGWILD=$edit/daemon/hogwild exec "$venv/bin/python" -m pytest "$@"
 }
 
@@ -54,7 +56,7 @@ cd "$repository"
 
 case $file in
   tests/*_test.cpp) run_cases "$file" "$(list_suites "$file")${pattern:+/*$pattern*}" ;;
-  tests/sim/traces/*.txt) run_cases tests/sim/script/traces_test.cpp "traces/$(basename "$file" .txt)*" ;;
+  tests/sim/traces/*.txt) run_cases tests/sim/script/traces_test.cpp "traces/$(basename "$file" .txt)" ;;
   tests/*/test_*.py) run_python_tests "$file" -k "$pattern" ;;
   tests/e2e/cli/transcripts/*.txt)
     run_python_tests tests/e2e/cli/test_transcripts.py -k "${file##*/}${pattern:+ and $pattern}"

@@ -77,7 +77,7 @@ def build_target(source: Path, build: Path, target: str) -> tuple[Timing, list[U
 
 
 def shorten_name(output: str) -> str:
-    """Return sgd/hogwild_sgd_run-unity0.cpp for the object file that Meson compiles from this unit, for example."""
+    """Return http/hogwild_http-unity0.cpp for the object file that Meson compiles from this unit, for example."""
     return re.sub(r"[^/]+\.p/(meson-generated_)?(\.\._)?", "", output).removesuffix(".o")
 
 

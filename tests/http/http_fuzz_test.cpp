@@ -115,7 +115,7 @@ BOOST_AUTO_TEST_CASE(fuzzed_requests_get_complete_responses_and_the_next_client_
   BOOST_TEST(node.wait_for_connections(0));
 }
 
-}  // namespace
 BOOST_AUTO_TEST_SUITE_END()
 
+}  // namespace
 }  // namespace hogwild::http

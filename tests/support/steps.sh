@@ -104,6 +104,12 @@ prepare_pytest() {
   if [ $# -gt 0 ]; then try_pip_install "$1"; fi
 }
 
+install_end_to_end_tools() {
+  # netbase creates /etc/hosts.
+  try_install_packages curl iproute2 liblinear-tools netbase openssl
+  [ -d /usr/share/wordnet ] || unpack_packages "$build/wordnet" wordnet-base || say 'WordNet is not available.'
+}
+
 # ---- Steps ----------------------------------------------------------------------------------------------------------
 
 # for_sources PATTERN COMMAND...: runs the command on the source files whose paths match. Needs no git.

@@ -60,7 +60,7 @@ void check_format(const VersionedFormat& format, const Fingerprints& fingerprint
   if (std::getenv("HOGWILD_UPDATE_GOLDEN") != nullptr) write_string_to_file(path, text);
   BOOST_CHECK_MESSAGE(read_file_to_string(path) == text,
                       path << " is out of date. To update it, run: HOGWILD_UPDATE_GOLDEN=1 "
-                              "build/tests/daemon_test --run_test=encodings");
+                              "sh tests/one.sh tests/daemon/encoding/encodings_test.cpp");
 }
 
 }  // namespace

@@ -147,10 +147,8 @@ struct Liblinear : Files {
   }
 };
 
-BOOST_FIXTURE_TEST_SUITE(liblinear, Liblinear,
-                         *boost::unit_test::precondition(Liblinear::is_installed))
-
-BOOST_AUTO_TEST_CASE(predicts_the_same_with_our_models) {
+BOOST_FIXTURE_TEST_CASE(liblinear_predicts_the_same_with_our_models, Liblinear,
+                        *boost::unit_test::precondition(Liblinear::is_installed)) {
   const RowBatch& dataset = synthetic_rows(500);
   write_file("rows", write_all(dataset));
   std::mt19937 random(47);
@@ -168,7 +166,8 @@ BOOST_AUTO_TEST_CASE(predicts_the_same_with_our_models) {
   }
 }
 
-BOOST_AUTO_TEST_CASE(gives_the_best_label_of_our_multilabel_model) {
+BOOST_FIXTURE_TEST_CASE(liblinear_gives_the_best_label_of_our_multilabel_model, Liblinear,
+                        *boost::unit_test::precondition(Liblinear::is_installed)) {
   write_file("rows", "1 1:1\n1 2:1\n1 1:1 2:1\n");
   write_file("model",
              to_liblinear(dense(
@@ -179,8 +178,6 @@ BOOST_AUTO_TEST_CASE(gives_the_best_label_of_our_multilabel_model) {
       to_liblinear(dense({.labels = {3, 17}, .is_multilabel = true, .weight = {1, 2, -3, 1}})));
   BOOST_TEST(labels() == "3\n17\n17\n");  // with two labels, only the first score is used
 }
-
-BOOST_AUTO_TEST_SUITE_END()
 
 BOOST_AUTO_TEST_SUITE_END()
 
