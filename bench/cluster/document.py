@@ -1,4 +1,4 @@
-"""Writes the results of `machines` into the tables and plots of README.md and docs/internals/experiments.md.
+"""Writes the results of `machines` and `overview` into the tables and plots of the documents.
 
 It measures nothing. A table stands between the lines <!-- table NAME --> and <!-- end -->.
 A plot is written to docs/images if one of the documents shows it.
@@ -7,22 +7,29 @@ A plot is written to docs/images if one of the documents shows it.
 import re
 from pathlib import Path
 
+from bench.experiments.overview import OVERVIEW_RESULTS, format_published_table, read_results
 from bench.experiments.plot import PLOTS
 from bench.experiments.store import RESULTS, Store
 from bench.experiments.tables import TABLES
 from bench.harness import REPOSITORY, make_parser
 
-DOCUMENTS = "README.md", "docs/internals/experiments.md"
+DOCUMENTS = "README.md", "bench/README.md", "docs/internals/experiments.md"
 TABLE = re.compile(r"(?s)<!-- table (\w+) -->.*?<!-- end -->")
 
 
+def format_named_table(name: str, store: Store) -> str:
+    return format_published_table(read_results(OVERVIEW_RESULTS)) if name == "overview" else TABLES[name](store)
+
+
 def fill_tables(text: str, store: Store) -> str:
-    return TABLE.sub(lambda match: f"<!-- table {match[1]} -->\n\n{TABLES[match[1]](store)}\n\n<!-- end -->", text)
+    return TABLE.sub(
+        lambda match: f"<!-- table {match[1]} -->\n\n{format_named_table(match[1], store)}\n\n<!-- end -->", text
+    )
 
 
 def main() -> None:
     parser = make_parser(__doc__, hogwild=False)
-    parser.add_argument("--results", type=Path, default=RESULTS, help="the file of raw results")
+    parser.add_argument("--results", type=Path, default=RESULTS, help="the raw results of `machines`")
     parser.add_argument("--checkout", type=Path, default=REPOSITORY, help="the checkout whose documents are updated")
     options = parser.parse_args()
     store = Store(options.results)

@@ -83,12 +83,7 @@ def format_summary(results: list[dict]) -> str:
     return format_table(["time (test log loss)", "hogwild", "most accurate peer", "fastest peer", "ratio"], rows)
 
 
-def format_conditions(results: list[dict]) -> str:
-    return "*Commit {commit}; a host with {host_cores} cores ({processor}).*".format_map(results[0]["setup"])
-
-
-OVERVIEW_TABLES = {
-    "overview_conditions": format_conditions,
-    "overview_summary": format_summary,
-    "overview_details": format_details,
-}
+def format_published_table(results: list[dict]) -> str:
+    """Return the summary, followed by the commit and the host."""
+    conditions = "*Commit {commit}; a host with {host_cores} cores ({processor}).*".format_map(results[0]["setup"])
+    return f"{format_summary(results)}\n\n{conditions}"

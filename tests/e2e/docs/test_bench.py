@@ -20,7 +20,7 @@ from support import (
     synthetic_rows,
 )
 
-DOCUMENTS = "README.md", "docs/internals/experiments.md"
+DOCUMENTS = "README.md", "bench/README.md", "docs/internals/experiments.md"
 RESULTS = REPOSITORY / "bench/experiments/results.jsonl"
 CAP_NET_ADMIN = 12  # from linux/capability.h
 
@@ -307,7 +307,7 @@ def test_a_table_shows_the_median_its_range_and_its_ratio(document, tmp_path):
     for result in results:
         result["seconds"] = slowed_seconds.pop() if result["run"]["slowed"] == "member" else 40
     document(results)
-    readme, experiments = read_documents(tmp_path)
+    readme, _, experiments = read_documents(tmp_path)
     assert "a quarter of the speed | 60 |" in readme
     assert "a quarter of the speed | 60.0 (50.0–90.0) | **1.50** |" in experiments
 
@@ -318,8 +318,31 @@ def test_a_missing_result_leaves_all_documents_unchanged(document, tmp_path):
     assert read_documents(tmp_path) == read_documents(REPOSITORY)
 
 
-def test_all_published_measurements_come_from_one_commit():
+def list_sections(name):
+    """Returns the text of each section of a document, starting with its heading."""
+    return re.split(r"(?m)^(?=#+ )", (REPOSITORY / name).read_text())
+
+
+def find_commits(text):
+    return re.findall(r"[Cc]ommit ([0-9a-f]{7,})\b", text)
+
+
+@pytest.mark.parametrize("name", [*DOCUMENTS, "docs/internals/algorithm.md"])
+def test_each_section_of_measurements_names_its_commit(name):
+    """A measurement is a table cell that starts with a number, or states a change such as `loss +7 %`."""
+    measurement = re.compile(r"\| (\**[\d.,]+\**( \(.*\)| %| MB)? \||loss \+\d)")
+    generated_table = re.compile(r"(?s)<!-- table .*?<!-- end -->")
+    sections = [each for each in list_sections(name) if measurement.search(generated_table.sub("", each))]
+    assert [section.splitlines()[0] for section in sections if not find_commits(section)] == []
+
+
+@pytest.mark.parametrize("name", ["README.md", "docs/internals/experiments.md"])
+def test_a_document_with_tables_of_the_experiments_names_their_commit(name):
+    (commit,) = {result["setup"]["commit"] for result in read_results()}
+    assert commit in find_commits((REPOSITORY / name).read_text())
+
+
+def test_no_document_cites_an_unnamed_build():
     documents = [*REPOSITORY.glob("*.md"), *REPOSITORY.glob("docs/**/*.md"), REPOSITORY / "bench/README.md"]
-    named = {commit for path in documents for commit in re.findall(r"[Cc]ommits? ([0-9a-f]{7})", path.read_text())}
-    assert named == {result["setup"]["commit"] for result in read_results()}
-    assert len(named) == 1
+    phrase = re.compile(r"\b(?:later|newer|earlier|older) builds?\b")
+    assert [path.name for path in documents if phrase.search(path.read_text())] == []
