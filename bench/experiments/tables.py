@@ -18,7 +18,7 @@ SGD = Run("paths", solver="sgd")
 VW = Run("paths", "vw")
 ESTIMATED_MACHINES = 8, 32, 100
 ESTIMATED_CORES = 1, 8
-ESTIMATED_LINKS_GBIT = 10, 1
+ESTIMATED_LINK_GBIT = 1  # the only speed at which the model is tested
 HELD_OUT_RUNS = Run("clicks"), Run("images"), Run("kddb"), Run("kddb", min_count=2)
 
 
@@ -236,16 +236,16 @@ def format_range(values: list[float]) -> str:
 
 def format_rule(store: Store) -> str:
     costs, rows = fit_costs(store), []
-    for data, link_gbit in itertools.product(("paths", "clicks", "kddb"), ESTIMATED_LINKS_GBIT):
+    for data in "paths", "clicks", "kddb":
         job = read_job(store, Run(data))
         cells = [
-            format_range([costs.find_break_even(case, machines, link_gbit) for case in list_delta_cases(job)])
+            format_range([costs.find_break_even(case, machines, ESTIMATED_LINK_GBIT) for case in list_delta_cases(job)])
             for machines in ESTIMATED_MACHINES
         ]
-        rows.append([f"{job.weights:,.0f} weights, {job.passes:.0f} passes ({data})", link_gbit, *cells])
+        rows.append([f"{job.weights:,.0f} weights, {job.passes:.0f} passes ({data})", *cells])
 
     sizes = (f"{machines} machines" for machines in ESTIMATED_MACHINES)
-    return format_table(["seconds of work that each machine needs", "Gbit/s", *sizes], rows)
+    return format_table(["seconds of work that each machine needs", *sizes], rows)
 
 
 def format_estimate(store: Store) -> str:
@@ -256,16 +256,16 @@ def format_estimate(store: Store) -> str:
     }
 
     costs, rows = fit_costs(store), []
-    for (name, job), cores, link_gbit in itertools.product(jobs.items(), ESTIMATED_CORES, ESTIMATED_LINKS_GBIT):
+    for (name, job), cores in itertools.product(jobs.items(), ESTIMATED_CORES):
         alone, cases = costs.predict_seconds(job, 1, cores), list_delta_cases(job)
         speed_ups = [
-            format_range([alone / costs.predict_seconds(case, machines, cores, link_gbit) for case in cases])
+            format_range([alone / costs.predict_seconds(case, machines, cores, ESTIMATED_LINK_GBIT) for case in cases])
             for machines in ESTIMATED_MACHINES
         ]
-        rows.append([name, cores, link_gbit, f"{alone / 60:,.0f}", *speed_ups])
+        rows.append([name, cores, f"{alone / 60:,.0f}", *speed_ups])
 
     sizes = (f"speed-up on {machines}" for machines in ESTIMATED_MACHINES)
-    return format_table(["", "cores per machine", "Gbit/s", "one machine, minutes", *sizes], rows)
+    return format_table(["", "cores per machine", "one machine, minutes", *sizes], rows)
 
 
 TABLES = {
