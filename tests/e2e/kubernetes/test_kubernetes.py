@@ -10,6 +10,7 @@ import json
 import os
 import pathlib
 import re
+import shlex
 import shutil
 import signal
 import socket
@@ -138,7 +139,7 @@ class Namespace:
 
     def await_log(self, pod, text):
         """Waits until a pod logs `text`. The pod may not exist yet, or be replaced meanwhile."""
-        self.shell(f"until kubectl logs {pod} 2>&1 | grep -q {text}; do sleep 1; done")
+        self.shell(f"until kubectl logs {pod} 2>&1 | grep -qF -e {shlex.quote(text)}; do sleep 1; done")
 
     def write_overlay(self, variant, pods, *additions):
         """Writes the guide's kustomization.yaml into a folder beside a copy of manifests/, and returns the folder."""
