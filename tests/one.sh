@@ -56,7 +56,7 @@ cd "$repository"
 
 case $file in
   tests/*_test.cpp) run_cases "$file" "$(list_suites "$file")${pattern:+/*$pattern*}" ;;
-  tests/sim/traces/*.txt) run_cases tests/sim/script/traces_test.cpp "traces/$(basename "$file" .txt)" ;;
+  tests/sim/traces/*.txt) run_cases tests/sim/script/traces_test.cpp "traces/$(basename "$file" .txt)*" ;;
   tests/*/test_*.py) run_python_tests "$file" -k "$pattern" ;;
   tests/e2e/cli/transcripts/*.txt)
     run_python_tests tests/e2e/cli/test_transcripts.py -k "${file##*/}${pattern:+ and $pattern}"

@@ -59,7 +59,7 @@ from bench.harness import (
 )
 from bench.peers.default_logistic import Fit, fit_peer
 
-TIME_MARGIN = 0.5  # Single runs vary, so a peer that was this much slower may yet have the lowest median.
+TIME_MARGIN = 1.0  # Single runs vary, so a peer that was this much slower may yet have the lowest median.
 TEST_ONE_IN = 8
 ONE_PASS = "hogwild, one pass"
 VW_PEERS = "Vowpal Wabbit", "Vowpal Wabbit, pinned"

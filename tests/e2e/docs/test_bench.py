@@ -329,20 +329,19 @@ def find_commits(text):
 
 @pytest.mark.parametrize("name", [*DOCUMENTS, "docs/internals/algorithm.md"])
 def test_each_section_of_measurements_names_its_commit(name):
-    """A measurement is a table cell that starts with a number, or states a change such as `loss +7 %`."""
-    measurement = re.compile(r"\| (\**[\d.,]+\**( \(.*\)| %| MB)? \||loss \+\d)")
+    """A measurement is a table cell that starts with a number, outside the first column, or a change of the loss."""
+    measurement = re.compile(r"\S \| (\**[-+]?\d|loss \+\d)")
     generated_table = re.compile(r"(?s)<!-- table .*?<!-- end -->")
     sections = [each for each in list_sections(name) if measurement.search(generated_table.sub("", each))]
     assert [section.splitlines()[0] for section in sections if not find_commits(section)] == []
 
 
-@pytest.mark.parametrize("name", ["README.md", "docs/internals/experiments.md"])
-def test_a_document_with_tables_of_the_experiments_names_their_commit(name):
+def test_the_readme_names_the_commit_of_its_table():
     (commit,) = {result["setup"]["commit"] for result in read_results()}
-    assert commit in find_commits((REPOSITORY / name).read_text())
+    assert find_commits((REPOSITORY / "README.md").read_text()) == [commit]
 
 
 def test_no_document_cites_an_unnamed_build():
     documents = [*REPOSITORY.glob("*.md"), *REPOSITORY.glob("docs/**/*.md"), REPOSITORY / "bench/README.md"]
-    phrase = re.compile(r"\b(?:later|newer|earlier|older) builds?\b")
+    phrase = re.compile(r"(?i)\b(?:later|newer|earlier|older|previous)\s+builds?\b|\bmeasured\s+before\b")
     assert [path.name for path in documents if phrase.search(path.read_text())] == []
