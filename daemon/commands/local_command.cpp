@@ -654,7 +654,7 @@ class LocalCluster {
     for (const http::MemberStatus& member : live_members) {
       if (!is_own_node(member)) names.push_back(member.name);
     }
-    added_names_ = std::move(names);
+    added_names_ = names;
   }
 
   /// Returns true if all nodes of this process have gone without a result, but others remain.
