@@ -25,10 +25,11 @@ run_cases() {
   prepare_build
   compile "$edit" build.ninja # A new file may have been added to a program.
 
-  # Each unit includes its sources. membership_test only repeats tests of another program.
-  unit=$(grep -lF "/$1" "$edit"/tests/*_test.p/*-unity*.cpp | grep -v membership_test.p | head -n 1)
+  # The program NAME_test is linked from libNAME_test.a, whose units include their sources.
+  unit=$(grep -lF "/$1" "$edit"/tests/lib*_test.a.p/*-unity*.cpp | head -n 1)
   [ -n "$unit" ] || die 2 "$1 belongs to no test program; add it to the meson.build of its folder"
-  program=${unit%.p/*}
+  library=${unit%.a.p/*}
+  program=$edit/tests/${library##*/lib}
   compile "$edit" "${program#"$edit"/}"
 
   say "Running $program '--run_test=$2'"
