@@ -507,7 +507,9 @@ def test_ctrl_c_names_the_added_node_instead_of_promising_a_model(swarm):
     wait_until(lambda: len(re.findall(ROW, local.screen)) > rows, "local has read the events so far")
     local.process.send_signal(SIGINT)
     assert local.end() == 130, local.screen
-    assert local.screen.endswith("to the nodes that you have added (extra); no model will be saved here\n")
+    # Events that the nodes sent before they exited, such as "node-2 left", may follow the message.
+    assert "to the nodes that you have added (extra); no model will be saved here\n" in local.screen
+    assert local.screen.count("will be saved") == 1, local.screen
     assert not list((swarm.directory / "out").rglob("model.bin"))
     added.stop_run()
     added.assert_ends()
