@@ -1,7 +1,7 @@
 #!/bin/sh
 # Cross-compiles hogwild for 64-bit Arm, runs unit tests in an emulator, and trains clusters of Arm and x86-64 nodes.
 # The long tier runs this script. It needs Debian 12 on x86-64, and installs a cross compiler and QEMU.
-# It takes over half an hour of CPU time. Half of that is the test `cluster`, which prints nothing until it ends.
+# It takes over half an hour of CPU time. Half of that is `cluster_test`, which prints nothing until it ends.
 #
 # The program is build-arm/daemon/hogwild. The libraries for Arm are unpacked into build-arm/root, not installed.
 set -eu

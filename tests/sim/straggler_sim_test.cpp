@@ -5,6 +5,7 @@
 
 #include "sgd/cluster/train/straggler_rule.hpp"
 #include "tests/sim/sim_checks.hpp"
+#include "tests/support/labels.hpp"
 
 namespace hogwild::sim {
 
@@ -100,7 +101,7 @@ BOOST_AUTO_TEST_CASE(the_speed_is_steady_between_batches_and_ignores_one_pause) 
   BOOST_TEST(meter.speed() < 20);
 }
 
-BOOST_AUTO_TEST_CASE(a_slow_member_costs_at_most_six_seconds_more_than_a_dead_one) {
+BOOST_AUTO_TEST_CASE(a_slow_member_costs_at_most_six_seconds_more_than_a_dead_one, *extended()) {
   for (const std::uint64_t epochs : {1U, 8U, 100U}) {
     for (const bool is_sync : {false, true}) {
       SimOptions options = make_split_job(epochs);
@@ -139,7 +140,7 @@ BOOST_AUTO_TEST_CASE(a_member_at_half_speed_keeps_its_rows) {
   check_keeps_rows(make_split_job(), [](SimCluster& cluster) { cluster.node(0).speed = 0.5; });
 }
 
-BOOST_AUTO_TEST_CASE(a_member_that_pauses_keeps_its_rows) {
+BOOST_AUTO_TEST_CASE(a_member_that_pauses_keeps_its_rows, *extended()) {
   for (const milliseconds pause : {1000ms, 1900ms, 3000ms}) {
     for (const std::uint64_t epochs : {8U, 100U}) {
       check_keeps_rows(make_split_job(epochs),
@@ -205,7 +206,7 @@ BOOST_AUTO_TEST_CASE(a_slow_member_keeps_a_share_that_matches_its_speed) {
   });
 }
 
-BOOST_AUTO_TEST_CASE(a_member_that_was_slow_during_sgd_delays_no_exact_pass) {
+BOOST_AUTO_TEST_CASE(a_member_that_was_slow_during_sgd_delays_no_exact_pass, *extended()) {
   SimOptions options = make_split_job(1);
   options.rows = 340'000;
   options.updates_per_second = 10'000;
@@ -234,7 +235,7 @@ BOOST_AUTO_TEST_CASE(a_late_joiner_keeps_its_rows) {
   });
 }
 
-BOOST_AUTO_TEST_CASE(shards_reproducible_runs_and_rate_limits_never_hand_over_rows) {
+BOOST_AUTO_TEST_CASE(shards_reproducible_runs_and_rate_limits_never_hand_over_rows, *extended()) {
   const auto slow_down = [](SimCluster& cluster) { cluster.node(0).speed = 0.2; };
   SimOptions shards = make_split_job();
   shards.is_split = false;

@@ -1,8 +1,8 @@
 #pragma once
 
-// Decorators that decide where a test case runs. All but real_kernel() move it from the default
-// tier to Meson's suite `slow`, which the system tier runs. tests/meson.build lists the labels of
-// each program.
+// Decorators that decide where a test case runs. All but extended() and real_kernel() move it from
+// the default tier to Meson's suite `slow`, which the system tier runs. tests/meson.build lists the
+// labels of each program.
 
 #include <boost/test/unit_test.hpp>
 
@@ -10,6 +10,9 @@ namespace hogwild {
 
 /// Marks a test that keeps a core busy for about a second or more.
 inline auto expensive() { return boost::unit_test::label("expensive"); }
+
+/// Marks a long simulation that CI should still run. It moves to the extended tier.
+inline auto extended() { return boost::unit_test::label("extended"); }
 
 /// Marks a test that a busy machine could fail. Try a StoppedClock first.
 inline auto real_time() { return boost::unit_test::label("real_time"); }
