@@ -7,6 +7,7 @@
 // * compatibility.hpp checks whether this member's options and data are compatible with a run.
 // * StatisticsExchange collects statistics when the rows are divided among members, and makes the
 //   members agree on one recipe.
+// * RunPriority decides which of two runs of the same job continues.
 // * build_first_snapshot() builds a new run.
 
 #include <cstdint>
