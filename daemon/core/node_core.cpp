@@ -45,14 +45,15 @@ bool is_repair(const sgd::PeerDatagram& datagram) {
   return type == sgd::MessageType::kDelta || type == sgd::MessageType::kNack;
 }
 
-/// The leave reason of a member that has finished a run. Like every leave reason, it starts with an
-/// exit code, which here is always kDone.
+/// The leave reason of a member that has confirmed a result. Like every leave reason, it starts
+/// with an exit code, which here is always kDone.
 struct FinishNotice {
   sgd::ResultId result;
 
   friend void code(sgd::Codec& codec, FinishNotice& notice) {
     codec.tag(std::uint8_t{kDone});
     codec.fixed(notice.result.job_key, notice.result.record);
+    codec.flags(notice.result.has_withdrawn_confirmation);
   }
 };
 
@@ -481,9 +482,9 @@ void NodeCore::route(sgd::RunOutbox& actions, Instant now) {
     if (std::holds_alternative<sgd::notice::RunEntered>(event)) meet_initial_members(now);
     // A member that misses the last heartbeats must still learn that this node had a result. If
     // this node is already leaving, it may have a failure to report instead.
-    if (std::holds_alternative<sgd::command::ExportModel>(event) && !is_leaving_) {
-      set_leave_reason(
-          sgd::encode(FinishNotice{{run_.state()->job_key(), run_.final_record()->id()}}));
+    if (std::holds_alternative<sgd::notice::StateConfirmed>(event) && !is_leaving_) {
+      set_leave_reason(sgd::encode(FinishNotice{{run_.state()->job_key(), run_.final_record()->id(),
+                                                 run_.lifecycle().has_withdrawn_confirmation()}}));
     }
     outbox_.run_events.push_back(std::move(event));
   }

@@ -369,6 +369,8 @@ EndingSection ActiveRun::build_ending_section() const {
           .is_refinement_cancelled = final_reductions_.is_cancelled(),
           .has_reached_goal = lifecycle_.phase() >= Phase::kConfirmed &&
                               has_reached_goal(state_.spec(), lifecycle_.final_record()->run_end()),
+          .has_withdrawn_confirmation = lifecycle_.has_withdrawn_confirmation(),
+          .may_differ = termination_.confirmation().may_differ,
           .refinement_pass = state_.refinement().last_pass(),
           .saved_pass = state_.refinement().saved_pass(),
           .led_pass = final_reductions_.led_pass(),

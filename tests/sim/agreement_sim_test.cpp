@@ -53,6 +53,56 @@ void start_slow_readers(SimCluster& cluster) {
   for (int i = 0; i < 3; ++i) start_reader(cluster, 20s);
 }
 
+/// Cuts the links between each of the `nodes` and each of the `others`, in both directions.
+void separate(SimCluster& cluster, const std::vector<std::size_t>& nodes,
+              const std::vector<std::size_t>& others) {
+  for (const std::size_t node : nodes) {
+    for (const std::size_t other : others) {
+      cluster.cut(node, other);
+      cluster.cut(other, node);
+    }
+  }
+}
+
+void cut_udp_among(SimCluster& cluster, const std::vector<std::size_t>& nodes) {
+  for (const std::size_t from : nodes) {
+    for (const std::size_t to : nodes) cluster.cut_udp(from, to);
+  }
+}
+
+/// Returns the id of the final record that `node` has confirmed, or 0 if there is none.
+std::uint64_t find_confirmed_record(SimCluster& cluster, std::size_t node) {
+  const sgd::Run& run = cluster.run(node);
+  return run.phase() >= sgd::Phase::kConfirmed ? run.final_record()->id() : 0;
+}
+
+/// Splits a training cluster into the `majority` and the `minority`, and lets the minority finish.
+/// Then lets the first member of the majority finish with the confirmations of the other members.
+/// These members miss that, because they hear nothing from it once they have its record.
+void finish_minority_and_one_more(SimCluster& cluster, const std::vector<std::size_t>& majority,
+                                  const std::vector<std::size_t>& minority) {
+  cluster.run_for(1s);
+  separate(cluster, majority, minority);
+  for (const std::size_t node : majority) cluster.node(node).speed = 0.1;
+  require_within(cluster, 200s, [&] {
+    return std::ranges::all_of(minority, [&](std::size_t node) { return is_done(cluster, node); });
+  });
+  for (const std::size_t node : majority) cluster.node(node).speed = 1;
+
+  // The other members of the majority hear no confirmations but that of the first member.
+  const std::size_t first = majority.front();
+  const std::vector<std::size_t> others(majority.begin() + 1, majority.end());
+  require_within(cluster, 200s, [&] { return find_confirmed_record(cluster, first) != 0; });
+  cut_udp_among(cluster, others);
+  require_within(cluster, 5s, [&] {
+    for (const std::size_t node : others) {
+      if (find_confirmed_record(cluster, node) != 0) cluster.cut(first, node);
+    }
+    return is_done(cluster, first);
+  });
+  BOOST_TEST_REQUIRE(!cluster.run(first).confirmation().may_differ);
+}
+
 /// Two nodes that have met, and have entered a run at the time kStart.
 struct TwoNodes {
   static constexpr Instant kStart{1h};
@@ -185,12 +235,7 @@ BOOST_AUTO_TEST_CASE(nodes_that_join_the_smaller_side_of_a_split_do_not_make_it_
   for (const milliseconds delay : {10ms, 8000ms}) {
     in_both_modes({.epochs = 200, .expect = 5}, [&](SimCluster& cluster) {
       cluster.run_for(1s);
-      for (const std::size_t inside : {0U, 1U, 2U}) {
-        for (const std::size_t outside : {3U, 4U, 5U, 6U}) {
-          cluster.cut(inside, outside);
-          cluster.cut(outside, inside);
-        }
-      }
+      separate(cluster, {0, 1, 2}, {3, 4, 5, 6});
       cluster.run_for(delay);
       cluster.start({3});
       cluster.start({4});
@@ -245,6 +290,52 @@ BOOST_AUTO_TEST_CASE(a_restarted_node_does_not_count_for_both_sides) {
   require_consistent_result(cluster, 60s);
   BOOST_TEST(cluster.run(2).confirmation().confirmed == 2U);
   BOOST_TEST(list_warnings(cluster) == "!!");
+}
+
+// Node 0 finishes as one of a majority. The rest of that majority then accepts the result of the
+// other side, which outnumbers node 0 even without them.
+BOOST_AUTO_TEST_CASE(nodes_that_change_their_confirmed_record_do_not_count_for_both_records) {
+  in_both_modes({.epochs = 60, .expect = 7}, [](SimCluster& cluster) {
+    finish_minority_and_one_more(cluster, {0, 1, 2, 3}, {4, 5, 6});
+    cluster.crash(0);
+    cluster.heal();
+    cut_udp_among(cluster, {1, 2, 3});  // Otherwise they would finish with their own record.
+    for (const std::size_t node : {1U, 2U, 3U}) cluster.join(node, 4);
+
+    require_consistent_result(cluster, 60s);
+    BOOST_TEST(find_confirmed_record(cluster, 1) != find_confirmed_record(cluster, 0));
+    BOOST_TEST(list_warnings(cluster) == "!!!!!!");
+  });
+}
+
+// The three nodes of the second run meet the finished node while they confirm their own record.
+BOOST_AUTO_TEST_CASE(a_node_that_has_only_confirmed_its_result_accepts_that_of_an_earlier_run) {
+  in_both_modes({.epochs = 4, .expect = 3}, [](SimCluster& cluster) {
+    require_consistent_result(cluster, 30s);
+    cluster.start_all();
+    const std::size_t creator = 3;
+    require_within(cluster, 30s, [&] { return find_confirmed_record(cluster, creator) != 0; });
+    BOOST_TEST_REQUIRE(find_confirmed_record(cluster, creator) !=
+                       find_confirmed_record(cluster, 0));
+
+    cluster.block_tcp(creator);  // Its record reaches no other node.
+    cluster.join(creator, 0);
+    require_consistent_result(cluster, 60s);
+    BOOST_TEST(list_warnings(cluster) == "......");
+  });
+}
+
+// The download of the earlier result takes longer than the rest of the second run.
+BOOST_AUTO_TEST_CASE(a_node_does_not_finish_its_run_while_it_fetches_the_result_of_another_run) {
+  in_both_modes({.epochs = 4}, [](SimCluster& cluster) {
+    require_consistent_result(cluster, 30s);
+    const std::size_t second = cluster.start({});
+    require_within(cluster, 30s, [&] { return cluster.applied_updates(second) > 60'000; });
+
+    cluster.options().transfer_time = 2s;
+    cluster.join(second, 0);
+    require_consistent_result(cluster, 60s);
+  });
 }
 
 BOOST_AUTO_TEST_CASE(nodes_that_have_joined_before_a_loss_count_towards_the_majority) {

@@ -115,8 +115,12 @@ class Termination {
   /// update count and id.
   [[nodiscard]] bool prefers_record(std::uint64_t updates, std::uint64_t id) const;
   [[nodiscard]] bool expects_restarts(Instant now) const;
+  [[nodiscard]] bool expects_other_result() const;
+  [[nodiscard]] bool expects_other_count() const;
   [[nodiscard]] std::vector<PeerId> list_unconfirmed_members(Instant now) const;
   [[nodiscard]] std::size_t count_vouched_members() const;
+  [[nodiscard]] Assumed choose_assumption() const;
+  [[nodiscard]] bool has_majority_elsewhere() const;
   [[nodiscard]] Confirmation tally_confirmations(Assumed assumed) const;
   [[nodiscard]] bool needs_result(const Peer& peer) const;
 

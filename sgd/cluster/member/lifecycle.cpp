@@ -7,6 +7,7 @@ namespace hogwild::sgd {
 
 /// Enters the state `next`, and announces it in early heartbeats.
 void Lifecycle::become(State next, Instant now) {
+  if (state_ == State::kConfirmed && next != State::kDone) has_withdrawn_confirmation_ = true;
   state_ = next;
   state_since_ = now;
   ticks_.announce_change(now);
@@ -34,6 +35,8 @@ void Lifecycle::check_invariants() const {
       assert(stop_order_);
       break;
     case State::kConfirmed:
+      assert(final_record_);
+      break;
     case State::kDone:
       assert(final_record_ && target_run_ == 0);
       break;
@@ -64,7 +67,7 @@ Phase Lifecycle::phase() const {
 // ── Entering a run ──
 
 void Lifecycle::aim_at(RunId run, Instant now) {
-  assert(run != 0 && is_staying() && state_ < State::kConfirmed);
+  assert(run != 0 && is_staying() && state_ != State::kDone);
   target_run_ = run;
   if (state_ <= State::kJoining) become(State::kJoining, now);
 }
@@ -75,7 +78,7 @@ void Lifecycle::drop_target(Instant now) {
 }
 
 void Lifecycle::enter_run(SnapshotSource source, Instant now, RunOutbox& out) {
-  assert(state_ == State::kJoining || state_ == State::kFollowing || state_ == State::kStopped);
+  assert(state_ != State::kWaiting && state_ != State::kDone && !has_workers());
   assert(target_run_ != 0 && is_staying());
   if (state_ != State::kJoining) {
     out.warn("run_abandoned",
@@ -140,13 +143,14 @@ void Lifecycle::abandon_record(Instant now) {
 
 void Lifecycle::confirm(Instant now, RunOutbox& out) {
   assert(state_ == State::kStopped && final_record_);
-  target_run_ = 0;  // A run with a result is never given up.
+  target_run_ = 0;  // With a result, this run may now win over the target.
   become(State::kConfirmed, now);
   out.events.push_back(notice::StateConfirmed{final_record_->coordinator});
 }
 
 void Lifecycle::finish(Instant now, RunOutbox& out) {
   assert(state_ == State::kConfirmed);
+  target_run_ = 0;
   become(State::kDone, now);
   out.events.push_back(command::ExportModel{});
 }

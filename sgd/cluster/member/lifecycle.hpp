@@ -16,8 +16,8 @@
 //                                 └──────────────────┘
 //                                     adopt_record
 //
-// enter_run() also moves a member from kFollowing or kStopped to kFollowing. This happens when the
-// member abandons its run for another run of the same job.
+// enter_run() also moves a member from kFollowing, kStopped or kConfirmed to kFollowing. This
+// happens when the member abandons its run for another run of the same job.
 //
 // A member can leave the cluster in any state, so a second, smaller state machine tracks its
 // presence:
@@ -102,7 +102,7 @@ class Lifecycle {
   void aim_at(RunId run, Instant now);
   /// Abandons the attempt to enter target_run(), if any. kJoining → kWaiting.
   void drop_target(Instant now);
-  /// Enters target_run(). kJoining, kFollowing or kStopped → kFollowing.
+  /// Enters target_run(). kJoining, kFollowing, kStopped or kConfirmed → kFollowing.
   void enter_run(SnapshotSource source, Instant now, RunOutbox& out);
 
   // ── Training ──
@@ -118,7 +118,7 @@ class Lifecycle {
   /// Adopts the stop order `order`, unless the current order takes precedence. The first order
   /// causes the transition kTraining → kDraining or kFollowing → kStopped.
   void adopt_stop(const StopOrder& order, Instant now, RunOutbox& out);
-  /// Replaces the final record. If the state is kConfirmed, it reverts to kStopped.
+  /// Replaces the final record. In kConfirmed, this withdraws the confirmation: → kStopped.
   /// REQUIRES: there is a stop order, and the state is not kDone.
   void adopt_record(FinalRecord record, Instant now);
   /// Discards the final record because no member holds the matching state. The state remains
@@ -157,6 +157,9 @@ class Lifecycle {
   [[nodiscard]] const std::optional<StopOrder>& stop_order() const { return stop_order_; }
   /// Returns the run's agreed outcome, once this member has created or adopted it.
   [[nodiscard]] const std::optional<FinalRecord>& final_record() const { return final_record_; }
+  /// Returns true if this member has ever confirmed a record and then given it up. Other members
+  /// may have finished with that record, and counted this member towards their majority.
+  [[nodiscard]] bool has_withdrawn_confirmation() const { return has_withdrawn_confirmation_; }
 
   [[nodiscard]] Presence presence() const { return presence_; }
   [[nodiscard]] bool is_staying() const { return presence_ == Presence::kStaying; }
@@ -178,6 +181,7 @@ class Lifecycle {
   RunId target_run_ = 0;
   std::optional<StopOrder> stop_order_;
   std::optional<FinalRecord> final_record_;
+  bool has_withdrawn_confirmation_ = false;
   Presence presence_ = Presence::kStaying;
   Instant leave_began_at_{};
   bool is_interrupted_ = false;

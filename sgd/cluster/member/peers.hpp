@@ -18,10 +18,12 @@
 
 namespace hogwild::sgd {
 
-/// Identifies the result that a member had when it left the cluster.
+/// Identifies the result that a member has confirmed.
 struct ResultId {
   std::uint64_t job_key = 0;  ///< See RunState::job_key().
   std::uint64_t record = 0;   ///< See FinalRecord::id().
+  /// True if the member had confirmed another result before.
+  bool has_withdrawn_confirmation = false;
 };
 
 /// SWIM's view of one other member, as passed to Run::set_members().
@@ -38,7 +40,7 @@ struct MemberView {
   bool has_left = false;
   std::string name{};
   bool has_failed = false;           ///< True if the member was refused, or its input was invalid.
-  std::optional<ResultId> result{};  ///< Set if the member has left after finishing a run.
+  std::optional<ResultId> result{};  ///< Set if the member has left after confirming a result.
 };
 
 /// The protocol state that this member tracks for one other live member.

@@ -24,8 +24,8 @@ class RunParticipants {
   /// `id` and `name` identify this member.
   RunParticipants(PeerId id, std::string name);
 
-  /// Adds the members that have `joined`. Drops the members that have left the cluster without a
-  /// result, or have been removed from it.
+  /// Adds the members that have `joined`. Drops the members that have left the cluster, or have
+  /// been removed from it, without ever confirming a result.
   void on_members_changed(const Peers& peers, std::span<const PeerId> joined);
   /// Records the newest heartbeat of `peer`, whose id is `id`.
   void on_heartbeat(PeerId id, const Peer& peer);
@@ -58,10 +58,12 @@ class RunParticipants {
 };
 
 /// Returns true if the `holders` of a result outnumber the `lost` members, which may have another
-/// result. As with a majority quorum, this is true on at most one side of a network partition.
+/// result. As with a majority quorum, this is true for at most one result of a job.
 ///
 /// A holder counts only if it had arrived when each lost member was last heard from. Otherwise,
-/// both sides could become a majority by adding members.
+/// both sides could become a majority by adding members. A holder that has withdrawn an earlier
+/// confirmation counts against the result, because it may be part of the earlier result's majority.
+/// REQUIRES: the first holder is the local member.
 [[nodiscard]] bool is_majority(std::span<const RunMember> holders, std::span<const RunMember> lost);
 
 }  // namespace hogwild::sgd

@@ -70,7 +70,8 @@ static void code(Codec& codec, RunningSection& running) {
 
 static void code(Codec& codec, EndingSection& ending) {
   code(codec, ending.stop);
-  codec.flags(ending.is_barrier_complete, ending.is_refinement_cancelled, ending.has_reached_goal);
+  codec.flags(ending.is_barrier_complete, ending.is_refinement_cancelled, ending.has_reached_goal,
+              ending.has_withdrawn_confirmation, ending.may_differ);
   codec.counter(ending.refinement_pass, ending.saved_pass, ending.led_pass,
                 ending.confirmed_members);
   codec.fixed(ending.final_record_id);

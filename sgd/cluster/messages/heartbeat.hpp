@@ -137,6 +137,10 @@ struct EndingSection {
   bool is_refinement_cancelled = false;
   /// True if the sender has confirmed a result for which has_reached_goal() is true.
   bool has_reached_goal = false;
+  /// True if the sender has given up a record; see Lifecycle::has_withdrawn_confirmation().
+  bool has_withdrawn_confirmation = false;
+  /// True if the sender has finished with a warning; see Confirmation::may_differ.
+  bool may_differ = false;
   /// The last refinement pass that the sender worked on; see RefinementProgress::last_pass().
   std::uint64_t refinement_pass = 0;
   /// The last refinement pass that the sender saved; see RefinementProgress::saved_pass().

@@ -317,6 +317,7 @@ static void code(Codec& codec, ShardResult& result) {
 static void code(Codec& codec, RunMember& member) {
   codec.fixed(member.id, member.confirmed_record, member.job_key);
   codec.counter(member.arrival, member.known_arrivals);
+  codec.flags(member.has_withdrawn_confirmation);
   // Leave room for further arrivals.
   codec.check([&] {
     return std::max(member.arrival, member.known_arrivals) < ByteReader::kMaxCounter / 2;

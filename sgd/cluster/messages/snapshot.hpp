@@ -125,6 +125,8 @@ struct RunMember {
   std::uint64_t arrival = 0;
   /// The highest `arrival` of any member when this member was last heard from.
   std::uint64_t known_arrivals = 0;
+  /// True if the member has given up a record; see Lifecycle::has_withdrawn_confirmation().
+  bool has_withdrawn_confirmation = false;
 };
 /// The maximum number of member names recorded for a run.
 inline constexpr std::size_t kMaxRunMembers = 4096;

@@ -494,8 +494,7 @@ bool Bootstrap::should_join(const Peer& peer, const RunState* current, Instant n
   const Lifecycle& lifecycle = local_.lifecycle();
   if (!heartbeat.running || heartbeat.run == lifecycle.target_run()) return false;
 
-  const bool is_ready =
-      local_.data() && lifecycle.phase() < Phase::kConfirmed && now >= peer.retry_at;
+  const bool is_ready = local_.data() && lifecycle.phase() != Phase::kDone && now >= peer.retry_at;
   if (!is_ready || !is_joinable(heartbeat, now) || is_checkpoint_ahead_of(peer)) return false;
 
   if (current == nullptr) {
@@ -503,10 +502,8 @@ bool Bootstrap::should_join(const Peer& peer, const RunState* current, Instant n
     if (local_.options().reads_by_job && heartbeat.reading_key != local_.reading_key()) {
       return false;
     }
-  } else {
-    // A member gives up its run only for a winning run of the same job.
-    if (heartbeat.job_key != current->job_key()) return false;
-    if (RunPriority(*current, lifecycle.phase()).wins_over(RunPriority(heartbeat))) return false;
+  } else if (!should_switch_run(local_, *current, heartbeat)) {
+    return false;
   }
 
   // Keep the target if it wins. Otherwise the heartbeats of two runs would alternately replace the

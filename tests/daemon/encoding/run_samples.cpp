@@ -336,7 +336,7 @@ Snapshot make_snapshot(const RunSpec& spec, const ReduceRequest& refinement,
       .refinement = share(refinement),
       .final_record = make_final_record(spec, std::move(model)),
       .commit = spec.settings.is_sync() ? std::optional(make_commit()) : std::nullopt,
-      .members = {{5, "b", 6, 7, 8, 9}}};
+      .members = {{5, "b", 6, 7, 8, 9, true}}};
   return {spec, state};
 }
 
@@ -530,6 +530,7 @@ void add_heartbeats(Fingerprints& fingerprints) {
   const EndingSection ending{.stop = make_stop_order(),
                              .is_barrier_complete = true,
                              .has_reached_goal = true,
+                             .may_differ = true,
                              .refinement_pass = 1,
                              .saved_pass = 2,
                              .led_pass = 3,

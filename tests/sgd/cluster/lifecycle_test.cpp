@@ -117,7 +117,7 @@ BOOST_AUTO_TEST_CASE(a_member_without_a_run_is_joining_as_long_as_it_has_a_targe
 }
 
 BOOST_AUTO_TEST_CASE(a_member_stays_in_its_run_while_it_aims_at_another_run) {
-  for (const State state : {kFollowing, kTraining, kDraining, kStopped}) {
+  for (const State state : {kFollowing, kTraining, kDraining, kStopped, kConfirmed}) {
     Member member(state);
     member.lifecycle.aim_at(kOtherRun, member.now);
     BOOST_TEST(member.lifecycle.target_run() == kOtherRun);
@@ -140,13 +140,14 @@ BOOST_AUTO_TEST_CASE(entering_a_run_reports_the_source_of_its_snapshot) {
 }
 
 BOOST_AUTO_TEST_CASE(entering_another_run_forgets_the_end_of_the_abandoned_run) {
-  for (const State state : {kFollowing, kStopped}) {
+  for (const State state : {kFollowing, kStopped, kConfirmed}) {
     Member member(state);
     if (state == kStopped) member.lifecycle.adopt_record(make_record(3), member.now);
     member.lifecycle.aim_at(kOtherRun, member.now);
     member.lifecycle.enter_run(SnapshotSource::kDonor, member.now, member.out);
     BOOST_TEST(member.has_become(kFollowing));
     BOOST_TEST((member.has_emitted<notice::Warning, notice::RunEntered>()));
+    BOOST_TEST(member.lifecycle.has_withdrawn_confirmation() == (state == kConfirmed));
     BOOST_TEST(
         std::get<std::string>(last_event<notice::Warning>(member.out.events).fields[0].second) ==
         hex(kOtherRun));
@@ -242,9 +243,11 @@ BOOST_AUTO_TEST_CASE(a_record_may_arrive_before_the_workers_have_exited) {
   BOOST_TEST(member.lifecycle.final_record().value().coordinator == 4);
 }
 
-BOOST_AUTO_TEST_CASE(another_record_revokes_the_confirmation) {
+BOOST_AUTO_TEST_CASE(another_record_withdraws_the_confirmation) {
   Member member(kConfirmed);
+  BOOST_TEST(!member.lifecycle.has_withdrawn_confirmation());
   member.lifecycle.adopt_record(make_record(4), member.now);
+  BOOST_TEST(member.lifecycle.has_withdrawn_confirmation());
   BOOST_TEST(member.has_become(kStopped));
   BOOST_TEST(member.lifecycle.final_record().value().coordinator == 4);
 }

@@ -13,6 +13,39 @@ BOOST_AUTO_TEST_SUITE(termination)
 
 using namespace std::chrono_literals;
 
+namespace {
+
+/// A member that has confirmed a record, and has lost the members that a test does not mention.
+struct ConfirmedMember : ToyCluster {
+  explicit ConfirmedMember(const std::vector<PeerId>& others) {
+    add_members(others);
+    confirm(/*coordinator=*/others.front());
+  }
+  /// Confirms the record a second time, as after accepting another member's record.
+  void change_record() {
+    local.lifecycle().adopt_record(*local.lifecycle().final_record(), now);
+    local.lifecycle().confirm(now, out);
+  }
+  /// Delivers a heartbeat in which `member` confirms the record. `ending` provides the other
+  /// fields.
+  void hear(PeerId member, Phase phase, EndingSection ending = {}) {
+    ending.final_record_id = local.lifecycle().final_record().value().id();
+    send_heartbeat(member, [&](Heartbeat& heartbeat) {
+      set_phase(heartbeat, phase);
+      heartbeat.ending = ending;
+    });
+  }
+  /// Waits for the confirmations to time out, and returns true if the models may differ.
+  bool warns() {
+    BOOST_TEST_REQUIRE(!termination.await_confirmations(now + 16s, out));
+    return termination.confirmation().may_differ;
+  }
+};
+
+const EndingSection kChanged{.has_withdrawn_confirmation = true};
+
+}  // namespace
+
 BOOST_FIXTURE_TEST_CASE(termination_waits_for_training_members_and_lists_lost_members, ToyCluster) {
   add_members({12, 17});
   stop_rules.request_stop(StopReason::kRequested, now, out);
@@ -64,6 +97,60 @@ BOOST_AUTO_TEST_CASE(a_finished_member_vouches_for_a_silent_member_only_if_it_ha
     }
     BOOST_TEST(cluster.termination.confirmation().confirmed == counted);
     BOOST_TEST(cluster.termination.confirmation().lost.size() == 3 - counted);
+  }
+}
+
+BOOST_AUTO_TEST_CASE(a_member_that_has_changed_its_record_counts_against_the_new_record) {
+  for (const unsigned changed : {1U, 2U}) {
+    ConfirmedMember member({12, 13, 14, 15});  // Member 15 is lost.
+    for (const unsigned id : {12U, 13U, 14U}) {
+      member.hear(PeerId(id), Phase::kConfirmed, id < 12 + changed ? kChanged : EndingSection());
+    }
+    BOOST_TEST(member.warns() == (changed == 2));
+    BOOST_TEST(member.termination.confirmation().confirmed == 4U);
+  }
+}
+
+BOOST_AUTO_TEST_CASE(changed_records_cause_no_warning_if_no_member_is_lost) {
+  ConfirmedMember member({12});
+  member.change_record();
+  member.hear(12, Phase::kConfirmed, kChanged);
+  BOOST_TEST(!member.termination.await_confirmations(member.now, member.out));
+  BOOST_TEST(!member.termination.confirmation().may_differ);
+}
+
+BOOST_AUTO_TEST_CASE(a_member_that_has_changed_its_record_leaves_the_count_to_another_member) {
+  for (const bool may_differ : {false, true}) {
+    ConfirmedMember member({12, 13, 14, 15});
+    member.change_record();
+    member.add_members({12, 13, 14});  // Member 15 has died.
+    for (const unsigned id : {12U, 13U, 14U}) member.hear(PeerId(id), Phase::kConfirmed);
+    BOOST_TEST(member.termination.await_confirmations(member.now, member.out).has_value());
+
+    member.hear(12, Phase::kDone, {.may_differ = may_differ});
+    BOOST_TEST(!member.termination.await_confirmations(member.now, member.out));
+    BOOST_TEST(member.termination.confirmation().may_differ == may_differ);
+  }
+}
+
+// The finished member may warn because the two silent members have changed their record.
+BOOST_AUTO_TEST_CASE(a_finished_member_that_warns_cannot_vouch_for_a_majority) {
+  ConfirmedMember member({12, 13, 14, 15});
+  member.add_members({12, 13, 14});
+  member.hear(12, Phase::kDone,
+              {.is_barrier_complete = true, .may_differ = true, .confirmed_members = 4});
+  BOOST_TEST(member.warns());
+}
+
+BOOST_AUTO_TEST_CASE(a_member_that_leaves_still_counts_if_it_has_withdrawn_a_confirmation) {
+  for (const bool has_withdrawn : {false, true}) {
+    ConfirmedMember member({12});
+    member.send_heartbeat(12, [&](Heartbeat& heartbeat) {
+      set_phase(heartbeat, Phase::kStopped);
+      heartbeat.ending->has_withdrawn_confirmation = has_withdrawn;
+      heartbeat.is_leaving = true;
+    });
+    BOOST_TEST(member.warns() == has_withdrawn);
   }
 }
 
