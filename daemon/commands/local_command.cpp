@@ -82,7 +82,7 @@ struct NodeFacts {
   std::array<char, 64> id;  ///< The member id, as text that ends with a zero byte.
   std::atomic<std::uint16_t> http_port;
   std::atomic<std::uint16_t> gossip_port;  ///< Set last, when the node has started.
-  std::atomic<sgd::Phase> phase;           ///< The node's phase in its last turn.
+  std::atomic<sgd::Phase> phase;           ///< The latest phase that the node has ever reached.
   std::atomic<bool> has_result;            ///< Set when the node exits.
   std::atomic<bool> has_exited;            ///< Set by the parent.
   SilenceTimer silence;
@@ -429,7 +429,7 @@ class LocalCluster {
     };
     hooks.on_turn = [facts](sgd::Phase phase) {
       facts->silence.reset();
-      facts->phase = phase;
+      facts->phase = std::max(facts->phase.load(), phase);
     };
     hooks.is_known_dead = [this](sgd::PeerId id) { return has_died_without_result(id); };
     hooks.should_leave = [this] { return is_stopping_->load(); };

@@ -66,6 +66,12 @@ ActiveRun::ActiveRun(LocalMember& local, StallDetector& stalls, ReduceCollector&
 void ActiveRun::start(const StateSnapshot& snapshot, SnapshotSource source, Instant now,
                       RunOutbox& out) {
   local_.participants().enter_run(snapshot.members, source, state_.job_key(), local_.peers());
+  // A checkpoint lists its writer last.
+  if (source == SnapshotSource::kCheckpoint && !snapshot.members.empty() &&
+      snapshot.members.back().has_withdrawn_confirmation) {
+    lifecycle_.note_withdrawn_confirmation();
+  }
+
   mode_->start(snapshot, source, now, out);
   adopt_termination(snapshot, now, out);
 
@@ -284,6 +290,7 @@ std::optional<SharedSnapshot> ActiveRun::try_copy_run(Instant now) {
   copy.state.stop = lifecycle_.stop_order();
   copy.state.refinement = state_.refinement().saved();
   copy.state.members = local_.participants().list_all();
+  copy.state.members.back().has_withdrawn_confirmation = lifecycle_.has_withdrawn_confirmation();
   commits_->save(copy.state);
   return copy;
 }
@@ -351,6 +358,7 @@ RunningSection ActiveRun::build_running_section(Instant now) const {
           .is_stalled = feeder_.is_stalled(now),
           .awaits_download = coverage_.awaits_download(),
           .is_idle = straggler_rule_.is_idle(),
+          .has_withdrawn_confirmation = lifecycle_.has_withdrawn_confirmation(),
           .updates = state_.updates(),
           .last_seq = replica.last_seq(),
           .rate = static_cast<std::uint64_t>(feeder_.rate()),
@@ -369,7 +377,6 @@ EndingSection ActiveRun::build_ending_section() const {
           .is_refinement_cancelled = final_reductions_.is_cancelled(),
           .has_reached_goal = lifecycle_.phase() >= Phase::kConfirmed &&
                               has_reached_goal(state_.spec(), lifecycle_.final_record()->run_end()),
-          .has_withdrawn_confirmation = lifecycle_.has_withdrawn_confirmation(),
           .may_differ = termination_.confirmation().may_differ,
           .refinement_pass = state_.refinement().last_pass(),
           .saved_pass = state_.refinement().saved_pass(),

@@ -463,10 +463,12 @@ std::optional<FetchTarget> Run::find_fetch_target() const {
   const bool is_busy_with_previous_object = input_jobs_ > 0 || next_run_;
   if (is_busy_with_previous_object) return std::nullopt;
 
-  // A joining member needs the snapshot of its target run.
+  // A joining member needs the snapshot of its target run. If it gives up a result for that run,
+  // the snapshot must have a result too.
   if (const RunId target = lifecycle().target_run(); target != 0) {
+    const Phase min_phase = phase() == Phase::kConfirmed ? Phase::kConfirmed : Phase::kTraining;
     auto donors = local_.peers().filter([&](const Peer& peer) {
-      return peer.heartbeat.run == target && peer.heartbeat.phase >= Phase::kTraining;
+      return peer.heartbeat.run == target && peer.heartbeat.phase >= min_phase;
     });
     return FetchTarget{{TransferKind::kSnapshot, target}, std::move(donors), /*is_for_all=*/true};
   }

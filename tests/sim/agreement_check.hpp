@@ -7,10 +7,12 @@
 //    What the nodes believe about each other, such as their lists of lost members, is no evidence.
 // 2. Of two nodes with different results, at least one must warn that the models may differ.
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -60,8 +62,17 @@ class AgreementCheck {
  public:
   // ── The simulator's record. Nodes are numbered in the order of add_node(). ──
   void add_node(Instant now);
-  /// Records that `client` has sent a TCP request to `server`, so that their clusters have met.
+  /// Records that `client` has sent a TCP request to `server`, so that their clusters have met. A
+  /// request that only asks which process has an address does not count.
   void note_contact(std::size_t client, std::size_t server);
+  /// Records that `from` has addressed a message to `to`, even if the message was lost.
+  void note_address_used(std::size_t from, std::size_t to) {
+    acquaintances_.insert(std::minmax(from, to));
+  }
+  /// Returns true if one of the two nodes has the other's address. Without it, a link is useless.
+  [[nodiscard]] bool are_acquainted(std::size_t a, std::size_t b) const {
+    return acquaintances_.contains(std::minmax(a, b));
+  }
   void note_run_entered(std::size_t node, Instant now);
   void note_exit(std::size_t node) { nodes_[node].is_up = false; }
   /// Returns true if a chain of TCP requests has joined `a` and `b`.
@@ -92,6 +103,7 @@ class AgreementCheck {
   [[nodiscard]] bool were_apart(const ExportedResult& first, const ExportedResult& second) const;
 
   std::vector<Node> nodes_;
+  std::set<OutageLog::Pair> acquaintances_;
   OutageLog outages_;
   std::vector<Entry> results_;
   bool had_excuse_ = false;

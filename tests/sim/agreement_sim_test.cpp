@@ -103,6 +103,16 @@ void finish_minority_and_one_more(SimCluster& cluster, const std::vector<std::si
   BOOST_TEST_REQUIRE(!cluster.run(first).confirmation().may_differ);
 }
 
+/// Lets node 0 of seven finish with the confirmations of nodes 1 to 3, and then lets these nodes
+/// meet the nodes 4 to 6, which have finished with another record.
+void change_record_of_majority(SimCluster& cluster) {
+  finish_minority_and_one_more(cluster, {0, 1, 2, 3}, {4, 5, 6});
+  cluster.crash(0);
+  cluster.heal();
+  cut_udp_among(cluster, {1, 2, 3});  // Otherwise they would finish with their own record.
+  for (const std::size_t node : {1U, 2U, 3U}) cluster.join(node, 4);
+}
+
 /// Two nodes that have met, and have entered a run at the time kStart.
 struct TwoNodes {
   static constexpr Instant kStart{1h};
@@ -296,16 +306,27 @@ BOOST_AUTO_TEST_CASE(a_restarted_node_does_not_count_for_both_sides) {
 // other side, which outnumbers node 0 even without them.
 BOOST_AUTO_TEST_CASE(nodes_that_change_their_confirmed_record_do_not_count_for_both_records) {
   in_both_modes({.epochs = 60, .expect = 7}, [](SimCluster& cluster) {
-    finish_minority_and_one_more(cluster, {0, 1, 2, 3}, {4, 5, 6});
-    cluster.crash(0);
-    cluster.heal();
-    cut_udp_among(cluster, {1, 2, 3});  // Otherwise they would finish with their own record.
-    for (const std::size_t node : {1U, 2U, 3U}) cluster.join(node, 4);
-
+    change_record_of_majority(cluster);
     require_consistent_result(cluster, 60s);
     BOOST_TEST(find_confirmed_record(cluster, 1) != find_confirmed_record(cluster, 0));
     BOOST_TEST(list_warnings(cluster) == "!!!!!!");
   });
+}
+
+BOOST_AUTO_TEST_CASE(a_checkpoint_remembers_that_its_node_has_withdrawn_a_confirmation) {
+  StartedCluster cluster({.epochs = 60, .expect = 7});
+  change_record_of_majority(cluster);
+  require_within(cluster, 10s, [&] {
+    return find_confirmed_record(cluster, 1) == find_confirmed_record(cluster, 4);
+  });
+
+  const sgd::Snapshot checkpoint = cluster.checkpoint(1);
+  for (const std::size_t node : cluster.up_nodes()) cluster.crash(node);
+  const std::size_t restarted =
+      cluster.start_process(make_process(cluster.options(), 1, {}, /*has_data=*/true), checkpoint);
+  require_consistent_result(cluster, 60s);
+  BOOST_TEST(cluster.run(restarted).lifecycle().has_withdrawn_confirmation());
+  BOOST_TEST(list_warnings(cluster) == "!");
 }
 
 // The three nodes of the second run meet the finished node while they confirm their own record.
@@ -334,6 +355,8 @@ BOOST_AUTO_TEST_CASE(a_node_does_not_finish_its_run_while_it_fetches_the_result_
 
     cluster.options().transfer_time = 2s;
     cluster.join(second, 0);
+    cluster.run_for(1s);
+    BOOST_TEST(!cluster.run(0).can_exit(cluster.now()));
     require_consistent_result(cluster, 60s);
   });
 }

@@ -258,8 +258,9 @@ bool require_agreement(SimCluster& cluster) {
 }  // namespace
 
 // Seed 7182: a partition began as members entered the run.
+// Seed 1002540: a joiner met two finished clusters that had never met, and did not warn.
 BOOST_AUTO_TEST_CASE(in_every_async_seed_connected_nodes_end_with_one_model) {
-  for_each_seed(seeds_to_run(200, {7182}), [](FaultInjector& faults) {
+  for_each_seed(seeds_to_run(200, {7182, 1002540}), [](FaultInjector& faults) {
     SimOptions options = faults.bad_network();
     options.epochs = static_cast<double>(2 + faults.random_below(8));
     // Most runs are slow enough to outlast several faults. The others end within a second.

@@ -15,6 +15,12 @@ using std::chrono::seconds;
 /// The UDP payload that fits IPv6's minimum MTU of 1,280 bytes. It includes the envelope.
 constexpr std::size_t kMaxDatagramBytes = 1232;
 
+/// Returns false for a TCP `request` that only asks which process or cluster is at an address.
+bool names_recipient(const Bytes& request) {
+  const auto recipient = std::span(request).first(daemon::Envelope::kBytes).last(8);
+  return std::ranges::any_of(recipient, [](std::byte byte) { return byte != std::byte{0}; });
+}
+
 }  // namespace
 
 void SimCluster::cut(std::size_t from, std::size_t to) {
@@ -46,8 +52,15 @@ void SimCluster::record_outages() {
            !udp_cuts_.contains({address(from), address(to)});
   };
   agreement_.outages().record_until(now(), up_nodes(), [&](std::size_t a, std::size_t b) {
-    return agreement_.have_met(a, b) && can_send(a, b) && can_send(b, a);
+    return agreement_.have_met(a, b) && agreement_.are_acquainted(a, b) && can_send(a, b) &&
+           can_send(b, a);
   });
+}
+
+void SimCluster::note_address_used(std::size_t from, std::optional<std::size_t> to) {
+  if (!to || agreement_.are_acquainted(from, *to)) return;
+  record_outages();
+  agreement_.note_address_used(from, *to);
 }
 
 void SimCluster::partition(std::uint64_t side) {
@@ -98,6 +111,7 @@ void SimCluster::send_datagram(std::size_t from, const daemon::OutgoingDatagrams
     return;
   }
   const auto to = node_at(datagrams.to);
+  note_address_used(from, to);
   if (!to || is_cut(from, *to) || udp_cuts_.contains({address(from), address(*to)})) return;
 
   // The network may duplicate the datagram, and drops or delays each copy independently.
@@ -153,6 +167,7 @@ void SimCluster::send_tcp_request(std::size_t from, const daemon::OutgoingReques
   fail_tcp_request_after(request.timeout, rpc, TcpFailure::kTimeout);
 
   const auto to = node_at(request.to);
+  note_address_used(from, to);
   if (!to) {
     fail_tcp_request_after(draw_latency(), rpc, TcpFailure::kRefused);
     return;
@@ -184,7 +199,7 @@ void SimCluster::send_tcp_request(std::size_t from, const daemon::OutgoingReques
 Duration SimCluster::serve_tcp_request(const std::shared_ptr<TcpRequest>& rpc, std::size_t server,
                                        Bytes& request) {
   const std::size_t client = rpc->client.node;
-  if (!agreement_.have_met(client, server)) {
+  if (!agreement_.have_met(client, server) && names_recipient(request)) {
     record_outages();
     agreement_.note_contact(client, server);
   }

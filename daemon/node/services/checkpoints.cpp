@@ -33,7 +33,8 @@ void Checkpointer::start() {
 Checkpointer::Milestone Checkpointer::milestone() const {
   const sgd::RunState* run = context_.run().state();
   if (run == nullptr) return {};
-  return {run->spec().id, context_.run().phase()};
+  return {run->spec().id, context_.run().phase(),
+          context_.run().lifecycle().has_withdrawn_confirmation()};
 }
 
 void Checkpointer::save_if_run_changed() {

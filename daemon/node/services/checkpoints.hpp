@@ -45,9 +45,9 @@ class Checkpointer {
   [[nodiscard]] std::optional<http::CheckpointInfo> info() const;
 
  private:
-  /// The run and its phase. If either changes, a checkpoint is saved immediately instead of at the
-  /// next interval.
-  using Milestone = std::pair<sgd::RunId, sgd::Phase>;
+  /// The run, its phase, and whether the node has withdrawn a confirmation. If any of these
+  /// changes, a checkpoint is saved immediately instead of at the next interval.
+  using Milestone = std::tuple<sgd::RunId, sgd::Phase, bool>;
   /// Identifies a state by its milestone, its digest and its last exact pass.
   using StateKey = std::tuple<Milestone, std::uint64_t, std::uint64_t>;
 

@@ -120,7 +120,7 @@ class Termination {
   [[nodiscard]] std::vector<PeerId> list_unconfirmed_members(Instant now) const;
   [[nodiscard]] std::size_t count_vouched_members() const;
   [[nodiscard]] Assumed choose_assumption() const;
-  [[nodiscard]] bool has_majority_elsewhere() const;
+  [[nodiscard]] std::set<std::uint64_t> list_undisputed_records() const;
   [[nodiscard]] Confirmation tally_confirmations(Assumed assumed) const;
   [[nodiscard]] bool needs_result(const Peer& peer) const;
 

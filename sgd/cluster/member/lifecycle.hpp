@@ -126,6 +126,8 @@ class Lifecycle {
   void abandon_record(Instant now);
   /// Records that the local state matches the final record. kStopped → kConfirmed.
   void confirm(Instant now, RunOutbox& out);
+  /// Records that the process whose checkpoint this member resumes had withdrawn a confirmation.
+  void note_withdrawn_confirmation() { has_withdrawn_confirmation_ = true; }
   /// Finishes the run. kConfirmed → kDone.
   void finish(Instant now, RunOutbox& out);
 

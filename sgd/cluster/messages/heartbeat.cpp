@@ -59,7 +59,8 @@ static void code(Codec& codec, WaitingSection& waiting) {
 static void code(Codec& codec, RunningSection& running) {
   codec.fixed(running.origin, running.applied_hash, running.digest);
   codec.flags(running.has_workers, running.lacks_memory, running.awaits_download,
-              running.rate_limit, running.is_slow, running.is_stalled, running.is_idle);
+              running.rate_limit, running.is_slow, running.is_stalled, running.is_idle,
+              running.has_withdrawn_confirmation);
   if (running.rate_limit) codec.fixed(*running.rate_limit);
   codec.counter(running.updates, running.last_seq, running.rate, running.speed, running.first_epoch,
                 running.history_size);
@@ -71,7 +72,7 @@ static void code(Codec& codec, RunningSection& running) {
 static void code(Codec& codec, EndingSection& ending) {
   code(codec, ending.stop);
   codec.flags(ending.is_barrier_complete, ending.is_refinement_cancelled, ending.has_reached_goal,
-              ending.has_withdrawn_confirmation, ending.may_differ);
+              ending.may_differ);
   codec.counter(ending.refinement_pass, ending.saved_pass, ending.led_pass,
                 ending.confirmed_members);
   codec.fixed(ending.final_record_id);

@@ -107,6 +107,8 @@ struct RunningSection {
   /// Coverage::awaits_download().
   bool awaits_download = false;
   bool is_idle = false;  ///< True if the sender waits for others to finish the epoch.
+  /// True if the sender has given up a record; see Lifecycle::has_withdrawn_confirmation().
+  bool has_withdrawn_confirmation = false;
   /// The number of updates applied to the sender's replica, including other members' updates.
   std::uint64_t updates = 0;
   std::uint64_t last_seq = 0;  ///< The sequence number of the sender's last delta.
@@ -137,8 +139,6 @@ struct EndingSection {
   bool is_refinement_cancelled = false;
   /// True if the sender has confirmed a result for which has_reached_goal() is true.
   bool has_reached_goal = false;
-  /// True if the sender has given up a record; see Lifecycle::has_withdrawn_confirmation().
-  bool has_withdrawn_confirmation = false;
   /// True if the sender has finished with a warning; see Confirmation::may_differ.
   bool may_differ = false;
   /// The last refinement pass that the sender worked on; see RefinementProgress::last_pass().

@@ -488,7 +488,7 @@ std::vector<PeerId> Bootstrap::list_job_donors(Instant now) const {
 
 // Returns true if the run of `peer` should become the target, the run whose snapshot this member
 // fetches in order to join. `current` is this member's present run, or null. RunPriority decides
-// alike on all members which of two runs wins.
+// which of two runs wins.
 bool Bootstrap::should_join(const Peer& peer, const RunState* current, Instant now) const {
   const Heartbeat& heartbeat = peer.heartbeat;
   const Lifecycle& lifecycle = local_.lifecycle();

@@ -19,7 +19,8 @@ RunPriority::RunPriority(const LocalMember& local, const RunState& own)
       has_reached_goal(
           phase >= Phase::kConfirmed &&
           sgd::has_reached_goal(own.spec(), local.lifecycle().final_record()->run_end())) {
-  // Otherwise a member would go back and forth between two runs that both have a finished member.
+  // A run counts as exported if any of its members has finished. Otherwise a member would go back
+  // and forth between two runs that both have a finished member.
   const auto is_done = [](const Peer& peer) { return peer.heartbeat.phase == Phase::kDone; };
   if (phase == Phase::kConfirmed && local.peers().any_in_run(is_done)) phase = Phase::kDone;
 }

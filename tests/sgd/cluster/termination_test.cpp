@@ -27,11 +27,13 @@ struct ConfirmedMember : ToyCluster {
     local.lifecycle().confirm(now, out);
   }
   /// Delivers a heartbeat in which `member` confirms the record. `ending` provides the other
-  /// fields.
-  void hear(PeerId member, Phase phase, EndingSection ending = {}) {
-    ending.final_record_id = local.lifecycle().final_record().value().id();
+  /// fields, and may name another record.
+  void hear(PeerId member, Phase phase, EndingSection ending = {}, bool has_changed = false) {
+    if (ending.final_record_id == 0)
+      ending.final_record_id = local.lifecycle().final_record()->id();
     send_heartbeat(member, [&](Heartbeat& heartbeat) {
       set_phase(heartbeat, phase);
+      heartbeat.running->has_withdrawn_confirmation = has_changed;
       heartbeat.ending = ending;
     });
   }
@@ -41,8 +43,6 @@ struct ConfirmedMember : ToyCluster {
     return termination.confirmation().may_differ;
   }
 };
-
-const EndingSection kChanged{.has_withdrawn_confirmation = true};
 
 }  // namespace
 
@@ -104,7 +104,7 @@ BOOST_AUTO_TEST_CASE(a_member_that_has_changed_its_record_counts_against_the_new
   for (const unsigned changed : {1U, 2U}) {
     ConfirmedMember member({12, 13, 14, 15});  // Member 15 is lost.
     for (const unsigned id : {12U, 13U, 14U}) {
-      member.hear(PeerId(id), Phase::kConfirmed, id < 12 + changed ? kChanged : EndingSection());
+      member.hear(PeerId(id), Phase::kConfirmed, {}, /*has_changed=*/id < 12 + changed);
     }
     BOOST_TEST(member.warns() == (changed == 2));
     BOOST_TEST(member.termination.confirmation().confirmed == 4U);
@@ -114,7 +114,7 @@ BOOST_AUTO_TEST_CASE(a_member_that_has_changed_its_record_counts_against_the_new
 BOOST_AUTO_TEST_CASE(changed_records_cause_no_warning_if_no_member_is_lost) {
   ConfirmedMember member({12});
   member.change_record();
-  member.hear(12, Phase::kConfirmed, kChanged);
+  member.hear(12, Phase::kConfirmed, {}, /*has_changed=*/true);
   BOOST_TEST(!member.termination.await_confirmations(member.now, member.out));
   BOOST_TEST(!member.termination.confirmation().may_differ);
 }
@@ -133,6 +133,17 @@ BOOST_AUTO_TEST_CASE(a_member_that_has_changed_its_record_leaves_the_count_to_an
   }
 }
 
+BOOST_AUTO_TEST_CASE(a_majority_warns_if_a_member_has_finished_with_another_record_and_did_not) {
+  for (const bool has_warned : {false, true}) {
+    ConfirmedMember member({12, 13, 14});
+    member.hear(12, Phase::kDone);
+    member.hear(13, Phase::kDone);
+    member.hear(14, Phase::kDone, {.may_differ = has_warned, .final_record_id = 77});
+    BOOST_TEST(member.warns() == !has_warned);
+    BOOST_TEST(member.termination.confirmation().lost == std::vector<std::string>{"node14"});
+  }
+}
+
 // The finished member may warn because the two silent members have changed their record.
 BOOST_AUTO_TEST_CASE(a_finished_member_that_warns_cannot_vouch_for_a_majority) {
   ConfirmedMember member({12, 13, 14, 15});
@@ -147,7 +158,7 @@ BOOST_AUTO_TEST_CASE(a_member_that_leaves_still_counts_if_it_has_withdrawn_a_con
     ConfirmedMember member({12});
     member.send_heartbeat(12, [&](Heartbeat& heartbeat) {
       set_phase(heartbeat, Phase::kStopped);
-      heartbeat.ending->has_withdrawn_confirmation = has_withdrawn;
+      heartbeat.running->has_withdrawn_confirmation = has_withdrawn;
       heartbeat.is_leaving = true;
     });
     BOOST_TEST(member.warns() == has_withdrawn);
