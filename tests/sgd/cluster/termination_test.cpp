@@ -133,6 +133,16 @@ BOOST_AUTO_TEST_CASE(a_member_that_has_changed_its_record_leaves_the_count_to_an
   }
 }
 
+BOOST_AUTO_TEST_CASE(a_member_that_would_warn_after_a_withdrawal_waits_for_another_count) {
+  ConfirmedMember member({12, 13});
+  member.add_members({12});  // Member 13 is unreachable from here, but not from member 12.
+  member.hear(12, Phase::kConfirmed, {}, /*has_changed=*/true);
+  BOOST_TEST(member.termination.await_confirmations(member.now, member.out).has_value());
+
+  member.hear(12, Phase::kDone, {}, /*has_changed=*/true);
+  BOOST_TEST(!member.warns());
+}
+
 BOOST_AUTO_TEST_CASE(a_majority_warns_if_a_member_has_finished_with_another_record_and_did_not) {
   for (const bool has_warned : {false, true}) {
     ConfirmedMember member({12, 13, 14});
