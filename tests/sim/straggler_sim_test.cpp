@@ -136,6 +136,27 @@ BOOST_AUTO_TEST_CASE(a_slow_coordinator_steps_down_during_sgd_and_keeps_replicat
   });
 }
 
+// Each batch of the slow member lasts for many rounds, in which the coordinator has no rows.
+BOOST_AUTO_TEST_CASE(a_coordinator_that_waits_for_late_members_does_not_flood_them_with_commits) {
+  SimOptions options = make_split_job();
+  options.expect = 2;
+  options.rows = 2'000;
+  options.epochs = 1'000;
+  options.updates_per_second = 100'000;
+  options.is_sync = true;
+  StartedCluster cluster(options);
+  train_for(cluster, 500ms);
+  const std::size_t coordinator = cluster.round_coordinator().value();
+  cluster.node(1 - coordinator).speed = 0.001;
+
+  const auto count_commits = [&] {
+    return find_rounds(cluster.run(coordinator))->last_commit().number;
+  };
+  const std::uint64_t before = count_commits();
+  cluster.run_for(1s);
+  BOOST_TEST(count_commits() - before < 100U);
+}
+
 BOOST_AUTO_TEST_CASE(a_member_at_half_speed_keeps_its_rows) {
   check_keeps_rows(make_split_job(), [](SimCluster& cluster) { cluster.node(0).speed = 0.5; });
 }

@@ -159,8 +159,9 @@ bool Rounds::on_datagram(PeerId from, std::span<const std::byte> payload, Instan
 /// commit, and `incoming_` holds a newer commit until it can be applied.
 void Rounds::on_commit(PeerId from, RoundCommit commit, Instant now, RunOutbox& out) {
   if (commit_.is_newer_than(commit)) {
-    // The sender may be an old coordinator that was cut off or paused. Tell it of its successor.
-    send_commit(std::array{from}, out);
+    // The sender may be an old coordinator that was cut off or paused. Tell it of its successor. A
+    // commit that was merely reordered needs no response, which could be outdated in turn.
+    if (commit.coordinator() != commit_.coordinator()) send_commit(std::array{from}, out);
     return;
   }
   if (!commit.is_newer_than(newest())) return;
@@ -698,13 +699,18 @@ RoundCommit Rounds::build_next_commit() const {
 }
 
 /// Returns true if `next` changes the roster, includes new work, or starts the training.
-bool Rounds::is_worth_committing(const RoundCommit& next) const {
+bool Rounds::is_worth_committing(const RoundCommit& next, Instant now) const {
   const auto is_same_role = [](const RosterEntry& a, const RosterEntry& b) {
     return a.origin == b.origin && a.is_trainer == b.is_trainer;
   };
-  const auto has_new_work = [this](const RosterEntry& entry) {
+
+  // A timed round without deltas lasts for its full time. Otherwise a coordinator that has no rows,
+  // and awaits no other member, would commit empty rounds as fast as it can.
+  const bool may_be_empty =
+      options_.is_reproducible || !is_training() || now - timing_.opened_at >= round_time();
+  const auto has_new_work = [&](const RosterEntry& entry) {
     return entry.last_seq > replica_.last_committed_seq(entry.origin) ||
-           has_contribution(entry.origin);
+           (may_be_empty && has_contribution(entry.origin));
   };
 
   const bool changes_roster = !std::ranges::equal(next.roster, commit_.roster, is_same_role);
@@ -727,7 +733,7 @@ void Rounds::commit_round_if_due(Instant now, RunOutbox& out) {
   const bool has_timed_out = now - timing_.opened_at > timeouts_.extended(kFirstRoundTimeout);
   next.has_started = commit_.has_started || has_initial_members || has_timed_out;
 
-  if (is_worth_committing(next)) commit_round(std::move(next), now, out);
+  if (is_worth_committing(next, now)) commit_round(std::move(next), now, out);
 }
 
 /// Marks the live trainers that have missed the open round as late, so that the next round does not

@@ -73,9 +73,10 @@ struct RoundCounters {
 /// their commits can be merged. A coordinator hands over voluntarily if it is leaving, is much
 /// slower than most members, or receives their reports but not their deltas.
 ///
-/// Members route around broken links. A member that receives an outdated commit responds with its
-/// newest commit. If a member's contribution remains uncommitted, it also sends its report to each
-/// of the other members in turn, and they relay the report to the coordinator.
+/// Members route around broken links. A member that receives an outdated commit of another
+/// coordinator responds with its newest commit. If a member's contribution remains uncommitted, it
+/// also sends its report to each of the other members in turn, and they relay the report to the
+/// coordinator.
 ///
 /// Events: RoundCommitted whenever an applied commit advances the round, CoordinatorChanged,
 /// CoordinatorLost, and FellBehind if a commit includes deltas that are no longer in the log.
@@ -240,7 +241,7 @@ class Rounds {
   [[nodiscard]] bool can_end_round(Instant now) const;
   void add_to_roster(RosterEntry entry, RoundCommit& next) const;
   [[nodiscard]] RoundCommit build_next_commit() const;
-  [[nodiscard]] bool is_worth_committing(const RoundCommit& next) const;
+  [[nodiscard]] bool is_worth_committing(const RoundCommit& next, Instant now) const;
   void commit_round_if_due(Instant now, RunOutbox& out);
   [[nodiscard]] std::uint64_t mark_stragglers();
   [[nodiscard]] Duration adapt_round_time(bool has_stragglers, Instant now);

@@ -472,6 +472,7 @@ BOOST_AUTO_TEST_CASE(a_thousand_members_join_at_once_and_complete_rounds) {
   BOOST_TEST_REQUIRE(rounds.last_commit().has_started);
   const std::uint64_t round = rounds.last_commit().round;
   for (std::uint64_t next = round + 1; next <= round + 3; ++next) {
+    now += rounds.round_time();
     rounds.on_contributed(next, now, out);
     BOOST_TEST(rounds.last_commit().round == next - 1);
     report_all(next);
