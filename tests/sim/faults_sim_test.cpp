@@ -122,6 +122,77 @@ struct FaultInjector {
     cluster.node(victim).tcp_delay = milliseconds(random_below(2) * random_below(1'200));
   }
 
+  /// Returns the options of an endless run with --split. Its epochs take from a few milliseconds to
+  /// many seconds. The rows may differ in cost, and the CPUs may run in bursts.
+  SimOptions draw_split_job() {
+    SimOptions options = random_below(4) == 0 ? bad_network() : SimOptions{.seed = seed};
+    options.is_split = true;
+    options.epochs = 1e6;
+    options.expect = static_cast<std::uint32_t>(2 + random_below(5));
+    options.text_segments = random_below(2) == 0 ? 40 : options.expect + 2;
+    options.rows = 1'000U << (2 * random_below(3));
+    options.gradients_per_row = 0.01;
+    options.updates_per_second = random_below(2) == 0 ? 2'000 : 20'000;
+    if (random_below(3) == 0) options.long_row_factor = 10;
+    if (random_below(2) == 0) {  // One node would need up to 30 s for all rows.
+      options.reading_time_per_row =
+          std::chrono::microseconds(random_below(30'000'000 / options.rows));
+    }
+    if (random_below(3) == 0) {
+      options.cpu_quota = 0.1 + 0.05 * static_cast<double>(random_below(4));
+      options.updates_per_second = 100'000;
+      options.reading_time_per_row /= 10;
+      options.limits.cpu = CpuCosts::typical();
+    }
+    return options;
+  }
+
+  /// Slows down the CPU or the link of `victim` for up to 20 s.
+  void cause_hiccup(SimCluster& cluster, std::size_t victim) {
+    SimNode& node = cluster.node(victim);
+    const double factor = 1 / static_cast<double>(2 + random_below(12));
+    if (random_below(4) == 0) {
+      node.link_bytes_per_second = 5e4 * factor;
+    } else if (node.cpu_quota) {
+      *node.cpu_quota *= factor;
+    } else {
+      node.speed = factor;
+    }
+
+    cluster.run_for(milliseconds(random_below(20'000)));
+    node.link_bytes_per_second.reset();
+    node.cpu_quota = cluster.options().cpu_quota;
+    node.speed = 1;
+  }
+
+  /// Injects a hiccup, or one of the events after which a healthy node may seem slow.
+  void disturb(SimCluster& cluster) {
+    const auto up = cluster.up_nodes();
+    const std::size_t victim = up[random_below(up.size())];
+    const std::size_t other = up.front() == victim ? up.back() : up.front();
+    switch (random_below(6)) {
+      case 0:  // A supervisor restarts the node, which must parse its rows again.
+        cluster.crash(victim);
+        cluster.run_for(milliseconds(random_below(10'000)));
+        cluster.start_process(
+            make_process(cluster.options(), cluster.node(victim).process.address,
+                         {cluster.node(other).process.address}, /*has_data=*/true),
+            std::nullopt);
+        break;
+      case 1:
+        if (up.size() > 2) cluster.crash(victim);
+        break;
+      case 2:
+        cluster.start({cluster.node(victim).process.address});
+        break;
+      case 3:
+        cluster.stall(victim, milliseconds(random_below(4000)));
+        break;
+      default:
+        cause_hiccup(cluster, victim);
+    }
+  }
+
   /// Drops the datagrams to or from `victim` for a while, often long enough to exclude that node.
   void block_udp_one_way(SimCluster& cluster, std::size_t victim) {
     const bool is_inbound = random_below(2) == 0;
@@ -324,6 +395,33 @@ BOOST_AUTO_TEST_CASE(in_every_split_seed_with_slow_nodes_connected_nodes_end_wit
     faults.inject(cluster);
     repair_as_operator(cluster);
     return require_agreement(cluster);
+  });
+}
+
+// StandbyCheck applies the rules. Even seeds are synchronous.
+BOOST_AUTO_TEST_CASE(in_every_seed_only_an_impaired_node_goes_on_standby_and_only_for_a_while) {
+  for_each_seed(seeds_to_run(100), [](FaultInjector& faults) {
+    SimOptions options = faults.draw_split_job();
+    options.is_sync = faults.seed % 2 == 0;
+    StartedCluster cluster(options);
+    for (std::uint64_t count = faults.random_below(4); count > 0; --count) {
+      require_within(cluster, 120s, [&] { return cluster.all_training(); });
+      cluster.run_for(milliseconds(faults.random_below(5'000)));
+      ++faults.statistics.faults;
+      ++faults.statistics.early_faults;
+      faults.disturb(cluster);
+    }
+
+    // In the end, all nodes train, and go on doing so.
+    const auto is_on_standby = [&](std::size_t node) {
+      return cluster.run(node).joined()->coverage().is_on_standby();
+    };
+    BOOST_TEST(cluster.run_until(
+        [&] { return cluster.all_training() && !cluster.find(is_on_standby); }, 130s));
+    cluster.run_for(15s);
+    cluster.request_stop(cluster.up_nodes().front());
+    require_consistent_result(cluster, 120s);
+    return true;
   });
 }
 

@@ -4,6 +4,7 @@
 #include <bit>
 #include <map>
 #include <memory>
+#include <ranges>
 #include <span>
 #include <utility>
 
@@ -75,14 +76,6 @@ sgd::RowBatch read_rows(const SimFile& file, std::uint64_t first, std::uint64_t 
   return data;
 }
 
-/// Returns the rows of a segment. The boundaries grow quadratically, so that segments differ in
-/// size.
-sgd::RowSpan locate_segment(const SimFiles& files, std::uint64_t index) {
-  const std::uint64_t count = files.text_segments;
-  const auto first_row = [&](std::uint64_t i) { return files.train->rows * i * i / count / count; };
-  return {first_row(index), first_row(index + 1)};
-}
-
 sgd::DataSummary summarize_batches(const SimFile& file, std::span<const sgd::RowBatch> batches,
                                    double share) {
   const auto kind =
@@ -126,6 +119,20 @@ std::optional<sgd::TrainingRows> encode_file(const SimFile& file, sgd::DataSplit
 }
 
 }  // namespace
+
+// The boundaries grow quadratically, so that segments differ in size.
+sgd::RowSpan locate_segment(const SimFiles& files, std::uint64_t index) {
+  const std::uint64_t count = files.text_segments;
+  const auto first_row = [&](std::uint64_t i) { return files.train->rows * i * i / count / count; };
+  return {first_row(index), first_row(index + 1)};
+}
+
+std::uint32_t find_segment(const SimFiles& files, std::uint64_t row) {
+  const auto ends_before = [&](std::uint32_t index) {
+    return locate_segment(files, index + 1).first <= row;
+  };
+  return *std::ranges::partition_point(std::views::iota(0U, files.text_segments), ends_before);
+}
 
 SimData::SimData(const SimFiles& files, const sgd::RunSettings& settings) : files_(files) {
   if (!files.train) return;

@@ -49,6 +49,11 @@ struct SimFiles {
   std::uint32_t text_segments = 0;  ///< The segments of text under --split, or 0 to read all rows.
 };
 
+/// Returns the training rows of the segment `index`.
+[[nodiscard]] sgd::RowSpan locate_segment(const SimFiles& files, std::uint64_t index);
+/// Returns the index of the segment that contains the training row `row`.
+[[nodiscard]] std::uint32_t find_segment(const SimFiles& files, std::uint64_t row);
+
 /// Holds the rows of one process, as daemon::DataLoader does. Only the reading is simulated: the
 /// production code prepares, summarizes and converts the rows.
 ///

@@ -57,6 +57,20 @@ void SimCluster::record_outages() {
   });
 }
 
+bool SimCluster::has_cut_link(std::size_t index) const {
+  const auto has_this_end = [own = address(index)](const auto& link) {
+    return link.first == own || link.second == own;
+  };
+  return std::ranges::any_of(cuts_, has_this_end) || std::ranges::any_of(udp_cuts_, has_this_end) ||
+         tcp_blocked_.contains(address(index));
+}
+
+Limits SimCluster::find_limits(std::size_t index) const {
+  Limits limits = options_.limits;
+  if (const auto& own = nodes_[index].link_bytes_per_second) limits.link_bytes_per_second = own;
+  return limits;
+}
+
 void SimCluster::note_address_used(std::size_t from, std::optional<std::size_t> to) {
   if (!to || agreement_.are_acquainted(from, *to)) return;
   record_outages();
@@ -105,7 +119,7 @@ void SimCluster::send_datagram(std::size_t from, const daemon::OutgoingDatagrams
   }
 
   const auto departure =
-      hosts_[from].uplink.send_datagram(content.size(), sent_at, options_.limits);
+      hosts_[from].uplink.send_datagram(content.size(), sent_at, find_limits(from));
   if (!departure) {
     ++drops_.link;
     return;
@@ -129,7 +143,7 @@ void SimCluster::send_datagram(std::size_t from, const daemon::OutgoingDatagrams
 
 void SimCluster::cross_downlink(std::size_t to, bool is_data, Datagram datagram) {
   const auto arrival =
-      hosts_[to].downlink.send_datagram(datagram.bytes.size(), now(), options_.limits);
+      hosts_[to].downlink.send_datagram(datagram.bytes.size(), now(), find_limits(to));
   if (!arrival) {
     ++drops_.link;
   } else if (*arrival == now()) {
@@ -237,10 +251,10 @@ Duration SimCluster::serve_tcp_request(const std::shared_ptr<TcpRequest>& rpc, s
 void SimCluster::send_tcp_message(std::size_t from, std::size_t to, std::size_t bytes,
                                   Duration delay, std::function<void()> on_arrival) {
   delay += node(from).tcp_delay + node(to).tcp_delay;
-  const Instant departure = hosts_[from].uplink.send_tcp_message(bytes, now(), options_.limits);
+  const Instant departure = hosts_[from].uplink.send_tcp_message(bytes, now(), find_limits(from));
   schedule(
       departure - now() + delay, [this, to, bytes, on_arrival = std::move(on_arrival)]() mutable {
-        const Instant arrival = hosts_[to].downlink.send_tcp_message(bytes, now(), options_.limits);
+        const Instant arrival = hosts_[to].downlink.send_tcp_message(bytes, now(), find_limits(to));
         schedule(arrival - now(), std::move(on_arrival));
       });
 }

@@ -1,6 +1,7 @@
 #include "tests/sim/sim_node.hpp"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "daemon/os/exit_code.hpp"
@@ -94,8 +95,11 @@ SimNode::SimNode(const SimOptions& options, SimProcess started, std::mt19937_64&
       started_at(now),
       core(make_core_options(options, process, random, now), now),
       speed(process.address < options.slow_nodes ? 0.25 : 1),
+      cpu_quota(options.cpu_quota),
       options_(options),
-      random_(random) {}
+      random_(random),
+      // The periods of different machines are not aligned.
+      quota_(now + std::chrono::milliseconds(37 * process.address) % CpuQuota::kPeriod) {}
 
 sgd::LocalData SimNode::describe_data() const {
   sgd::LocalData description = data.description();
@@ -185,10 +189,48 @@ Instant SimNode::next_deadline() const {
 
 std::optional<Duration> SimNode::step_worker() {
   if (!session_) return std::nullopt;
-  return session_->step(speed * options_.updates_per_second, [this](sgd::RowRange rows) {
+
+  const auto find_time = [this](sgd::RowRange rows) {
+    return std::chrono::ceil<Duration>(find_training_time(rows) / speed);
+  };
+  return session_->step(/*hangs=*/speed == 0, find_time, [this](sgd::RowRange rows) {
     trained_updates += rows.count;
     for (std::uint32_t i = 0; i < rows.count; ++i) ++row_counts[rows.first + i];
   });
+}
+
+std::chrono::duration<double> SimNode::find_training_time(sgd::RowRange rows) {
+  const std::chrono::duration<double> time(rows.count * find_row_length(rows) /
+                                           options_.updates_per_second);
+  if (data.files().text_segments == 0) return time;
+  return time + read_segments(std::array{find_segment(data.files(), rows.first)});
+}
+
+std::uint32_t SimNode::find_row_length(sgd::RowRange rows) const {
+  const bool is_long =
+      data.files().text_segments > 0 && find_segment(data.files(), rows.first) % 3 == 2;
+  return is_long ? options_.long_row_factor : 1;
+}
+
+Duration SimNode::read_segments(std::span<const std::uint32_t> segments) {
+  std::uint64_t rows = 0;
+  for (const std::uint32_t index : segments) {
+    const bool is_new = parsed_segments_.insert(index).second;
+    if (is_new) rows += locate_segment(data.files(), index).count();
+  }
+  return options_.reading_time_per_row * static_cast<Duration::rep>(rows);
+}
+
+std::optional<Duration> SimNode::run_within_quota(FunctionRef<std::optional<Duration>()> step,
+                                                  Instant now) {
+  if (!cpu_quota) return step();
+  if (const Duration delay = quota_.find_delay(*cpu_quota, now); delay > Duration::zero()) {
+    return delay;
+  }
+
+  const std::optional<Duration> cost = step();
+  quota_.charge(cost.value_or(Duration::zero()));
+  return cost;
 }
 
 // ── Invariants ──
@@ -197,6 +239,24 @@ void SimNode::require(bool condition, const char* violation) {
   if (!condition && std::ranges::count(violations, violation) == 0) {
     violations.emplace_back(violation);
   }
+}
+
+bool SimNode::is_impaired(Instant now) const {
+  const bool has_slow_cpu = speed < 1 || network_slowdown > 1 || cpu_quota != options_.cpu_quota;
+  // A node has no steps during a stall, so the stall counts for a moment longer.
+  const bool has_stalled = now < stalled_until + CpuQuota::kPeriod;
+  return has_slow_cpu || has_stalled || link_bytes_per_second || tcp_delay > Duration::zero();
+}
+
+void SimNode::check_standby(bool has_cut_link, Instant now) {
+  const sgd::ActiveRun* run = core.run().joined();
+  if (run == nullptr) return;
+
+  const char* violation = standby_check_.observe({.is_impaired = has_cut_link || is_impaired(now),
+                                                  .is_on_standby = run->coverage().is_on_standby(),
+                                                  .is_in_sgd = !core.run().stop_order()},
+                                                 now);
+  require(violation == nullptr, violation);
 }
 
 bool SimNode::check_progress() {

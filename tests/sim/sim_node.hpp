@@ -6,6 +6,8 @@
 #include <map>
 #include <optional>
 #include <random>
+#include <set>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -13,6 +15,8 @@
 #include "tests/sim/sim_data.hpp"
 #include "tests/sim/sim_resources.hpp"
 #include "tests/sim/sim_session.hpp"
+#include "tests/sim/standby_check.hpp"
+#include "tests/support/function_ref.hpp"
 
 namespace hogwild::sim {
 
@@ -62,6 +66,12 @@ struct SimOptions {
   bool is_regression = false;       ///< `--loss squared`
   /// The segments under `--split`, or 0 for a pipe, of which each node reads all rows.
   std::uint32_t text_segments = 0;
+  /// The rows of every third segment have this many times the nonzeros, and take that much longer.
+  std::uint32_t long_row_factor = 1;
+  /// The CPU time to parse one row. A process parses a segment when it first needs it.
+  std::chrono::microseconds reading_time_per_row{0};
+  /// The cores that each process may use, in bursts; see CpuQuota. By default there is no quota.
+  std::optional<double> cpu_quota{};
   bool defines_job = false;  ///< True to give `--expect` to every process with seeds.
   std::chrono::milliseconds layout_time{0};  ///< Node n takes n times this to lay out its shard.
   std::chrono::milliseconds loss_interval{200};
@@ -162,6 +172,13 @@ class SimNode {
   /// Runs one step of the worker thread; see Scheduler::Step.
   [[nodiscard]] std::optional<Duration> step_worker();
   [[nodiscard]] bool worker_has_work() const { return session_ && session_->has_work(); }
+  /// Returns the time to parse the `segments`, unless this process has parsed them before.
+  [[nodiscard]] Duration read_segments(std::span<const std::uint32_t> segments);
+  /// Runs `step` on one of the node's threads, unless the CPU quota delays it; see Scheduler::Step.
+  [[nodiscard]] std::optional<Duration> run_within_quota(
+      FunctionRef<std::optional<Duration>()> step, Instant now);
+  /// Applies StandbyCheck. `has_cut_link` is true if traffic from or to this node is dropped.
+  void check_standby(bool has_cut_link, Instant now);
   /// Records a violation if the phase, the round or the commit number has decreased within a run.
   /// Returns true if the node has entered a new round.
   bool check_progress();
@@ -175,6 +192,8 @@ class SimNode {
   bool is_up = true;
   int network_slowdown = 1;  ///< Multiplies the CpuCosts of this node's network thread.
   double speed = 1;  ///< Scales the worker's speed. At 0 the worker hangs, but the node responds.
+  std::optional<double> cpu_quota;              ///< Starts as SimOptions::cpu_quota.
+  std::optional<double> link_bytes_per_second;  ///< If set, replaces the value in Limits.
   Instant stalled_until{};
   bool is_disk_full = false;   ///< True if downloads cannot be stored.
   bool hangs_in_sums = false;  ///< True if the node responds, but never completes a sum.
@@ -203,12 +222,20 @@ class SimNode {
 
   /// Records `violation`, at most once, if `condition` is false.
   void require(bool condition, const char* violation);
+  [[nodiscard]] bool is_impaired(Instant now) const;
+  /// Returns the time that the worker needs for `rows`, at a `speed` of 1.
+  [[nodiscard]] std::chrono::duration<double> find_training_time(sgd::RowRange rows);
+  /// Returns the nonzeros of each of the `rows`, relative to a short row.
+  [[nodiscard]] std::uint32_t find_row_length(sgd::RowRange rows) const;
 
   const SimOptions& options_;
   std::mt19937_64& random_;
   std::optional<SimSession> session_;
   Instant next_drive_at_{};
   Progress progress_;
+  std::set<std::uint32_t> parsed_segments_;
+  CpuQuota quota_;
+  StandbyCheck standby_check_;
 };
 
 }  // namespace hogwild::sim

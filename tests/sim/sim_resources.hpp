@@ -186,6 +186,29 @@ class Scheduler {
   std::size_t busy_cores_ = 0;
 };
 
+/// The CPU quota of one process, as under Linux's CFS bandwidth control. All threads run at full
+/// speed until they have used up the quota of the current period, and then stop until it ends.
+class CpuQuota {
+ public:
+  static constexpr std::chrono::milliseconds kPeriod{100};
+
+  /// `period_end` is the end of the first period.
+  explicit CpuQuota(Instant period_end) : period_end_(period_end) {}
+
+  /// Returns for how long a process with a quota of `cores` must stop before its next step.
+  [[nodiscard]] Duration find_delay(double cores, Instant now) {
+    const auto quota = std::chrono::ceil<Duration>(cores * kPeriod);
+    for (; period_end_ <= now; period_end_ += kPeriod) used_ -= std::min(used_, quota);
+    return used_ < quota ? Duration::zero() : period_end_ - now;
+  }
+  /// Records a step. If it exceeds the quota, the following periods pay for the rest.
+  void charge(Duration cpu_time) { used_ += cpu_time; }
+
+ private:
+  Instant period_end_;
+  Duration used_{0};
+};
+
 /// One direction of a node's link: a drop-tail queue in front of a wire with limited capacity.
 class Link {
  public:

@@ -40,9 +40,9 @@ class SimSession {
   }
 
   /// Trains on the rows that the previous step took, passes them to `on_trained`, and takes the
-  /// next rows. Returns the time that the new rows take, or std::nullopt if the worker parks or
-  /// exits. A worker with a rate of 0 hangs until it is stopped.
-  std::optional<Duration> step(double rows_per_second, const auto& on_trained) {
+  /// next rows. Returns `find_time` for the new rows, or std::nullopt if the worker parks or exits.
+  /// A worker that `hangs` takes no rows until it is stopped.
+  std::optional<Duration> step(bool hangs, const auto& find_time, const auto& on_trained) {
     if (const auto rows = std::exchange(current_, std::nullopt)) {
       if (learner_) {
         learner_->train_rows(*rows);
@@ -51,12 +51,9 @@ class SimSession {
       }
       on_trained(*rows);
     }
-    if (has_exited_ || (rows_per_second == 0 && !channel.queue.is_stopped())) return std::nullopt;
+    if (has_exited_ || (hangs && !channel.queue.is_stopped())) return std::nullopt;
     current_ = channel.barrier ? take_from_barrier() : take_from_queue();
-    if (current_) {
-      return std::chrono::ceil<Duration>(
-          std::chrono::duration<double>(current_->count / rows_per_second));
-    }
+    if (current_) return find_time(*current_);
     has_exited_ = channel.queue.is_stopped();
     if (has_exited_ && learner_) learner_->merge_remaining();
     if (has_exited_) channel.control.wake();
