@@ -25,9 +25,14 @@ void OutageLog::record_until(Instant now, const std::vector<std::size_t>& nodes,
   const auto record_outage = [&](const Pair& pair) {
     Outage& outage = outages_[pair];
     if (since - outage.end > kMaxRecoveryTime) outage.length = {};
+    const bool was_long = outage.length >= kMinOutage;
     outage.length += now - since;
     outage.end = now;
-    if (outage.length >= kMinOutage) long_outages_[pair] = now;
+    if (was_long) {
+      long_outages_[pair].end = now;
+    } else if (outage.length >= kMinOutage) {
+      long_outages_[pair] = {.long_since = now - (outage.length - kMinOutage), .end = now};
+    }
   };
 
   // Take one connected group after the other out of `remaining`, by a breadth-first search.
@@ -89,15 +94,15 @@ bool AgreementCheck::were_apart(const ExportedResult& first, const ExportedResul
   const Instant earliest_end = (must_pass_on ? second.at : first.at) - kMaxRecoveryTime;
 
   return std::ranges::any_of(outages_.long_outages(), [&](const auto& outage) {
-    const auto& [pair, end] = outage;
-    // A process that starts after an outage may join either side.
+    const auto& [pair, times] = outage;
+    // A process that starts once the sides have given each other up may join either side.
     const auto is_on_side = [&](std::size_t node, std::size_t side) {
-      return node == side || nodes_[node].started_at >= end;
+      return node == side || nodes_[node].started_at >= times.long_since;
     };
     const auto separates = [&](std::size_t a, std::size_t b) {
       return is_on_side(a, pair.first) && is_on_side(b, pair.second);
     };
-    return end >= earliest_end &&
+    return times.end >= earliest_end &&
            (separates(first.node, second.node) || separates(second.node, first.node));
   });
 }

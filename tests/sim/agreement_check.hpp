@@ -26,14 +26,18 @@ namespace hogwild::sim {
 class OutageLog {
  public:
   using Pair = std::pair<std::size_t, std::size_t>;
+  struct LongOutage {
+    Instant long_since;  ///< When the nodes had been apart for long enough.
+    Instant end;
+  };
 
   /// Records that the `nodes` have been running since the previous call, and that `is_linked(a, b)`
   /// was true in that time for each pair that could exchange messages directly.
   void record_until(Instant now, const std::vector<std::size_t>& nodes,
                     FunctionRef<bool(std::size_t, std::size_t)> is_linked);
   /// Returns the pairs of nodes that have been apart for long enough to declare each other dead,
-  /// each with the end of its last such outage.
-  [[nodiscard]] const std::map<Pair, Instant>& long_outages() const { return long_outages_; }
+  /// each with its last such outage.
+  [[nodiscard]] const std::map<Pair, LongOutage>& long_outages() const { return long_outages_; }
 
  private:
   struct Outage {
@@ -43,7 +47,7 @@ class OutageLog {
 
   Instant recorded_until_{};
   std::map<Pair, Outage> outages_;
-  std::map<Pair, Instant> long_outages_;
+  std::map<Pair, LongOutage> long_outages_;
 };
 
 /// A model that a node has exported.
@@ -62,8 +66,8 @@ class AgreementCheck {
  public:
   // ── The simulator's record. Nodes are numbered in the order of add_node(). ──
   void add_node(Instant now);
-  /// Records that `client` has sent a TCP request to `server`, so that their clusters have met. A
-  /// request that only asks which process has an address does not count.
+  /// Records that `server` has answered a TCP request of `client`, so that their clusters have met.
+  /// A request that only asks which process has an address does not count.
   void note_contact(std::size_t client, std::size_t server);
   /// Records that `from` has addressed a message to `to`, even if the message was lost.
   void note_address_used(std::size_t from, std::size_t to) {

@@ -83,16 +83,16 @@ void finish_minority_and_one_more(SimCluster& cluster, const std::vector<std::si
                                   const std::vector<std::size_t>& minority) {
   cluster.run_for(1s);
   separate(cluster, majority, minority);
-  for (const std::size_t node : majority) cluster.node(node).speed = 0.1;
+  for (const std::size_t node : minority) cluster.node(node).speed = 10;
   require_within(cluster, 200s, [&] {
     return std::ranges::all_of(minority, [&](std::size_t node) { return is_done(cluster, node); });
   });
-  for (const std::size_t node : majority) cluster.node(node).speed = 1;
 
   // The other members of the majority hear no confirmations but that of the first member.
   const std::size_t first = majority.front();
   const std::vector<std::size_t> others(majority.begin() + 1, majority.end());
   require_within(cluster, 200s, [&] { return find_confirmed_record(cluster, first) != 0; });
+  BOOST_TEST_REQUIRE(cluster.run(first).final_record()->coordinator == cluster.peer_id(first));
   cut_udp_among(cluster, others);
   require_within(cluster, 5s, [&] {
     for (const std::size_t node : others) {
@@ -106,6 +106,10 @@ void finish_minority_and_one_more(SimCluster& cluster, const std::vector<std::si
 /// Lets node 0 of seven finish with the confirmations of nodes 1 to 3, and then lets these nodes
 /// meet the nodes 4 to 6, which have finished with another record.
 void change_record_of_majority(SimCluster& cluster) {
+  cluster.start({});
+  cluster.run_for(10ms);  // The oldest node creates the record.
+  while (cluster.size() < 7) cluster.start({0});
+
   finish_minority_and_one_more(cluster, {0, 1, 2, 3}, {4, 5, 6});
   cluster.crash(0);
   cluster.heal();
@@ -167,7 +171,7 @@ BOOST_AUTO_TEST_CASE(a_node_that_returns_from_an_outage_accepts_the_finished_res
       cluster.run_for(1s);
       cluster.partition(0b100);
       cluster.run_for(15s);
-      cluster.stall(2, 10s);  // This pauses its clock for --max-time.
+      cluster.stall(2, 10s);
       if (limit == "request") cluster.request_stop(0);
       require_within(cluster, 9s, [&] { return is_done(cluster, 0) && is_done(cluster, 1); });
 
@@ -305,16 +309,17 @@ BOOST_AUTO_TEST_CASE(a_restarted_node_does_not_count_for_both_sides) {
 // Node 0 finishes as one of a majority. The rest of that majority then accepts the result of the
 // other side, which outnumbers node 0 even without them.
 BOOST_AUTO_TEST_CASE(nodes_that_change_their_confirmed_record_do_not_count_for_both_records) {
-  in_both_modes({.epochs = 60, .expect = 7}, [](SimCluster& cluster) {
+  for (const bool is_sync : {false, true}) {
+    SimCluster cluster({.epochs = 60, .expect = 7, .is_sync = is_sync});
     change_record_of_majority(cluster);
     require_consistent_result(cluster, 60s);
     BOOST_TEST(find_confirmed_record(cluster, 1) != find_confirmed_record(cluster, 0));
     BOOST_TEST(list_warnings(cluster) == "!!!!!!");
-  });
+  }
 }
 
 BOOST_AUTO_TEST_CASE(a_checkpoint_remembers_that_its_node_has_withdrawn_a_confirmation) {
-  StartedCluster cluster({.epochs = 60, .expect = 7});
+  SimCluster cluster({.epochs = 60, .expect = 7});
   change_record_of_majority(cluster);
   require_within(cluster, 10s, [&] {
     return find_confirmed_record(cluster, 1) == find_confirmed_record(cluster, 4);
