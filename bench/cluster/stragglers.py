@@ -9,6 +9,8 @@ later-half       it drops to half of the speed
 later-frozen     it freezes; the reference for the next two cases
 later-twentieth  it drops to a twentieth of the speed
 later-link       its link drops to 500 kbit/s, until the healthy nodes have the model
+later-hiccup     it drops to a twentieth of the speed for ten seconds
+later-bursts     the oldest node, which coordinates, drops to a quarter, and its quota has the usual period of 100 ms
 
 A machine is a process with one worker thread, a CPU quota and a network namespace. The data are Debian's paths.
 The cases take turns, and the table has medians. The time ends when the healthy nodes have the model, and a run fails
@@ -19,6 +21,7 @@ Needs root, Debian 12 among apt's sources, its package iproute2, and: pip instal
 
 import contextlib
 import json
+import math
 import os
 import re
 import signal
@@ -32,12 +35,13 @@ from typing import NamedTuple
 from bench.data.paths import GROUP_COLUMN, path_files
 from bench.harness import RunError, add_jobs, make_parser, print_header, print_row, run, scratch_directory, take_turns
 from bench.harness.groups import POLL_SECONDS, ProcessGroup
-from bench.harness.limits import limit_cpu, limit_running_process
+from bench.harness.limits import CPU_PERIOD_US, limit_cpu, limit_running_process
 from bench.harness.network import Host, create_hosts, limit_link
 
 MACHINES = 4
 SLOW_LINK_BITS_PER_SECOND, FAST_LINK_BITS_PER_SECOND = 500e3, 1e9
 LIMIT_SECONDS = 400
+USUAL_CPU_PERIOD_US = 100_000
 
 
 class Case(NamedTuple):
@@ -48,6 +52,8 @@ class Case(NamedTuple):
     speed: float = 1
     has_slow_link: bool = False
     is_later: bool = False
+    fault_seconds: float = math.inf
+    period_us: int = CPU_PERIOD_US
 
     @property
     def healthy(self) -> list[int]:
@@ -64,6 +70,8 @@ CASES = {
     "later-frozen": Case(victim=MACHINES - 1, speed=0, is_later=True),
     "later-twentieth": Case(victim=MACHINES - 1, speed=0.05, is_later=True),
     "later-link": Case(victim=MACHINES - 1, has_slow_link=True, is_later=True),
+    "later-hiccup": Case(victim=MACHINES - 1, speed=0.05, is_later=True, fault_seconds=10),
+    "later-bursts": Case(victim=0, speed=0.25, is_later=True, period_us=USUAL_CPU_PERIOD_US),
 }
 
 
@@ -90,7 +98,7 @@ def cause_fault(case: Case, pid: int, host: Host, cores: float, resources: conte
     elif case.speed == 0:
         os.kill(pid, signal.SIGSTOP)
     else:
-        resources.enter_context(limit_running_process(pid, case.speed * cores))
+        resources.enter_context(limit_running_process(pid, case.speed * cores, case.period_us))
 
 
 def find_finish_time(log: str) -> float:
@@ -110,12 +118,17 @@ def run_cluster(case: Case, train: Path, options: Namespace) -> ProcessGroup:
 
         group = resources.enter_context(ProcessGroup(commands, Path()))
         awaits_fault, awaits_repair = case.is_later, case.has_slow_link
+        fault_ends_at = math.inf
         while not group.poll():
             if group.seconds > LIMIT_SECONDS:
                 raise RunError(f"{case}: still running after {LIMIT_SECONDS} s")
             if awaits_fault and "event=training_started" in group.read_log(case.victim):
                 awaits_fault = False
                 cause_fault(case, group.find_pid(case.victim), hosts[case.victim], options.cores, resources)
+                fault_ends_at = group.seconds + case.fault_seconds
+            if group.seconds > fault_ends_at and (pid := group.find_pid(case.victim)):
+                fault_ends_at = math.inf
+                resources.enter_context(limit_running_process(pid, options.cores))
             if awaits_repair and all("event=run_finished" in group.read_log(index) for index in case.healthy):
                 awaits_repair = False  # The model would need minutes to pass through the slow link.
                 limit_link(hosts[case.victim], FAST_LINK_BITS_PER_SECOND)
