@@ -172,6 +172,7 @@ void Node::create_core(KeyRing keys) {
   // say how to parse the files, so that node reads its rows only once it knows the job.
   core.run = make_run_options(context_.options);
   core.run.is_known_dead = context_.hooks.is_known_dead;
+  core.run.read_usage = [this] { return services_.trainer.read_usage(); };
   const bool joins_with_own_rows = core.run.brings_rows() && !core.run.defines_job();
   core.run.reads_by_job = joins_with_own_rows && !services_.loader.inputs().loaded;
 

@@ -40,13 +40,17 @@ double read_cpu_quota(const std::filesystem::path& group) {
 
 }  // namespace
 
-unsigned available_cpu_count(const std::filesystem::path& root) {
+double read_cpu_limit(const std::filesystem::path& root) {
   const auto affinity_count = static_cast<unsigned>(affinity_cpus().size());
   double cpus = affinity_count > 0 ? affinity_count : std::thread::hardware_concurrency();
   for (const auto& group : cgroup_directories(root, "cpu")) {
     cpus = std::min(cpus, read_cpu_quota(group));
   }
-  return std::max(static_cast<unsigned>(cpus), 1U);
+  return cpus;
+}
+
+unsigned available_cpu_count(const std::filesystem::path& root) {
+  return std::max(static_cast<unsigned>(read_cpu_limit(root)), 1U);
 }
 
 std::vector<unsigned> select_cpus_for_pinning(Pinning pinning, unsigned workers) {

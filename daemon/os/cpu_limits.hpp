@@ -7,11 +7,11 @@
 
 namespace hogwild::daemon {
 
-/// Returns the number of CPUs that this process can keep busy, at least 1: the size of its affinity
-/// mask, capped by the lowest CPU quota (rounded down) of its cgroups, v1 or v2.
-///
-/// More workers than this harm convergence, because a descheduled worker delays its updates.
-/// `root` is the directory that contains proc/ and sys/.
+/// Returns the CPUs that this process can keep busy: the size of its affinity mask, capped by the
+/// lowest CPU quota of its cgroups, v1 or v2. `root` is the directory that contains proc/ and sys/.
+[[nodiscard]] double read_cpu_limit(const std::filesystem::path& root = "/");
+/// Returns read_cpu_limit(), rounded down, but at least 1. More workers than this harm convergence,
+/// because a descheduled worker delays its updates.
 [[nodiscard]] unsigned available_cpu_count(const std::filesystem::path& root = "/");
 
 /// Selects whether each worker thread is pinned to a CPU (--pin). kAuto pins only if there are

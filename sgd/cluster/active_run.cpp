@@ -18,10 +18,10 @@ constexpr std::size_t kRecentRowsPerHeartbeat = 4;
 
 /// Returns the seconds until SGD reaches its limit on time or on updates, whichever comes first, at
 /// `cluster_rate` updates per second. Returns kUnknown if neither can be estimated.
-double estimate_remaining_sgd_s(const RunState& run, double elapsed_s, double cluster_rate) {
+double estimate_remaining_sgd_s(const RunState& run, double active_s, double cluster_rate) {
   double remaining_s = kUnknown;
   const double max_time_s = run.spec().settings.max_time_s;
-  if (max_time_s > 0) remaining_s = std::max(0.0, max_time_s - elapsed_s);
+  if (max_time_s > 0) remaining_s = std::max(0.0, max_time_s - active_s);
 
   const double max_updates = run.spec().max_updates();
   if (max_updates > 0 && cluster_rate > 0) {
@@ -191,7 +191,7 @@ std::optional<Wait> ActiveRun::tick(bool is_fetching, Instant now, RunOutbox& ou
     state_.clock().discount_pause(now - stalls_.last_tick_at(), now);
   }
 
-  straggler_rule_.on_tick(now, out);
+  straggler_rule_.on_tick(mode_->is_waiting_for_others(), now, out);
 
   // An evaluation may outlast the state in which it began.
   continue_evaluation(local_, state_, now, out);
@@ -285,6 +285,7 @@ std::optional<SharedSnapshot> ActiveRun::try_copy_run(Instant now) {
 
   SharedSnapshot copy{state_.shared_spec(), {}, std::move(sums)};
   copy.state.elapsed_s = state_.clock().elapsed_s(now);
+  copy.state.paused_s = state_.clock().paused_s();
   copy.state.replica = state_.replica().snapshot_without_sums();
   copy.state.history = state_.evaluator().history();
   copy.state.stop = lifecycle_.stop_order();
@@ -348,6 +349,7 @@ void ActiveRun::fill_heartbeat(Heartbeat& heartbeat, Instant now) const {
 
 RunningSection ActiveRun::build_running_section(Instant now) const {
   const Replica& replica = state_.replica();
+  const SpeedMonitor& speed = straggler_rule_.speed();
   const std::vector<HistoryPoint>& history = state_.evaluator().history();
   const auto recent_rows =
       std::span(history).last(std::min(history.size(), kRecentRowsPerHeartbeat));
@@ -357,12 +359,12 @@ RunningSection ActiveRun::build_running_section(Instant now) const {
           .is_slow = election_.is_slow(),
           .is_stalled = feeder_.is_stalled(now),
           .awaits_download = coverage_.awaits_download(),
-          .is_idle = straggler_rule_.is_idle(),
+          .is_idle = speed.is_idle(),
           .has_withdrawn_confirmation = lifecycle_.has_withdrawn_confirmation(),
           .updates = state_.updates(),
           .last_seq = replica.last_seq(),
           .rate = static_cast<std::uint64_t>(feeder_.rate()),
-          .speed = static_cast<std::uint64_t>(straggler_rule_.speed()),
+          .speed = speed.report(),
           .rate_limit = feeder_.rate_limit(),
           .first_epoch = feeder_.first_epoch(),
           .applied_hash = replica.applied_hash(),
@@ -436,7 +438,8 @@ RunStatus ActiveRun::status(Instant now) const {
   for (const auto& [id, peer] : local_.peers().in_run()) {
     status.cluster_rate += local_.peers().find_current_rate(id, now);
   }
-  status.remaining_s = estimate_remaining_sgd_s(state_, status.elapsed_s, status.cluster_rate);
+  status.remaining_s =
+      estimate_remaining_sgd_s(state_, state_.clock().active_s(now), status.cluster_rate);
   return status;
 }
 

@@ -180,11 +180,13 @@ Instant Run::find_next_timer(Instant now) const {
                            run_ ? run_->state().replica().next_repair_deadline() : Instant::max());
 }
 
-/// If this process was frozen, keeps that time out of the round-trip times, --join-timeout and the
-/// training time.
+/// If this process was frozen, keeps that time out of the round-trip times and --join-timeout. It
+/// counts towards --max-time, as in `hogwild train`, unless the others have paused for its shard.
 void Run::discount_freeze(Instant now) {
   const auto frozen_for = stalls_.detect_freeze(next_deadline(), run_id(), now);
-  if (frozen_for && run_) run_->state().clock().discount_pause(*frozen_for, now);
+  if (frozen_for && run_ && spec()->constants.shards.size() > 1) {
+    run_->state().clock().discount_pause(*frozen_for, now);
+  }
 }
 
 /// Gives up the current wait, which has shown no progress for --join-timeout.

@@ -83,6 +83,24 @@ BOOST_AUTO_TEST_CASE(slow_links_cause_neither_long_pauses_nor_suspicions, *expen
   }
 }
 
+// The daemon logs network_saturated once a node has waited for the network for about 0.7 seconds.
+BOOST_AUTO_TEST_CASE(waiting_for_peers_that_are_cut_off_does_not_count_as_waiting_for_the_network) {
+  for (const std::uint32_t nodes : {2U, 3U, 4U, 12U}) {
+    StartedCluster cluster({.epochs = 1e4, .expect = nodes});
+    cluster.run_for(3s);
+    cluster.partition((1U << nodes / 2) - 1);
+
+    std::vector<milliseconds> waited(nodes);
+    for (int step = 0; step < 600; ++step) {
+      cluster.run_for(10ms);
+      for (std::size_t node = 0; node < nodes; ++node) {
+        if (cluster.run(node).joined()->mode().is_waiting_for_network()) waited[node] += 10ms;
+      }
+    }
+    BOOST_TEST(std::ranges::max(waited).count() < 500, nodes << " nodes");
+  }
+}
+
 BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace hogwild::sim

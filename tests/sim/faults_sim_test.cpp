@@ -316,7 +316,18 @@ void repair_as_operator(SimCluster& cluster) {
 /// Requires the results that the faults allow, and no warning unless a fault has removed a node or
 /// cut it off. Returns true if the faults allowed only a single result.
 bool require_agreement(SimCluster& cluster) {
-  require_justified_results(cluster, 240s);
+  // Reproducible rounds over a broken link can take minutes. That is no fault while they advance.
+  const auto count_rounds = [&] {
+    const sgd::Rounds* rounds = find_rounds(cluster.run(cluster.up_nodes().back()));
+    return rounds != nullptr && cluster.options().round_updates > 0 ? rounds->last_commit().round
+                                                                    : 0;
+  };
+  for (int minute = 0; minute < 30; ++minute) {
+    const std::uint64_t rounds = count_rounds();
+    const bool is_done = cluster.run_until([&] { return cluster.all_done(); }, 60s);
+    if (is_done || count_rounds() <= rounds) break;
+  }
+  require_justified_results(cluster, 180s);
 
   const bool has_lost_node =
       cluster.up_nodes().size() < cluster.size() ||

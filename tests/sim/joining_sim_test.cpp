@@ -162,7 +162,7 @@ BOOST_AUTO_TEST_CASE(a_run_waits_if_the_only_node_with_data_crashes) {
     cluster.crash(0);
     cluster.run_for(60s);
     BOOST_TEST(cluster.events<notice::DataMissing>().size() == 2U);
-    BOOST_TEST(cluster.run(1).state()->clock().elapsed_s(cluster.now()) < 10.0);
+    BOOST_TEST(cluster.run(1).state()->clock().active_s(cluster.now()) < 10.0);
     cluster.start({1});
     require_consistent_result(cluster, 90s);
   });

@@ -323,9 +323,8 @@ BOOST_AUTO_TEST_CASE(equally_slow_members_keep_their_coordinator) {
     StartedCluster cluster(options);
     require_within(cluster, kMaxRunTime, [&] { return cluster.applied_updates(0) > 0; });
     const std::uint64_t term = find_rounds(cluster.run(0))->last_commit().term;
-    require_within(cluster, 30s, [&] {
-      return cluster.run(0).local().timeouts().queueing_delay() > sgd::kMaxCoordinatorDelay;
-    });
+    require_within(cluster, 30s,
+                   [&] { return cluster.run(0).local().timeouts().queueing_delay() > 100ms; });
     cluster.run_for(30s);
     BOOST_TEST(find_rounds(cluster.run(0))->last_commit().term == term);
   });

@@ -67,7 +67,10 @@ bool SimCluster::has_cut_link(std::size_t index) const {
 
 Limits SimCluster::find_limits(std::size_t index) const {
   Limits limits = options_.limits;
-  if (const auto& own = nodes_[index].link_bytes_per_second) limits.link_bytes_per_second = own;
+  if (const auto& own = nodes_[index].link_bytes_per_second) {
+    limits.link_bytes_per_second = own;
+    limits.link_queue_bytes = static_cast<std::size_t>(*own);  // It holds a second of traffic.
+  }
   return limits;
 }
 
@@ -213,10 +216,7 @@ void SimCluster::send_tcp_request(std::size_t from, const daemon::OutgoingReques
 Duration SimCluster::serve_tcp_request(const std::shared_ptr<TcpRequest>& rpc, std::size_t server,
                                        Bytes& request) {
   const std::size_t client = rpc->client.node;
-  if (!agreement_.have_met(client, server) && names_recipient(request)) {
-    record_outages();
-    agreement_.note_contact(client, server);
-  }
+  const bool is_contact = names_recipient(request);
   if (intercept) intercept(server, request);
   if (log != nullptr) log->add_request(now(), client, server, request);
   auto [response, rpc_stream] = core(server).on_tcp_request(node_endpoint(address(client), 50000),
@@ -238,10 +238,14 @@ Duration SimCluster::serve_tcp_request(const std::shared_ptr<TcpRequest>& rpc, s
 
   const milliseconds transfer = size >= 1'000 ? options_.transfer_time : milliseconds(0);
   send_tcp_message(server, client, size, cost + draw_latency() + transfer,
-                   [this, rpc, server, response = std::move(response)]() mutable {
+                   [this, rpc, server, is_contact, response = std::move(response)]() mutable {
                      if (response.empty() || !is_up(server) || is_cut(server, rpc->client.node)) {
                        complete_tcp_request(rpc, std::unexpected(TcpFailure::kClosed));
                        return;
+                     }
+                     if (is_contact && !agreement_.have_met(rpc->client.node, server)) {
+                       record_outages();
+                       agreement_.note_contact(rpc->client.node, server);
                      }
                      complete_tcp_request(rpc, std::move(response));
                    });

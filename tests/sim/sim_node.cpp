@@ -15,7 +15,8 @@ std::byte data_byte(std::uint64_t offset) {
 }
 
 daemon::NodeCoreOptions make_core_options(const SimOptions& options, const SimProcess& process,
-                                          std::mt19937_64& random, Instant now) {
+                                          const sgd::ResourceUsage& usage, std::mt19937_64& random,
+                                          Instant now) {
   daemon::NodeCoreOptions core;
   // Draw in separate statements, because the evaluation order of arguments is unspecified.
   const std::uint64_t low = random();
@@ -31,6 +32,7 @@ daemon::NodeCoreOptions make_core_options(const SimOptions& options, const SimPr
 
   if (options.is_encrypted) core.keys.emplace_back().id = 1;
   core.run = process.run;
+  core.run.read_usage = [&usage] { return usage; };
   return core;
 }
 
@@ -93,7 +95,7 @@ SimNode::SimNode(const SimOptions& options, SimProcess started, std::mt19937_64&
                  Instant now)
     : process(std::move(started)),
       started_at(now),
-      core(make_core_options(options, process, random, now), now),
+      core(make_core_options(options, process, usage, random, now), now),
       speed(process.address < options.slow_nodes ? 0.25 : 1),
       cpu_quota(options.cpu_quota),
       options_(options),
@@ -195,6 +197,8 @@ std::optional<Duration> SimNode::step_worker() {
   };
   return session_->step(/*hangs=*/speed == 0, find_time, [this](sgd::RowRange rows) {
     trained_updates += rows.count;
+    usage.rows += rows.count;
+    usage.nonzeros += rows.count * find_row_length(rows);
     for (std::uint32_t i = 0; i < rows.count; ++i) ++row_counts[rows.first + i];
   });
 }
@@ -229,7 +233,10 @@ std::optional<Duration> SimNode::run_within_quota(FunctionRef<std::optional<Dura
   }
 
   const std::optional<Duration> cost = step();
-  quota_.charge(cost.value_or(Duration::zero()));
+  const Duration cpu_time = cost.value_or(Duration::zero());
+  quota_.charge(cpu_time);
+  usage.cpu_s += std::chrono::duration<double>(cpu_time).count();
+  usage.cpus = *cpu_quota;
   return cost;
 }
 

@@ -185,6 +185,7 @@ class SimNode {
 
   const SimProcess process;
   const Instant started_at;
+  sgd::ResourceUsage usage;  ///< Counts the CPU time only under a quota.
   NodeCore core;
   SimData data;
 

@@ -66,8 +66,8 @@ double time_with_fault(const SimOptions& options, bool hits_coordinator, double 
   if (speed == 0) return seconds;
 
   require_clean_result(cluster);
-  BOOST_TEST(cluster.warnings("slow_node").size() == 1U);
-  BOOST_TEST(is_on_standby(cluster, victim));
+  BOOST_TEST(!cluster.warnings("slow_node").empty());
+  BOOST_TEST(5 * cluster.trained_updates(victim) < cluster.total_trained_updates());
   return seconds;
 }
 
@@ -80,6 +80,36 @@ void check_keeps_rows(const SimOptions& options, FunctionRef<void(SimCluster&)> 
     BOOST_TEST(cluster.warnings("slow_node").empty());
     BOOST_TEST(5 * cluster.trained_updates(0) > cluster.total_trained_updates());
   });
+}
+
+/// Returns an endless job on `nodes` nodes, whose CPUs run in bursts. Each epoch needs less than
+/// one period of their quota.
+SimOptions make_bursty_job(std::uint32_t nodes, double cpu_quota) {
+  return {.rows = 2'000,
+          .epochs = 1e6,
+          .updates_per_second = 50'000,
+          .expect = nodes,
+          .is_split = true,
+          .text_segments = 40,
+          .cpu_quota = cpu_quota,
+          .gradients_per_row = 0.01,
+          .limits = {.cpu = CpuCosts::typical()}};
+}
+
+/// Runs for `time`, and returns the number of updates that `node` has applied in that time.
+double count_updates_in(SimCluster& cluster, std::size_t node, milliseconds time) {
+  const std::uint64_t before = cluster.applied_updates(node);
+  cluster.run_for(time);
+  return static_cast<double>(cluster.applied_updates(node) - before);
+}
+
+/// Sends node 3 on standby, and runs until SGD ends. Each exact pass then takes three seconds.
+void start_passes_without_node_3(SimCluster& cluster) {
+  train_for(cluster, 1s);
+  cluster.node(3).speed = 0.1;
+  require_within(cluster, 20s, [&] { return is_on_standby(cluster, 3); });
+  cluster.options().sum_time = 3s;
+  require_within(cluster, 14s, [&] { return cluster.run(3).stop_order().has_value(); });
 }
 
 }  // namespace
@@ -134,6 +164,174 @@ BOOST_AUTO_TEST_CASE(a_slow_coordinator_steps_down_during_sgd_and_keeps_replicat
     BOOST_TEST(cluster.run(slow).final_record()->coordinator != cluster.peer_id(slow));
     BOOST_TEST(cluster.trained_updates(slow) > trained + 5'000);
   });
+}
+
+BOOST_AUTO_TEST_CASE(a_member_trains_again_soon_after_a_hiccup, *extended()) {
+  SimOptions options = make_split_job();
+  options.epochs = 1e6;
+  for (const milliseconds age : {2s, 200s}) {
+    in_both_modes(options, [&](SimCluster& cluster) {
+      train_for(cluster, age);
+      cluster.node(3).speed = 0.05;
+      require_within(cluster, 30s, [&] { return is_on_standby(cluster, 3); });
+      cluster.node(3).speed = 1;
+      cluster.run_for(16s);
+      BOOST_TEST(cluster.warnings("standby_ended").size() == 1U);
+
+      BOOST_TEST(count_updates_in(cluster, 0, 10s) > 0.85 * 4 * 20'000);
+      BOOST_TEST(!cluster.run(3).joined()->election().is_slow());
+      check_invariants(cluster);
+    });
+  }
+}
+
+BOOST_AUTO_TEST_CASE(the_retries_of_a_slow_member_cost_little_and_never_make_it_coordinator,
+                     *extended()) {
+  SimOptions options = make_split_job(100);
+  options.epochs = 1e6;
+  in_both_modes(options, [](SimCluster& cluster) {
+    train_for(cluster, 2s);
+    const std::size_t slow = *cluster.coordinator();
+    const std::size_t other = (slow + 1) % cluster.size();
+    cluster.node(slow).speed = 0.1;
+    require_within(cluster, 10s, [&] { return is_on_standby(cluster, slow); });
+    cluster.run_for(2s);
+    const double rate = count_updates_in(cluster, other, 10s) / 10;
+
+    const std::uint64_t before = cluster.applied_updates(other);
+    BOOST_TEST(!cluster.run_until([&] { return cluster.coordinator() == slow; }, 100s));
+    BOOST_TEST(static_cast<double>(cluster.applied_updates(other) - before) > 0.95 * 100 * rate);
+    BOOST_TEST(cluster.warnings("standby_ended").size() == 3U);
+  });
+}
+
+BOOST_AUTO_TEST_CASE(a_restarted_member_keeps_the_rows_that_it_must_parse_again) {
+  SimOptions options = make_split_job();
+  options.epochs = 16;
+  options.reading_time_per_row = 2ms;
+  in_both_modes(options, [](SimCluster& cluster) {
+    train_for(cluster, 4s);
+    cluster.crash(3);
+    cluster.run_for(10s);
+    const std::size_t restarted =
+        cluster.start_process(make_process(cluster.options(), 3, {0}, true), std::nullopt);
+    require_consistent_result(cluster, 200s);
+    BOOST_TEST(cluster.warnings("slow_node").empty());
+    BOOST_TEST(cluster.trained_updates(restarted) > 30'000U);
+  });
+}
+
+BOOST_AUTO_TEST_CASE(long_rows_do_not_count_as_a_slow_machine_and_do_not_hide_one) {
+  SimOptions options = make_split_job();
+  options.rows = 4'000;
+  options.epochs = 1e6;
+  options.text_segments = 4;
+  options.long_row_factor = 10;
+  in_both_modes(options, [](SimCluster& cluster) {
+    train_for(cluster, 20s);
+    BOOST_TEST(cluster.warnings("slow_node").empty());
+
+    const auto has_long_rows = [&](std::size_t node) {
+      return cluster.node(node).usage.nonzeros > 2 * cluster.node(node).usage.rows;
+    };
+    const std::size_t owner = cluster.find(has_long_rows).value();
+    cluster.node(owner).speed = 0.2;
+    require_within(cluster, 30s, [&] { return is_on_standby(cluster, owner); });
+  });
+}
+
+BOOST_AUTO_TEST_CASE(a_coordinator_with_a_quarter_of_the_cpu_quota_steps_down) {
+  for (const std::uint32_t nodes : {2U, 3U, 4U}) {
+    for (const bool is_split : {false, true}) {
+      BOOST_TEST_INFO_SCOPE(nodes << " nodes, split " << is_split);
+      SimOptions options = make_bursty_job(nodes, 0.2);
+      options.is_sync = true;
+      options.is_split = is_split;
+      options.text_segments = is_split ? 40 : 0;
+      StartedCluster cluster(options);
+      train_for(cluster, 0s);
+      const std::size_t slow = cluster.round_coordinator().value();
+      cluster.node(slow).cpu_quota = 0.05;
+
+      require_within(cluster, 5s,
+                     [&] { return cluster.round_coordinator().value_or(slow) != slow; });
+      if (is_split) require_within(cluster, 5s, [&] { return is_on_standby(cluster, slow); });
+    }
+  }
+}
+
+// The member with the most rows exhausts its quota, whereas the others always run at full speed.
+BOOST_AUTO_TEST_CASE(members_with_equal_cpu_quotas_keep_their_rows_and_their_coordinator) {
+  SimOptions options = make_bursty_job(4, 0.12);
+  options.text_segments = 12;
+  in_both_modes(options, [](SimCluster& cluster) {
+    train_for(cluster, 1s);
+    const std::size_t coordinator = cluster.coordinator().value();
+    cluster.crash((coordinator + 1) % cluster.size());
+    BOOST_TEST(!cluster.run_until([&] { return cluster.coordinator() != coordinator; }, 20s));
+    BOOST_TEST(cluster.warnings("slow_node").empty());
+  });
+}
+
+BOOST_AUTO_TEST_CASE(a_coordinator_behind_a_slow_link_steps_down) {
+  SimOptions options = make_split_job();
+  options.is_sync = true;
+  options.is_split = false;
+  options.text_segments = 0;
+  options.epochs = 1e6;
+  options.updates_per_second = 40'000;
+  options.gradients_per_row = 0.25;
+  StartedCluster cluster(options);
+  train_for(cluster, 2s);
+  const std::size_t slow = cluster.round_coordinator().value();
+  cluster.node(slow).link_bytes_per_second = 2e4;
+  require_within(cluster, 10s, [&] { return cluster.round_coordinator().value_or(slow) != slow; });
+}
+
+BOOST_AUTO_TEST_CASE(a_member_behind_a_slow_link_goes_on_standby, *extended()) {
+  SimOptions options = make_split_job();
+  options.epochs = 1e6;
+  options.updates_per_second = 40'000;
+  options.gradients_per_row = 0.25;
+  for (const std::uint32_t nodes : {3U, 4U}) {
+    options.expect = nodes;
+    in_both_modes(options, [](SimCluster& cluster) {
+      BOOST_TEST_INFO_SCOPE(cluster.size() << " nodes");
+      train_for(cluster, 2s);
+      const std::size_t slow = (*cluster.coordinator() + 1) % cluster.size();
+      cluster.node(slow).link_bytes_per_second = 1e4;
+      require_within(cluster, 15s, [&] { return is_on_standby(cluster, slow); });
+      check_invariants(cluster);
+    });
+  }
+}
+
+BOOST_AUTO_TEST_CASE(a_member_returns_to_the_exact_passes_only_if_it_has_recovered, *extended()) {
+  SimOptions options = make_split_job(2);
+  options.rows = 20'000;
+  options.configure = [](sgd::JobOptions& job) { job.solver = sgd::SolverKind::kAuto; };
+  for (const bool has_recovered : {false, true}) {
+    StartedCluster cluster(options);
+    start_passes_without_node_3(cluster);
+    cluster.node(3).sum_delay = has_recovered ? -1s : 2s;
+    require_within(cluster, 20s, [&] { return !is_on_standby(cluster, 3); });
+    BOOST_TEST(cluster.warnings("slow_node").size() == 2U);  // The second is about the passes.
+    cluster.run_for(7s);
+
+    // From now on, a pass takes three seconds only without node 3.
+    cluster.node(3).sum_delay = 2s;
+    const auto time_next_pass = [&] {
+      const Instant start = cluster.now();
+      const std::size_t sums = cluster.started_sums();
+      require_within(cluster, 10s, [&] { return cluster.started_sums() > sums; });
+      return cluster.now() - start;
+    };
+    time_next_pass();
+    BOOST_TEST((time_next_pass() > 4s) == has_recovered);
+    cluster.options().sum_time = 1ms;
+    cluster.node(3).sum_delay = 0s;
+    require_clean_result(cluster);
+  }
 }
 
 // Each batch of the slow member lasts for many rounds, in which the coordinator has no rows.
@@ -331,10 +529,11 @@ BOOST_AUTO_TEST_CASE(the_others_finish_without_a_slow_member_which_gets_their_mo
       require_within(cluster, 20s, [&] { return is_on_standby(cluster, 1); });
       cluster.node(1).tcp_delay = 1200ms;
       require_within(cluster, 100s, [&] { return cluster.run(0).final_record().has_value(); });
+      const std::size_t warnings = cluster.warnings("slow_node").size();
 
       require_within(cluster, 1500ms, [&] { return has_finished(cluster, 0); });
       BOOST_TEST(!has_finished(cluster, 1));
-      BOOST_TEST(cluster.warnings("slow_node").size() > 1U);  // One was about the standby.
+      BOOST_TEST(cluster.warnings("slow_node").size() > warnings);
       BOOST_TEST(cluster.run(0).confirmation().confirmed == cluster.size() - 1);
       require_clean_result(cluster);
     });
@@ -350,10 +549,11 @@ BOOST_AUTO_TEST_CASE(a_slow_member_counts_as_confirmed_if_another_member_has_hea
     require_within(cluster, 20s, [&] { return is_on_standby(cluster, slow); });
     require_within(cluster, 100s, [&] { return cluster.run(deaf).stop_order().has_value(); });
     cluster.cut(slow, deaf);
+    const std::size_t warnings = cluster.warnings("slow_node").size();
 
     require_clean_result(cluster);
     BOOST_TEST(cluster.run(deaf).confirmation().confirmed == cluster.size());
-    BOOST_TEST(cluster.warnings("slow_node").size() == 1U);  // It was about the standby.
+    BOOST_TEST(cluster.warnings("slow_node").size() == warnings);
   });
 }
 

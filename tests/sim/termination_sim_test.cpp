@@ -223,6 +223,29 @@ BOOST_AUTO_TEST_CASE(silent_members_are_lost_and_leave_the_result_complete, *exp
   }
 }
 
+BOOST_AUTO_TEST_CASE(a_freeze_counts_towards_the_reported_time_and_the_time_limit) {
+  SimOptions options{.epochs = 1e5};
+  options.configure = [](sgd::JobOptions& job) { job.max_time_s = 9; };
+  in_both_modes(options, [](SimCluster& cluster) {
+    cluster.run_for(1s);
+    cluster.stall(0, 6s);
+    require_consistent_result(cluster, 9s);
+    BOOST_TEST(cluster.run(0).history().back().t_seconds == 9, boost::test_tools::tolerance(0.02));
+  });
+}
+
+BOOST_AUTO_TEST_CASE(
+    a_pause_for_a_frozen_shard_counts_towards_the_reported_time_but_not_the_limit) {
+  SimOptions options{.rows = 2'000, .epochs = 1e5, .expect = 2, .is_sharded = true};
+  options.configure = [](sgd::JobOptions& job) { job.max_time_s = 9; };
+  in_both_modes(options, [](SimCluster& cluster) {
+    cluster.run_for(1s);
+    cluster.stall(1, 20s);
+    require_consistent_result(cluster, 40s);
+    BOOST_TEST(cluster.run(0).history().back().t_seconds > 25);
+  });
+}
+
 BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace hogwild::sim

@@ -14,7 +14,7 @@
 namespace hogwild::daemon {
 namespace {
 
-constexpr std::string_view kMagic = "hwckpt32\n";
+constexpr std::string_view kMagic = "hwckpt33\n";
 /// The prefix of the magic number in all versions of the format.
 constexpr std::string_view kMagicPrefix = "hwckpt";
 constexpr std::size_t kHeaderBytes = kMagic.size() + 2 * sizeof(std::uint64_t);

@@ -18,7 +18,7 @@ namespace hogwild::daemon {
 ///
 /// File format (little-endian):
 ///
-///     9 bytes  "hwckpt32\n"
+///     9 bytes  "hwckpt33\n"
 ///     u64      checksum of the name and the content (sgd/base/block_hash.hpp)
 ///     u64      length of the cluster's name, followed by the name
 ///     ...      content

@@ -5,6 +5,7 @@
 #include <cmath>
 #include <utility>
 
+#include "daemon/os/clocks.hpp"
 #include "daemon/os/cpu_limits.hpp"
 #include "sgd/job/feature_overlap.hpp"
 
@@ -15,6 +16,8 @@ namespace {
 constexpr double kWaitingTimeConstantS = 3;
 /// The waiting ratio above which the node logs that the network is saturated.
 constexpr double kWaitingRatioThreshold = 0.2;
+/// A CPU quota can change while the node runs, but reading it takes several files.
+constexpr std::chrono::seconds kCpuLimitLifetime{1};
 
 }  // namespace
 
@@ -142,6 +145,17 @@ std::uint64_t Trainer::nonzeros() const {
 
 std::uint64_t Trainer::updates() const {
   return past_updates_ + (session_ ? session_->channel.pending.merged_updates() : 0);
+}
+
+sgd::ResourceUsage Trainer::read_usage() {
+  if (Clock::now() - cpu_limit_read_at_ > kCpuLimitLifetime) {
+    cpu_limit_ = read_cpu_limit();
+    cpu_limit_read_at_ = Clock::now();
+  }
+  return {.rows = static_cast<double>(updates()),
+          .nonzeros = static_cast<double>(nonzeros()),
+          .cpu_s = std::chrono::duration<double>(read_clock(CLOCK_PROCESS_CPUTIME_ID)).count(),
+          .cpus = cpu_limit_};
 }
 
 double Trainer::lookahead() const {

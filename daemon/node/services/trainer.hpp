@@ -43,6 +43,8 @@ class Trainer {
   [[nodiscard]] std::uint64_t nonzeros() const;
   /// Returns the number of rows that this process has trained on, counting repeats.
   [[nodiscard]] std::uint64_t updates() const;
+  /// Returns both numbers, and the CPU time of this process.
+  [[nodiscard]] sgd::ResourceUsage read_usage();
   /// Returns the number of rows that the workers have trained on, but whose updates have not been
   /// broadcast yet.
   [[nodiscard]] std::uint64_t pending_updates() const;
@@ -77,6 +79,8 @@ class Trainer {
   Instant next_step_at_ = Instant::max();
   std::uint64_t past_nonzeros_ = 0;  ///< The total of earlier sessions.
   std::uint64_t past_updates_ = 0;   ///< The total of earlier sessions.
+  double cpu_limit_ = 0;             ///< The value of read_cpu_limit() at `cpu_limit_read_at_`.
+  Instant cpu_limit_read_at_{};
   double waiting_ratio_ = 0;
   Instant stepped_at_{};
   bool has_logged_saturation_ = false;

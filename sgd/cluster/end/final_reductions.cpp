@@ -130,7 +130,7 @@ void FinalReductions::end_reduction(std::optional<ReduceAnswer> total, RunOutbox
 bool FinalReductions::is_out_of_time(Instant now) const {
   const double limit = state_.spec().settings.max_time_s;
   return local_.lifecycle().stop_order()->reason == StopReason::kMaxTime ||
-         (limit > 0 && state_.clock().elapsed_s(now) >= limit);
+         (limit > 0 && state_.clock().active_s(now) >= limit);
 }
 
 /// Returns true if --max-time, `hogwild stop` or a signal ends the current reduction now.

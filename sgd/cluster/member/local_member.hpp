@@ -30,6 +30,14 @@
 
 namespace hogwild::sgd {
 
+/// The work that a process has done since its start, and the CPU time that it has used.
+struct ResourceUsage {
+  double rows = 0;      ///< The rows that the workers have trained on.
+  double nonzeros = 0;  ///< The nonzeros in these rows.
+  double cpu_s = 0;     ///< The CPU time of all threads.
+  double cpus = 0;      ///< The CPUs that the process may use now. A quota may allow a fraction.
+};
+
 /// A node's configuration for Run, taken from its command line.
 struct RunOptions {
   /// The job options that the user specified. This node refuses to join a run whose options
@@ -65,6 +73,8 @@ struct RunOptions {
   /// Returns true if the process `id` has certainly ended without a result, which only its parent
   /// can know. May be empty.
   std::function<bool(PeerId id)> is_known_dead{};
+  /// Returns the current totals of this process. May be empty.
+  std::function<ResourceUsage()> read_usage{};
 
   /// Returns true if this member is configured to train on its own rows.
   [[nodiscard]] bool brings_rows() const { return is_trainer && names_training_data; }

@@ -99,7 +99,10 @@ std::string Peers::format_names(const std::vector<PeerId>& ids) const {
 Wait Peers::wait_for_transfer(const std::string& object, const std::vector<PeerId>& donors) const {
   std::vector<PeerId> failing = donors;
   std::erase_if(failing, [this](PeerId id) { return !live_.at(id).failing_since; });
-  if (failing.empty()) return {Wait::Reason::kTransfer, object + " from " + format_names(donors)};
+  const auto is_sending = [this](PeerId id) { return live_.at(id).is_sending; };
+  if (failing.empty() || std::ranges::any_of(donors, is_sending)) {
+    return {Wait::Reason::kTransfer, object + " from " + format_names(donors)};
+  }
   return {Wait::Reason::kTransfer, object + " from " + format_names(failing) +
                                        "; TCP requests to the gossip port are failing"};
 }
@@ -165,7 +168,13 @@ void Peers::measure_round_trip(Peer& peer, const Heartbeat& heartbeat, Instant n
   const std::chrono::nanoseconds measured =
       std::chrono::microseconds(static_cast<std::int64_t>(to_timestamp(now) - heartbeat.echo_us));
   peer.best_round_trip = std::min(peer.best_round_trip, measured);
+  peer.queueing_delay = measured - peer.best_round_trip;
   timeouts_.add_round_trip(measured, peer.best_round_trip);
+}
+
+std::chrono::nanoseconds Peers::find_own_delay() const {
+  auto delays = in_run() | std::views::values | std::views::transform(&Peer::queueing_delay);
+  return std::ranges::distance(delays) < 2 ? std::chrono::nanoseconds(0) : std::ranges::min(delays);
 }
 
 bool Peers::have_acknowledged(OriginId origin, std::uint64_t seq) const {

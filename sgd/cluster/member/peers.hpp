@@ -61,9 +61,12 @@ struct Peer {
   std::optional<Instant> first_seen_in_run_at;
   /// When TCP requests to the peer started failing, if they are still failing.
   std::optional<Instant> failing_since;
+  bool is_sending = false;  ///< True once the response to the current download begins to arrive.
   Instant retry_at{};  ///< Earliest time at which this member may retry joining the peer's run.
   /// The shortest round-trip time that was measured to the peer.
   std::chrono::nanoseconds best_round_trip = std::chrono::nanoseconds::max();
+  /// The amount by which the latest round-trip time exceeded `best_round_trip`.
+  std::chrono::nanoseconds queueing_delay{};
   /// If the peer has requested an Ack, the sequence number to acknowledge. Otherwise 0.
   std::uint64_t requested_ack = 0;
   /// The number of ack requests sent since the peer's last ack or heartbeat.
@@ -127,6 +130,9 @@ class Peers {
   [[nodiscard]] PeerId find_owner(OriginId origin) const;
   /// Returns the timeouts, which are adapted to the cluster's size and its round-trip times.
   [[nodiscard]] const Timeouts& timeouts() const { return timeouts_; }
+  /// Returns the queueing delay that the paths to all members of the run have in common, and which
+  /// therefore arises at this member. Returns 0 unless there are several paths.
+  [[nodiscard]] std::chrono::nanoseconds find_own_delay() const;
   /// Returns true if the last heartbeat from `peer` is less than 2 seconds old. This limit is
   /// extended when the cluster is under load.
   [[nodiscard]] bool is_fresh(const Peer& peer, Instant now) const;

@@ -104,6 +104,15 @@ inline constexpr std::chrono::duration<double> kMaxQueuedTime{0.2};
 /// A member that has fallen behind the others still finishes its partition if the remaining work
 /// takes less than this long. Redistributing the rows would not be any faster.
 inline constexpr std::chrono::duration<double> kMaxRemainingTime{0.02};
+/// A member whose messages all queue for this long is limited by its own link or CPU. The value is
+/// longer than a scheduling delay.
+inline constexpr std::chrono::milliseconds kMaxOwnDelay{20};
+/// The length of a first standby, which outlasts a typical hiccup. It doubles with each attempt to
+/// return that fails. An attempt delays the others by about half a second.
+inline constexpr std::chrono::seconds kMinStandbyTime{15};
+inline constexpr std::chrono::seconds kMaxStandbyTime{120};
+/// How long a member must keep up after a standby before it no longer counts as slow.
+inline constexpr std::chrono::seconds kProbationTime{5};
 
 // ── Synchronous rounds ──
 
@@ -117,12 +126,6 @@ inline constexpr std::chrono::milliseconds kMaxRoundTime{500};
 inline constexpr std::chrono::milliseconds kMinStragglerGrace{10};
 /// The maximum time that the first round waits for the initial members. Extended.
 inline constexpr std::chrono::seconds kFirstRoundTimeout{10};
-/// A coordinator is considered slow if its queueing delay exceeds this threshold, which is several
-/// times the default round length.
-inline constexpr std::chrono::milliseconds kMaxCoordinatorDelay{100};
-/// How long a coordinator may be slow before it hands over to another member. With this value, a
-/// slow coordinator delays the run about as much as an unresponsive one.
-inline constexpr std::chrono::milliseconds kSlowCoordinatorTimeout = kMinCoordinatorTimeout;
 /// The rounds are considered stalled if there has been no coordinator for this long. A takeover
 /// normally completes in less time.
 inline constexpr std::chrono::seconds kStalledRoundsDelay{1};

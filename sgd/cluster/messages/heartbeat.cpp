@@ -62,8 +62,10 @@ static void code(Codec& codec, RunningSection& running) {
               running.rate_limit, running.is_slow, running.is_stalled, running.is_idle,
               running.has_withdrawn_confirmation);
   if (running.rate_limit) codec.fixed(*running.rate_limit);
-  codec.counter(running.updates, running.last_seq, running.rate, running.speed, running.first_epoch,
+  codec.counter(running.updates, running.last_seq, running.rate, running.first_epoch,
                 running.history_size);
+  codec.counter(running.speed.rows_per_second, running.speed.row_length,
+                running.speed.cpu_ns_per_row, running.speed.millicpus);
   codec.list(running.recent_rows, std::min<std::uint64_t>(kMaxRecentRows, running.history_size));
   codec.list(running.version_vector, ByteReader::kMaxCounter, kMaxRangesPerOrigin);
   codec.check([&] { return running.origin != 0 && running.rate_limit.value_or(1) > 0; });

@@ -92,6 +92,14 @@ struct WaitingSection {
   bool has_lost_members = false;
 };
 
+/// The speed of a member, and the facts that are needed to compare it; see SpeedMonitor.
+struct SpeedReport {
+  std::uint64_t rows_per_second = 0;  ///< The rows per second of work; 0 if unknown.
+  std::uint64_t row_length = 0;       ///< The mean number of nonzeros per row.
+  std::uint64_t cpu_ns_per_row = 0;   ///< The CPU time of the whole process; 0 if unknown.
+  std::uint64_t millicpus = 0;        ///< The CPUs that the process may use, in thousandths.
+};
+
 /// The Heartbeat section sent by a member that holds the state of a run.
 struct RunningSection {
   OriginId origin = 0;  ///< The id under which the sender publishes deltas. Never 0.
@@ -113,7 +121,7 @@ struct RunningSection {
   std::uint64_t updates = 0;
   std::uint64_t last_seq = 0;  ///< The sequence number of the sender's last delta.
   std::uint64_t rate = 0;      ///< The sender's recent updates per second; 0 if unknown.
-  std::uint64_t speed = 0;     ///< The same per second of work; see StragglerRule::speed().
+  SpeedReport speed{};
   /// The sender's rate limit in rows per second, if any; see RowFeeder::rate_limit().
   std::optional<double> rate_limit{};
   std::uint64_t first_epoch = 0;  ///< The first epoch in which the sender owns rows.

@@ -34,7 +34,7 @@ void code(Codec& codec, RoundCommit& commit) {
 }
 
 static void code(Codec& codec, RoundReport& report) {
-  codec.fixed(report.peer, report.origin, report.queueing_delay_us);
+  codec.fixed(report.peer, report.origin);
   codec.flags(report.is_trainer, report.is_leaving);
   codec.counter(report.commit_number, report.contributed_round, report.last_seq);
   codec.check([&] { return report.peer != 0 && report.origin != 0; });

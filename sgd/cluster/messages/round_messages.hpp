@@ -57,9 +57,8 @@ struct RoundCommit {
 struct RoundReport {
   PeerId peer = 0;
   OriginId origin = 0;
-  bool is_trainer = false;              ///< True if the member contributes to rounds.
-  bool is_leaving = false;              ///< True if the member asks to be removed from the roster.
-  std::uint32_t queueing_delay_us = 0;  ///< The member's Timeouts::queueing_delay().
+  bool is_trainer = false;  ///< True if the member contributes to rounds.
+  bool is_leaving = false;  ///< True if the member asks to be removed from the roster.
   /// The number of the newest commit that the member has received.
   std::uint64_t commit_number = 0;
   /// The last round for which the member has published all of its deltas.

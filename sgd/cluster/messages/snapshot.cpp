@@ -382,7 +382,7 @@ static void code_refinement(Codec& codec, std::shared_ptr<const ReduceRequest>& 
 
 /// Encodes or decodes `state`, except for the sums of its replica.
 static void code(Codec& codec, StateSnapshot& state, const RunSpec& spec) {
-  codec.fixed(state.elapsed_s);
+  codec.fixed(state.elapsed_s, state.paused_s);
   code(codec, state.replica, spec);
   codec.list(state.history, kMaxHistoryPoints);
   codec.flags(state.stop, state.final_record, state.commit);
@@ -404,8 +404,8 @@ static void code(Codec& codec, StateSnapshot& state, const RunSpec& spec) {
   if (state.commit) code(codec, *state.commit);
 
   codec.check([&] {
-    return state.elapsed_s >= 0 && state.elapsed_s < kMaxRunSeconds &&
-           (state.commit || !spec.settings.is_sync());
+    return state.elapsed_s >= 0 && state.elapsed_s < kMaxRunSeconds && state.paused_s >= 0 &&
+           state.paused_s < kMaxRunSeconds && (state.commit || !spec.settings.is_sync());
   });
 }
 

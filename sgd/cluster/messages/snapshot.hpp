@@ -135,6 +135,7 @@ inline constexpr std::size_t kMaxRunMembers = 4096;
 /// behind, and is stored in checkpoints.
 struct StateSnapshot {
   double elapsed_s = 0.0;   ///< The time since the start of the run.
+  double paused_s = 0.0;    ///< The part of `elapsed_s` that does not count towards --max-time.
   ReplicaSnapshot replica;  ///< The sums, and the version vector of the deltas that they contain.
   std::vector<HistoryPoint> history;
   std::optional<StopOrder> stop;

@@ -113,6 +113,7 @@ void ReduceCollector::reset(ReduceFormat format, ReduceOwners owners) {
   format_ = std::move(format);
   owners_ = std::move(owners);
   unreached_.clear();
+  on_probation_.clear();
   pace_ = PaceMonitor(local_.id());
 }
 
@@ -142,7 +143,8 @@ std::optional<ReduceAnswer> ReduceCollector::on_tick(const std::vector<PeerId>& 
   const bool is_in_run = format_.spec != nullptr;
   const bool adapts_to_speed = is_in_run && !is_reproducible();
   if (adapts_to_speed) {
-    relieve_known_slow_members(readers);
+    note_members_on_standby(out);
+    relieve_known_slow_members(readers, out);
     bypass_stragglers(now);
   }
   review_trials(now);
@@ -471,16 +473,30 @@ void ReduceCollector::relieve_slow_members(std::vector<ShareTime> times, RunOutb
   }
 }
 
+/// Makes each member on standby a suspect, so that it must pass a trial when it returns.
+void ReduceCollector::note_members_on_standby(RunOutbox& out) {
+  if (reduction_->sum.request()->kind != ReduceKind::kPass) return;
+
+  for (const auto& [id, peer] : local_.peers().in_run()) {
+    if (!peer.heartbeat.is_on_standby() || !on_probation_.insert(id).second) continue;
+    owners_.set_suspect(id, /*is_suspect=*/true);
+    out.warn("slow_node",
+             {{"node", id}, {"reason", "the node skips the exact passes until it has recovered"}});
+  }
+}
+
 /// Takes the partitions away from members that are known to be slow, without measuring them again.
 /// This applies to earlier coordinators that have stepped down, and to members that were slow
 /// during SGD if they have few rows. Receiving the weights and sending the sums then outweighs
 /// their help.
-void ReduceCollector::relieve_known_slow_members(const std::vector<PeerId>& readers) {
+void ReduceCollector::relieve_known_slow_members(const std::vector<PeerId>& readers,
+                                                 RunOutbox& out) {
   constexpr double kMaxDispensableLoad = 0.125;
 
   std::vector<PeerId> slow;
   for (const auto& [id, peer] : local_.peers()) {
-    const bool is_slow = peer.heartbeat.is_slow() && !owners_.is_relieved(id);
+    const bool is_slow =
+        peer.heartbeat.is_slow() && !owners_.is_relieved(id) && !on_probation_.contains(id);
     if (is_slow && std::ranges::count(readers, id) > 0) slow.push_back(id);
   }
   if (slow.empty()) return;
@@ -491,15 +507,23 @@ void ReduceCollector::relieve_known_slow_members(const std::vector<PeerId>& read
   for (const PeerId id : slow) {
     const auto& ending = local_.peers().find(id)->heartbeat.ending;
     const bool has_led = ending && ending->led_pass > 0;
-    if (has_led || slow_load <= kMaxDispensableLoad) std::ignore = owners_.try_relieve(id);
+    const bool is_dispensable = has_led || slow_load <= kMaxDispensableLoad;
+    if (!is_dispensable || !owners_.try_relieve(id)) continue;
+    if (!has_led && loads[id] > 0 && reduction_->sum.request()->kind == ReduceKind::kPass) {
+      out.warn("slow_node", {{"node", id},
+                             {"reason", "the node has proved slow, so it skips the exact passes"}});
+    }
   }
 }
 
 /// Drops the trials that have ended. A member that has answered its trial is no longer a suspect.
+/// After a standby, it must also be as fast as the others, and answer within the same reduction.
 void ReduceCollector::review_trials(Instant now) {
   std::erase_if(trials_, [&](const auto& entry) {
     const auto& [member, trial] = entry;
-    if (trial.is_computed()) owners_.set_suspect(member, /*is_suspect=*/false);
+    const bool is_late =
+        on_probation_.contains(member) && trial.started_at < reduction_->assigned_at;
+    if (trial.is_computed() && !is_late) owners_.set_suspect(member, /*is_suspect=*/false);
     return trial.is_computed() || trial.has_failed(local_.peers(), now);
   });
 }

@@ -99,7 +99,8 @@ class ReduceCollector {
   void watch_progress(const Branch& branch, Instant now);
   void bypass_stragglers(Instant now);
   void bypass_if_worthwhile(const std::set<PeerId>& overdue, Instant asked_at, Instant now);
-  void relieve_known_slow_members(const std::vector<PeerId>& readers);
+  void note_members_on_standby(RunOutbox& out);
+  void relieve_known_slow_members(const std::vector<PeerId>& readers, RunOutbox& out);
   void relieve_slow_members(std::vector<ShareTime> times, RunOutbox& out);
   void review_trials(Instant now);
   void withdraw_suspect_branches();
@@ -116,6 +117,7 @@ class ReduceCollector {
   std::map<PeerId, Branch> trials_;
   /// Members that failed to answer a task that another member forwarded to them.
   std::set<PeerId> unreached_;
+  std::set<PeerId> on_probation_;  ///< Members that have been on standby during a pass.
 };
 
 }  // namespace hogwild::sgd

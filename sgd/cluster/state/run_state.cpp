@@ -41,7 +41,7 @@ RunState::RunState(PreparedRun& run, SnapshotSource source, const RunOptions& op
       encoding_key_(run.encoding_key),
       replica_(std::move(run.replica)),
       copier_(options.max_inline_bytes),
-      clock_(*replica_, run.state.elapsed_s, now),
+      clock_(*replica_, run.state.elapsed_s, run.state.paused_s, now),
       evaluator_(*spec_, now) {
   StateSnapshot& state = run.state;
   if (source == SnapshotSource::kCheckpoint) {
@@ -90,7 +90,7 @@ double RunState::max_updates() const {
 
 JobProgress RunState::progress(Instant now) const {
   return {.updates = updates() - repeated_updates(),
-          .elapsed_s = clock_.elapsed_s(now),
+          .elapsed_s = clock_.active_s(now),
           .must_finish_epoch = must_finish_epoch()};
 }
 

@@ -56,7 +56,9 @@ void AsyncMode::on_delta(OriginId origin, Instant /*now*/, RunOutbox& out) {
 }
 
 void AsyncMode::on_tick(Instant now, RunOutbox& out) {
-  if (local_.lifecycle().has_workers()) request_acks(now, out);
+  if (!local_.lifecycle().has_workers()) return;
+  request_acks(now, out);
+  has_silent_peer_ = window_.has_silent_peer(now);
 }
 
 // ── Publishing ──
@@ -116,7 +118,7 @@ Instant AsyncMode::drive(WorkerChannel& workers, const LinkState& link, Instant 
     feed(workers, now);
   }
 
-  // Record for is_waiting_for_network() whether this member can do nothing more by itself. If
+  // Record for is_waiting_for_others() whether this member can do nothing more by itself. If
   // nothing is in the network, it waits for rows to be read, here or by other members.
   const bool has_published_all =
       count_queued_blocks(workers.queue) == 0 && workers.pending.unsent_updates() == 0;

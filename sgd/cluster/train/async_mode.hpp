@@ -82,7 +82,11 @@ class AsyncMode final : public TrainingMode {
                 RunOutbox& out) override;
   void publish_rest(PendingDelta& pending, Instant now, RunOutbox& out) override;
 
-  [[nodiscard]] bool is_waiting_for_network() const override { return is_waiting_; }
+  /// A peer that does not answer at all is dead or cut off, which says nothing about the network.
+  [[nodiscard]] bool is_waiting_for_network() const override {
+    return is_waiting_ && !has_silent_peer_;
+  }
+  [[nodiscard]] bool is_waiting_for_others() const override { return is_waiting_; }
   [[nodiscard]] std::optional<RoundStatus> round_status() const override { return std::nullopt; }
 
  private:
@@ -148,7 +152,8 @@ class AsyncMode final : public TrainingMode {
   std::size_t trainer_count_ = 1;
   /// True if the last attempt to fill the workers' queue returned kBlocked.
   bool is_blocked_ = false;
-  bool is_waiting_ = false;  ///< See is_waiting_for_network().
+  bool is_waiting_ = false;       ///< See is_waiting_for_others().
+  bool has_silent_peer_ = false;  ///< SendWindow::has_silent_peer() at the last tick.
 };
 
 }  // namespace hogwild::sgd

@@ -17,9 +17,6 @@ using Duration = Rounds::Duration;
 constexpr std::uint64_t kTakeoverNumberJump = 1000;
 /// The maximum number of commits that a member can plausibly have missed, several months' worth.
 constexpr std::uint64_t kMaxMissedCommits = std::uint64_t{1} << 30U;
-/// A member is much faster than the coordinator if its queueing delay is this many times shorter.
-/// The factor is a heuristic, and is high enough that noise does not move the role back and forth.
-constexpr std::uint64_t kMinSuccessorSpeedup = 8;
 /// Clusters of this size repeat their reports with the full backoff. Smaller clusters back off
 /// less, because their few reports cost little and repair lost datagrams sooner.
 constexpr std::ptrdiff_t kMembersForFullBackoff = 30;
@@ -116,6 +113,12 @@ bool Rounds::lacks_coordinator(Instant now) const {
   if (coordinator_.id != 0) return false;
   const Instant lost_at = coordinator_.changed_at;
   return now - lost_at > kStalledRoundsDelay;
+}
+
+bool Rounds::is_waiting_for_commit() const {
+  const RosterEntry* own = newest().find(replica_.self());
+  return contribution_.round > newest().round || own == nullptr ||
+         own->last_seq < contribution_.last_seq;
 }
 
 /// Returns true if SWIM reports `peer` as alive, unless `peer` is known to have switched from
@@ -294,8 +297,6 @@ void Rounds::update_local_report(Instant now) {
                  .origin = replica_.self(),
                  .is_trainer = inputs_.is_trainer,
                  .is_leaving = inputs_.is_leaving,
-                 .queueing_delay_us =
-                     static_cast<std::uint32_t>(to_microseconds(timeouts_.queueing_delay())),
                  .commit_number = newest().number,
                  .contributed_round = contribution_.round,
                  .last_seq = std::min(contribution_.last_seq, replica_.last_seq())},
@@ -334,8 +335,8 @@ void Rounds::choose_next_relay() {
 /// Returns the time after which this follower repeats its report.
 Duration Rounds::time_to_next_report(Instant now) const {
   // An awaited commit may have been lost. Repeat soon, because the response delivers it again.
-  const bool is_waiting_for_commit = contribution_.round > commit_.round || incoming_;
-  const Duration interval = is_waiting_for_commit
+  const bool is_commit_missing = contribution_.round > commit_.round || incoming_;
+  const Duration interval = is_commit_missing
                                 ? std::max(timeouts_.retry_interval(), round_time() / 4)
                                 : timeouts_.heartbeat_interval();
 
@@ -463,7 +464,6 @@ void Rounds::set_coordinator(PeerId peer, std::uint64_t term, std::string reason
     timing_.deltas_received_at = now;
     timing_.half_done_at.reset();
   }
-  timing_.slow_since.reset();
 
   // A follower reports immediately. It clears the relay that it used to reach the old coordinator.
   contribution_.relay = 0;
@@ -520,50 +520,19 @@ void Rounds::take_over(Instant now, RunOutbox& out) {
   broadcast_commit(std::move(next), now, out);
 }
 
-/// Returns the first of the members that are much faster than this one, if they are a majority. A
-/// slow member measures long round trips to everyone, which barely move the medians of the others.
-/// If the whole cluster is overloaded, all medians are high, and no successor would do better.
-std::optional<OriginId> Rounds::find_faster_successor() const {
-  if (timeouts_.queueing_delay() <= kMaxCoordinatorDelay) return std::nullopt;
-
-  const std::uint64_t max_delay_us =
-      to_microseconds(timeouts_.queueing_delay()) / kMinSuccessorSpeedup;
-  const auto is_faster = [&](const RosterEntry& entry) {
-    const MemberReport* member = find_member(entry.origin);
-    // A report of any age counts, because this member may be too overloaded to read newer reports.
-    const bool has_reported = member != nullptr && member->reported_at != Instant();
-    return has_reported && is_alive(entry.peer, entry.origin) && !member->report.is_leaving &&
-           member->report.queueing_delay_us <= max_delay_us;
-  };
-
-  const auto faster_count = std::ranges::count_if(commit_.roster, is_faster);
-  if (2 * faster_count <= std::ssize(commit_.roster)) return std::nullopt;
-  return std::ranges::find_if(commit_.roster, is_faster)->origin;
-}
-
-/// Names a successor if this coordinator trains slowly, or if most members have handled their
-/// messages much faster for kSlowCoordinatorTimeout. A slow coordinator delays every round, whereas
-/// a slow follower is only a straggler.
+/// Names a successor if this coordinator has proved slow. A slow coordinator delays every round,
+/// whereas a slow follower is only a straggler.
 void Rounds::hand_over_if_slow(Instant now, RunOutbox& out) {
-  // Reproducible rounds wait for all members, and would be as slow under any coordinator.
-  const bool can_gain = is_training() && !options_.is_reproducible;
-  std::optional<OriginId> successor = can_gain ? find_faster_successor() : std::nullopt;
-  timing_.slow_since = successor ? timing_.slow_since.value_or(now) : std::optional<Instant>();
-
   const auto elected = std::ranges::find(commit_.roster, inputs_.faster_member, &RosterEntry::peer);
-  if (can_gain && elected != commit_.roster.end() && has_recent_report(elected->origin, now) &&
-      !find_member(elected->origin)->report.is_leaving) {
-    successor = elected->origin;
-  } else if (!successor || now - *timing_.slow_since < kSlowCoordinatorTimeout) {
-    return;
-  }
+  if (!is_training() || elected == commit_.roster.end()) return;
+  const OriginId successor = elected->origin;
+  if (!has_recent_report(successor, now) || find_member(successor)->report.is_leaving) return;
 
   // The first member in a commit's roster coordinates, so repeat the last commit with the successor
   // first. `term` only counts the changes of coordinator.
   RoundCommit next = commit_;
   ++next.term;
-  std::ranges::rotate(next.roster,
-                      std::ranges::find(next.roster, *successor, &RosterEntry::origin));
+  std::ranges::rotate(next.roster, std::ranges::find(next.roster, successor, &RosterEntry::origin));
   if (broadcast_commit(std::move(next), now, out)) {
     set_coordinator(commit_.coordinator(), commit_.term, "the previous coordinator was slow", now,
                     out);

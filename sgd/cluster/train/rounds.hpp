@@ -70,8 +70,8 @@ struct RoundCounters {
 /// The coordinator is elected by ranking, without voting (sgd/cluster/state/election.hpp). If SWIM
 /// reports it dead, or it is silent for Timeouts::coordinator_timeout(), the next member in the
 /// ranking takes over: tick_as_follower(). Two simultaneous coordinators are harmless, because
-/// their commits can be merged. A coordinator hands over voluntarily if it is leaving, is much
-/// slower than most members, or receives their reports but not their deltas.
+/// their commits can be merged. A coordinator hands over voluntarily if it is leaving, is slow
+/// (see StragglerRule), or receives their reports but not their deltas.
 ///
 /// Members route around broken links. A member that receives an outdated commit of another
 /// coordinator responds with its newest commit. If a member's contribution remains uncommitted, it
@@ -145,6 +145,8 @@ class Rounds {
   [[nodiscard]] Duration round_time() const;
   /// Returns the last round for which this member has published its contribution.
   [[nodiscard]] std::uint64_t contributed_round() const { return contribution_.round; }
+  /// Returns true until this member has received a commit that includes that contribution.
+  [[nodiscard]] bool is_waiting_for_commit() const;
   [[nodiscard]] const RoundCounters& counters() const { return counters_; }
   /// Returns the time at which on_tick() must be called next.
   [[nodiscard]] Instant next_deadline() const { return next_deadline_; }
@@ -189,8 +191,6 @@ class Rounds {
     /// The moving average of the delay between a round's deadline and the arrival of its last
     /// contribution.
     Duration message_delay{};
-    /// When this member became much slower than most others, or nullopt if it is not slow.
-    std::optional<Instant> slow_since{};
   };
 
   // The functions without a comment here are documented at their definitions.
@@ -224,7 +224,6 @@ class Rounds {
   [[nodiscard]] bool has_recent_report(OriginId origin, Instant now) const;
   [[nodiscard]] bool can_reach_others(Instant now) const;
   void take_over(Instant now, RunOutbox& out);
-  [[nodiscard]] std::optional<OriginId> find_faster_successor() const;
   void hand_over_if_slow(Instant now, RunOutbox& out);
 
   // Used by the coordinator.

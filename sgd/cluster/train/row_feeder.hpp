@@ -5,7 +5,7 @@
 // * AsyncMode with SendWindow, or SyncMode with Rounds, decides when the workers may train.
 // * RowFeeder chooses the rows for the workers, and publishes their updates as deltas.
 // * AntiEntropy requests and retransmits lost deltas, and falls back to snapshots if that fails.
-// * StragglerRule keeps a slow member from holding up the others.
+// * StragglerRule with SpeedMonitor keeps a slow member from holding up the others.
 // * StopRules triggers evaluations, and issues the stop order when a limit is reached.
 
 #include <cstdint>

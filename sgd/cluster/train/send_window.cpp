@@ -25,6 +25,14 @@ std::vector<PeerId> SendWindow::ack_peers(Instant now) const {
   return local_.peers().successors(local_.id(), kMaxAckPeers, can_be_ack_peer);
 }
 
+bool SendWindow::has_silent_peer(Instant now) const {
+  const auto max_silence = kRequestsBeforeSilent * local_.timeouts().heartbeat_interval();
+  return local_.peers().any_in_run([&](const Peer& peer) {
+    return peer.unanswered_requests > kRequestsBeforeSilent ||
+           now - peer.last_heartbeat_at > max_silence;
+  });
+}
+
 void SendWindow::add_published(std::uint64_t rows) {
   // After Replica::switch_origin(), the deltas of the old origin no longer count.
   if (origin_ != state_.replica().self()) {

@@ -33,6 +33,9 @@ class SendWindow {
   void add_published(std::uint64_t rows);
   /// Removes the deltas that are now acknowledged. Returns the number of unacknowledged rows.
   std::uint64_t update(Instant now);
+  /// Returns true if another member of the run has missed several heartbeats or ack requests in a
+  /// row.
+  [[nodiscard]] bool has_silent_peer(Instant now) const;
   /// Returns true if all deltas were acknowledged at the last update().
   [[nodiscard]] bool is_empty() const { return unacknowledged_.empty(); }
   /// Asks the ack peers to acknowledge the latest delta, by adding requests to `out`. Does nothing

@@ -14,102 +14,30 @@ namespace {
 /// factor exceeds 2, so that a machine with half of the speed remains a full member.
 constexpr double kSlowFactor = 2.5;
 /// Speeds are averaged over this time, and a slow member may keep the others waiting for as long.
-/// The time grows with the age of the run, which has ever more to lose by giving up a member.
+/// The time grows with the age of the run, in which a brief delay matters less and less.
 constexpr double kMinToleranceS = 1;
 constexpr double kToleratedFractionOfAge = 0.02;
-/// A speed is known only after this much work, which spans several periods of a CPU quota.
-constexpr double kMinBusyS = 0.4;
-/// A member that publishes nothing for longer than this is no longer just pausing.
-constexpr double kMaxPauseS = 4;
+/// The same on probation. It just exceeds one period of a CPU quota.
+constexpr double kProbationToleranceS = 0.15;
 
 }  // namespace
 
-void SpeedMeter::add(std::uint64_t rows, double busy_s, double averaging_s) {
-  if (last_batch_rows_ == 0) {
-    last_batch_rows_ = static_cast<double>(rows);
-    return;
-  }
-
-  // Only repeated delays count fully, so a batch weighs at most twice the longest recent gap.
-  gap_s_ += busy_s;
-  const double weight_s = gap_s_ > kMaxPauseS ? gap_s_ : std::min(gap_s_, 2 * longest_gap_s_);
-  const double decay = std::exp(-weight_s / averaging_s);
-  if (rows > 0) last_batch_rows_ = static_cast<double>(rows);
-  const double weighted_rows = gap_s_ > 0 ? last_batch_rows_ * weight_s / gap_s_ : 0;
-  with_next_ = {.rows = work_.rows * decay + weighted_rows,
-                .busy_s = work_.busy_s * decay + weight_s};
-  if (rows == 0) return;
-
-  work_ = with_next_;
-  longest_gap_s_ = std::max(longest_gap_s_ * decay, std::exchange(gap_s_, 0));
-}
-
-// Between two batches, the speed falls only once the next batch is overdue.
-double SpeedMeter::speed() const {
-  if (with_next_.busy_s == 0) return 0;
-  const double speed = with_next_.rows / with_next_.busy_s;
-  return std::max(1.0, work_.busy_s > 0 ? std::min(speed, work_.rows / work_.busy_s) : speed);
-}
-
-// An optimistic guess would make the others seem slow. But a member that has completed its part of
-// a short epoch cannot measure for any longer.
-double StragglerRule::speed() const {
-  return meter_.completed_s() > (is_idle_ ? 0 : kMinBusyS) ? meter_.speed() : 0;
-}
-
-void StragglerRule::on_tick(Instant now, RunOutbox& out) {
-  const bool is_training = local_.lifecycle().state() == Lifecycle::State::kTraining;
-  if (coverage_.is_on_standby()) {
-    // A slow reader is better than none.
-    const auto can_replace = [this](const Peer& peer) { return can_replace_this_member(peer); };
-    if (local_.lifecycle().phase() >= Phase::kConfirmed || local_.peers().any_in_run(can_replace)) {
-      return;
-    }
-    coverage_.set_standby(false);
-    local_.ticks().note_change();
-    if (is_training) {
-      out.warn("standby_ended",
-               {{"reason", "no other node can replace this node, so it trains again"}});
-    }
-  }
+void StragglerRule::on_tick(bool awaits_others, Instant now, RunOutbox& out) {
+  if (coverage_.is_on_standby()) end_standby_if_due(now, out);
 
   // With shards and in reproducible rounds, all members keep pace with the slowest, so their speeds
   // prove nothing. A rate limit is deliberate.
   const RunSpec& spec = state_.spec();
   const bool is_paced = !spec.constants.shards.empty() || spec.settings.is_reproducible();
-  if (!is_training || is_paced || feeder_.rate_limit()) return;
+  const bool is_training = local_.lifecycle().state() == Lifecycle::State::kTraining;
+  if (!is_training || coverage_.is_on_standby() || is_paced || feeder_.rate_limit()) return;
 
-  measure(now);
+  unjudged_busy_s_ += speed_.measure(awaits_others, /*averaging_s=*/tolerance_s(now), now);
   if (now - judged_at_ >= local_.timeouts().coordinator_heartbeat_interval()) judge(now, out);
 }
 
 double StragglerRule::tolerance_s(Instant now) const {
   return kMinToleranceS + kToleratedFractionOfAge * state_.clock().elapsed_s(now);
-}
-
-/// Passes the rows and the busy time since the last tick to the meter.
-void StragglerRule::measure(Instant now) {
-  const auto elapsed = now - std::exchange(measured_at_, now);
-  const std::uint64_t rows = feeder_.published_rows() - published_rows_;
-  published_rows_ += rows;
-
-  // An idle member keeps its speed, so that the others can compare theirs with it. A freeze says
-  // nothing about the speed, so the measurement starts anew.
-  const bool was_idle = std::exchange(is_idle_, feeder_.is_idle());
-  const double busy_s = was_idle ? 0 : std::chrono::duration<double>(elapsed).count();
-  meter_.add(rows, busy_s, /*averaging_s=*/tolerance_s(now));
-  if (elapsed > kHeartbeatFreshness) meter_ = {};
-}
-
-/// Returns the speeds of all members that train, including this member, in ascending order.
-std::vector<double> StragglerRule::list_speeds() const {
-  std::vector<double> speeds{meter_.speed()};
-  for (const auto& [id, peer] : local_.peers().in_run()) {
-    const auto& running = peer.heartbeat.running;
-    if (running && running->speed > 0) speeds.push_back(static_cast<double>(running->speed));
-  }
-  std::ranges::sort(speeds);
-  return speeds;
 }
 
 /// Returns true if `peer` can read the rows, and can also lead the run as well as this member.
@@ -129,50 +57,92 @@ bool StragglerRule::is_awaited(Instant now) const {
     const auto& running = peer.heartbeat.running;
     if (running && running->rate_limit) return false;
     if (peer.heartbeat.rows >= RowState::kStandby) ++members;
-    const bool is_idle = local_.peers().is_fresh(peer, now) && running && running->is_idle;
-    if (is_idle && can_replace_this_member(peer)) ++waiting;
+    if (!local_.peers().is_fresh(peer, now) || !can_replace_this_member(peer)) continue;
+
+    // With short epochs, a single heartbeat is a poor sample, but the rate shows the waiting.
+    if (running->is_idle || 2 * running->rate < running->speed.rows_per_second) ++waiting;
   }
-  return !is_idle_ && 2 * waiting >= members;
+  return 2 * waiting >= members;
 }
 
 void StragglerRule::judge(Instant now, RunOutbox& out) {
   const double elapsed_s = seconds_between(std::exchange(judged_at_, now), now);
-  if (!feeder_.is_trainer(now)) meter_ = {};
+  const double busy_s = std::exchange(unjudged_busy_s_, 0);
+  if (!feeder_.is_trainer(now)) speed_.restart();
+  speed_.measure_costs();
 
   // Of two middle speeds, the higher one is the median, so at most half of the members are slow.
-  const std::vector<double> speeds = list_speeds();
-  const double own_speed = meter_.speed();
-  const bool is_measured = meter_.busy_s() >= kMinBusyS;
+  const std::vector<double> speeds = speed_.list_speeds();
+  const double own_speed = speed_.own_speed();
+  const bool is_measured = speed_.is_measured();
   const double slowdown = is_measured ? speeds[speeds.size() / 2] / own_speed : 1;
-  election_.set_slow(slowdown > kSlowFactor);
+  const bool is_slow = slowdown > kSlowFactor;
+  if (is_slow || !is_measured) doubted_at_ = now;
+  if (now - doubted_at_ > kProbationTime) standby_time_.reset();
+  election_.set_slow(is_slow || standby_time_);
 
   // Without --split, the others cover for a slow member anyway.
   const auto& sampler = feeder_.partition_sampler();
   if (!sampler) return;
 
+  // A process must first read the rows that it has not parsed itself, which says nothing about its
+  // speed of training.
+  const RunSpec& spec = state_.spec();
+  const PartitionSampler::Load load =
+      sampler->load(/*is_parser=*/std::ranges::binary_search(spec.initial_members, local_.id()));
+  if (reading_s_ > 0 && load.unread == 0) speed_.restart();
+  const double unread_s = 1e-3 * static_cast<double>(spec.reading_time_ms) * load.unread;
+  reading_s_ = is_slow && unread_s > 0 ? std::max(reading_s_, unread_s) : unread_s;
+
   // A slow member still helps if it does its own rows sooner than the others would do all rows.
-  const PartitionSampler::Load load = sampler->load();
   const double others_speed = std::reduce(speeds.begin(), speeds.end()) - own_speed;
   const bool does_help = load.owned * others_speed <= own_speed;
-  if (!election_.is_slow() || does_help) {
+  if (!is_slow || does_help || !speed_.is_measured()) {
     delay_s_ = 0;
     was_awaited_ = false;
     return;
   }
-  if (std::exchange(was_awaited_, is_awaited(now))) delay_s_ += elapsed_s;
 
-  // Rows that this member has taken over from another member must first be read.
-  const double reading_s = 1e-3 * static_cast<double>(state_.spec().reading_time_ms) * load.adopted;
-  if (!was_awaited_ || delay_s_ <= tolerance_s(now) + kSlowFactor * reading_s) return;
+  // If this member often waits too, the others are not waiting for it, but for the network.
+  const double waiting_s = elapsed_s - busy_s;
+  if (std::exchange(was_awaited_, is_awaited(now))) {
+    delay_s_ = std::max(0.0, delay_s_ + busy_s - waiting_s);
+  }
 
+  const double allowance_s = standby_time_ ? kProbationToleranceS : tolerance_s(now);
+  if (was_awaited_ && delay_s_ > allowance_s + kSlowFactor * reading_s_) {
+    begin_standby(slowdown, now, out);
+  }
+}
+
+void StragglerRule::begin_standby(double slowdown, Instant now, RunOutbox& out) {
+  standby_time_ = standby_time_ ? std::min(2 * *standby_time_, kMaxStandbyTime) : kMinStandbyTime;
+  doubted_at_ = now;
+  speed_.restart();
   coverage_.set_standby(true);
-  meter_ = {};
   local_.ticks().note_change();
   out.warn("slow_node",
            {{"node", local_.id()},
             {"reason", "the node needs " + std::to_string(std::lround(slowdown)) +
                            " times as long per row as the others, and keeps them waiting, so its "
-                           "rows are reassigned to other nodes"}});
+                           "rows are reassigned to other nodes for " +
+                           std::to_string(standby_time_->count()) + " s"}});
+}
+
+/// Ends the standby once its time is up, or sooner if this member is needed, because a slow reader
+/// is better than none.
+void StragglerRule::end_standby_if_due(Instant now, RunOutbox& out) {
+  const auto can_replace = [this](const Peer& peer) { return can_replace_this_member(peer); };
+  const bool is_needed = !local_.peers().any_in_run(can_replace);
+  const bool is_due = is_needed || now - doubted_at_ >= *standby_time_;
+  if (!is_due || local_.lifecycle().final_record()) return;
+
+  coverage_.set_standby(false);
+  local_.ticks().note_change();
+  if (!local_.lifecycle().is_staying()) return;
+  out.warn("standby_ended",
+           {{"reason", is_needed ? "no other node can replace this node, so it takes rows again"
+                                 : "this node takes rows again, to see whether it has recovered"}});
 }
 
 }  // namespace hogwild::sgd

@@ -421,6 +421,10 @@ void SyncMode::on_round_committed(Instant now, RunOutbox& out) {
   }
 }
 
+bool SyncMode::is_waiting_for_others() const {
+  return active_ ? active_->is_collected : rounds_.is_waiting_for_commit();
+}
+
 std::optional<RoundStatus> SyncMode::round_status() const {
   const RoundCommit& commit = rounds_.last_commit();
   return RoundStatus{.round = commit.round,

@@ -76,6 +76,7 @@ class SyncMode final : public TrainingMode {
   void publish_rest(PendingDelta& pending, Instant now, RunOutbox& out) override;
 
   [[nodiscard]] bool is_waiting_for_network() const override { return false; }
+  [[nodiscard]] bool is_waiting_for_others() const override;
   [[nodiscard]] std::optional<RoundStatus> round_status() const override;
 
  private:

@@ -74,6 +74,9 @@ class TrainingMode {
 
   /// Returns true if the workers are idle because the network cannot keep up.
   [[nodiscard]] virtual bool is_waiting_for_network() const = 0;
+  /// Returns true if this member has done all that it can, and waits for acks, for its send rate or
+  /// for the end of a round.
+  [[nodiscard]] virtual bool is_waiting_for_others() const = 0;
   /// Returns the status of the rounds, or nullopt if this mode does not use rounds.
   [[nodiscard]] virtual std::optional<RoundStatus> round_status() const = 0;
 };

@@ -130,6 +130,7 @@ void Fetcher::start(const FetchTarget& target, Instant now, RunOutbox& out) {
   next_start_at_ = now + kMinFetchInterval;
   request_ = target.request;
   donor_ = local_.peers().choose_source(donors, local_.random());
+  local_.peers().find(donor_)->is_sending = false;
   rpc_stream_ = start_request(local_, donor_, request_, now, out);
   rpc_stream_->send(make_body({}));
 }
@@ -166,6 +167,8 @@ std::optional<FetchResult> Fetcher::fetch(const FetchTarget& target, Instant now
   }
   const bool is_over = rpc_stream_->is_closed() || now >= stalls_at;
   local_.ticks().wake_at(is_over ? now : stalls_at);
+  bool& is_sending = local_.peers().find(donor_)->is_sending;
+  is_sending = !is_over && (is_sending || bytes > 0);
 
   const bool has_new_rows = is_row_file && bytes > 0;
   if (!is_over && !has_new_rows) return std::nullopt;

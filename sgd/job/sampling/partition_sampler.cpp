@@ -124,13 +124,14 @@ bool PartitionSampler::has_due_block() const {
          static_cast<double>(progress_->blocks) + *max_lead_blocks_;
 }
 
-PartitionSampler::Load PartitionSampler::load() const {
+PartitionSampler::Load PartitionSampler::load(bool is_parser) const {
   Load load;
   for (std::size_t i = 0; i < slots_.size(); ++i) {
     if (!slots_[i].is_owned) continue;
     const double fraction = static_cast<double>(slots_[i].rows) / static_cast<double>(rows_);
     load.owned += fraction;
-    if (partitions_[i].parsed_by != self_key_) load.adopted += fraction;
+    const bool has_parsed = is_parser && partitions_[i].parsed_by == self_key_;
+    if (!has_parsed && !slots_[i].is_read) load.unread += fraction;
   }
   return load;
 }
@@ -343,6 +344,7 @@ std::vector<BlockSampler::FinishedBlock> PartitionSampler::take_finished(std::ui
   while (!taken_.empty() && taken_.front().rows.count <= trained_rows_) {
     const TakenBlock& oldest = taken_.front();
     trained_rows_ -= oldest.rows.count;
+    std::ranges::upper_bound(slots_, oldest.block, {}, &Slot::end_block)->is_read = true;
     indices.insert(BlockCounts::block_index(oldest.epoch, oldest.block, block_count()));
     taken_.pop_front();
   }

@@ -99,9 +99,11 @@ class PartitionSampler {
   /// This member's part of the work, in fractions of all rows.
   struct Load {
     double owned = 0;
-    double adopted = 0;  ///< The owned rows that another member has parsed.
+    double unread = 0;  ///< The owned rows that this process has yet to parse.
   };
-  [[nodiscard]] Load load() const;
+  /// `is_parser` is false if the segments that were parsed under this member's name were parsed by
+  /// an earlier process.
+  [[nodiscard]] Load load(bool is_parser) const;
 
   /// Returns the number of blocks per epoch. Blocks never span two partitions.
   [[nodiscard]] static std::uint64_t count_blocks(std::span<const Partition> partitions);
@@ -118,6 +120,7 @@ class PartitionSampler {
     std::uint64_t end_block = 0;
     bool is_readable = false;
     bool is_owned = false;
+    bool is_read = false;  ///< True once this member has trained on one of the blocks.
   };
   /// Points to the next block of a partition that this member owns. The cursor with the lowest
   /// position is served first.

@@ -330,6 +330,7 @@ Snapshot make_snapshot(const RunSpec& spec, const ReduceRequest& refinement,
                                 .retired = {{3, 4, {}}}};
   const StateSnapshot state{
       .elapsed_s = 1.5,
+      .paused_s = 0.5,
       .replica = replica,
       .history = {make_history_point()},
       .stop = make_stop_order(),
@@ -519,7 +520,7 @@ void add_heartbeats(Fingerprints& fingerprints) {
                                .updates = 2,
                                .last_seq = 3,
                                .rate = 4,
-                               .speed = 10,
+                               .speed = {10, 12, 13, 14},
                                .rate_limit = 5,
                                .first_epoch = 6,
                                .applied_hash = 7,
@@ -569,7 +570,7 @@ void add_replication(Fingerprints& fingerprints) {
       "round_commit",
       RoundMessage{.run = kRun, .fragment_count = 3, .fragment_index = 2, .commit = make_commit()});
   fingerprints.add("round_report",
-                   RoundMessage{.run = kRun, .report = {1, 2, true, false, 3, 4, 5, 6}});
+                   RoundMessage{.run = kRun, .report = {1, 2, true, false, 4, 5, 6}});
 }
 
 void add_transfers(Fingerprints& fingerprints) {

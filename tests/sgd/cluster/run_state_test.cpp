@@ -10,8 +10,9 @@ BOOST_AUTO_TEST_SUITE(run_state)
 
 using namespace std::chrono_literals;
 
-BOOST_FIXTURE_TEST_CASE(the_clock_starts_when_the_workers_take_rows_and_skips_pauses, ToyCluster) {
-  RunClock clock(run.replica(), /*elapsed_s=*/0, now);
+BOOST_FIXTURE_TEST_CASE(the_clock_starts_when_the_workers_take_rows_and_separates_pauses,
+                        ToyCluster) {
+  RunClock clock(run.replica(), /*elapsed_s=*/0, /*paused_s=*/0, now);
   clock.hold_until_training(now + 10s);
   clock.note_rows_taken();
   clock.hold_until_training(now + 11s);
@@ -20,18 +21,20 @@ BOOST_FIXTURE_TEST_CASE(the_clock_starts_when_the_workers_take_rows_and_skips_pa
   train(30, 1, 5);
   BOOST_TEST(clock.elapsed_s(now + 15s) == 5);
   clock.discount_pause(2s, now + 15s);
-  BOOST_TEST(clock.elapsed_s(now + 15s) == 3);
+  BOOST_TEST(clock.active_s(now + 15s) == 3);
   clock.discount_pause(1h, now + 15s);
-  BOOST_TEST(clock.elapsed_s(now + 15s) == 0);
+  BOOST_TEST(clock.active_s(now + 15s) == 0);
+  BOOST_TEST(clock.elapsed_s(now + 15s) == 5);
 }
 
 BOOST_FIXTURE_TEST_CASE(a_joiner_continues_the_clock_and_keeps_its_first_stop_time, ToyCluster) {
   train(30, 1, 5);
-  RunClock clock(run.replica(), /*elapsed_s=*/20, now);
+  RunClock clock(run.replica(), /*elapsed_s=*/20, /*paused_s=*/4, now);
   clock.hold_until_training(now + 1s);
   clock.note_stopped(now + 2s);
   clock.note_stopped(now + 9s);
   BOOST_TEST(clock.stopped_at_s() == 22);
+  BOOST_TEST(clock.active_s(now + 2s) == 18);
 }
 
 BOOST_FIXTURE_TEST_CASE(a_copy_of_the_sums_is_shared_until_they_change_but_is_not_kept_alive,

@@ -29,8 +29,9 @@ struct ConfirmedMember : ToyCluster {
   /// Delivers a heartbeat in which `member` confirms the record. `ending` provides the other
   /// fields, and may name another record.
   void hear(PeerId member, Phase phase, EndingSection ending = {}, bool has_changed = false) {
-    if (ending.final_record_id == 0)
+    if (ending.final_record_id == 0) {
       ending.final_record_id = local.lifecycle().final_record()->id();
+    }
     send_heartbeat(member, [&](Heartbeat& heartbeat) {
       set_phase(heartbeat, phase);
       heartbeat.running->has_withdrawn_confirmation = has_changed;
@@ -141,6 +142,19 @@ BOOST_AUTO_TEST_CASE(a_member_that_would_warn_after_a_withdrawal_waits_for_anoth
 
   member.hear(12, Phase::kDone, {}, /*has_changed=*/true);
   BOOST_TEST(!member.warns());
+}
+
+// Two slow members would otherwise both win the tie, each with its own record.
+BOOST_AUTO_TEST_CASE(a_member_wins_a_tie_against_a_slow_member_only_if_it_is_not_slow_itself) {
+  for (const bool is_slow : {false, true}) {
+    ConfirmedMember member({12});
+    member.election.set_slow(is_slow);
+    member.send_heartbeat(12, [](Heartbeat& heartbeat) {
+      set_phase(heartbeat, Phase::kStopped);
+      heartbeat.running->is_slow = true;
+    });
+    BOOST_TEST(member.warns() == is_slow);
+  }
 }
 
 BOOST_AUTO_TEST_CASE(a_majority_warns_if_a_member_has_finished_with_another_record_and_did_not) {

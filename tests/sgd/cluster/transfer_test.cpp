@@ -56,6 +56,23 @@ BOOST_FIXTURE_TEST_CASE(only_a_donor_without_progress_is_replaced, FetchFixture)
   BOOST_TEST(out.requests.at(1).to != out.requests.at(0).to);
 }
 
+BOOST_FIXTURE_TEST_CASE(earlier_failures_are_not_reported_while_a_download_arrives, FetchFixture) {
+  const auto reports_failure = [&] {
+    return local.peers().wait_for_transfer("the model", {1, 2}).text.contains("failing");
+  };
+  for (const PeerId id : {1, 2}) local.peers().record_response(id, /*is_success=*/false, now);
+  BOOST_TEST(!fetch());
+  BOOST_TEST(reports_failure());
+
+  last_exchange().receive(Bytes(1), now);
+  BOOST_TEST(!fetch());
+  BOOST_TEST(!reports_failure());
+
+  now += kStallDelay;
+  BOOST_TEST(!fetch().value().is_complete);
+  BOOST_TEST(reports_failure());
+}
+
 BOOST_FIXTURE_TEST_CASE(two_stalled_donors_of_the_result_are_replaced_while_the_others_still_wait,
                         FetchFixture) {
   const auto fetch_for = [&](std::chrono::seconds time) {
