@@ -23,9 +23,13 @@ const char* StandbyCheck::observe(const Observation& state, Instant now) {
     last_impaired_at_ = now;
   }
   const bool was_on_standby = std::exchange(was_on_standby_, state.is_on_standby);
-  if (!state.is_on_standby) return nullptr;
-
   const Duration healthy_for = now - last_impaired_at_;
+  if (!state.is_on_standby) {
+    // A later impairment of a recovered member is judged by its own length.
+    if (healthy_for > kMaxVerdictDelay && !was_on_standby) first_impaired_at_.reset();
+    return nullptr;
+  }
+
   if (!was_on_standby) {
     const bool has_cause = first_impaired_at_ && healthy_for <= kMaxVerdictDelay;
     return has_cause ? nullptr : "went on standby although it is healthy";

@@ -205,6 +205,19 @@ BOOST_AUTO_TEST_CASE(the_retries_of_a_slow_member_cost_little_and_never_make_it_
   });
 }
 
+BOOST_AUTO_TEST_CASE(a_member_whose_workers_hang_returns_to_standby_after_each_retry, *extended()) {
+  SimOptions options = make_split_job(100);
+  options.epochs = 1e6;
+  in_both_modes(options, [](SimCluster& cluster) {
+    train_for(cluster, 2s);
+    cluster.node(3).speed = 0;
+    require_within(cluster, 20s, [&] { return is_on_standby(cluster, 3); });
+    cluster.run_for(2s);
+    const double rate = count_updates_in(cluster, 0, 10s) / 10;
+    BOOST_TEST(count_updates_in(cluster, 0, 400s) > 0.94 * 400 * rate);
+  });
+}
+
 BOOST_AUTO_TEST_CASE(a_restarted_member_keeps_the_rows_that_it_must_parse_again) {
   SimOptions options = make_split_job();
   options.epochs = 16;
@@ -288,7 +301,8 @@ BOOST_AUTO_TEST_CASE(a_coordinator_behind_a_slow_link_steps_down) {
   require_within(cluster, 10s, [&] { return cluster.round_coordinator().value_or(slow) != slow; });
 }
 
-BOOST_AUTO_TEST_CASE(a_member_behind_a_slow_link_goes_on_standby, *extended()) {
+BOOST_AUTO_TEST_CASE(a_member_behind_a_slow_link_goes_on_standby_and_its_retries_cost_little,
+                     *extended()) {
   SimOptions options = make_split_job();
   options.epochs = 1e6;
   options.updates_per_second = 40'000;
@@ -301,6 +315,11 @@ BOOST_AUTO_TEST_CASE(a_member_behind_a_slow_link_goes_on_standby, *extended()) {
       const std::size_t slow = (*cluster.coordinator() + 1) % cluster.size();
       cluster.node(slow).link_bytes_per_second = 1e4;
       require_within(cluster, 15s, [&] { return is_on_standby(cluster, slow); });
+
+      const std::size_t other = (slow + 1) % cluster.size();
+      cluster.run_for(4s);
+      const double rate = count_updates_in(cluster, other, 10s) / 10;
+      BOOST_TEST(count_updates_in(cluster, other, 200s) > 0.9 * 200 * rate);
       check_invariants(cluster);
     });
   }

@@ -78,7 +78,7 @@ std::chrono::nanoseconds AsyncMode::broadcast_interval() const {
 double AsyncMode::batching_time_s(Instant now) const {
   if (trainer_count_ <= 1) return 0;
 
-  const double age_s = state_.clock().elapsed_s(now);
+  const double age_s = state_.clock().active_s(now);
   const double epoch_s = age_s / std::max(1.0, state_.spec().to_epochs(state_.updates()));
   return std::min(
       {kBatchingFraction * age_s, epoch_s / kMinDeltasPerEpoch, kMaxBatchingTime.count()});

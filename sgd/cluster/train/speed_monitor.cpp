@@ -53,6 +53,11 @@ void SpeedMeter::add(std::uint64_t rows, double busy_s, double averaging_s) {
   longest_gap_s_ = std::max(longest_gap_s_ * decay, std::exchange(gap_s_, 0));
 }
 
+void SpeedMeter::restart() {
+  work_ = with_next_ = {};
+  gap_s_ = longest_gap_s_ = 0;
+}
+
 // Between two batches, the speed falls only once the next batch is overdue.
 double SpeedMeter::speed() const {
   if (with_next_.busy_s == 0) return 0;

@@ -37,7 +37,7 @@ void StragglerRule::on_tick(bool awaits_others, Instant now, RunOutbox& out) {
 }
 
 double StragglerRule::tolerance_s(Instant now) const {
-  return kMinToleranceS + kToleratedFractionOfAge * state_.clock().elapsed_s(now);
+  return kMinToleranceS + kToleratedFractionOfAge * state_.clock().active_s(now);
 }
 
 /// Returns true if `peer` can read the rows, and can also lead the run as well as this member.
@@ -65,6 +65,17 @@ bool StragglerRule::is_awaited(Instant now) const {
   return 2 * waiting >= members;
 }
 
+/// Returns true if this member lacks at most a second of the others' work. A member that cannot
+/// even follow the model would only make them wait.
+bool StragglerRule::is_up_to_date() const {
+  // The heartbeats that show the others' progress may be late themselves.
+  if (local_.peers().find_own_delay() > std::chrono::seconds(1)) return false;
+  return !local_.peers().any_in_run([&](const Peer& peer) {
+    const auto& running = peer.heartbeat.running;
+    return running && running->updates > state_.updates() + running->rate;
+  });
+}
+
 void StragglerRule::judge(Instant now, RunOutbox& out) {
   const double elapsed_s = seconds_between(std::exchange(judged_at_, now), now);
   const double busy_s = std::exchange(unjudged_busy_s_, 0);
@@ -79,7 +90,7 @@ void StragglerRule::judge(Instant now, RunOutbox& out) {
   const bool is_slow = slowdown > kSlowFactor;
   if (is_slow || !is_measured) doubted_at_ = now;
   if (now - doubted_at_ > kProbationTime) standby_time_.reset();
-  election_.set_slow(is_slow || standby_time_);
+  election_.set_slow(is_slow || (standby_time_ && !is_measured));
 
   // Without --split, the others cover for a slow member anyway.
   const auto& sampler = feeder_.partition_sampler();
@@ -134,7 +145,7 @@ void StragglerRule::begin_standby(double slowdown, Instant now, RunOutbox& out) 
 void StragglerRule::end_standby_if_due(Instant now, RunOutbox& out) {
   const auto can_replace = [this](const Peer& peer) { return can_replace_this_member(peer); };
   const bool is_needed = !local_.peers().any_in_run(can_replace);
-  const bool is_due = is_needed || now - doubted_at_ >= *standby_time_;
+  const bool is_due = is_needed || (now - doubted_at_ >= *standby_time_ && is_up_to_date());
   if (!is_due || local_.lifecycle().final_record()) return;
 
   coverage_.set_standby(false);

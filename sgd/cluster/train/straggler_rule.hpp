@@ -15,8 +15,8 @@ namespace hogwild::sgd {
 ///   equal coordinator. It keeps its rows, because a slow member with a small share still helps.
 /// * With --split, a slow member that keeps the others waiting goes on *standby*. It then counts as
 ///   a member without rows, and only follows the model.
-/// * After a while, it takes rows again *on probation*. Until it has proved fast, it still counts
-///   as slow, and a short delay sends it back for twice as long.
+/// * After a while, it takes rows again *on probation*. It counts as slow until its speed is
+///   known, and a short delay sends it back for twice as long.
 ///
 /// Each member judges only itself, so a bad link cannot make two members accuse each other.
 /// Thread safety: network thread only.
@@ -37,6 +37,7 @@ class StragglerRule {
   [[nodiscard]] double tolerance_s(Instant now) const;
   [[nodiscard]] bool can_replace_this_member(const Peer& peer) const;
   [[nodiscard]] bool is_awaited(Instant now) const;
+  [[nodiscard]] bool is_up_to_date() const;
   void judge(Instant now, RunOutbox& out);
   void begin_standby(double slowdown, Instant now, RunOutbox& out);
   void end_standby_if_due(Instant now, RunOutbox& out);
