@@ -5,6 +5,8 @@
 #include <vector>
 
 #include "sgd/job/class_dispersion.hpp"
+#include "sgd/job/defaults.hpp"
+#include "sgd/job/earlier_rows.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -257,6 +259,25 @@ bool is_skewed_update(const RunSpec& spec) {
     }
   }
   return false;
+}
+
+// Test: test_update_properties.py.
+bool may_be_frozen(const RunSpec& spec, const UpdateTest& test) {
+  const RunSettings& settings = spec.settings;
+  if (!settings.is_lambda_automatic || settings.lambda <= compute_large_lambda(spec)) return false;
+
+  // On a few rows, their own best constant often beats a useful model. They also change little.
+  constexpr double kMinRows = 500;
+  constexpr double kMinShare = 0.05;
+  const auto rows = static_cast<double>(spec.constants.rows);
+  if (rows < kMinRows && compute_new_share(spec) < kMinShare) return false;
+
+  // Random weights may gain a little by chance. The margins are about two standard errors.
+  const double min_ratio = 0.998 - 2 / rows;
+  const auto& [loss, accuracy, rmse] = test.best_constant;
+  if (!std::isnan(loss)) return test.model.loss > min_ratio * loss;
+  if (!std::isnan(rmse)) return test.model.rmse > std::sqrt(min_ratio) * rmse;
+  return test.model.accuracy < accuracy + 1 / std::sqrt(rows);
 }
 
 std::string describe_refused_update(const RunSpec& spec) {

@@ -36,6 +36,11 @@ namespace hogwild::sgd {
 /// After such an update, the model would predict that class far too often.
 [[nodiscard]] bool is_skewed_update(const RunSpec& spec);
 
+/// Returns true if the update `spec` has inherited a large λ from a model that `test` shows to be
+/// no better than a constant. If the new rows have a signal, that λ keeps the model from learning
+/// it.
+[[nodiscard]] bool may_be_frozen(const RunSpec& spec, const UpdateTest& test);
+
 /// Returns a message that explains why the update `spec` was refused and what to do about it. The
 /// message contains no values from the data.
 [[nodiscard]] std::string describe_refused_update(const RunSpec& spec);

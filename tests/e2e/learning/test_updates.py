@@ -292,26 +292,6 @@ def test_updates_do_not_drive_the_lambda_of_a_classifier_towards_zero(swarm):
     assert last * 3600 > 0.9 * min(0.01, first * 300)
 
 
-def write_shops(swarm, shops, empty_days, to_label=float):
-    """Returns the files of twenty days, and a test file. The shops begin to differ after `empty_days`."""
-    rng = random.Random(2)
-    effects = [rng.gauss(0, 1) for _ in range(shops)]
-
-    def write_day(name, count, strength):
-        visited = (rng.randrange(shops) for _ in range(count))
-        rows = [(f"s{shop}", to_label(strength * effects[shop] + rng.gauss(0, 1))) for shop in visited]
-        return write(swarm, name, "shop,label", rows)
-
-    return [write_day(f"day-{day}", 500, day >= empty_days) for day in range(20)], write_day("test", 3000, 1)
-
-
-@pytest.mark.extended
-@pytest.mark.parametrize(("loss", "empty_days"), [("squared", 3), ("huber", 10)])
-def test_first_files_without_a_signal_do_not_freeze_lambda(swarm, loss, empty_days):
-    days, test = write_shops(swarm, 700, empty_days)
-    assert_like_all_rows(swarm, days, test, "--columns", "shop=categorical", "--loss", loss)
-
-
 @pytest.mark.parametrize(("shops", "strength", "new_rows"), [(800, 0.1, 5), (800, 0.1, 300), (3000, 0.5, 30)])
 def test_a_small_update_keeps_the_strong_penalty_of_a_weak_signal(swarm, shops, strength, new_rows):
     rng = random.Random(3)
@@ -323,24 +303,3 @@ def test_a_small_update_keeps_the_strong_penalty_of_a_weak_signal(swarm, shops, 
 
     days = [write_day("day-0", 5 * shops), write_day("day-1", new_rows)]
     assert_like_all_rows(swarm, days, write_day("test", 4000), "--columns", "shop=categorical", limit=1.01)
-
-
-def test_a_hinge_learns_after_first_files_without_a_signal(swarm):
-    days, test = write_shops(swarm, 50, 5, to_label=lambda score: int(score > 0))
-    updated = trained(days[-1], "--init", update(swarm, days[:-1], "--loss", "hinge"), "--test", test)
-    assert updated["result"]["test_loss"] < 0.6  # All rows at once give about 0.5, and a constant about 1.
-
-
-@pytest.mark.slow
-def test_updates_limit_a_lambda_that_the_first_files_made_far_too_large(swarm):
-    rng = random.Random(1)
-    users, items = ([rng.gauss(0, 0.5) for _ in range(1000)] for _ in range(2))
-
-    def write_day(name, rows, strength=1):
-        pairs = [(rng.randrange(1000), rng.randrange(1000)) for _ in range(rows)]
-        rows = [(f"u{u}", f"i{i}", strength * (users[u] + items[i]) + rng.gauss(0, 1)) for u, i in pairs]
-        return write(swarm, name, "user,item,label", rows)
-
-    days = [write_day(f"day-{d}", 250 if d < 4 else 700, strength=d > 1) for d in range(20)]
-    options = "--columns", "user=categorical,item=categorical"
-    assert_like_all_rows(swarm, days, write_day("test", 5000), *options, limit=1.02)

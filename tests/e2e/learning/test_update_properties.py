@@ -1,0 +1,104 @@
+"""Two properties of `--init`, on a grid of signals, sizes and models. They decide which λ an update may use.
+
+1. More rows of the same kind do not make a model worse.
+2. A first file without a signal does not silently keep the model from learning a later one.
+"""
+
+import itertools
+import random
+from statistics import fmean
+from typing import NamedTuple
+
+import pytest
+
+from support import trained
+
+# The standard deviation of the effects of the shops. That of the noise is 1.
+ABSENT, WEAK, STRONG = 0.0, 0.15, 1.0
+SMALL, LARGE = 50, 2000  # shops; only a small model stores its Hessian
+ADVICE = "from scratch"
+
+
+class Cell(NamedTuple):
+    first_rows: int
+    updates: int
+    loss: str
+    shops: int
+
+    def __str__(self):
+        return "-".join(map(str, self))
+
+    @property
+    def seeds(self):
+        """Chance in a small first file changes the loss by more than the limit, so it needs more seeds."""
+        return range({200: 16, 2000: 12}.get(self.first_rows, 2))
+
+
+def make_grid(losses):
+    cells = itertools.starmap(Cell, itertools.product([200, 2000, 6000, 20_000], [1, 10], losses, [SMALL, LARGE]))
+    return pytest.mark.parametrize("cell", cells, ids=str)
+
+
+class Outcome(NamedTuple):
+    first_loss: float
+    updated_loss: float
+    best_loss: float  # of a model that is trained on all rows at once
+    is_advised: bool  # True if any update has recommended such a model
+
+
+def read_loss(result):
+    """The Huber loss depends on each model's width, so all regressions are compared by their squared error."""
+    return result["test_rmse"] ** 2 if result["test_rmse"] else result["test_loss"]
+
+
+def run_series(directory, cell, first_signal, later_signal, seed):
+    """Trains on a first file, adds as many rows again in updates, and returns the losses on rows like the later ones."""
+    rng = random.Random(seed)
+    effects = [rng.gauss(0, 1) for _ in range(cell.shops)]
+    to_label = float if cell.loss in ("squared", "huber") else lambda score: int(score > 0)
+
+    def write(name, rows, signal):
+        shops = rng.choices(range(cell.shops), k=rows)
+        lines = (f"s{shop},{to_label(signal * effects[shop] + rng.gauss(0, 1)):.3g}\n" for shop in shops)
+        (directory / name).write_text("shop,label\n" + "".join(lines))
+        return directory / name
+
+    test = "--test", write("test.csv", 10_000, later_signal)
+    options = *test, "--columns=shop=categorical", "--loss", cell.loss, "--threads=1"
+    models = [directory / f"{day}.model" for day in range(cell.updates + 1)]
+    first = trained(write("day-0.csv", cell.first_rows, first_signal), *options, "--model", models[0])["result"]
+
+    updates = []
+    for day in range(1, cell.updates + 1):
+        rows = write(f"day-{day}.csv", cell.first_rows // cell.updates, later_signal)
+        files = "--init", models[day - 1], "--model", models[day], *(test if day == cell.updates else ())
+        updates.append(trained(rows, *files, "--threads=1")["result"])
+
+    best = trained(directory / "day-*.csv", *options)["result"]
+    is_advised = any(ADVICE in (update["advice"] or "") for update in updates)
+    return Outcome(*map(read_loss, (first, updates[-1], best)), is_advised)
+
+
+@pytest.mark.extended(except_for=["20000-1-squared-2000-weak"])
+@pytest.mark.parametrize("signal", [ABSENT, WEAK, STRONG], ids=["absent", "weak", "strong"])
+@make_grid(["squared", "logistic"])
+def test_more_rows_of_the_same_kind_do_not_raise_the_loss(tmp_path, cell, signal):
+    outcomes = [run_series(tmp_path, cell, signal, signal, seed) for seed in cell.seeds]
+    assert fmean(each.updated_loss / each.first_loss for each in outcomes) <= 1.003
+
+
+@pytest.mark.extended(except_for=["2000-1-squared-2000", "6000-1-squared-50"])
+@make_grid(["squared", "logistic", "huber", "hinge"])
+def test_a_later_signal_is_learned_or_the_update_advises_a_new_model(tmp_path, cell):
+    for seed in cell.seeds[:3]:
+        outcome = run_series(tmp_path, cell, ABSENT, STRONG, seed)
+        # Allow for chance, and require half of the improvement that all rows at once achieve.
+        required_loss = 1.01 * (outcome.first_loss + outcome.best_loss) / 2
+        assert outcome.is_advised or outcome.updated_loss < required_loss, seed
+
+
+@pytest.mark.extended(except_for=["20000-10-squared-2000-0.3"])
+@pytest.mark.parametrize("signal", [2 * WEAK, STRONG])
+@pytest.mark.parametrize("cell", [Cell(20_000, 10, "squared", LARGE), Cell(20_000, 1, "logistic", LARGE)], ids=str)
+def test_updates_of_a_useful_model_do_not_advise_a_new_one(tmp_path, cell, signal):
+    assert not run_series(tmp_path, cell, signal, signal, seed=0).is_advised
