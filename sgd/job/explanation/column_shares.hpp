@@ -16,7 +16,8 @@
 //
 // Two simpler measures were rejected. The plain variance of a contribution would rank two nearly
 // equal columns with opposite weights above all others. The covariance of a contribution with the
-// score can be negative for a useful column.
+// score can be negative for a useful column. The plain variance is used only if there are too few
+// rows for the regression.
 //
 // The covariances are summed over all partitions, because one node's rows may not be
 // representative.
@@ -62,7 +63,7 @@ class ColumnContributions {
   const RunSpec& spec_;
   const Weights& weights_;
   std::optional<RunTerms> run_terms_;
-  /// Names of the measured columns. The last entry represents all remaining columns.
+  /// Names of the measured columns. The last entry is empty, and represents all other columns.
   std::vector<std::string> names_;
   /// For each entry of names_, the corresponding term, if any.
   std::vector<std::optional<std::uint32_t>> terms_;

@@ -224,3 +224,16 @@ def test_words_count_for_their_own_column_whatever_its_name(swarm, name):
         return gauss(0, 1), f"{'great' if score > 0 else 'awful'} {words}", int(score + gauss(0, 0.5) > 0)
 
     assert get_effects(explain(swarm, generate_table(f"review,{name},label", make_row)))[name] > 0.9
+
+
+@pytest.mark.parametrize(("patients", "genes"), [(80, 2000), (60, 100), (300, 1000)])
+def test_a_wide_table_names_the_columns_that_matter_whichever_row_is_left_out(swarm, patients, genes):
+    def make_row(gauss):
+        families, label = [gauss(0, 1) for _ in range(20)], int(gauss(0, 1) > 0)
+        values = (families[j % 20] + gauss(0, 1) + 4 * label * (j in (7, 23, 41)) for j in range(genes))
+        return *(round(value, 3) for value in values), label
+
+    header, *rows = generate_table(",".join([*(f"g{j}" for j in range(genes)), "label"]), make_row, patients)
+    first, second = (list(get_effects(explain(swarm, [header, *part]))) for part in (rows[1:], rows[:-1]))
+    assert set(first[:3]) == set(second[:3]) == {"g7", "g23", "g41"}
+    assert len(set(first) & set(second)) >= 0.7 * len(first)
