@@ -55,7 +55,9 @@ struct ServerOptions {
   /// The maximum number of clients of /v1/events. 0 disables that endpoint.
   std::size_t max_streams = 64;
 
-  Time idle_timeout{60'000};  ///< The time allowed between two requests on a connection.
+  /// The time allowed between two requests on a connection. Load balancers keep idle connections
+  /// for 60 to 600 s, and their next request fails if the server closes one at that moment.
+  Time idle_timeout{620'000};
   /// The time allowed for the TLS handshake, for the header, and for each 64 KiB of the body.
   Time read_timeout{10'000};
   /// The time allowed for a handler that responds asynchronously, such as a model export.
