@@ -66,7 +66,14 @@ std::filesystem::path find_report_directory(const std::filesystem::path& out) {
 int run_report(ReportOptions options) {
   options.out = find_report_directory(options.out);
   const std::string file = options.out / "report.json";
-  const auto text = read_report_file(options.out);
+  const auto text = options.upload ? read_report_file(options.out) : read_file(file);
+  if (std::error_code ignored;
+      !text && options.upload && std::filesystem::is_symlink(file, ignored)) {
+    return report_error(
+        "report",
+        file + " is a symbolic link, and links are never uploaded; copy the directory with cp -rL",
+        kBadData);
+  }
   if (!text) {
     return report_error("report",
                         file + " cannot be read: expected the --out directory of a finished run",

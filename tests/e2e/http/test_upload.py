@@ -288,3 +288,12 @@ def test_an_upload_that_cannot_begin_is_an_error_in_the_report(command, tmp_path
     monkeypatch.setenv("http_proxy", "socks5://127.0.0.1:9")
     hogwild(*command, *DATA, "--epochs", 1, "--out", tmp_path, "--upload", "http://a.invalid")
     assert "proxy" in json.loads((tmp_path / "report.json").read_text())["upload"]["errors"]["report.json"]
+
+
+def test_a_linked_report_is_printed_but_not_uploaded(tmp_path):
+    hogwild("train", *DATA, "--epochs", 1, "--out", tmp_path / "store")
+    (tmp_path / "report.json").symlink_to(tmp_path / "store/report.json")
+    assert "accuracy" in hogwild("report", tmp_path).stdout
+    with Target() as target:
+        assert "is a symbolic link" in hogwild("report", tmp_path, "--upload", target.url, code=3).stderr
+    assert not target.requests
