@@ -290,11 +290,11 @@ write_overlay() {
   } >"$overlay/kustomization.yaml"
 }
 
-# Exits unless the pods can read the data, which must be synthetic or on the volume at /data.
+# Exits unless the pods can read the data, which must be synthetic, held out, or on the volume at /data.
 check_data() {
   for data in "${TRAIN:-${HOGWILD_TRAIN:-synth:rcv1}}" "${TEST:-${HOGWILD_TEST:-synth:rcv1}}"; do
     case $data in
-      synth:*) ;;
+      synth:* | [0-9.]*%) ;;
       /data/* | lyrl2004:/data/*)
         [ -n "${DATA_CLAIM:-}" ] || die 2 "$data: set DATA_CLAIM to the PersistentVolumeClaim that the pods should mount at /data"
         ;;

@@ -147,6 +147,16 @@ def test_an_unknown_target_exits_with_2(swarm):
     assert run_script(swarm, TARGET="nowhere").returncode == 2
 
 
+def test_kubernetes_accepts_a_percentage_of_held_out_rows(swarm):
+    # This kubectl permits everything, but ends the script when it applies the settings.
+    script = 'case "$*" in *can-i*) echo yes ;; apply*) cat "$3/kustomization.yaml"; exit 1 ;; esac'
+    kubectl = swarm.write("kubectl", f"#!/bin/sh\n{script}\n")
+    kubectl.chmod(0o755)
+    cluster = {"TARGET": "kubernetes", "KUBECTL": str(kubectl), "IMAGE": "hogwild:1", "DATA_CLAIM": "data"}
+    completed = run_script(swarm, "async", "2", "1", **cluster, TRAIN="/data/rows.csv", TEST="20%")
+    assert 'HOGWILD_TEST: "20%"' in completed.stdout + completed.stderr
+
+
 def test_only_the_example_is_uploaded_by_default(swarm):
     own = run_script(swarm, "async", "1", UPLOAD="", https_proxy=UNREACHABLE)
     assert own.returncode == 0, own.stdout + own.stderr
