@@ -256,12 +256,16 @@ DataResult<sgd::SharedRecipe> make_prediction_recipe(const PredictOptions& optio
 /// Finds the rows to predict, and determines their format.
 DataResult<LocatedInput> locate_prediction_input(const PredictOptions& options,
                                                  const sgd::SharedRecipe& recipe) {
-  // Standard input has no file extension. If the model was trained on CSV, assume CSV.
-  std::optional<sgd::InputFormat> format = options.table.format;
-  const bool is_piped_table =
-      options.data == "-" && recipe && recipe->format == sgd::InputFormat::kTable;
-  if (!format && is_piped_table) format = sgd::InputFormat::kTable;
-  return locate_input(options.data, format, sgd::DataSplit::kTest);
+  auto located = locate_input(options.data, options.table.format, sgd::DataSplit::kTest);
+
+  // Input of an unknown format counts as svmlight, which a model of a table accepts only with
+  // --recipe. So assume a table instead.
+  const bool expects_table =
+      recipe && recipe->format == sgd::InputFormat::kTable && options.recipe.empty();
+  if (expects_table && located && located->source.kind == sgd::DataSource::Kind::kSvmlight) {
+    return locate_input(options.data, sgd::InputFormat::kTable, sgd::DataSplit::kTest);
+  }
+  return located;
 }
 
 /// Checks that `model` can give --probabilities, --top, --keep and --contributions for `source`.
@@ -326,14 +330,13 @@ DataResult<void> validate_prediction_output(const PredictOptions& options,
 }
 
 /// Returns the message for an `error` in `source`. If the model has a `recipe`, but the source was
-/// read as svmlight, the likely cause is a wrong format, so the message says that.
+/// read as svmlight, the message names any other format that the source seems to have.
 std::string explain_prediction_error(const sgd::DataError& error, const sgd::DataSource& source,
                                      const sgd::SharedRecipe& recipe) {
   if (source.kind != sgd::DataSource::Kind::kSvmlight || !recipe) return error.message();
 
   const auto foreign = sgd::describe_foreign_format(sgd::read_file_prefix(source.path, 4096));
-  if (foreign) return source.path + ": " + *foreign;
-  return error.message() + "; add --from csv for a table, or --from text for lines of text";
+  return foreign ? source.path + ": " + *foreign : error.message();
 }
 
 /// Reports `failure` as an error of `hogwild predict`, and returns the exit code.

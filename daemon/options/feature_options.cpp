@@ -34,10 +34,7 @@ std::vector<std::string> list_feature_options(const sgd::Recipe& recipe) {
   }
 
   const sgd::Recipe defaults;
-  const auto has_words = [](const sgd::Column& column) {
-    return column.find_hashed_role() == sgd::FeatureRole::kWord;
-  };
-  const bool has_text = std::ranges::any_of(recipe.columns, has_words);
+  const bool has_text = recipe.has_text();
   if (has_text && recipe.has_char_ngrams) options.emplace_back("--char-ngrams");
   if (has_text && recipe.ngrams != defaults.ngrams) {
     options.push_back(fmt::format("--ngrams {}", recipe.ngrams));

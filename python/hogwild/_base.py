@@ -119,6 +119,8 @@ class LinearModel(BaseEstimator):
                 options += _options.make_recipe_options(self)
             elif rows.sample_weights is not None:
                 initial_model = _add_weight_column(initial_model)
+        elif initial_model is None:
+            _options.warn_of_text_parameters(self)
 
         columns = list(getattr(self, "feature_names_in_", ()))
         recipe = initial_model.recipe if initial_model else None
@@ -219,7 +221,10 @@ class LinearModel(BaseEstimator):
 
     @property
     def feature_importances_(self) -> np.ndarray:
-        """The share of each column of X in what the model explains. The two columns of a pair split its share."""
+        """The share of each column of X in what the model explains. The two columns of a pair split its share.
+
+        Only the 128 strongest columns are measured. Any others get 0.
+        """
         importances = self._compute_importances()
 
         # Prefer the columns of X to the recipe's inputs, which omit group columns. The recipe's names are trimmed.

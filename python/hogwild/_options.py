@@ -11,6 +11,7 @@ from sklearn.utils import check_random_state
 
 from ._classes import ClassEncoding
 from ._frames import escape_commas, to_name
+from ._messages import warn
 from ._model import Model
 from ._recipe import Recipe
 
@@ -199,9 +200,18 @@ def make_recipe_options(estimator: Any) -> list[str]:
 
 def repeat_automatic_features(recipe: Recipe) -> list[str]:
     """Return the flags that give the features which `auto_features` has chosen for `recipe`, without a search."""
-    options = [f"--hash={recipe.fields['hash_bits']}", f"--ngrams={recipe.fields['ngrams']}"]
-    curves = ["--splines"] if recipe.fields["has_splines"] else []
-    return [*options, *curves, "--char-ngrams", *_make_cross_options(recipe.crosses)]
+    options = [f"--hash={recipe.fields['hash_bits']}", *_make_cross_options(recipe.crosses)]
+    if recipe.fields["has_splines"]:
+        options.append("--splines")
+    if any(column.kind == "text" for column in recipe.columns):
+        options += [f"--ngrams={recipe.fields['ngrams']}", "--char-ngrams"]
+    return options
+
+
+def warn_of_text_parameters(estimator: Any) -> None:
+    """Warn if an estimator that is about to train on a matrix has a parameter for texts."""
+    if estimator.char_ngrams or (estimator.ngrams or 1) > 1:
+        warn(f"{'char_ngrams' if estimator.char_ngrams else 'ngrams'} has no effect, because X has only numbers")
 
 
 def _make_cross_options(crosses: Sequence[Sequence]) -> list[str]:

@@ -98,6 +98,8 @@ def make_plan(estimator: Any, label_name: str, summaries: list[ShardSummary]) ->
         options += recipe_options
     elif estimator.column_kinds or estimator.crosses:
         raise ValueError("column_kinds and crosses require X to be a table, not an array or a column of vectors")
+    else:
+        _options.warn_of_text_parameters(estimator)
 
     options += [
         f"--expect={len(summaries)}",

@@ -93,6 +93,7 @@ std::map<std::uint32_t, NumberRange> find_exceeded_ranges(const RowSelection& tr
 
 std::vector<std::string> describe_held_out_outliers(const RowSelection& training,
                                                     const SharedRecipe& recipe, unsigned threads) {
+  constexpr std::size_t kMaxWarnings = 5;
   const std::vector<const Column*> columns = list_number_columns(recipe);
   if (columns.empty()) return {};
   std::map<std::uint32_t, NumberRange> unreported =
@@ -121,7 +122,7 @@ std::vector<std::string> describe_held_out_outliers(const RowSelection& training
   std::vector<std::string> warnings;
   for (const Outliers& found : held_out.fold_ranges<Outliers>(threads, collect)) {
     for (const auto [batch, row, id, value] : found) {
-      if (unreported.erase(id) == 0) continue;
+      if (warnings.size() == kMaxWarnings || unreported.erase(id) == 0) continue;
       const std::string reason = fmt::format(
           "the held-out value {} of column {} is far outside the range of the training rows. This "
           "can distort the test result and suppress later warnings about out-of-range values. If "

@@ -18,10 +18,10 @@ namespace hogwild::sgd {
                                             std::span<const std::uint32_t> feature_ids,
                                             const SharedRecipe& recipe);
 
-/// Returns a warning for each column of `recipe` in which a held-out value lies far outside the
-/// range of the `training` rows. The held-out rows are the remaining rows of the same batches. The
-/// recipe was fitted before the rows were split, so it treats such a value as ordinary. `recipe`
-/// may be null.
+/// Returns a warning for up to five columns of `recipe` in which a held-out value lies far outside
+/// the range of the `training` rows. The held-out rows are the remaining rows of the same batches.
+/// The recipe was fitted before the rows were split, so it treats such a value as ordinary.
+/// `recipe` may be null.
 [[nodiscard]] std::vector<std::string> describe_held_out_outliers(const RowSelection& training,
                                                                   const SharedRecipe& recipe,
                                                                   unsigned threads);

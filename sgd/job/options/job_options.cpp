@@ -160,6 +160,8 @@ RecipeOptions resolve_recipe_options(const TableOptions& table) {
   const RecipeOptions defaults;
   // --auto-features makes word pairs, curves and character n-grams the default.
   const bool is_automatic = table.has_auto_features.value_or(defaults.has_auto_features);
+  std::string_view text_option = table.ngrams > defaults.ngrams ? "--ngrams" : "";
+  if (table.has_char_ngrams == true) text_option = "--char-ngrams";
   return {.hash_bits = table.hash_bits.value_or(defaults.hash_bits),
           .ngrams = table.ngrams.value_or(is_automatic ? 2 : defaults.ngrams),
           .csv = {.delimiter = table.delimiter.value_or('\0'),
@@ -173,13 +175,15 @@ RecipeOptions resolve_recipe_options(const TableOptions& table) {
           .has_splines = table.has_splines.value_or(is_automatic),
           .has_char_ngrams = table.has_char_ngrams.value_or(is_automatic),
           .has_auto_features = is_automatic,
-          .may_omit_curves = is_automatic && !table.has_splines};
+          .may_omit_curves = is_automatic && !table.has_splines,
+          .text_option = text_option};
 }
 
 RecipeOptions resolve_recipe_options(const JobOptions& options) {
   RecipeOptions resolved = resolve_recipe_options(options.table);
   resolved.needs_labels = true;
   resolved.loss = options.loss;
+  resolved.has_listed_labels = options.labels || !resolved.classes.empty();
   resolved.label_kind = options.label_kind();
   resolved.has_intercept = *options.with_defaults().bias;
   return resolved;

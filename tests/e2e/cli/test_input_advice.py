@@ -217,3 +217,93 @@ def test_a_threshold_for_many_classes_is_refused_before_all_rows_are_read(swarm)
 def test_numeric_codes_are_classes_if_most_rows_have_a_word(swarm):
     rows = [f"{i % 150},{'normal' if i % 5 else 100 + 7 * (i % 150)}\n" for i in range(3000)]
     assert trained(swarm.write("t.csv", ["x,label\n", *rows]))["settings"]["loss"] == "logistic"
+
+
+def read_notes(*arguments):
+    completed = hogwild("train", *arguments)
+    return completed.stdout + completed.stderr
+
+
+def write_names(swarm, repeats):
+    """Returns a table of single words, whose endings decide their labels."""
+    rng = random.Random(1)
+    rows = [("".join(rng.choices("bcdfgklmnprst", k=8)), rng.random() < 0.5) for _ in range(1500)]
+    lines = [f"{stem}{'ina' if y else 'ert'},{rng.randrange(60)},{int(y)}\n" for stem, y in rows + rows[:repeats]]
+    return swarm.write("names.csv", ["name,age,label\n", *lines])
+
+
+@pytest.mark.parametrize("repeats", [0, 100])
+def test_single_words_are_learned_with_the_advised_options(swarm, repeats):
+    path = write_names(swarm, repeats)
+    column, option = re.search(r"--columns '(\S+)' with (\S+) to learn", read_notes(path)).groups()
+    assert measure_accuracy(path, "--columns", column, option) > 0.95
+
+
+@pytest.mark.parametrize(
+    ("options", "ineffective"),
+    [
+        ("--char-ngrams", "--char-ngrams"),
+        ("--ngrams=2", "--ngrams"),
+        ("--auto-features --char-ngrams", "--char-ngrams"),
+        ("--auto-features", None),
+        ("--ngrams=1", None),
+        ("--char-ngrams --columns=name=text", None),
+    ],
+)
+def test_an_option_for_texts_says_if_it_has_no_effect(swarm, options, ineffective):
+    notes = read_notes(write_names(swarm, 0), *options.split())
+    assert re.findall(r"(\S+) has no effect", notes) == ([ineffective] if ineffective else [])
+
+
+@pytest.mark.parametrize("kind", ["exposure", "weight", "numeric"])
+def test_a_large_count_is_extreme_only_if_no_exposure_or_weight_explains_it(swarm, kind):
+    rng = random.Random(1)
+    sizes = [5_000_000, *(rng.randrange(10_000, 40_000) for _ in range(400))]
+    lines = [f"{rng.random()},{people},{int(people * rng.uniform(0.001, 0.002))}\n" for people in sizes]
+    path = swarm.write("districts.csv", ["income,people,label\n", *lines])
+    notes = read_notes(path, "--loss=poisson", f"--columns=people={kind}")
+    assert ("delete that row" in notes) == (kind == "numeric")
+
+
+@pytest.mark.parametrize("networks", [["192.168.100"], ["192.168.100", "172.116.200", "10.0.0"]], ids=["one", "mixed"])
+@pytest.mark.parametrize("fraction", ["", ",5"], ids=["integers", "decimal_comma"])
+def test_ip_addresses_are_categories(swarm, networks, fraction):
+    rng = random.Random(1)
+    hosts = [rng.randrange(100, 130) for _ in range(2000)]
+    lines = [f"{rng.choice(networks)}.{host};{rng.randrange(1000)}{fraction};{host % 2}\n" for host in hosts]
+    notes = read_notes(swarm.write("flows.csv", ["source;bytes;label\n", *lines]))
+    assert "categorical columns: source\n" in notes
+    assert "not numeric" not in notes
+    assert ("decimal comma" in notes) == bool(fraction)
+
+
+def test_billions_with_dots_between_their_digits_remain_numbers(swarm):
+    rng = random.Random(1)
+    amounts = [192_168_100_142, *(rng.randrange(10**9, 250 * 10**9) for _ in range(50))]
+    lines = [f"{amount:,};{index % 2}\n".replace(",", ".") for index, amount in enumerate(amounts)]
+    assert "numeric columns: debt\n" in read_notes(swarm.write("debts.csv", ["debt;label\n", *lines]))
+
+
+def test_at_most_five_held_out_outliers_are_reported(swarm):
+    rng = random.Random(1)
+    rows = [[1e6 if row == column else rng.random() for column in range(100)] + [row % 2] for row in range(200)]
+    lines = [",".join(map(str, row)) + "\n" for row in [[*(f"c{i}" for i in range(100)), "label"], *rows]]
+    assert read_notes(swarm.write("wide.csv", lines), "--test=20%").count("the held-out value") == 5
+
+
+@pytest.mark.parametrize("name", ["rates.csv", "rates.svm"])
+def test_labels_that_look_like_rates_are_classes_if_they_are_listed(swarm, name):
+    rates = [str(percent / 100) for percent in range(1, 22)]
+    header, separator = (["label,x\n"], ",") if name.endswith("csv") else ([], " 1:")
+    path = swarm.write(name, [*header, *(f"{rates[i % 21]}{separator}{i % 7}\n" for i in range(2100))])
+    assert "look like rates" in refuse(path, "--loss=logistic")
+    hogwild("train", path, "--loss=logistic", "--labels", ",".join(rates))
+
+
+@pytest.mark.parametrize("source", ["flows.txt", "-", "/dev/stdin"])
+def test_a_model_of_a_table_predicts_a_table_of_any_name(swarm, source):
+    rows = "size,label\n" + "1,normal\n9,attack\n" * 20
+    path, model = swarm.write("flows.txt", rows), swarm.directory / "flows.model"
+    hogwild("train", path, "--from=csv", "--model", model)
+    predicted = hogwild("predict", model, path if source == path.name else source, input=rows).stdout
+    assert predicted == "normal\nattack\n" * 20

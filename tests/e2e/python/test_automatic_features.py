@@ -33,3 +33,9 @@ def test_samples_in_time_order_get_a_warning_unless_they_are_in_blocks():
         HogwildRegressor(auto_features=True).fit(table, y)
     HogwildRegressor(auto_features=True, column_kinds={"block": "group"}).fit(table.assign(block=hours // 100), y)
     HogwildRegressor(auto_features=True).fit(table, y, groups=hours // 100)
+
+
+@pytest.mark.parametrize("features", [X, X.to_numpy()], ids=["table", "array"])
+def test_a_parameter_for_texts_warns_if_there_is_no_text(features):
+    with pytest.warns(HogwildWarning, match="^char_ngrams has no effect"):
+        HogwildRegressor(char_ngrams=True).fit(features, Y)

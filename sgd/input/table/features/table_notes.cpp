@@ -208,7 +208,9 @@ void add_label_notes(const Recipe& recipe, const TableStats& stats, bool is_regr
     add_numeric_class_note(recipe, stats, notes);
   }
 
-  if (is_regression && has_extreme_target(stats.targets)) {
+  // A large exposure gives a large count, and a small weight often comes with a large rate.
+  const bool has_weights = recipe.has_column(&ColumnTraits::is_weight);
+  if (is_regression && !has_weights && has_extreme_target(stats.targets)) {
     notes.push_back(fmt::format(
         R"(column "{}" has an extreme value in {}, which can distort the model; if it is a total or a mistake, delete that row)",
         recipe.label_column, stats.extreme_target.format_place()));

@@ -111,10 +111,14 @@ NumberProfile profile_numbers(SampledValues values) {
   const NumericColumn reading{.unit = detect_unit(values)};
   std::optional<double> previous;
 
+  // With a decimal comma, 192.168.100.142 is a valid number, but few real numbers look like it.
+  const bool are_addresses =
+      2 * std::ranges::count_if(values, is_ipv4_address, &SampledValue::text) > std::ssize(values);
+
   // The callback says whether a value is valid, and also adds each valid value to `numbers`.
   numbers.valid = count_valid(values, &numbers.first_invalid, [&](const SampledValue& value) {
     const auto number = reading.parse(value.text, value.decimal_separator);
-    if (!number) return false;
+    if (!number || are_addresses) return false;
 
     // A plain number has no thousands separators, currency or unit.
     numbers.plain += is_plain(value.text) ? 1 : 0;

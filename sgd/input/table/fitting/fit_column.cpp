@@ -365,7 +365,7 @@ class ColumnFitter {
 
     if (are_all_distinct()) {
       return mark_repeats_as_relevant(note.empty()
-                                          ? ignore_as_ids("categorical")
+                                          ? ignore_as_ids("categorical", suggest_char_ngrams())
                                           : make_result(ignore_until_values_repeat(), note, topic));
     }
     return mark_repeats_as_relevant(
@@ -511,11 +511,12 @@ class ColumnFitter {
     return column;
   }
 
-  /// Returns an ignored column, with a note that suggests `kind` as the alternative.
-  [[nodiscard]] FittedColumn ignore_as_ids(std::string_view kind) const {
+  /// Returns an ignored column, with a note that suggests `kind`, and ends with `more`.
+  [[nodiscard]] FittedColumn ignore_as_ids(std::string_view kind,
+                                           const std::string& more = {}) const {
     return make_result(ignore_until_values_repeat(),
                        "has a different value in each row, so it is ignored; use " +
-                           format_option(kind) + " to keep it",
+                           format_option(kind) + " to keep it" + more,
                        kind == "numeric" ? NoteTopic::kUniqueNumbers : NoteTopic::kUniqueNames);
   }
 
@@ -541,8 +542,13 @@ class ColumnFitter {
     if (distinct_count_ <= kMinListedValues || !are_values_rare()) return {};
     return fmt::format(
         "has many different values{}, and the model learns a separate weight for each; use {} to "
-        "leave it out",
-        format_such_as(profile_.first), format_option("ignored"));
+        "leave it out{}",
+        format_such_as(profile_.first), format_option("ignored"), suggest_char_ngrams());
+  }
+
+  /// Returns a further alternative for single words, such as names, that rarely or never repeat.
+  [[nodiscard]] std::string suggest_char_ngrams() const {
+    return ", or " + format_option("text") + " with --char-ngrams to learn from its spelling";
   }
 
   /// Returns the command-line option that would give this column the `kind`.

@@ -475,6 +475,11 @@ std::vector<std::string> RecipeFitter::summary() const {
 std::vector<std::string> RecipeFitter::warnings() const {
   std::vector<std::string> notes = profile_.notes;
   std::ranges::move(list_column_notes(decisions_), std::back_inserter(notes));
+  if (!options_.text_option.empty() && !recipe_.has_text()) {
+    notes.push_back(fmt::format(
+        "{} has no effect, because no column is a text; declare one with --columns 'NAME=text'",
+        options_.text_option));
+  }
 
   // Features that were fitted only on the first rows are poor if the rows are sorted. That happens
   // if compressed files are too long to spread the sample over them. The search for crosses also

@@ -183,8 +183,8 @@ Result<bool> RecipeFitter::update_labels(bool is_complete) {
 /// column or a wrong loss. `is_complete` says that they come from all rows.
 Result<void> RecipeFitter::validate_class_count(std::span<const std::string> names,
                                                 bool are_numbers, bool is_complete) const {
-  if (options_.needs_labels && options_.label_kind == LabelKind::kClasses &&
-      options_.classes.empty()) {
+  const bool infers_classes = options_.needs_labels && !options_.has_listed_labels;
+  if (infers_classes && options_.label_kind == LabelKind::kClasses) {
     const auto valid = reject_rates(list_label_values(names, recipe_.decimal_separator));
     if (!valid) return file_error(name_, valid.error());
   }
@@ -195,8 +195,7 @@ Result<void> RecipeFitter::validate_class_count(std::span<const std::string> nam
     if (are_numbers && !options_.needs_labels) return {};
   } else {
     // Inferred classes can also be too many for the rows, which only a whole table shows.
-    const bool can_judge =
-        options_.needs_labels && is_complete && !is_shard_ && is_table && options_.classes.empty();
+    const bool can_judge = infers_classes && is_complete && !is_shard_ && is_table;
     if (!can_judge || !has_too_many_classes(names.size(), stats_.rows)) return {};
   }
 

@@ -163,6 +163,7 @@ struct SeparatorCounts {
     constexpr std::size_t kDecisiveValues = 50;
     if (point_only + comma_only > kDecisiveValues + neither) return;
     if (!value.contains('.') && !value.contains(',')) return;
+    if (is_ipv4_address(value)) return;
 
     const std::string_view number = strip_unit(value, column ? column->unit : find_unit(value));
     const auto point = parse_formatted_number(number, '.');

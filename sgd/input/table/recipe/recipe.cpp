@@ -170,6 +170,10 @@ bool Recipe::has_column(bool ColumnTraits::*trait) const {
   return std::ranges::any_of(columns, [=](const Column& column) { return column.traits().*trait; });
 }
 
+bool Recipe::has_text() const {
+  return std::ranges::count(columns, FeatureRole::kWord, &Column::find_hashed_role) > 0;
+}
+
 std::string Recipe::term_name(std::size_t term) const {
   if (term < columns.size()) return columns[term].name;
   return crosses[term - columns.size()].format(columns);

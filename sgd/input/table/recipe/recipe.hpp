@@ -82,6 +82,7 @@ struct RecipeOptions {
   LabelKind label_kind = LabelKind::kClasses;
   bool has_intercept = true;           ///< If false, numbers are not centred.
   std::vector<std::string> classes{};  ///< All class names, sorted; if empty, they are inferred.
+  bool has_listed_labels = false;  ///< True if the user has listed the classes, even as numbers.
   /// The user's column declarations, which override the inferred kinds.
   std::vector<DeclaredColumn> columns{};
   std::vector<std::string> crosses{};  ///< The requested crosses; see Cross::parse().
@@ -96,6 +97,8 @@ struct RecipeOptions {
   /// True if the user did not request splines explicitly, and `has_splines` is set only because
   /// `has_auto_features` implies it. The curves may then be dropped.
   bool may_omit_curves = false;
+  /// An option that the user has given for texts, such as "--ngrams", or "" if there is none.
+  std::string_view text_option{};
   /// True if other nodes have additional rows, which may contain other keys.
   bool is_shard = false;
   std::vector<std::string> late_keys{};  ///< JSON Lines keys that an earlier sample missed.
@@ -155,6 +158,8 @@ struct Recipe {
   [[nodiscard]] bool is_plain_matrix() const;
   /// Returns true if `trait` is set for any column.
   [[nodiscard]] bool has_column(bool ColumnTraits::*trait) const;
+  /// Returns true if any column is split into words.
+  [[nodiscard]] bool has_text() const;
   [[nodiscard]] std::size_t term_count() const { return columns.size() + crosses.size(); }
   /// Returns the name of a column, or `A:B` for a cross; see FeatureDescription::term.
   [[nodiscard]] std::string term_name(std::size_t term) const;

@@ -1,5 +1,7 @@
 #include "sgd/input/table/values/parse_values.hpp"
 
+#include <arpa/inet.h>
+
 #include <algorithm>
 #include <cctype>
 #include <cmath>
@@ -221,6 +223,12 @@ std::optional<double> parse_boolean(std::string_view text) {
   const std::string word = to_lower(text);
   if (word != "true" && word != "false") return std::nullopt;
   return word == "true" ? 1.0 : 0.0;
+}
+
+bool is_ipv4_address(std::string_view text) {
+  if (text.size() >= INET_ADDRSTRLEN || std::ranges::count(text, '.') != 3) return false;
+  in_addr address{};
+  return inet_pton(AF_INET, std::string(text).c_str(), &address) == 1;
 }
 
 std::string_view find_unit(std::string_view text) {

@@ -23,6 +23,9 @@ namespace hogwild::sgd {
 [[nodiscard]] std::optional<double> parse_formatted_number(std::string_view text,
                                                            char decimal_separator = '.');
 
+/// Returns true if `text` is an IPv4 address in dotted decimal notation, without leading zeros.
+[[nodiscard]] bool is_ipv4_address(std::string_view text);
+
 /// Returns the unit that follows the number in `text`, without a plural "s": "m²" for "194 m²", and
 /// "month" for "12 months". Returns an empty view unless `text` is a number followed by a unit.
 /// Hexadecimal ids such as 7801e8d9 and sizes such as 300x250 have no unit.
