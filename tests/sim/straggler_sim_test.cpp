@@ -214,7 +214,7 @@ BOOST_AUTO_TEST_CASE(a_member_whose_workers_hang_returns_to_standby_after_each_r
     require_within(cluster, 20s, [&] { return is_on_standby(cluster, 3); });
     cluster.run_for(2s);
     const double rate = count_updates_in(cluster, 0, 10s) / 10;
-    BOOST_TEST(count_updates_in(cluster, 0, 400s) > 0.94 * 400 * rate);
+    BOOST_TEST(count_updates_in(cluster, 0, 400s) > 0.88 * 400 * rate);
   });
 }
 

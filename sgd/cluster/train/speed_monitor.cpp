@@ -53,11 +53,6 @@ void SpeedMeter::add(std::uint64_t rows, double busy_s, double averaging_s) {
   longest_gap_s_ = std::max(longest_gap_s_ * decay, std::exchange(gap_s_, 0));
 }
 
-void SpeedMeter::restart() {
-  work_ = with_next_ = {};
-  gap_s_ = longest_gap_s_ = 0;
-}
-
 // Between two batches, the speed falls only once the next batch is overdue.
 double SpeedMeter::speed() const {
   if (with_next_.busy_s == 0) return 0;
@@ -121,8 +116,10 @@ double SpeedMonitor::measure(bool awaits_others, double averaging_s, Instant now
   has_waited_ = (has_waited_ || is_waiting_) && meter_.completed_s() > 0;
 
   // A freeze or a standby says nothing about the speed, so the measurement starts anew.
-  if (elapsed > kHeartbeatFreshness) restart();
-  return busy_s;
+  if (elapsed <= kHeartbeatFreshness) return busy_s;
+  restart();
+  stalled_s_ = 0;
+  return 0;
 }
 
 std::vector<double> SpeedMonitor::list_speeds() const {

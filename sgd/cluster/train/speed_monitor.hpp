@@ -14,8 +14,6 @@ class SpeedMeter {
   /// Records `busy_s` more seconds of work, which ended with a batch of `rows`, or with none if
   /// `rows` is 0. Older work fades by the factor e in `averaging_s` seconds of work.
   void add(std::uint64_t rows, double busy_s, double averaging_s);
-  /// Forgets all work. The measurement goes on at once, so it notices if no further batch comes.
-  void restart();
 
   /// Returns the rows per second, or 0 if they are unknown. This is only an upper bound as long as
   /// completed_s() is 0.
@@ -69,7 +67,7 @@ class SpeedMonitor {
   /// Records the resources that the rows have needed. Call it about once per heartbeat.
   void measure_costs();
   /// Forgets the speed.
-  void restart() { meter_.restart(); }
+  void restart() { meter_ = {}; }
 
   /// Returns true if own_speed() rests on enough work to judge this member.
   [[nodiscard]] bool is_measured() const;

@@ -19,6 +19,8 @@ constexpr double kMinToleranceS = 1;
 constexpr double kToleratedFractionOfAge = 0.02;
 /// The same on probation. It just exceeds one period of a CPU quota.
 constexpr double kProbationToleranceS = 0.15;
+/// The same on probation, for a member that publishes nothing, so that its speed stays unknown.
+constexpr double kProbationSilenceS = 8;
 
 }  // namespace
 
@@ -65,14 +67,14 @@ bool StragglerRule::is_awaited(Instant now) const {
   return 2 * waiting >= members;
 }
 
-/// Returns true if this member lacks at most a second of the others' work. A member that cannot
-/// even follow the model would only make them wait.
+/// Returns true if no other member has reported more updates than this member has. A member that
+/// cannot even follow the model would only make the others wait.
 bool StragglerRule::is_up_to_date() const {
-  // The heartbeats that show the others' progress may be late themselves.
-  if (local_.peers().find_own_delay() > std::chrono::seconds(1)) return false;
+  // Under long delays, the heartbeats are outdated, and lost deltas take long to repair.
+  if (local_.timeouts().queueing_delay() > std::chrono::seconds(1)) return false;
   return !local_.peers().any_in_run([&](const Peer& peer) {
     const auto& running = peer.heartbeat.running;
-    return running && running->updates > state_.updates() + running->rate;
+    return running && running->updates > state_.updates();
   });
 }
 
@@ -105,6 +107,11 @@ void StragglerRule::judge(Instant now, RunOutbox& out) {
   const double unread_s = 1e-3 * static_cast<double>(spec.reading_time_ms) * load.unread;
   reading_s_ = is_slow && unread_s > 0 ? std::max(reading_s_, unread_s) : unread_s;
 
+  silent_s_ = standby_time_ && own_speed == 0 ? silent_s_ + busy_s : 0;
+  if (silent_s_ > kProbationSilenceS + kSlowFactor * reading_s_ && is_awaited(now)) {
+    return begin_standby("trains no rows, unlike the others", now, out);
+  }
+
   // A slow member still helps if it does its own rows sooner than the others would do all rows.
   const double others_speed = std::reduce(speeds.begin(), speeds.end()) - own_speed;
   const bool does_help = load.owned * others_speed <= own_speed;
@@ -122,22 +129,25 @@ void StragglerRule::judge(Instant now, RunOutbox& out) {
 
   const double allowance_s = standby_time_ ? kProbationToleranceS : tolerance_s(now);
   if (was_awaited_ && delay_s_ > allowance_s + kSlowFactor * reading_s_) {
-    begin_standby(slowdown, now, out);
+    begin_standby(
+        "needs " + std::to_string(std::lround(slowdown)) + " times as long per row as the others",
+        now, out);
   }
 }
 
-void StragglerRule::begin_standby(double slowdown, Instant now, RunOutbox& out) {
+void StragglerRule::begin_standby(const std::string& fault, Instant now, RunOutbox& out) {
   standby_time_ = standby_time_ ? std::min(2 * *standby_time_, kMaxStandbyTime) : kMinStandbyTime;
   doubted_at_ = now;
+  silent_s_ = 0;
   speed_.restart();
   coverage_.set_standby(true);
   local_.ticks().note_change();
-  out.warn("slow_node",
-           {{"node", local_.id()},
-            {"reason", "the node needs " + std::to_string(std::lround(slowdown)) +
-                           " times as long per row as the others, and keeps them waiting, so its "
-                           "rows are reassigned to other nodes for " +
-                           std::to_string(standby_time_->count()) + " s"}});
+  out.warn(
+      "slow_node",
+      {{"node", local_.id()},
+       {"reason", "the node " + fault +
+                      ", and keeps them waiting, so its rows are reassigned to other nodes for " +
+                      std::to_string(standby_time_->count()) + " s"}});
 }
 
 /// Ends the standby once its time is up, or sooner if this member is needed, because a slow reader

@@ -2,6 +2,7 @@
 
 #include <chrono>
 #include <optional>
+#include <string>
 
 #include "sgd/cluster/state/election.hpp"
 #include "sgd/cluster/train/speed_monitor.hpp"
@@ -39,7 +40,7 @@ class StragglerRule {
   [[nodiscard]] bool is_awaited(Instant now) const;
   [[nodiscard]] bool is_up_to_date() const;
   void judge(Instant now, RunOutbox& out);
-  void begin_standby(double slowdown, Instant now, RunOutbox& out);
+  void begin_standby(const std::string& fault, Instant now, RunOutbox& out);
   void end_standby_if_due(Instant now, RunOutbox& out);
 
   LocalMember& local_;
@@ -54,6 +55,7 @@ class StragglerRule {
   bool was_awaited_ = false;
   double delay_s_ = 0;    ///< For how long the others have waited since this member fell behind.
   double reading_s_ = 0;  ///< The time that it has needed since then to read new rows.
+  double silent_s_ = 0;   ///< For how long it has worked on probation without a measurable result.
   Instant doubted_at_{};  ///< When this member was last found slow, or could not be measured.
   /// The length of the last standby, until the probation that follows it has ended.
   std::optional<std::chrono::seconds> standby_time_;
