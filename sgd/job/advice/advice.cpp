@@ -259,11 +259,10 @@ std::optional<std::string> advise(const RunSpec& spec, const EvaluationReport& r
         "SGD ended early, because its gradient sums reached their limit. Use a smaller penalty to "
         "allow more updates, or --solver auto to refine the model on all rows";
   }
-  if (remedy.empty() && spec.initial && may_be_frozen(spec, result.update_test)) {
+  if (spec.initial && result.solution && is_penalty_too_large(spec, *result.solution)) {
     remedy =
-        "the old model was about as good as a constant on the new rows, so the penalty that an "
-        "update inherits from it may not suit them; training from scratch on all rows may give a "
-        "much better model";
+        "the rows now show a stronger signal than the first rows did, but an update keeps their "
+        "large penalty; training from scratch on all rows may give a much better model";
   }
   if (remedy.empty() && spec.settings.class_weight.is_balanced && has_tiny_classes(spec)) {
     remedy = fmt::format("with --class-weight balanced, {}", kTinyClassAdvice);

@@ -6,7 +6,7 @@
 
 #include "sgd/job/class_dispersion.hpp"
 #include "sgd/job/defaults.hpp"
-#include "sgd/job/earlier_rows.hpp"
+#include "sgd/job/refinement.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -261,23 +261,43 @@ bool is_skewed_update(const RunSpec& spec) {
   return false;
 }
 
+// This is a score test. At the minimum, the slope g of the loss along each weight cancels that of
+// the penalty. If the labels were noise, g² would have the mean φ·h/n, for the curvature h, the
+// dispersion φ and n rows. A signal that the penalty holds back makes the slopes larger.
 // Test: test_update_properties.py.
-bool may_be_frozen(const RunSpec& spec, const UpdateTest& test) {
-  const RunSettings& settings = spec.settings;
-  if (!settings.is_lambda_automatic || settings.lambda <= compute_large_lambda(spec)) return false;
+bool is_penalty_too_large(const RunSpec& spec, const Solution& solution) {
+  const double excess = spec.settings.lambda / compute_large_lambda(spec);
+  if (!spec.settings.is_lambda_automatic || excess <= 1 || !solution.expansion) return false;
 
-  // On a few rows, their own best constant often beats a useful model. They also change little.
-  constexpr double kMinRows = 500;
-  constexpr double kMinShare = 0.05;
-  const auto rows = static_cast<double>(spec.constants.rows);
-  if (rows < kMinRows && compute_new_share(spec) < kMinShare) return false;
+  const LossExpansion& loss = *solution.expansion;
+  const auto curvature = [&](std::size_t i) {
+    return i < loss.head_size ? loss.head[i * (i + 3) / 2] : std::pow(loss.spreads[i], 2);
+  };
 
-  // Random weights may gain a little by chance. The margins are about two standard errors.
-  const double min_ratio = 0.998 - 2 / rows;
-  const auto& [loss, accuracy, rmse] = test.best_constant;
-  if (!std::isnan(loss)) return test.model.loss > min_ratio * loss;
-  if (!std::isnan(rmse)) return test.model.rmse > std::sqrt(min_ratio) * rmse;
-  return test.model.accuracy < accuracy + 1 / std::sqrt(rows);
+  // Unequal weights count as fewer rows (Kish).
+  const RunConstants& constants = spec.constants;
+  const double dispersion =
+      std::max(compute_kish_dispersion(spec),
+               constants.mean_squared_weight / std::pow(constants.mean_weight, 2));
+  const double noise = loss.squared_slope / curvature(0) * dispersion / constants.profile.rows;
+
+  // Each weight gets a vote of h/(h + damping), so that rare features cannot dominate.
+  const double l2 = make_problem(spec, spec.rule()).l2;
+  const double damping = l2 * std::min(1.0, 16 / excess);
+  const std::vector<std::uint32_t> groups = list_penalty_groups(spec);
+  const std::size_t outputs = solution.weights.output_count();
+  double observed = 0.0, expected = 0.0, variance = 0.0;
+  for (std::size_t i = 0; i < solution.weights.w.size(); ++i) {
+    const std::uint32_t group = groups.empty() ? 0 : groups[i / outputs];
+    const double scale = group < loss.penalty_scales.size() ? loss.penalty_scales[group] : 1.0;
+    const double slope =
+        l2 * solution.weights.w[i] / (scale * scale * loss.unit * solution.score_factor);
+    const double h = curvature(outputs + i);
+    observed += slope * slope / noise / (h + damping);
+    expected += h / (h + damping);
+    variance += 2 * std::pow(h / (h + damping), 2);
+  }
+  return observed > expected + std::max(3 * std::sqrt(variance), 0.1 * expected);
 }
 
 std::string describe_refused_update(const RunSpec& spec) {

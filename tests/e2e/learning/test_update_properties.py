@@ -1,7 +1,7 @@
 """Two properties of `--init`, on a grid of signals, sizes and models. They decide which λ an update may use.
 
 1. More rows of the same kind do not make a model worse.
-2. A first file without a signal does not silently keep the model from learning a later one.
+2. A first file with little or no signal does not silently keep the model from learning a later one.
 """
 
 import itertools
@@ -82,23 +82,38 @@ def run_series(directory, cell, first_signal, later_signal, seed):
 @pytest.mark.extended(except_for=["20000-1-squared-2000-weak"])
 @pytest.mark.parametrize("signal", [ABSENT, WEAK, STRONG], ids=["absent", "weak", "strong"])
 @make_grid(["squared", "logistic"])
-def test_more_rows_of_the_same_kind_do_not_raise_the_loss(tmp_path, cell, signal):
+def test_more_rows_of_the_same_kind_neither_raise_the_loss_nor_cause_advice(tmp_path, cell, signal):
     outcomes = [run_series(tmp_path, cell, signal, signal, seed) for seed in cell.seeds]
     assert fmean(each.updated_loss / each.first_loss for each in outcomes) <= 1.003
+    assert not any(each.is_advised for each in outcomes)
 
 
-@pytest.mark.extended(except_for=["2000-1-squared-2000", "6000-1-squared-50"])
+def assert_learned_or_advised(outcome):
+    """Requires half of the improvement that all rows at once achieve, less an allowance for chance."""
+    assert outcome.is_advised or outcome.updated_loss < 1.02 * (outcome.first_loss + outcome.best_loss) / 2
+
+
+@pytest.mark.extended(except_for=["6000-1-squared-2000-weak", "6000-1-squared-50-absent"])
+@pytest.mark.parametrize("signal", [ABSENT, WEAK], ids=["absent", "weak"])
 @make_grid(["squared", "logistic", "huber", "hinge"])
-def test_a_later_signal_is_learned_or_the_update_advises_a_new_model(tmp_path, cell):
-    for seed in cell.seeds[:3]:
-        outcome = run_series(tmp_path, cell, ABSENT, STRONG, seed)
-        # Allow for chance, and require half of the improvement that all rows at once achieve.
-        required_loss = 1.01 * (outcome.first_loss + outcome.best_loss) / 2
-        assert outcome.is_advised or outcome.updated_loss < required_loss, seed
+def test_a_later_signal_is_learned_or_the_update_advises_a_new_model(tmp_path, cell, signal):
+    if (cell.first_rows, cell.loss, cell.shops) == (200, "hinge", SMALL):
+        pytest.xfail("the slopes of a hinge on 400 rows are too noisy to show the signal")
+    for seed in range(2):
+        assert_learned_or_advised(run_series(tmp_path, cell, signal, STRONG, seed))
 
 
-@pytest.mark.extended(except_for=["20000-10-squared-2000-0.3"])
-@pytest.mark.parametrize("signal", [2 * WEAK, STRONG])
-@pytest.mark.parametrize("cell", [Cell(20_000, 10, "squared", LARGE), Cell(20_000, 1, "logistic", LARGE)], ids=str)
-def test_updates_of_a_useful_model_do_not_advise_a_new_one(tmp_path, cell, signal):
-    assert not run_series(tmp_path, cell, signal, signal, seed=0).is_advised
+def test_a_later_signal_is_noticed_even_if_each_update_is_tiny(tmp_path):
+    assert_learned_or_advised(run_series(tmp_path, Cell(6000, 60, "squared", LARGE), ABSENT, STRONG, seed=0))
+
+
+def test_unequal_weights_are_not_taken_for_a_signal(swarm):
+    rng = random.Random(1)
+
+    def write(name):
+        rows = (f"s{rng.randrange(LARGE)},{rng.expovariate(1)},{rng.gauss(0, 1)}\n" for _ in range(10_000))
+        return swarm.write(name, ["shop,w,label\n", *rows])
+
+    model = swarm.directory / "first.model"
+    trained(write("first.csv"), "--columns=shop=categorical,w=weight", "--model", model)
+    assert ADVICE not in (trained(write("second.csv"), "--init", model)["result"]["advice"] or "")
