@@ -223,7 +223,7 @@ class LinearModel(BaseEstimator):
     def feature_importances_(self) -> np.ndarray:
         """The share of each column of X in what the model explains. The two columns of a pair split its share.
 
-        Only the 128 strongest columns are measured. Any others get 0.
+        Only the 128 strongest columns are measured. Any others get 0, and the shares then add up to less than 1.
         """
         importances = self._compute_importances()
 

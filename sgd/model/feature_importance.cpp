@@ -467,9 +467,14 @@ std::size_t count_unnamed_features(const LinearModel& model) {
 std::vector<FeatureImportance> rank_features(const LinearModel& model, const FeatureInfo& info) {
   constexpr std::size_t kMaxListedShares = 10;
   constexpr double kMinListedShare = 0.005;
+
+  // In a very wide table, the measured columns have only a small part of the total.
+  double measured = 0.0;
+  for (const ColumnShare& column : model.column_shares) measured += column.share;
+
   std::vector<FeatureImportance> effects;
   for (const ColumnShare& column : model.column_shares) {
-    if (effects.size() == kMaxListedShares || column.share < kMinListedShare) break;
+    if (effects.size() == kMaxListedShares || column.share < kMinListedShare * measured) break;
     effects.push_back({.name = to_display_name(column.name), .effect = column.share});
   }
 

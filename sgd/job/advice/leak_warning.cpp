@@ -76,13 +76,14 @@ std::vector<std::uint32_t> find_leading_features(const LinearModel& model,
 std::string name_sources(std::span<const ColumnShare> columns,
                          std::span<const std::uint32_t> features) {
   constexpr std::size_t kMaxNames = 2;
+  constexpr double kMinShare = 0.05;
   std::vector<std::string> names;
   double sum = 0.0;
   for (const ColumnShare& column : columns | std::views::take(kMaxNames)) {
     // The user needs the whole name for --columns.
     const std::string name =
         quote_value(column.name, /*escape_non_ascii=*/false, column.name.size());
-    if (sum < kLeadingShare) names.push_back(name);
+    if (sum < kLeadingShare && column.share > kMinShare) names.push_back(name);
     sum += column.share;
   }
   for (const std::uint32_t feature : features | std::views::take(kMaxNames)) {

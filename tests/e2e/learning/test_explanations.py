@@ -237,3 +237,12 @@ def test_a_wide_table_names_the_columns_that_matter_whichever_row_is_left_out(sw
     first, second = (list(get_effects(explain(swarm, [header, *part]))) for part in (rows[1:], rows[:-1]))
     assert set(first[:3]) == set(second[:3]) == {"g7", "g23", "g41"}
     assert len(set(first) & set(second)) >= 0.7 * len(first)
+
+
+def test_a_share_is_relative_to_all_columns_even_if_only_the_strongest_are_measured(swarm):
+    def make_row(gauss):
+        values = [round(gauss(0, 1), 2) for _ in range(400)]
+        return *values, 5 * values[0] + sum(values)
+
+    lines = generate_table(",".join([*(f"c{j}" for j in range(400)), "label"]), make_row, 1500)
+    assert get_effects(explain(swarm, lines))["c0"] == pytest.approx(36 / (36 + 399), rel=0.3)
