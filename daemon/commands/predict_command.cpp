@@ -257,12 +257,13 @@ DataResult<sgd::SharedRecipe> make_prediction_recipe(const PredictOptions& optio
 DataResult<LocatedInput> locate_prediction_input(const PredictOptions& options,
                                                  const sgd::SharedRecipe& recipe) {
   auto located = locate_input(options.data, options.table.format, sgd::DataSplit::kTest);
+  if (!located || located->source.kind != sgd::DataSource::Kind::kSvmlight) return located;
 
   // Input of an unknown format counts as svmlight, which a model of a table accepts only with
-  // --recipe. So assume a table instead.
-  const bool expects_table =
-      recipe && recipe->format == sgd::InputFormat::kTable && options.recipe.empty();
-  if (expects_table && located && located->source.kind == sgd::DataSource::Kind::kSvmlight) {
+  // --recipe. So assume a table instead, unless the file's name says otherwise.
+  const bool may_be_converted =
+      options.data != "-" && (!options.recipe.empty() || options.data.ends_with("svm"));
+  if (recipe && recipe->format == sgd::InputFormat::kTable && !may_be_converted) {
     return locate_input(options.data, sgd::InputFormat::kTable, sgd::DataSplit::kTest);
   }
   return located;

@@ -65,8 +65,9 @@ constexpr OptionSpec kOptions[] = {
      test_target()},
     {"from", "FORMAT", kRecipeFitting | kPredictCommand,
      {}, "csv for .csv and .tsv, jsonl for .jsonl, .ndjson and .json, otherwise svmlight",
-     "Input format: csv, jsonl or text. Use it if the file extension does not show the format. With csv, a file that is named or starts like JSON Lines is still read as such. In the text format, "
-     "each line is either `LABEL<TAB>TEXT` or just `TEXT`.",
+     "Input format: csv, jsonl or text. Use it if the file extension does not show the format. "
+     "With csv, a file that is named or starts like JSON Lines is still read as such. In the text "
+     "format, each line is either `LABEL<TAB>TEXT` or just `TEXT`.",
      member_target<&TableOptions::format>()},
     {"label", "COLUMN", kRecipeFitting | kPredictCommand,
      {}, "the label column of the model or recipe, or else the column named label",

@@ -255,14 +255,22 @@ def test_an_option_for_texts_says_if_it_has_no_effect(swarm, options, ineffectiv
     assert re.findall(r"(\S+) has no effect", notes) == ([ineffective] if ineffective else [])
 
 
-@pytest.mark.parametrize("kind", ["exposure", "weight", "numeric"])
-def test_a_large_count_is_extreme_only_if_no_exposure_or_weight_explains_it(swarm, kind):
+@pytest.mark.parametrize(
+    ("loss", "kind", "is_extreme"),
+    [
+        ("poisson", "exposure", False),
+        ("poisson", "weight", False),
+        ("poisson", "numeric", True),
+        ("squared", "weight", True),
+    ],
+)
+def test_a_large_count_is_not_extreme_if_an_exposure_may_explain_it(swarm, loss, kind, is_extreme):
     rng = random.Random(1)
     sizes = [5_000_000, *(rng.randrange(10_000, 40_000) for _ in range(400))]
     lines = [f"{rng.random()},{people},{int(people * rng.uniform(0.001, 0.002))}\n" for people in sizes]
     path = swarm.write("districts.csv", ["income,people,label\n", *lines])
-    notes = read_notes(path, "--loss=poisson", f"--columns=people={kind}")
-    assert ("delete that row" in notes) == (kind == "numeric")
+    notes = read_notes(path, "--loss", loss, f"--columns=people={kind}")
+    assert ("delete that row" in notes) == is_extreme
 
 
 @pytest.mark.parametrize("networks", [["192.168.100"], ["192.168.100", "172.116.200", "10.0.0"]], ids=["one", "mixed"])
@@ -307,3 +315,10 @@ def test_a_model_of_a_table_predicts_a_table_of_any_name(swarm, source):
     hogwild("train", path, "--from=csv", "--model", model)
     predicted = hogwild("predict", model, path if source == path.name else source, input=rows).stdout
     assert predicted == "normal\nattack\n" * 20
+
+
+def test_a_model_of_a_table_asks_for_the_recipe_of_an_svmlight_file(swarm):
+    rows, model = "size,label\n" + "1,normal\n9,attack\n" * 20, swarm.directory / "flows.model"
+    hogwild("train", swarm.write("flows.csv", rows), "--model", model)
+    assert "with --recipe" in hogwild("predict", model, swarm.write("flows.svm", "1 1:0.5\n"), code=3).stderr
+    assert hogwild("predict", model, "-", "--recipe", model, input=rows).stdout == "normal\nattack\n" * 20

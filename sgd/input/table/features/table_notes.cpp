@@ -199,7 +199,7 @@ std::optional<std::string> describe_tag_lists(std::span<const std::string> class
 }
 
 void add_label_notes(const Recipe& recipe, const TableStats& stats, bool is_regression,
-                     std::vector<std::string>& notes) {
+                     bool has_counts, std::vector<std::string>& notes) {
   if (auto note = describe_tag_lists(recipe.classes)) notes.push_back(std::move(*note));
 
   if (!recipe.classes.empty()) {
@@ -209,8 +209,8 @@ void add_label_notes(const Recipe& recipe, const TableStats& stats, bool is_regr
   }
 
   // A large exposure gives a large count, and a small weight often comes with a large rate.
-  const bool has_weights = recipe.has_column(&ColumnTraits::is_weight);
-  if (is_regression && !has_weights && has_extreme_target(stats.targets)) {
+  const bool has_exposures = has_counts && recipe.has_column(&ColumnTraits::is_weight);
+  if (is_regression && !has_exposures && has_extreme_target(stats.targets)) {
     notes.push_back(fmt::format(
         R"(column "{}" has an extreme value in {}, which can distort the model; if it is a total or a mistake, delete that row)",
         recipe.label_column, stats.extreme_target.format_place()));

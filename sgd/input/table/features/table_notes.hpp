@@ -24,6 +24,6 @@ namespace hogwild::sgd {
 
 /// Adds a line to `notes` for each suspicious class or regression target in the training rows.
 void add_label_notes(const Recipe& recipe, const TableStats& stats, bool is_regression,
-                     std::vector<std::string>& notes);
+                     bool has_counts, std::vector<std::string>& notes);
 
 }  // namespace hogwild::sgd

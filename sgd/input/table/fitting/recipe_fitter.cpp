@@ -506,7 +506,8 @@ std::vector<std::string> RecipeFitter::warnings() const {
         "docs/how-to/better-model.md#rows-in-time-order)");
   }
 
-  add_label_notes(recipe_, stats_, profile_.is_regression, notes);
+  add_label_notes(recipe_, stats_, profile_.is_regression,
+                  /*has_counts=*/options_.loss == Loss::kPoisson, notes);
   return notes;
 }
 
