@@ -351,6 +351,23 @@ BOOST_AUTO_TEST_CASE(a_node_that_has_only_confirmed_its_result_accepts_that_of_a
   });
 }
 
+// The nodes 0 to 2 have finished without a warning, but have never met the nodes 3 and 4.
+BOOST_AUTO_TEST_CASE(a_node_that_accepts_the_result_of_another_run_warns_of_the_nodes_it_has_lost) {
+  in_both_modes({.epochs = 60, .expect = 3}, [](SimCluster& cluster) {
+    require_consistent_result(cluster, 200s);
+    cluster.start_all();
+    cluster.run_for(1s);
+    separate(cluster, {3, 4}, {0, 1, 2, 5});
+    cluster.node(5).speed = 0.1;
+    require_within(cluster, 200s, [&] { return is_done(cluster, 3) && is_done(cluster, 4); });
+
+    cluster.join(5, 0);
+    require_within(cluster, 60s, [&] { return is_done(cluster, 5); });
+    BOOST_TEST(find_confirmed_record(cluster, 5) == find_confirmed_record(cluster, 0));
+    BOOST_TEST(list_warnings(cluster) == ".....!");
+  });
+}
+
 // The download of the earlier result takes longer than the rest of the second run.
 BOOST_AUTO_TEST_CASE(a_node_does_not_finish_its_run_while_it_fetches_the_result_of_another_run) {
   in_both_modes({.epochs = 4}, [](SimCluster& cluster) {

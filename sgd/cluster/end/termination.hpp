@@ -25,8 +25,9 @@ struct Confirmation {
   /// The names of the members that have neither confirmed the result nor left gracefully. Slow
   /// members that are still fetching the result are listed only if `may_differ` is true.
   std::vector<std::string> lost;
-  /// True if the lost members are too many to rule out that they have finished the job without a
-  /// warning. All members for which this is false have the same result; see is_majority().
+  /// True if another member has finished the job with another record and without a warning, or if
+  /// the lost members are too many to rule that out. All members for which this is false have the
+  /// same result; see is_majority().
   bool may_differ = false;
 };
 

@@ -169,12 +169,14 @@ BOOST_AUTO_TEST_CASE(a_majority_warns_if_a_member_has_finished_with_another_reco
 }
 
 // The finished member may warn because the two silent members have changed their record.
-BOOST_AUTO_TEST_CASE(a_finished_member_that_warns_cannot_vouch_for_a_majority) {
-  ConfirmedMember member({12, 13, 14, 15});
-  member.add_members({12, 13, 14});
-  member.hear(12, Phase::kDone,
-              {.is_barrier_complete = true, .may_differ = true, .confirmed_members = 4});
-  BOOST_TEST(member.warns());
+BOOST_AUTO_TEST_CASE(a_finished_member_vouches_for_a_majority_only_if_it_does_not_warn) {
+  for (const bool has_warned : {false, true}) {
+    ConfirmedMember member({12, 13, 14, 15});
+    member.add_members({12, 13, 14});
+    member.hear(12, Phase::kDone,
+                {.is_barrier_complete = true, .may_differ = has_warned, .confirmed_members = 4});
+    BOOST_TEST(member.warns() == has_warned);
+  }
 }
 
 BOOST_AUTO_TEST_CASE(a_member_that_leaves_still_counts_if_it_has_withdrawn_a_confirmation) {
