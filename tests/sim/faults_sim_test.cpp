@@ -411,15 +411,16 @@ BOOST_AUTO_TEST_CASE(in_every_split_seed_with_slow_nodes_connected_nodes_end_wit
 
 // StandbyCheck applies the rules. Even seeds are synchronous.
 BOOST_AUTO_TEST_CASE(in_every_seed_only_an_impaired_node_goes_on_standby_and_only_for_a_while) {
-  for_each_seed(seeds_to_run(100), [](FaultInjector& faults) {
+  for (const std::uint64_t seed : seeds_to_run(100)) {
+    BOOST_TEST_INFO_SCOPE("HOGWILD_SIM_SEED=" << seed);
+    SeedStatistics unused;
+    FaultInjector faults{seed, unused};
     SimOptions options = faults.draw_split_job();
     options.is_sync = faults.seed % 2 == 0;
     StartedCluster cluster(options);
     for (std::uint64_t count = faults.random_below(4); count > 0; --count) {
       require_within(cluster, 120s, [&] { return cluster.all_training(); });
       cluster.run_for(milliseconds(faults.random_below(5'000)));
-      ++faults.statistics.faults;
-      ++faults.statistics.early_faults;
       faults.disturb(cluster);
     }
 
@@ -432,8 +433,7 @@ BOOST_AUTO_TEST_CASE(in_every_seed_only_an_impaired_node_goes_on_standby_and_onl
     cluster.run_for(15s);
     cluster.request_stop(cluster.up_nodes().front());
     require_consistent_result(cluster, 120s);
-    return true;
-  });
+  }
 }
 
 // This run is long enough to outlast all faults, and ends by request.

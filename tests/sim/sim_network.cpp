@@ -58,8 +58,13 @@ void SimCluster::record_outages() {
 }
 
 bool SimCluster::has_cut_link(std::size_t index) const {
-  const auto has_this_end = [own = address(index)](const auto& link) {
-    return link.first == own || link.second == own;
+  // A cut is harmless if nothing runs at its other end.
+  const auto is_in_use = [this](const auto& end) {
+    return std::ranges::any_of(up_nodes(), [&](std::size_t node) { return address(node) == end; });
+  };
+  const auto has_this_end = [&, own = address(index)](const auto& link) {
+    return (link.first == own && is_in_use(link.second)) ||
+           (link.second == own && is_in_use(link.first));
   };
   return std::ranges::any_of(cuts_, has_this_end) || std::ranges::any_of(udp_cuts_, has_this_end) ||
          tcp_blocked_.contains(address(index));

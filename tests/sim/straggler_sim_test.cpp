@@ -131,6 +131,19 @@ BOOST_AUTO_TEST_CASE(the_speed_is_steady_between_batches_and_ignores_one_pause) 
   BOOST_TEST(meter.speed() < 20);
 }
 
+BOOST_AUTO_TEST_CASE(the_check_reports_a_standby_without_cause_and_a_standby_without_end) {
+  const Instant start{1h};
+  BOOST_TEST(StandbyCheck().observe({.is_on_standby = true}, start) != nullptr);
+
+  StandbyCheck check;
+  BOOST_TEST(check.observe({.is_impaired = true}, start) == nullptr);
+  BOOST_TEST(check.observe({.is_impaired = true, .is_on_standby = true}, start + 10s) == nullptr);
+  BOOST_TEST(check.observe({.is_on_standby = true}, start + 39s) == nullptr);
+  BOOST_TEST(check.observe({.is_on_standby = true}, start + 41s) != nullptr);
+  BOOST_TEST(check.observe({}, start + 42s) == nullptr);
+  BOOST_TEST(check.observe({.is_on_standby = true}, start + 43s) != nullptr);
+}
+
 BOOST_AUTO_TEST_CASE(a_slow_member_costs_at_most_six_seconds_more_than_a_dead_one, *extended()) {
   for (const std::uint64_t epochs : {1U, 8U, 100U}) {
     for (const bool is_sync : {false, true}) {
@@ -202,6 +215,21 @@ BOOST_AUTO_TEST_CASE(the_retries_of_a_slow_member_cost_little_and_never_make_it_
     BOOST_TEST(!cluster.run_until([&] { return cluster.coordinator() == slow; }, 100s));
     BOOST_TEST(static_cast<double>(cluster.applied_updates(other) - before) > 0.95 * 100 * rate);
     BOOST_TEST(cluster.warnings("standby_ended").size() == 3U);
+  });
+}
+
+// On a slow link, the first rows of a retry can be fast, because the queue is still empty.
+BOOST_AUTO_TEST_CASE(a_retry_that_begins_well_does_not_make_a_slow_member_coordinator) {
+  SimOptions options = make_split_job(100);
+  options.epochs = 1e6;
+  in_both_modes(options, [](SimCluster& cluster) {
+    train_for(cluster, 2s);
+    const std::size_t slow = *cluster.coordinator();
+    cluster.node(slow).speed = 0.1;
+    require_within(cluster, 10s, [&] { return is_on_standby(cluster, slow); });
+    cluster.node(slow).speed = 1;
+    require_within(cluster, 20s, [&] { return !is_on_standby(cluster, slow); });
+    BOOST_TEST(!cluster.run_until([&] { return cluster.coordinator() == slow; }, 4s));
   });
 }
 
@@ -313,13 +341,15 @@ BOOST_AUTO_TEST_CASE(a_member_behind_a_slow_link_goes_on_standby_and_its_retries
       BOOST_TEST_INFO_SCOPE(cluster.size() << " nodes");
       train_for(cluster, 2s);
       const std::size_t slow = (*cluster.coordinator() + 1) % cluster.size();
-      cluster.node(slow).link_bytes_per_second = 1e4;
+      // "What remains slow" in protocol.md explains why neither link suits the other mode.
+      cluster.node(slow).link_bytes_per_second = cluster.options().is_sync ? 2e4 : 1e4;
       require_within(cluster, 15s, [&] { return is_on_standby(cluster, slow); });
 
       const std::size_t other = (slow + 1) % cluster.size();
       cluster.run_for(4s);
       const double rate = count_updates_in(cluster, other, 10s) / 10;
-      BOOST_TEST(count_updates_in(cluster, other, 200s) > 0.9 * 200 * rate);
+      BOOST_TEST(rate > 0.8 * 40'000 * static_cast<double>(cluster.size() - 1));
+      BOOST_TEST(count_updates_in(cluster, other, 200s) > 0.95 * 200 * rate);
       check_invariants(cluster);
     });
   }
@@ -351,6 +381,42 @@ BOOST_AUTO_TEST_CASE(a_member_returns_to_the_exact_passes_only_if_it_has_recover
     cluster.node(3).sum_delay = 0s;
     require_clean_result(cluster);
   }
+}
+
+BOOST_AUTO_TEST_CASE(a_standby_does_not_expire_between_sgd_and_the_exact_passes) {
+  SimOptions options = make_split_job(100);
+  options.epochs = 1e6;
+  options.configure = [](sgd::JobOptions& job) { job.solver = sgd::SolverKind::kAuto; };
+  StartedCluster cluster(options);
+  train_for(cluster, 1s);
+  cluster.node(3).speed = 0.1;
+  require_within(cluster, 20s, [&] { return is_on_standby(cluster, 3); });
+
+  // The barrier waits for the stalled node until the 15 s of the standby are over.
+  cluster.run_for(14'500ms);
+  cluster.request_stop(0);
+  cluster.stall(1, 1s);
+  cluster.run_for(900ms);
+  BOOST_TEST(is_on_standby(cluster, 3));
+  require_clean_result(cluster);
+}
+
+// The download fills the donor's link, so all of its messages queue up.
+BOOST_AUTO_TEST_CASE(a_member_that_serves_a_download_over_an_ordinary_link_keeps_its_rows) {
+  SimOptions options = make_split_job(100);
+  options.epochs = 1e6;
+  options.updates_per_second = 40'000;
+  options.gradients_per_row = 0.25;
+  options.text_segments = 0;
+  options.data_bytes = 10'000'000;
+  options.limits.link_bytes_per_second = 1e6;
+  options.limits.link_queue_bytes = 400'000;
+  in_both_modes(options, [](SimCluster& cluster) {
+    train_for(cluster, 2s);
+    const std::size_t joiner = cluster.start({0}, /*has_data=*/false);
+    require_within(cluster, 120s, [&] { return cluster.trained_updates(joiner) > 0; });
+    BOOST_TEST(cluster.warnings("slow_node").empty());
+  });
 }
 
 // Each batch of the slow member lasts for many rounds, in which the coordinator has no rows.

@@ -108,7 +108,7 @@ inline constexpr std::chrono::duration<double> kMaxRemainingTime{0.02};
 /// longer than a scheduling delay.
 inline constexpr std::chrono::milliseconds kMaxOwnDelay{20};
 /// The length of a first standby, which outlasts a typical hiccup. It doubles with each attempt to
-/// return that fails. An attempt delays the others by about half a second.
+/// return that fails. An attempt of a slow CPU delays the others by about half a second.
 inline constexpr std::chrono::seconds kMinStandbyTime{15};
 inline constexpr std::chrono::seconds kMaxStandbyTime{120};
 /// How long a member must keep up after a standby before it no longer counts as slow.

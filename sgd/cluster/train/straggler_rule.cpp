@@ -92,7 +92,7 @@ void StragglerRule::judge(Instant now, RunOutbox& out) {
   const bool is_slow = slowdown > kSlowFactor;
   if (is_slow || !is_measured) doubted_at_ = now;
   if (now - doubted_at_ > kProbationTime) standby_time_.reset();
-  election_.set_slow(is_slow || (standby_time_ && !is_measured));
+  election_.set_slow(is_slow || standby_time_.has_value());
 
   // Without --split, the others cover for a slow member anyway.
   const auto& sampler = feeder_.partition_sampler();
@@ -155,8 +155,14 @@ void StragglerRule::begin_standby(const std::string& fault, Instant now, RunOutb
 void StragglerRule::end_standby_if_due(Instant now, RunOutbox& out) {
   const auto can_replace = [this](const Peer& peer) { return can_replace_this_member(peer); };
   const bool is_needed = !local_.peers().any_in_run(can_replace);
-  const bool is_due = is_needed || (now - doubted_at_ >= *standby_time_ && is_up_to_date());
-  if (!is_due || local_.lifecycle().final_record()) return;
+  const bool has_expired = now - doubted_at_ >= *standby_time_ && is_up_to_date();
+
+  // Between SGD and the first exact pass, nothing can test this member, so its standby goes on.
+  const bool can_be_tested =
+      !local_.lifecycle().stop_order() || local_.peers().any_in_run([](const Peer& peer) {
+        return peer.heartbeat.ending && peer.heartbeat.ending->refinement_pass > 0;
+      });
+  if (!(is_needed || (has_expired && can_be_tested)) || local_.lifecycle().final_record()) return;
 
   coverage_.set_standby(false);
   local_.ticks().note_change();

@@ -16,8 +16,8 @@ namespace hogwild::sgd {
 ///   equal coordinator. It keeps its rows, because a slow member with a small share still helps.
 /// * With --split, a slow member that keeps the others waiting goes on *standby*. It then counts as
 ///   a member without rows, and only follows the model.
-/// * After a while, it takes rows again *on probation*. It counts as slow until its speed is
-///   known, and a short delay sends it back for twice as long.
+/// * After a while, it takes rows again *on probation*. It counts as slow until it has kept up
+///   for kProbationTime, and a short delay sends it back for twice as long.
 ///
 /// Each member judges only itself, so a bad link cannot make two members accuse each other.
 /// Thread safety: network thread only.
