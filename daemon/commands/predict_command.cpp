@@ -262,7 +262,7 @@ DataResult<LocatedInput> locate_prediction_input(const PredictOptions& options,
   // Input of an unknown format counts as svmlight, which a model of a table accepts only with
   // --recipe. So assume a table instead, unless the file's name says otherwise.
   const bool may_be_converted =
-      options.data != "-" && (!options.recipe.empty() || options.data.ends_with("svm"));
+      options.data != "-" && (!options.recipe.empty() || sgd::has_svmlight_ending(options.data));
   if (recipe && recipe->format == sgd::InputFormat::kTable && !may_be_converted) {
     return locate_input(options.data, sgd::InputFormat::kTable, sgd::DataSplit::kTest);
   }

@@ -66,6 +66,11 @@ bool has_csv_ending(std::string_view path) {
   return name.ends_with(".csv") || name.ends_with(".tsv");
 }
 
+bool has_svmlight_ending(std::string_view path) {
+  const std::string name = strip_compression_ending(path);
+  return name.ends_with("svm") || name.ends_with("svmlight");
+}
+
 bool has_json_ending(std::string_view path) {
   const std::string name = strip_compression_ending(path);
   return name.ends_with(".jsonl") || name.ends_with(".ndjson") || name.ends_with(".json");

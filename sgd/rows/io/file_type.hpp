@@ -28,6 +28,8 @@ inline constexpr std::string_view kFrameFileMagic = "\x89HWT\r\n\x1a\n";
 [[nodiscard]] bool has_csv_ending(std::string_view path);
 /// Returns true if `path` ends in .jsonl, .ndjson or .json, ignoring any compression suffix.
 [[nodiscard]] bool has_json_ending(std::string_view path);
+/// Returns true if `path` ends in svm or svmlight, ignoring any compression suffix.
+[[nodiscard]] bool has_svmlight_ending(std::string_view path);
 
 /// Returns true if `text` starts with `{}`, or with an object and its first key, as in `{"name":`.
 [[nodiscard]] bool starts_like_json_object(std::string_view text);

@@ -317,8 +317,9 @@ def test_a_model_of_a_table_predicts_a_table_of_any_name(swarm, source):
     assert predicted == "normal\nattack\n" * 20
 
 
-def test_a_model_of_a_table_asks_for_the_recipe_of_an_svmlight_file(swarm):
+@pytest.mark.parametrize("name", ["flows.svm", "flows.svmlight", "flows.svm.gz"])
+def test_a_model_of_a_table_asks_for_the_recipe_of_an_svmlight_file(swarm, name):
     rows, model = "size,label\n" + "1,normal\n9,attack\n" * 20, swarm.directory / "flows.model"
     hogwild("train", swarm.write("flows.csv", rows), "--model", model)
-    assert "with --recipe" in hogwild("predict", model, swarm.write("flows.svm", "1 1:0.5\n"), code=3).stderr
+    assert "with --recipe" in hogwild("predict", model, swarm.write(name, "1 1:0.5\n"), code=3).stderr
     assert hogwild("predict", model, "-", "--recipe", model, input=rows).stdout == "normal\nattack\n" * 20

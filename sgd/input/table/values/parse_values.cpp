@@ -1,10 +1,9 @@
 #include "sgd/input/table/values/parse_values.hpp"
 
-#include <arpa/inet.h>
-
 #include <algorithm>
 #include <cctype>
 #include <cmath>
+#include <ranges>
 
 #include "sgd/base/decimal.hpp"
 #include "sgd/base/strings.hpp"
@@ -226,9 +225,12 @@ std::optional<double> parse_boolean(std::string_view text) {
 }
 
 bool is_ipv4_address(std::string_view text) {
-  if (text.size() >= INET_ADDRSTRLEN || std::ranges::count(text, '.') != 3) return false;
-  in_addr address{};
-  return inet_pton(AF_INET, std::string(text).c_str(), &address) == 1;
+  const auto is_octet = [](const auto& characters) {
+    const std::string_view part(characters.begin(), characters.end());
+    return parse_number<std::uint8_t>(part) && (part.size() == 1 || part.front() != '0');
+  };
+  return std::ranges::count(text, '.') == 3 &&
+         std::ranges::all_of(text | std::views::split('.'), is_octet);
 }
 
 std::string_view find_unit(std::string_view text) {
