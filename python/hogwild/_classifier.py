@@ -466,5 +466,7 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
         if initial_model is None:
             self._set_classes(ClassEncoding.from_classes(find_classes(y if classes is None else np.asarray(classes))))
 
-        self._train_classes(rows, y, self._make_partial_fit_options(initial_model, force), initial_model)
+        result = self._train_classes(rows, y, self._make_partial_fit_options(initial_model, force), initial_model)
+        if initial_model:
+            warn_if_unconverged(result)
         return self

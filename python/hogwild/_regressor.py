@@ -211,7 +211,10 @@ class HogwildRegressor(RegressorMixin, LinearModel):
         """
         initial_model = self._get_model() if self.__sklearn_is_fitted__() else None
         rows, y = self._validate_rows(X, y, sample_weight, groups, reset=initial_model is None)
-        self._train(replace(rows, labels=y), self._make_partial_fit_options(initial_model, force), initial_model)
+        options = self._make_partial_fit_options(initial_model, force)
+        result = self._train(replace(rows, labels=y), options, initial_model)
+        if initial_model:
+            warn_if_unconverged(result)
         return self
 
     @per_partition

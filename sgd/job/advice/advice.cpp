@@ -248,8 +248,8 @@ std::optional<std::string> advise(const RunSpec& spec, const EvaluationReport& r
     add(describe_early_end(spec.settings, *result.solution));
   }
 
-  // The advice ends with at most one remedy. A remedy about the length of training takes
-  // precedence.
+  // The advice ends with at most one remedy. An inherited penalty takes precedence, and then the
+  // length of training.
   const bool is_cut_short =
       spec.settings.solver == SolverKind::kAuto && reason == StopReason::kMaxTime;
   std::string remedy = is_cut_short ? suggest_more_time(spec)
@@ -261,8 +261,8 @@ std::optional<std::string> advise(const RunSpec& spec, const EvaluationReport& r
   }
   if (spec.initial && result.solution && is_penalty_too_large(spec, *result.solution)) {
     remedy =
-        "the rows now show a stronger signal than the first rows did, but an update keeps their "
-        "large penalty; training from scratch on all rows may give a much better model";
+        "the rows show a signal that is held back by the large penalty that an update inherits; "
+        "training from scratch on all rows may give a much better model";
   }
   if (remedy.empty() && spec.settings.class_weight.is_balanced && has_tiny_classes(spec)) {
     remedy = fmt::format("with --class-weight balanced, {}", kTinyClassAdvice);

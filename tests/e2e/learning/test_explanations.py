@@ -234,8 +234,9 @@ def test_a_wide_table_names_the_columns_that_matter_whichever_row_is_left_out(sw
         return *(round(value, 3) for value in values), label
 
     header, *rows = generate_table(",".join([*(f"g{j}" for j in range(genes)), "label"]), make_row, patients)
-    first, second = (list(get_effects(explain(swarm, [header, *part]))) for part in (rows[1:], rows[:-1]))
-    assert set(first[:3]) == set(second[:3]) == {"g7", "g23", "g41"}
+    first, second = (get_effects(explain(swarm, [header, *part])) for part in (rows[1:], rows[:-1]))
+    assert set(list(first)[:3]) == set(list(second)[:3]) == {"g7", "g23", "g41"}
+    assert first["g7"] > 0.05
     assert len(set(first) & set(second)) >= 0.7 * len(first)
 
 

@@ -5,6 +5,7 @@
 """
 
 import itertools
+import math
 import random
 from statistics import fmean
 from typing import NamedTuple
@@ -117,3 +118,36 @@ def test_unequal_weights_are_not_taken_for_a_signal(swarm):
     model = swarm.directory / "first.model"
     trained(write("first.csv"), "--columns=shop=categorical,w=weight", "--model", model)
     assert ADVICE not in (trained(write("second.csv"), "--init", model)["result"]["advice"] or "")
+
+
+@pytest.mark.parametrize("later_signal", [ABSENT, STRONG], ids=["absent", "strong"])
+@pytest.mark.parametrize(
+    "options",
+    [
+        pytest.param(["--columns=shop=categorical"], id="beside_a_useful_number"),
+        pytest.param(["--columns=shop=categorical,x=ignored", "--bias=false"], id="without_intercept"),
+        pytest.param(["--columns=shop=categorical,x=exposure", "--loss=poisson"], id="with_exposures"),
+    ],
+)
+def test_other_models_get_the_advice_only_if_a_signal_appears(swarm, options, later_signal):
+    rng = random.Random(1)
+    effects = [rng.gauss(0, 1) for _ in range(1000)]
+
+    def draw_row(signal):
+        shop, x = rng.randrange(len(effects)), rng.lognormvariate(0, 1)
+        score = signal * effects[shop]
+        if "--loss=poisson" in options:
+            arrivals = itertools.accumulate(rng.expovariate(math.exp(score + 1)) for _ in itertools.count())
+            label = next(count for count, time in enumerate(arrivals) if time > x)
+        else:
+            x = rng.gauss(0, 1)
+            label = score + rng.gauss(0, 1) + (0 if "--bias=false" in options else 2 * x)
+        return f"s{shop},{x:.4f},{label:.6g}\n"
+
+    def write(name, signal):
+        return swarm.write(name, ["shop,x,label\n", *(draw_row(signal) for _ in range(6000))])
+
+    model = swarm.directory / "first.model"
+    trained(write("first.csv", ABSENT), *options, "--model", model)
+    advice = trained(write("second.csv", later_signal), "--init", model)["result"]["advice"] or ""
+    assert (ADVICE in advice) == (later_signal == STRONG)

@@ -9,6 +9,7 @@ pytest.importorskip("pandas")
 
 import numpy as np
 import pandas as pd
+from sklearn.exceptions import ConvergenceWarning
 from sklearn.metrics import log_loss
 
 from hogwild import HogwildClassifier, HogwildRegressor
@@ -79,3 +80,25 @@ def test_a_loaded_model_keeps_the_conventions_of_scikit_learn_whichever_class_is
         assert model.predict(X).tolist() == hogwild("predict", path, rows).stdout.split()
         assert ((model.predict_proba(X)[:, 1] > 0.8) == (model.predict(X) == "well")).all()
         model.partial_fit(X, y).save(path)
+
+
+def test_partial_fit_warns_if_the_inherited_penalty_holds_back_a_signal():
+    rng = np.random.default_rng(1)
+    effects, model = rng.normal(size=1000), HogwildRegressor(column_kinds={"shop": "categorical"})
+
+    def update(signal):
+        shops = rng.integers(len(effects), size=6000)
+        model.partial_fit(pd.DataFrame({"shop": shops}), signal * effects[shops] + rng.normal(size=len(shops)))
+
+    update(signal=0)
+    with pytest.warns(ConvergenceWarning, match="from scratch"):
+        update(signal=1)
+
+
+def test_a_small_update_keeps_the_importances_of_correlated_columns():
+    rng = np.random.default_rng(1)
+    X = pd.DataFrame(rng.normal(size=(2020, 10))).add_prefix("x")
+    X["x1"] = X.x0 + 0.05 * X.x1
+    y = 20 * (X.x0 - X.x1) + 3 * X.x2 + rng.normal(0, 0.1, len(X))
+    model = HogwildRegressor().fit(X[:2000], y[:2000]).partial_fit(X[2000:], y[2000:])
+    assert model.feature_importances_[2] > 0.5
