@@ -356,8 +356,8 @@ int predict_and_report(const PredictOptions& options, const sgd::LinearModel& mo
   const sgd::Predictor predictor(model, classes);
 
   // If the input and the output are both tables, the output repeats the input's columns.
-  auto table = uses_recipe && sgd::can_predict_table(model) ? find_table_format(options.output)
-                                                            : std::nullopt;
+  std::optional<sgd::TableFormat> table;
+  if (uses_recipe && sgd::can_predict_table(model)) table = find_table_format(options.output);
   if (!table && !options.kept_columns.empty()) table = sgd::TableFormat::kCsv;
   if (const auto valid = validate_prediction_output(options, predictor, table.has_value());
       !valid) {

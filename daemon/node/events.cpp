@@ -269,14 +269,14 @@ class EventHandler {
         [steps = evaluation_.steps, total = std::move(total)]() mutable {
           return steps->advance(std::move(total));
         },
-        [this, number](sgd::StepwiseEvaluation::Step step) {
+        [this, number](sgd::StepwiseEvaluation::Step&& step) {
           on_evaluation_step(number, std::move(step));
         },
         /*on_error=*/[this, number] { on_evaluated({.number = number}); });
   }
 
   /// Starts the reduction that the evaluation `number` asks for, or passes its report to the run.
-  void on_evaluation_step(std::uint64_t number, sgd::StepwiseEvaluation::Step step) {
+  void on_evaluation_step(std::uint64_t number, sgd::StepwiseEvaluation::Step&& step) {
     if (number != evaluation_.number) return;  // This node has entered another run.
 
     if (auto* request = std::get_if<sgd::ReduceRequest>(&step)) {

@@ -136,9 +136,8 @@ void NodeBackend::add_quality_metrics(const http::TrainingInfo& info,
       .sample(info.test_r2, {{"set", "test"}});
 
   const auto result = status().result;
-  const auto mae = result && result->metrics ? result->metrics->mae : std::nullopt;
-  out.gauge("hogwild_mae", "Mean absolute error of the final regression model.")
-      .sample(mae, {{"set", "test"}});
+  out.gauge("hogwild_mae", "Mean absolute error of the final regression model.");
+  if (result && result->metrics) out.sample(result->metrics->mae, {{"set", "test"}});
 
   out.histogram("hogwild_evaluation_duration_seconds", "Durations of evaluations.",
                 evaluation_duration_);
