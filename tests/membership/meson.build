@@ -3,6 +3,7 @@ membership_tests = files(
   'components_test.cpp',
   'member_test.cpp',
   'prober_test.cpp',
+  'suspicion_test.cpp',
   'swim_gossip_test.cpp',
   'swim_joining_test.cpp',
   'swim_probing_test.cpp',
