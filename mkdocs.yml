@@ -9,7 +9,8 @@ exclude_docs: |
   site_layout.py
   __pycache__/
 extra:
-  outside_pages: [README.md, CHANGELOG.md, CONTRIBUTING.md, SECURITY.md, bench/README.md, daemon/README.md, sgd/README.md, tests/README.md]
+  outside_pages: [README.md, CHANGELOG.md, CONTRIBUTING.md, SECURITY.md, bench/README.md, daemon/README.md, http/README.md,
+    membership/README.md, sgd/README.md, tests/README.md]
   linked_sources:
     - membership/swim.hpp
     - sgd/cluster/state/election.hpp
@@ -77,6 +78,8 @@ nav:
   - Internals:
       - docs/internals/architecture.md
       - sgd/README.md
+      - membership/README.md
+      - http/README.md
       - daemon/README.md
       - docs/internals/algorithm.md
       - docs/internals/protocol.md
