@@ -1,4 +1,4 @@
-# SWIM, as a library that needs only the standard library. See membership_test in tests/meson.build.
+# SWIM, as a library that needs only the standard library.
 membership_sources = files(
   'prober.cpp',
   'swim.cpp',
@@ -18,6 +18,5 @@ membership_sources = files(
   'view/view_suspicion.cpp',
 )
 
-membership_lib = static_library('hogwild_membership', membership_sources, include_directories: root_include,
-  cpp_args: warm_code_args, override_options: warm_code_options)
-membership_dep = declare_dependency(link_with: membership_lib, include_directories: root_include)
+membership_lib = static_library('hogwild_membership', membership_sources, dependencies: root_dep)
+membership_dep = declare_dependency(link_with: membership_lib, dependencies: root_dep)

@@ -20,17 +20,25 @@ prepare_build() {
   configure_build "$edit" -Dunity_size=8 -Doptimization=g -Dcpp_args=-g1
 }
 
+# build_programs TARGET...: compiles the targets, and says so first if that takes long.
+build_programs() {
+  units=$(ninja -C "$edit" -n "$@" | grep -c Compiling) || :
+  if [ "$units" -ge 10 ]; then
+    explain "Compiling $units units, which takes a few minutes. After an edit, only the affected units are compiled again."
+  fi
+  compile "$edit" "$@"
+}
+
 # run_cases SOURCE FILTER: builds the program that contains the file SOURCE, and runs the cases that FILTER selects.
 run_cases() {
   prepare_build
   compile "$edit" build.ninja # A new file may have been added to a program.
 
-  # The program NAME_test is linked from libNAME_test.a, whose units include their sources.
-  unit=$(grep -lF "/$1" "$edit"/tests/lib*_test.a.p/*-unity*.cpp | head -n 1)
+  # The units of the program NAME_test are in the directory NAME_test.p, and include their sources.
+  unit=$(grep -lF "/$1" "$edit"/tests/*_test.p/*-unity*.cpp | head -n 1)
   [ -n "$unit" ] || die 2 "$1 belongs to no test program; add it to the meson.build of its folder"
-  library=${unit%.a.p/*}
-  program=$edit/tests/${library##*/lib}
-  compile "$edit" "${program#"$edit"/}"
+  program=${unit%.p/*}
+  build_programs "${program#"$edit"/}"
 
   say "Running $program '--run_test=$2'"
   HOGWILD_SIM_SEEDS=${HOGWILD_SIM_SEEDS:-3} exec "$program" "--run_test=$2"
@@ -38,7 +46,7 @@ run_cases() {
 
 run_python_tests() {
   prepare_build
-  compile "$edit" daemon/hogwild daemon/hogwild-other-version
+  build_programs daemon/hogwild daemon/hogwild-other-version
   install_end_to_end_tools
   prepare_pytest tests/requirements.txt
   PATH=$build/servers/usr/bin:$build/servers/usr/sbin:$PATH # unpacked by the tier `system`

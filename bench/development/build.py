@@ -46,13 +46,12 @@ def run_toolchain(source: Path, build: Path, script: str, *arguments: str) -> Ti
     return time_call(run, ["sh", "-euc", f"{prelude}; {script}", "sh", source, build, *arguments], variables)[0]
 
 
-def configure(source: Path, build: Path, jobs: int | None) -> Timing:
-    """Do all that `sh run.sh build` does before it compiles, as if `jobs` compilers could run at once."""
+def configure(source: Path, build: Path) -> Timing:
+    """Do all that `sh run.sh build` does before it compiles."""
     for name in DOWNLOADS:
         if (source / "build" / name).exists():
             (build / name).symlink_to(source / "build" / name)
-    pretence = f"count_jobs() {{ echo {jobs}; }};" if jobs else ""
-    return run_toolchain(source, build, pretence + "compile() { :; }; build_targets")
+    return run_toolchain(source, build, "compile() { :; }; build_targets")
 
 
 def record_costs(build: Path) -> None:
@@ -90,13 +89,12 @@ def main() -> None:
     parser = make_parser(__doc__, hogwild=False)
     parser.add_argument("targets", nargs="*", default=["daemon/hogwild"], metavar="TARGET", help="Ninja targets")
     parser.add_argument("--source", type=Path, default=REPOSITORY, help="the checkout to build")
-    parser.add_argument("--jobs", type=int, help="choose the units as on a machine with this many cores")
     options = parser.parse_args()
     source = options.source.resolve()
     require_tool("time")
     print_header("unit", "CPU s", "peak MiB", "wall s")
     with scratch_directory() as build:
-        timings = [configure(source, build, options.jobs)]
+        timings = [configure(source, build)]
         print_total("configuration", *timings)
         record_costs(build)
         for target in options.targets:

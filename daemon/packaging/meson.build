@@ -27,29 +27,21 @@ if cpp.get_id() == 'clang'
     '-Wno-unknown-warning-option']
 endif
 
-# These versions inline the operator delete of Asio's coroutines but not their operator new, and then report a mismatch.
-asio_code_args = is_gcc_16_or_newer ? ['-Wno-mismatched-new-delete'] : []
-
-# ---- Optimization and compile time ----------------------------------------------------------------------------------
-
-# Most of the compile time is spent on the standard library's templates, which are instantiated again in each
-# translation unit. The program therefore consists of a few libraries, each of which is one unit in a unity build. They
-# group the files by the headers and the optimization level that they need. For the logical structure of the code, see
-# tests/layers.txt. `python3 -m bench build` prints the cost of each unit.
-#
-# Loops over rows and weights are fully optimized. Warm code runs once for each message, request or chunk of rows; -O1
-# compiles it in three quarters of the time. All other code is cold, and -Og compiles it in two thirds of the time.
-# -O0 would be slower than -Og, because it generates code for every tiny function of the standard library.
-warm_code_options = get_option('optimization') == '2' ? ['optimization=1'] : []
-cold_code_options = get_option('optimization') == '2' ? ['optimization=g'] : []
-
-# These alias analyses take another 4 % of the compile time at -O1, and gain little outside of loops.
-warm_code_args = cpp.get_supported_arguments('-fno-tree-pta', '-fno-ipa-modref')
-
-if is_gcc and get_option('unity_size') >= 100
-  # GCC skips garbage collection below this heap size in KiB, which saves 5 %. The large units exceed it anyway.
-  project_args += '--param=ggc-min-heapsize=1600000'
+if is_gcc_16_or_newer
+  # These versions inline the operator delete of Asio's coroutines but not their operator new, and then report a mismatch.
+  project_args += '-Wno-mismatched-new-delete'
 endif
+
+# ---- Optimization ---------------------------------------------------------------------------------------------------
+
+# An operation that may set errno or trap prevents vectorization.
+project_args += ['-fno-math-errno', '-fno-trapping-math']
+
+# With this, -O2 also vectorizes loops of unknown length.
+project_args += cpp.get_supported_arguments('-fvect-cost-model=cheap')
+
+# A short loop that crosses a cache line can take twice as long.
+project_args += '-falign-loops=32'
 
 if meson.version().version_compare('>=1.4') and get_option('buildtype') == 'release'
   # With b_ndebug=false, these versions also turn on libstdc++'s bounds checks, which would slow down the inner loops.
@@ -66,10 +58,8 @@ project_args += ['-DBOOST_ASIO_SEPARATE_COMPILATION', '-DBOOST_ASIO_NO_DEPRECATE
 source_prefix = meson.version().version_compare('>=1.12') ? meson.project_source_root() : meson.project_build_root() / '..'
 project_args += '-fmacro-prefix-map=' + source_prefix + '/='
 
-if host_machine.cpu_family() != 'x86_64'
-  # Fused multiply-add rounds differently. Without it, the portable kernels give identical results on every processor.
-  project_args += '-ffp-contract=off'
-endif
+# Fused multiply-add rounds differently, so only the kernels for x86-64 may use it.
+project_args += '-ffp-contract=off'
 
 eigen = declare_dependency(dependencies: eigen, compile_args: [
   # Without these two options, the order of the additions would depend on the size of the CPU's caches, and for tiny
@@ -79,9 +69,6 @@ eigen = declare_dependency(dependencies: eigen, compile_args: [
   '-DEIGEN_STACK_ALLOCATION_LIMIT=524288'])
 
 # ---- Sanitizers and hardening ---------------------------------------------------------------------------------------
-
-# With sanitizers, optimizing Asio and Beast takes minutes, and causes false warnings.
-asio_code_options = has_sanitizer ? ['optimization=0', 'werror=false'] : []
 
 if has_sanitizer
   # Instrumented code gives false positives, as GCC's manual warns. The release build keeps this warning.
@@ -121,8 +108,7 @@ if get_option('prefer_static')
   fmt_headers = fmt.partial_dependency(includes: true)
   if fmt.version().split('.')[0] in ['9', '10']  # the versions that static_fmt.cpp supports
     fmt = declare_dependency(dependencies: fmt_headers,
-      link_with: static_library('static_fmt', 'static_fmt.cpp', dependencies: fmt_headers,
-        override_options: warm_code_options))
+      link_with: static_library('static_fmt', 'static_fmt.cpp', dependencies: fmt_headers))
   else
     fmt = declare_dependency(dependencies: fmt_headers, compile_args: '-DFMT_HEADER_ONLY')
   endif

@@ -335,9 +335,9 @@ list_available_cpus() {
 
 minimum() { sort -n | head -n 1; }
 
-# Prints how many compilers fit into the available memory. The largest unit needs 3.7 GB.
+# Prints how many compilers fit into the available memory. The largest unit needs up to 2.2 GB.
 count_compilers_in_memory() {
-  say "$(($(list_available_memory | minimum) / 3700000000))"
+  say "$(($(list_available_memory | minimum) / 2200000000))"
 }
 
 # Prints how many compilers to run at once: one per CPU, as far as memory allows.
@@ -346,18 +346,7 @@ count_jobs() {
   say "$((jobs > 0 ? jobs : 1))"
 }
 
-# Prints the largest number of source files that are compiled as one unit. Smaller units take more CPU time in total,
-# because each parses the same headers again. They pay if memory is short, or if there are more cores than the four
-# large units can use. `python3 -m bench build --jobs 8` shows the times of the units.
-choose_unit_size() {
-  if [ "$(count_compilers_in_memory)" -eq 0 ]; then
-    say 16
-  elif [ "$(count_jobs)" -ge 6 ]; then
-    say 40
-  else
-    say 200
-  fi
-}
+is_memory_short() { [ "$(count_compilers_in_memory)" -eq 0 ]; }
 
 # ---- Building -------------------------------------------------------------------------------------------------------
 
@@ -404,7 +393,8 @@ configure_build() (
 
   [ -f "$chart_js" ] || say 'Chart.js is not available, so the web page will show tables instead of charts.'
   if [ "${CI:-}" = true ]; then set -- --werror "$@"; fi
-  set -- "-Dunity_size=$(choose_unit_size)" "$@"
+  # Smaller units need less memory, but more CPU time, because each parses the same headers again.
+  if is_memory_short; then set -- -Dunity_size=16 "$@"; fi
 
   print_native_file >"$directory/native.ini"
   meson setup --native-file "$directory/native.ini" "-Dchart_js=$chart_js" "$@" "$directory" "$repository" \
@@ -424,17 +414,17 @@ compile() (
   NINJA_STATUS='[%f/%t, %e s] ' exec "$@"
 )
 
-# Says how long the first build takes. Four units make up most of it, so further compilers gain little.
+# Says how long the first build takes.
 announce_build() {
   jobs=$(count_jobs)
-  if [ "$(count_compilers_in_memory)" -eq 0 ]; then
+  if is_memory_short; then
     say 'Compiling in small units, because memory is short; this takes 10 to 20 minutes'
   elif [ "$jobs" -eq 1 ]; then
-    say 'Compiling on one core; this takes 6 to 10 minutes'
+    say 'Compiling on one core; this takes 6 to 12 minutes'
   elif [ "$jobs" -lt 4 ]; then
-    say "Compiling on $jobs cores; this takes 3 to 5 minutes"
+    say "Compiling on $jobs cores; this takes 3 to 6 minutes"
   else
-    say "Compiling on $jobs cores; this takes 2 to 3 minutes"
+    say "Compiling on $jobs cores; this takes 1 to 3 minutes"
   fi
 }
 

@@ -12,4 +12,7 @@ membership_tests = files(
   'wire_test.cpp',
 )
 
-membership_simulator = files('sim_cluster.cpp')
+# Unlike the tests, the simulator is optimized, because every simulated event passes through it.
+membership_simulator_lib = static_library('membership_simulator', 'sim_cluster.cpp', dependencies: membership_dep,
+  cpp_args: simulation_args)
+membership_simulator_dep = declare_dependency(link_with: membership_simulator_lib, dependencies: membership_dep)

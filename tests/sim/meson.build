@@ -28,10 +28,9 @@ script_tests = files(
   'script/traces_test.cpp',
 )
 
-# Unlike their scenarios, the simulators are optimized, because every simulated event passes through them.
+# The simulator is a library, because a fuzz target uses it too.
 simulator_lib = static_library('simulator',
   'agreement_check.cpp', 'sim_cluster.cpp', 'sim_data.cpp', 'sim_network.cpp', 'sim_node.cpp', 'standby_check.cpp',
-  membership_simulator,
-  dependencies: node_core_dep, cpp_args: unhardened, override_options: ['optimization=1'])
-simulator_dep = declare_dependency(link_with: simulator_lib, sources: files('message_log.cpp'), dependencies: node_core_dep,
+  dependencies: daemon_network_dep, cpp_args: simulation_args)
+simulator_dep = declare_dependency(link_with: simulator_lib, sources: files('message_log.cpp'), dependencies: daemon_network_dep,
   compile_args: '-DHOGWILD_TRACE_DIRECTORY="@0@"'.format(meson.current_source_dir() / 'traces'))

@@ -157,13 +157,6 @@ compile_separately() {
   compile "$build/separate" -k 0 "$@"
 }
 
-# Links the tests of membership/ with only that library, and runs the quick cases.
-test_membership_alone() {
-  compile_separately tests/membership_test &&
-    in_test_environment HOGWILD_SIM_SEEDS=1 "$build/separate/tests/membership_test" '--run_test=!*_sim' \
-      "--logger=HRF,error,stdout:JUNIT,error,$reports/membership.boost.xml"
-}
-
 run_pytest() {
   in_test_environment "$venv/bin/python" -m pytest "--junitxml=$reports/pytest.xml" "$@"
 }

@@ -328,12 +328,12 @@ GB = 10**9
     [
         ("0::/", {"memory.max": "max", "cpu.max": "max 100000"}, 8),
         ("0::/", {"memory.max": GB}, 1),
-        ("0::/", {"memory.max": 13 * GB, "memory.stat": f"anon {5 * GB}\nfile {6 * GB}"}, 2),
-        ("0::/a/b", {"a/memory.max": 8 * GB, "a/b/memory.max": 20 * GB}, 2),
+        ("0::/", {"memory.max": 10 * GB, "memory.stat": f"anon {5 * GB}\nfile {4 * GB}"}, 2),
+        ("0::/a/b", {"a/memory.max": 5 * GB, "a/b/memory.max": 20 * GB}, 2),
         ("0::/a/b", {"a/cpu.max": "250000 100000", "a/b/cpu.max": "max 100000"}, 3),
         ("4:memory:/", {"memory/memory.limit_in_bytes": 2**63 - 4096}, 8),
-        ("4:memory:/docker/a", {"memory/memory.limit_in_bytes": 8 * GB}, 2),
-        ("4:memory:/a", {"memory/a/memory.limit_in_bytes": 13 * GB, "memory/a/memory.stat": f"total_rss {5 * GB}"}, 2),
+        ("4:memory:/docker/a", {"memory/memory.limit_in_bytes": 5 * GB}, 2),
+        ("4:memory:/a", {"memory/a/memory.limit_in_bytes": 10 * GB, "memory/a/memory.stat": f"total_rss {5 * GB}"}, 2),
         ("1:cpu:/", {"cpu/cpu.cfs_quota_us": -1, "cpu/cpu.cfs_period_us": 100000}, 8),
         ("1:cpu,cpuacct:/", {"cpu,cpuacct/cpu.cfs_quota_us": 50000, "cpu,cpuacct/cpu.cfs_period_us": 100000}, 1),
     ],
@@ -351,12 +351,11 @@ def test_the_number_of_compilers_respects_the_limits_of_a_container(swarm, tmp_p
         system_root=$2
         nproc() { echo 8; }
         count_jobs
-        choose_unit_size
+        if is_memory_short; then echo short; fi
     """
     completed = run_script(swarm, REPOSITORY, tmp_path, script=swarm.write("jobs.sh", script))
-    is_memory_short = GB in files.values()
-    unit_size = 16 if is_memory_short else {8: 40}.get(jobs, 200)
-    assert (completed.stdout, completed.stderr) == (f"{jobs}\n{unit_size}\n", "")
+    expected = f"{jobs}\nshort\n" if GB in files.values() else f"{jobs}\n"
+    assert (completed.stdout, completed.stderr) == (expected, "")
 
 
 def test_the_first_build_installs_curl_and_certificates_even_if_it_has_all_libraries(swarm, tmp_path):

@@ -254,7 +254,7 @@ def test_a_joiner_without_data_downloads_dense_rows_and_trains(swarm, train):
 @pytest.mark.skipif(platform.machine() != "x86_64" or not shutil.which("nm"), reason="needs x86-64 and nm")
 def test_the_avx2_products_share_no_function_with_the_rest_of_the_program():
     """The linker could choose the AVX2 copy of a shared inline function, and the program would crash on older CPUs."""
-    library = Path(HOGWILD).resolve().parents[1] / "sgd/libhogwild_sgd_dense_avx2.a"
+    library = Path(HOGWILD).resolve().parents[1] / "sgd/learn/libhogwild_sgd_dense_avx2.a"
     if not library.exists():
         pytest.skip("the program is not in its build directory")
     listing = subprocess.run(

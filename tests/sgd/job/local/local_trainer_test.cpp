@@ -10,29 +10,27 @@
 #include "tests/sgd/learn/unbalanced_set.hpp"
 #include "tests/support/labels.hpp"
 
-namespace hogwild::daemon {
+namespace hogwild::sgd {
 
 BOOST_AUTO_TEST_SUITE(local_trainer)
 
 BOOST_AUTO_TEST_CASE(the_worst_of_fifty_runs_of_two_threads_is_near_the_median, *real_time()) {
-  const sgd::TrainingSet& set = sgd::unbalanced_set();
-  sgd::UpdateRule rule{
-      .has_bias = true,
-      .lambda = 1e-4 * std::pow(set.factor(), 2),
-      .preconditioner = sgd::compute_preconditioner(set.mean_square, set.rows.row_count())};
+  const TrainingSet& set = unbalanced_set();
+  UpdateRule rule{.has_bias = true,
+                  .lambda = 1e-4 * std::pow(set.factor(), 2),
+                  .preconditioner = compute_preconditioner(set.mean_square, set.rows.row_count())};
   std::vector<double> objectives;
   for (std::uint64_t seed = 0; seed < 50; ++seed) {
-    sgd::RunSpec spec;
+    RunSpec spec;
     spec.constants.rows = set.rows.row_count();
     spec.settings.epochs = 10;
     spec.settings.seed = seed;
-    sgd::LocalTrainer trainer(set.rows, rule, spec, sgd::get_kernels(sgd::best_instruction_set()),
-                              2);
+    LocalTrainer trainer(set.rows, rule, spec, get_kernels(best_instruction_set()), 2);
     while (!trainer.train_to_next_evaluation().is_done) {
     }
-    const sgd::Weights weights = sgd::compute_weights(trainer.snapshot(), trainer.rule());
-    objectives.push_back(sgd::objective(
-        weights, trainer.rule(), sgd::evaluate(weights, set.rows, sgd::Loss::kHinge, 1).mean_loss));
+    const Weights weights = compute_weights(trainer.snapshot(), trainer.rule());
+    objectives.push_back(
+        objective(weights, trainer.rule(), evaluate(weights, set.rows, Loss::kHinge, 1).mean_loss));
   }
   std::ranges::sort(objectives);
   BOOST_TEST_MESSAGE("median " << objectives[25] << " worst " << objectives.back());
@@ -41,15 +39,15 @@ BOOST_AUTO_TEST_CASE(the_worst_of_fifty_runs_of_two_threads_is_near_the_median, 
 
 BOOST_AUTO_TEST_CASE(workers_are_limited_by_the_work_of_the_node_and_the_rows_of_the_run) {
   constexpr std::uint32_t kRows = 64'000;
-  sgd::RunSpec spec;
+  RunSpec spec;
   spec.constants.rows = kRows;
   const auto workers = [&](std::uint64_t row_length, std::size_t nodes, unsigned max_workers) {
-    sgd::RowMatrix matrix(kRows, kRows * row_length);
+    RowMatrix matrix(kRows, kRows * row_length);
     std::ranges::fill(matrix.all_features(), 0U);
     std::ranges::fill(matrix.all_values(), 1.0F);
     for (std::uint32_t row = 0; row <= kRows; ++row) matrix.starts()[row] = row * row_length;
-    const sgd::TrainingRows rows(std::move(matrix), std::vector(kRows, 1.0F), 1000);
-    return sgd::choose_worker_count(rows, spec, nodes, max_workers);
+    const TrainingRows rows(std::move(matrix), std::vector(kRows, 1.0F), 1000);
+    return choose_worker_count(rows, spec, nodes, max_workers);
   };
   BOOST_TEST(workers(1, 1, 64) == 1U);
   BOOST_TEST(workers(16, 1, 64) == 2U);
@@ -63,4 +61,4 @@ BOOST_AUTO_TEST_CASE(workers_are_limited_by_the_work_of_the_node_and_the_rows_of
 
 BOOST_AUTO_TEST_SUITE_END()
 
-}  // namespace hogwild::daemon
+}  // namespace hogwild::sgd

@@ -1,0 +1,17 @@
+# Model files, predictions and their explanations.
+sgd_model_deps = [sgd_input_dep]
+sgd_model_sources = files(
+  'contributions.cpp',
+  'decomposition.cpp',
+  'feature_importance.cpp',
+  'liblinear.cpp',
+  'model_file.cpp',
+  'positive_class.cpp',
+  'prediction_table.cpp',
+  'predictor.cpp',
+  'term_charts.cpp',
+  'term_layout.cpp',
+)
+
+sgd_model_lib = static_library('hogwild_sgd_model', sgd_model_sources, dependencies: sgd_model_deps)
+sgd_model_dep = declare_dependency(link_with: sgd_model_lib, dependencies: sgd_model_deps)
