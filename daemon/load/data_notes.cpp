@@ -124,7 +124,7 @@ std::vector<DataNote> list_notes_on_run(const sgd::RunSpec& spec, const sgd::Tab
   if (spec.initial && !spec.initial->model.state) {
     notes.push_back({.text = "the --init model has no summary of its training rows, so those rows "
                              "are assumed to resemble the new rows. This happens if the model was "
-                             "exported, or trained without refinement",
+                             "exported, or trained without exact passes",
                      .is_warning = true});
   }
   return notes;

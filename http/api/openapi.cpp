@@ -139,7 +139,7 @@ constexpr std::pair<std::string_view, std::string_view> kFieldDescriptions[] = {
     {"has_test_data", "Whether the job has --test, even if no node has those rows any more."},
     {"upload", "The state of the upload; null unless this node is the uploader and has the model."},
     {"uploader", "The id of the member that uploads its files and reports the links, or null."},
-    {"refinement", "The current pass of the refinement and its nodes; null at other times."},
+    {"refinement", "The current exact pass and its nodes; null at other times."},
     {"waiting_for", "A description of what the node is waiting for; null if it is not waiting."},
     {"wait_reason", "The machine-readable form of waiting_for; null if the node is not waiting."},
     {"join_error", "The address and the cause of the failed join, if wait_reason is join."},

@@ -380,7 +380,7 @@ std::string format_status_summary(const NodeStatus& status, std::string_view sch
   } else if (status.run.id) {
     add_training(summary, status.run, status.training);
     if (const auto& refinement = status.training.refinement) {
-      add_row(summary, "refinement", {format_refinement(*refinement)});
+      add_row(summary, "stage", {format_refinement(*refinement)});
     }
     add_state(summary, status);
     add_row(summary, "stopped", {status.training.stop_reason.value_or("")});

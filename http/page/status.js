@@ -43,7 +43,7 @@ function formatHeadline({ node, training, result }) {
       return `Following: the other nodes are in epoch ${epoch}`;
     case "finishing":
       if (training.refinement) {
-        return `Refining: exact pass ${training.refinement.pass} on ${formatNames(training.refinement.working_nodes)}`;
+        return `Exact pass ${training.refinement.pass} on ${formatNames(training.refinement.working_nodes)}`;
       }
       return "Finishing: the nodes are agreeing on the final model";
     case "finished":

@@ -203,7 +203,7 @@ std::expected<void, std::string> validate_settings(const RunSettings& settings,
 
 std::expected<void, std::string> validate_run_spec(const RunSpec& spec) {
   if (!is_refinement_possible(spec)) {
-    return std::unexpected("the refinement does not match the run");
+    return std::unexpected("the exact passes do not match the run");
   }
 
   // The division of the rows must match the settings.

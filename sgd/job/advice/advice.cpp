@@ -257,7 +257,7 @@ std::optional<std::string> advise(const RunSpec& spec, const EvaluationReport& r
   if (reason == StopReason::kSumLimit && !result.solution) {
     remedy =
         "SGD ended early, because its gradient sums reached their limit. Use a smaller penalty to "
-        "allow more updates, or --solver auto to refine the model on all rows";
+        "allow more updates, or --solver auto to finish the model with exact passes";
   }
   if (spec.initial && result.solution && is_penalty_too_large(spec, *result.solution)) {
     remedy =
