@@ -127,11 +127,16 @@ bool PartitionSampler::has_due_block() const {
 PartitionSampler::Load PartitionSampler::load(bool is_parser) const {
   Load load;
   for (std::size_t i = 0; i < slots_.size(); ++i) {
-    if (!slots_[i].is_owned) continue;
-    const double fraction = static_cast<double>(slots_[i].rows) / static_cast<double>(rows_);
-    load.owned += fraction;
-    const bool has_parsed = is_parser && partitions_[i].parsed_by == self_key_;
-    if (!has_parsed && !slots_[i].is_read) load.unread += fraction;
+    const Slot& slot = slots_[i];
+    const double fraction = static_cast<double>(slot.rows) / static_cast<double>(rows_);
+    if (slot.is_owned) load.owned += fraction;
+    if (slot.is_read || (is_parser && partitions_[i].parsed_by == self_key_)) continue;
+
+    // A worker finishes its block even if the partition has passed to another member.
+    const auto is_in_slot = [&](const TakenBlock& taken) {
+      return slot.first_block <= taken.block && taken.block < slot.end_block;
+    };
+    if (slot.is_owned || std::ranges::any_of(taken_, is_in_slot)) load.unread += fraction;
   }
   return load;
 }

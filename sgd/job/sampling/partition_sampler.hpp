@@ -99,7 +99,7 @@ class PartitionSampler {
   /// This member's part of the work, in fractions of all rows.
   struct Load {
     double owned = 0;
-    double unread = 0;  ///< The owned rows that this process has yet to parse.
+    double unread = 0;  ///< The rows that this process has yet to parse for its work.
   };
   /// `is_parser` is false if the segments that were parsed under this member's name were parsed by
   /// an earlier process.

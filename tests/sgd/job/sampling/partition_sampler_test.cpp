@@ -45,6 +45,29 @@ BOOST_AUTO_TEST_CASE(a_member_mixes_as_many_segments_as_fit_into_its_memory) {
   BOOST_TEST(count_mixed_segments(64 * PartitionSampler::kStreamBytes, 1e12) == 64U);
 }
 
+BOOST_AUTO_TEST_CASE(a_segment_counts_as_unread_while_a_worker_reads_it_for_a_former_owner) {
+  constexpr std::uint64_t kSelf = 7;
+  constexpr std::uint64_t kOther = 8;
+  const std::vector<Partition> segments{
+      {.first_row = 0, .rows = kSegmentRows, .bytes = 1, .parsed_by = kSelf},
+      {.first_row = kSegmentRows, .rows = kSegmentRows, .bytes = 1, .parsed_by = kOther}};
+  const BlockCounts counts(PartitionSampler::count_blocks(segments));
+  PartitionSampler sampler(segments, std::nullopt, /*is_shuffled=*/false, /*seed=*/1, kSelf);
+
+  // The other member is away for just long enough that a worker begins to read its segment.
+  sampler.update({kSelf}, counts, Instant());
+  std::uint64_t taken_rows = 0;
+  for (RowRange block{}; block.first < kSegmentRows; taken_rows += block.count) {
+    block = sampler.next(counts).value();
+  }
+  sampler.update({kSelf, kOther}, counts, Instant());
+  BOOST_TEST(sampler.load(/*is_parser=*/true).owned == 0.5);
+  BOOST_TEST(sampler.load(/*is_parser=*/true).unread == 0.5);
+
+  static_cast<void>(sampler.take_finished(taken_rows));
+  BOOST_TEST(sampler.load(/*is_parser=*/true).unread == 0);
+}
+
 BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace hogwild::sgd
