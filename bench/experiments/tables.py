@@ -55,10 +55,12 @@ def format_conditions(store: Store) -> str:
 
 
 def format_summary(store: Store) -> str:
+    faults = "one is killed during SGD", "the coordinator is killed halfway", "one runs at a quarter of the speed"
     runs = {
         "1 machine": Run("paths", "train"),
         f"{MACHINES} machines": PATHS,
-        **{f"{MACHINES} machines; {fault}": run for fault, run in FAULT_RUNS.items()},
+        f"{MACHINES} machines; SGD alone, for more epochs": SGD,
+        **{f"{MACHINES} machines; {fault}": FAULT_RUNS[fault] for fault in faults},
     }
     cells = [[name, f"{store.median(run):.0f}", f"{store.median(run, 'test_loss'):.3f}"] for name, run in runs.items()]
     return format_table(["", "seconds", "test log loss"], cells)
