@@ -253,6 +253,11 @@ DataResult<sgd::SharedRecipe> make_prediction_recipe(const PredictOptions& optio
   return recipe;
 }
 
+/// Returns a message if the file at `path` seems to have a format that must be named or converted.
+std::optional<std::string> describe_foreign_file(const std::string& path) {
+  return sgd::describe_foreign_format(sgd::read_file_prefix(path, 4096));
+}
+
 /// Finds the rows to predict, and determines their format.
 DataResult<LocatedInput> locate_prediction_input(const PredictOptions& options,
                                                  const sgd::SharedRecipe& recipe) {
@@ -260,10 +265,11 @@ DataResult<LocatedInput> locate_prediction_input(const PredictOptions& options,
   if (!located || located->source.kind != sgd::DataSource::Kind::kSvmlight) return located;
 
   // Input of an unknown format counts as svmlight, which a model of a table accepts only with
-  // --recipe. So assume a table instead, unless the file's name says otherwise.
+  // --recipe. So assume a table instead, unless the file's name or its first line says otherwise.
   const bool may_be_converted =
       options.data != "-" && (!options.recipe.empty() || sgd::has_svmlight_ending(options.data));
-  if (recipe && recipe->format == sgd::InputFormat::kTable && !may_be_converted) {
+  const bool expects_table = recipe && recipe->format == sgd::InputFormat::kTable;
+  if (expects_table && !may_be_converted && !describe_foreign_file(located->source.path)) {
     return locate_input(options.data, sgd::InputFormat::kTable, sgd::DataSplit::kTest);
   }
   return located;
@@ -336,7 +342,7 @@ std::string explain_prediction_error(const sgd::DataError& error, const sgd::Dat
                                      const sgd::SharedRecipe& recipe) {
   if (source.kind != sgd::DataSource::Kind::kSvmlight || !recipe) return error.message();
 
-  const auto foreign = sgd::describe_foreign_format(sgd::read_file_prefix(source.path, 4096));
+  const auto foreign = describe_foreign_file(source.path);
   return foreign ? source.path + ": " + *foreign : error.message();
 }
 

@@ -108,5 +108,5 @@ def test_similar_columns_share_one_note(swarm):
     table = write_table(swarm, "t.csv", columns | {"row": range(200), "label": [0, 1] * 100})
     notes = hogwild("data", "convert", table, swarm.directory / "t.svm").stderr
     assert notes.count("has many different values") == 1
-    assert "'a=ignored' to leave it out; the same applies to 3 more columns: b, c, d\n" in notes
+    assert "to learn from its spelling; the same applies to 3 more columns: b, c, d\n" in notes
     assert 'column "row" has a different value in each row' in notes
