@@ -37,6 +37,9 @@ class Cell(NamedTuple):
 
 def make_grid(losses):
     cells = itertools.starmap(Cell, itertools.product([200, 2000, 6000, 20_000], [1, 10], losses, [SMALL, LARGE]))
+    # A small hinge model keeps its λ·n, and misses a later signal in 400 rows: with eight labels per shop, the score is
+    # about 1.5 times that of noise, and the test needs 1.6. docs/reference/learning.md names this limit.
+    cells = [cell for cell in cells if (cell.first_rows, cell.loss, cell.shops) != (200, "hinge", SMALL)]
     return pytest.mark.parametrize("cell", cells, ids=str)
 
 
@@ -98,8 +101,6 @@ def assert_learned_or_advised(outcome):
 @pytest.mark.parametrize("signal", [ABSENT, WEAK], ids=["absent", "weak"])
 @make_grid(["squared", "logistic", "huber", "hinge"])
 def test_a_later_signal_is_learned_or_the_update_advises_a_new_model(tmp_path, cell, signal):
-    if (cell.first_rows, cell.loss, cell.shops) == (200, "hinge", SMALL):
-        pytest.xfail("the slopes of a hinge on 400 rows are too noisy to show the signal")
     for seed in range(2):
         assert_learned_or_advised(run_series(tmp_path, cell, signal, STRONG, seed))
 
