@@ -179,6 +179,15 @@ BOOST_AUTO_TEST_CASE(a_finished_member_vouches_for_a_majority_only_if_it_does_no
   }
 }
 
+BOOST_AUTO_TEST_CASE(a_member_that_warns_anyway_does_not_list_a_vouched_member_as_lost) {
+  ConfirmedMember member({12, 13, 14, 15, 16});
+  member.add_members({12, 13});  // Half of the members have died.
+  member.hear(12, Phase::kDone,
+              {.is_barrier_complete = true, .may_differ = true, .confirmed_members = 3});
+  BOOST_TEST(member.warns());
+  BOOST_TEST(member.termination.confirmation().lost.size() == 3U);
+}
+
 BOOST_AUTO_TEST_CASE(a_member_that_leaves_still_counts_if_it_has_withdrawn_a_confirmation) {
   for (const bool has_withdrawn : {false, true}) {
     ConfirmedMember member({12});
