@@ -67,11 +67,12 @@ bool StragglerRule::is_awaited(Instant now) const {
   return 2 * waiting >= members;
 }
 
-/// Returns true if no other member has reported more updates than this member has. A member that
-/// cannot even follow the model would only make the others wait.
+/// Returns true if this member lacks no delta that it knows of, and no other member has reported
+/// more updates. A member that cannot even follow the model would only make the others wait.
 bool StragglerRule::is_up_to_date() const {
   // Under long delays, the heartbeats are outdated, and lost deltas take long to repair.
   if (local_.timeouts().queueing_delay() > std::chrono::seconds(1)) return false;
+  if (!state_.replica().gaps().empty()) return false;
   return !local_.peers().any_in_run([&](const Peer& peer) {
     const auto& running = peer.heartbeat.running;
     return running && running->updates > state_.updates();
