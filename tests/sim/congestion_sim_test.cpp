@@ -36,11 +36,19 @@ double measure_run_s(SimCluster& cluster, FunctionRef<void(SimCluster&)> disturb
 }
 
 /// Checks in both modes that a run with `disturb` takes at most 1.5 times as long, plus a second.
+/// The time depends on which datagrams are lost, and varies by half, so the median seed counts.
 void check_costs_little(FunctionRef<void(SimCluster&)> disturb) {
-  in_both_modes(make_bursty_job(), [&](SimCluster& cluster) {
-    StartedCluster undisturbed(cluster.options());
+  in_both_modes(make_bursty_job(), [&](SimCluster& undisturbed) {
+    SimOptions options = undisturbed.options();
     const double undisturbed_s = measure_run_s(undisturbed, [](SimCluster&) {});
-    BOOST_TEST(measure_run_s(cluster, disturb) <= 1.5 * undisturbed_s + 1);
+
+    std::vector<double> times;
+    for (options.seed = 1; options.seed <= 5; ++options.seed) {
+      StartedCluster cluster(options);
+      times.push_back(measure_run_s(cluster, disturb));
+    }
+    std::ranges::sort(times);
+    BOOST_TEST(times[times.size() / 2] <= 1.5 * undisturbed_s + 1);
   });
 }
 

@@ -77,7 +77,7 @@ def test_a_node_that_has_recovered_trains_again(swarm):
 def test_the_owner_of_long_rows_keeps_them(swarm):
     swarm.write("short.svm.gz", 50 * gzip.compress(make_rows(4000, 20), 1))
     swarm.write("long.svm.gz", 50 * gzip.compress(make_rows(800, 400), 1))
-    job = ["*.svm.gz", *ENDLESS_SPLIT, "--expect", 2]
+    job = [swarm.directory / "*.svm.gz", *ENDLESS_SPLIT, "--expect", 2]
     first = swarm.start("a", *job)
     second = swarm.start("b", *job, "--join", first.gossip)
     train_for(first, 6)
@@ -88,7 +88,7 @@ def test_a_restarted_node_keeps_the_rows_that_it_must_read_again(swarm):
     part = 10 * bz2.compress(make_rows(4000, 10))  # bzip2 makes a small share slow to read.
     for index in range(24):
         swarm.write(f"part{index}.svm.bz2", part)
-    job = ["part*.svm.bz2", *ENDLESS_SPLIT, "--mode", "sync", "--expect", 2]
+    job = [swarm.directory / "part*.svm.bz2", *ENDLESS_SPLIT, "--mode", "sync", "--expect", 2]
     first = swarm.start("a", *job)
     second = swarm.start("b", *job, "--join", first.gossip)
     train_for(first, 1)
