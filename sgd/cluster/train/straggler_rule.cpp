@@ -67,12 +67,17 @@ bool StragglerRule::is_awaited(Instant now) const {
   return 2 * waiting >= members;
 }
 
-/// Returns true if this member lacks no delta that it knows of, and no other member has reported
+/// Returns true if this member lacks no delta of a live member, and no other member has reported
 /// more updates. A member that cannot even follow the model would only make the others wait.
 bool StragglerRule::is_up_to_date() const {
   // Under long delays, the heartbeats are outdated, and lost deltas take long to repair.
   if (local_.timeouts().queueing_delay() > std::chrono::seconds(1)) return false;
-  if (!state_.replica().gaps().empty()) return false;
+
+  // The last deltas of a dead member may be lost for good.
+  const auto has_owner = [this](const Gap& gap) {
+    return local_.peers().find_owner(gap.origin) != 0;
+  };
+  if (std::ranges::any_of(state_.replica().gaps(), has_owner)) return false;
   return !local_.peers().any_in_run([&](const Peer& peer) {
     const auto& running = peer.heartbeat.running;
     return running && running->updates > state_.updates();
