@@ -285,6 +285,14 @@ def test_ip_addresses_are_categories(swarm, networks, fraction):
     assert ("decimal comma" in notes) == bool(fraction)
 
 
+def test_ip_addresses_that_rarely_repeat_are_not_split_into_words(swarm):
+    rng = random.Random(1)
+    addresses = [".".join(str(rng.randrange(256)) for _ in range(4)) for _ in range(2000)]
+    lines = [f"{addresses[host]},{host % 2}\n" for host in rng.choices(range(len(addresses)), k=3000)]
+    notes = read_notes(swarm.write("flows.csv", ["source,label\n", *lines]))
+    assert "categorical columns: source\n" in notes
+
+
 def test_billions_with_dots_between_their_digits_remain_numbers(swarm):
     rng = random.Random(1)
     amounts = [192_168_100_142, *(rng.randrange(10**9, 250 * 10**9) for _ in range(50))]

@@ -268,6 +268,12 @@ void add_word_profile(SampledValues values, const std::vector<std::uint64_t>& ha
   std::vector<std::uint64_t> terms;
   for (std::size_t i = 0; i < values.size(); ++i) {
     if (!seen.insert(hashes[i]).second) continue;
+
+    // An address is one word, because its four numbers mean little without their positions.
+    if (is_ipv4_address(values[i].text)) {
+      terms.push_back(hashes[i]);
+      continue;
+    }
     Tokenizer& tokenizer = may_be_separated_list(values[i].text) ? list_tokenizer : word_tokenizer;
     tokenizer.for_each_ngram(values[i].text,
                              [&](std::string_view term) { terms.push_back(hash_chunk(term)); });
