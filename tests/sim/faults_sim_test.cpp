@@ -300,7 +300,11 @@ void repair_as_operator(SimCluster& cluster) {
   cluster.options().drop = std::min(cluster.options().drop, 0.2);
   cluster.run_for(5s);                                // Let the leaving nodes exit.
   if (cluster.up_nodes().empty()) cluster.start({});  // Several nodes may have left together.
-  while (cluster.up_nodes().size() < cluster.options().expect) {
+  // With --split, a node without rows does not count for --expect.
+  const auto is_expected = [&](std::size_t node) {
+    return !cluster.options().is_split || cluster.node(node).process.run.brings_rows();
+  };
+  while (std::ranges::count_if(cluster.up_nodes(), is_expected) < cluster.options().expect) {
     cluster.start({cluster.up_nodes().front()});
   }
   // It is possible that no survivor has data or defines the job.
@@ -385,8 +389,9 @@ BOOST_AUTO_TEST_CASE(in_every_sync_seed_connected_nodes_end_with_one_model) {
   });
 }
 
+// Seed 5200712: only nodes without rows survived.
 BOOST_AUTO_TEST_CASE(in_every_split_seed_with_slow_nodes_connected_nodes_end_with_one_model) {
-  for_each_seed(seeds_to_run(100), [](FaultInjector& faults) {
+  for_each_seed(seeds_to_run(100, {5200712}), [](FaultInjector& faults) {
     SimOptions options = faults.bad_network();
     options.is_sync = faults.random_below(2) == 0;
     options.is_split = true;

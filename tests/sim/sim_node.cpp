@@ -190,9 +190,11 @@ Instant SimNode::next_deadline() const {
 }
 
 std::optional<Duration> SimNode::step_worker() {
+  is_in_slow_block_ = false;
   if (!session_) return std::nullopt;
 
   const auto find_time = [this](sgd::RowRange rows) {
+    is_in_slow_block_ = speed < 1;
     return std::chrono::ceil<Duration>(find_training_time(rows) / speed);
   };
   return session_->step(/*hangs=*/speed == 0, find_time, [this](sgd::RowRange rows) {
@@ -249,7 +251,8 @@ void SimNode::require(bool condition, const char* violation) {
 }
 
 bool SimNode::is_impaired(Instant now) const {
-  const bool has_slow_cpu = speed < 1 || network_slowdown > 1 || cpu_quota != options_.cpu_quota;
+  const bool has_slow_cpu =
+      speed < 1 || is_in_slow_block_ || network_slowdown > 1 || cpu_quota != options_.cpu_quota;
   // A node has no steps during a stall, so the stall counts for a moment longer.
   const bool has_stalled = now < stalled_until + CpuQuota::kPeriod;
   return has_slow_cpu || has_stalled || link_bytes_per_second || tcp_delay > Duration::zero();

@@ -235,6 +235,7 @@ class SimNode {
   Instant next_drive_at_{};
   Progress progress_;
   std::set<std::uint32_t> parsed_segments_;
+  bool is_in_slow_block_ = false;  ///< A block keeps the `speed` with which it began.
   CpuQuota quota_;
   StandbyCheck standby_check_;
 };
