@@ -34,6 +34,10 @@ bool is_on_standby(SimCluster& cluster, std::size_t node) {
   return cluster.run(node).status(cluster.now()).is_on_standby;
 }
 
+bool has_long_rows(SimCluster& cluster, std::size_t node) {
+  return cluster.node(node).usage.nonzeros > 2 * cluster.node(node).usage.rows;
+}
+
 bool has_finished(SimCluster& cluster, std::size_t node) {
   return cluster.node(node).model.has_value();
 }
@@ -272,13 +276,30 @@ BOOST_AUTO_TEST_CASE(long_rows_do_not_count_as_a_slow_machine_and_do_not_hide_on
     train_for(cluster, 20s);
     BOOST_TEST(cluster.warnings("slow_node").empty());
 
-    const auto has_long_rows = [&](std::size_t node) {
-      return cluster.node(node).usage.nonzeros > 2 * cluster.node(node).usage.rows;
-    };
-    const std::size_t owner = cluster.find(has_long_rows).value();
+    const std::size_t owner =
+        cluster.find([&](std::size_t node) { return has_long_rows(cluster, node); }).value();
     cluster.node(owner).speed = 0.2;
     require_within(cluster, 30s, [&] { return is_on_standby(cluster, owner); });
   });
+}
+
+BOOST_AUTO_TEST_CASE(a_slow_node_goes_on_standby_if_its_long_and_short_rows_alternate) {
+  SimOptions options = make_split_job();
+  options.epochs = 1e6;
+  options.updates_per_second = 20'000;
+  options.text_segments = 40;
+  options.long_row_factor = 10;
+  for (std::size_t slow = 0; slow < options.expect; ++slow) {
+    in_both_modes(options, [&](SimCluster& cluster) {
+      BOOST_TEST_INFO_SCOPE("node " << slow);
+      train_for(cluster, 5s);
+      cluster.node(slow).speed = 0.2;
+
+      // A node with mostly short rows still keeps up with the others.
+      const bool is_late = has_long_rows(cluster, slow);
+      BOOST_TEST(cluster.run_until([&] { return is_on_standby(cluster, slow); }, 15s) == is_late);
+    });
+  }
 }
 
 BOOST_AUTO_TEST_CASE(a_coordinator_with_a_quarter_of_the_cpu_quota_steps_down) {

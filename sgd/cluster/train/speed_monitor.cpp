@@ -62,10 +62,16 @@ double SpeedMeter::speed() const {
 
 void RowCostMeter::add(const ResourceUsage& usage) {
   const ResourceUsage last = std::exchange(last_, usage);
+
+  // Like the speed, the costs fade with time, and not with the number of blocks. Otherwise, long
+  // rows would lower the speed long before they raise the row length.
+  pending_decay_ *= kCostDecay;
   if (usage.rows == last.rows) return;
-  recent_ = {.rows = kCostDecay * recent_.rows + usage.rows - last.rows,
-             .nonzeros = kCostDecay * recent_.nonzeros + usage.nonzeros - last.nonzeros,
-             .cpu_s = kCostDecay * recent_.cpu_s + usage.cpu_s - last.cpu_s};
+
+  const double decay = std::exchange(pending_decay_, 1);
+  recent_ = {.rows = decay * recent_.rows + usage.rows - last.rows,
+             .nonzeros = decay * recent_.nonzeros + usage.nonzeros - last.nonzeros,
+             .cpu_s = decay * recent_.cpu_s + usage.cpu_s - last.cpu_s};
 }
 
 SpeedReport RowCostMeter::report() const {

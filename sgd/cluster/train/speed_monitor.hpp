@@ -47,7 +47,8 @@ class RowCostMeter {
 
  private:
   ResourceUsage last_;
-  ResourceUsage recent_;  ///< Exponentially weighted totals of the intervals with any rows.
+  ResourceUsage recent_;      ///< Exponentially weighted totals of the intervals with any rows.
+  double pending_decay_ = 1;  ///< The factor by which `recent_` has faded since its last rows.
 };
 
 /// Measures the *speed* of this member: the rows that it publishes per second in which it has work.
