@@ -99,7 +99,7 @@ class PartitionSampler {
   /// This member's part of the work, in fractions of all rows.
   struct Load {
     double owned = 0;
-    double unread = 0;  ///< The rows that this process has yet to parse for its work.
+    double unread = 0;  ///< The unparsed rows that this process owns, or is still reading.
   };
   /// `is_parser` is false if the segments that were parsed under this member's name were parsed by
   /// an earlier process.

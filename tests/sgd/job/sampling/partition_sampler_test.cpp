@@ -45,7 +45,7 @@ BOOST_AUTO_TEST_CASE(a_member_mixes_as_many_segments_as_fit_into_its_memory) {
   BOOST_TEST(count_mixed_segments(64 * PartitionSampler::kStreamBytes, 1e12) == 64U);
 }
 
-BOOST_AUTO_TEST_CASE(a_segment_counts_as_unread_while_a_worker_reads_it_for_a_former_owner) {
+BOOST_AUTO_TEST_CASE(a_segment_counts_as_unread_while_its_former_owner_still_reads_it) {
   constexpr std::uint64_t kSelf = 7;
   constexpr std::uint64_t kOther = 8;
   const std::vector<Partition> segments{
