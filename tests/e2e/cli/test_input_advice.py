@@ -293,6 +293,13 @@ def test_ip_addresses_that_rarely_repeat_are_not_split_into_words(swarm):
     assert "categorical columns: source\n" in notes
 
 
+def test_ip_addresses_that_never_repeat_are_ignored_with_a_note(swarm):
+    lines = [f"10.{i % 7}.{i // 250}.{i % 250},{i % 2},{i % 2}\n" for i in range(2000)]
+    notes = read_notes(swarm.write("flows.csv", ["source,size,label\n", *lines]))
+    assert "ignored columns: source\n" in notes
+    assert "--columns 'source=text' with --char-ngrams" in notes
+
+
 def test_billions_with_dots_between_their_digits_remain_numbers(swarm):
     rng = random.Random(1)
     amounts = [192_168_100_142, *(rng.randrange(10**9, 250 * 10**9) for _ in range(50))]
