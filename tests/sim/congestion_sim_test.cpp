@@ -44,7 +44,7 @@ void check_costs_little(FunctionRef<void(SimCluster&)> disturb) {
     const double undisturbed_s = measure_run_s(undisturbed, [](SimCluster&) {});
 
     std::vector<double> times;
-    for (options.seed = 1; options.seed <= 5; ++options.seed) {
+    for (options.seed = 1; options.seed <= 11; ++options.seed) {
       StartedCluster cluster(options);
       times.push_back(measure_run_s(cluster, disturb));
     }
