@@ -16,6 +16,7 @@
 #include "http/util/format.hpp"
 #include "sgd/base/strings.hpp"
 #include "sgd/job/advice/advice.hpp"
+#include "sgd/job/data_summary.hpp"
 #include "sgd/job/defaults.hpp"
 #include "sgd/job/refinement.hpp"
 
@@ -199,7 +200,9 @@ std::expected<void, std::string> MemoryBudget::validate_model(const sgd::RunSpec
   if (processes > 1) purpose += " and " + sgd::format_count(processes, "node");
 
   const std::uint64_t available = measure_free_bytes() + (limits_.has_disk ? freed_bytes : 0);
-  const auto fits = validate_memory(purpose, processes * model_->base_bytes, available);
+  const std::uint64_t needed =
+      processes * model_->base_bytes + sgd::estimate_encoding_bytes(spec.constants);
+  const auto fits = validate_memory(purpose, needed, available);
   if (fits) return {};
   return std::unexpected(fmt::format("{}; add memory, {}or {}", fits.error(),
                                      processes > 1 ? "start fewer nodes, " : "",

@@ -58,6 +58,7 @@ class MemoryBudget {
   /// Takes the model from the run's `spec`. Must be called before the functions below.
   void set_model(const sgd::RunSpec& spec);
   /// Fails with a message about the rows `name` if the model does not fit even with one thread.
+  /// The run's encoding counts too, so call this before that is made.
   [[nodiscard]] std::expected<void, std::string> validate_model(const sgd::RunSpec& spec,
                                                                 const std::string& name,
                                                                 std::uint64_t freed_bytes) const;

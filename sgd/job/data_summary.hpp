@@ -151,6 +151,8 @@ void code(Codec& codec, DataSummary& summary);
 
 /// Returns the encoding that converts input rows to training rows for a run with these `constants`.
 [[nodiscard]] Encoding make_encoding(const RunConstants& constants, unsigned threads = 1);
+/// Returns about how much memory the result of make_encoding() holds.
+[[nodiscard]] std::uint64_t estimate_encoding_bytes(const RunConstants& constants);
 
 /// Returns a nonzero hash of the training rows of a run and of their encoding. Rows encoded for one
 /// run can be reused by any run with the same hash.

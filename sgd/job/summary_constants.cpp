@@ -500,6 +500,11 @@ Encoding make_encoding(const RunConstants& constants, unsigned threads) {
           .drops_features = constants.dropped.features > 0};
 }
 
+std::uint64_t estimate_encoding_bytes(const RunConstants& constants) {
+  return FeatureIndex::estimate_bytes(constants.feature_ids) +
+         constants.feature_scale.size() * sizeof(Encoding::Scale);
+}
+
 std::uint64_t hash_encoding(const RunConstants& constants) {
   std::uint64_t hash = constants.train_fingerprint;
   const auto add = [&hash](const auto&... arrays) {

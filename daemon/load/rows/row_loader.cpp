@@ -83,8 +83,7 @@ DataResult<void> RowLoader::encode(const sgd::RunSpec& spec) {
   // Drop the rows of any earlier encoding.
   data_.train = data_.test = std::nullopt;
   data_.majority_accuracy.reset();
-  data_.encoding = std::make_shared<const sgd::Encoding>(
-      sgd::make_encoding(spec.constants, options_.learn.threads));
+  data_.encoding.reset();
 
   // Check that the model fits into memory before spending time on the rows. Even a node without
   // rows will train, after downloading them, unless the rows are divided among the nodes.
@@ -97,6 +96,8 @@ DataResult<void> RowLoader::encode(const sgd::RunSpec& spec) {
                                input().count_resident_bytes() + test_.count_resident_bytes());
     if (!fits) return data_failure(kFailed, fits.error());
   }
+  data_.encoding = std::make_shared<const sgd::Encoding>(
+      sgd::make_encoding(spec.constants, options_.learn.threads));
 
   // Rows take memory before additional threads do, unless they can be loaded again on demand.
   const bool threads_come_first = input().loads_on_demand();

@@ -8,14 +8,26 @@
 #include "sgd/base/parallel.hpp"
 
 namespace hogwild::sgd {
+namespace {
+
+/// Returns one more than the largest of the `features`.
+std::size_t count_ids(FeatureIndex::Features features) {
+  return features.empty() ? 0 : std::size_t{std::ranges::max(features)} + 1;
+}
 
 // The size limits below are heuristics that trade memory for lookup speed.
 
-FeatureIndex FeatureIndex::from_features(Features features, unsigned threads) {
+/// Returns the memory that the table or the bitmap of from_features() may take.
+std::size_t find_max_lookup_bytes(FeatureIndex::Features features) {
   constexpr std::size_t kMaxBytesPerFeature = 128;
   constexpr std::size_t kAlwaysAcceptableBytes = std::size_t{16} << 20U;
-  return build(features, std::max(kAlwaysAcceptableBytes, kMaxBytesPerFeature * features.size()),
-               threads);
+  return std::max(kAlwaysAcceptableBytes, kMaxBytesPerFeature * features.size());
+}
+
+}  // namespace
+
+FeatureIndex FeatureIndex::from_features(Features features, unsigned threads) {
+  return build(features, find_max_lookup_bytes(features), threads);
 }
 
 FeatureIndex FeatureIndex::make_compact(Features features) {
@@ -23,11 +35,23 @@ FeatureIndex FeatureIndex::make_compact(Features features) {
   return build(features, kMaxBytesPerFeature * features.size(), /*threads=*/1);
 }
 
+std::size_t FeatureIndex::estimate_bytes(Features features) {
+  const std::size_t max_bytes = find_max_lookup_bytes(features);
+  const std::size_t table_size = count_ids(features);
+  const std::size_t table_bytes = table_size * sizeof(std::uint32_t);
+  if (table_bytes <= max_bytes) return features.size_bytes() + table_bytes;
+
+  // The other layouts have features_, ids_ and indices_, and a bitmap or two ranges per feature.
+  const std::size_t bitmap_bytes = table_size / kWordBits * sizeof(BitmapWord);
+  const std::size_t range_bytes = 2 * features.size_bytes();
+  return 3 * features.size_bytes() + (bitmap_bytes <= max_bytes ? bitmap_bytes : range_bytes);
+}
+
 FeatureIndex FeatureIndex::build(Features features, std::size_t max_bytes, unsigned threads) {
   FeatureIndex result;
   result.features_ = Array<std::uint32_t>::copy_of(features);
 
-  const std::size_t table_size = features.empty() ? 0 : std::size_t{std::ranges::max(features)} + 1;
+  const std::size_t table_size = count_ids(features);
   if (table_size * sizeof(std::uint32_t) <= max_bytes) {
     result.build_table(table_size, threads);
   } else if (table_size / kWordBits * sizeof(BitmapWord) <= max_bytes) {

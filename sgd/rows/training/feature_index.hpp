@@ -30,6 +30,8 @@ class FeatureIndex {
   /// only about once. It uses at most 32 bytes per feature instead of 144, but lookups may be
   /// slower for scattered ids.
   [[nodiscard]] static FeatureIndex make_compact(Features features);
+  /// Returns about how much memory the result of from_features() holds.
+  [[nodiscard]] static std::size_t estimate_bytes(Features features);
 
   /// Returns the number of features that have an index.
   [[nodiscard]] std::uint32_t size() const { return static_cast<std::uint32_t>(features_.size()); }
