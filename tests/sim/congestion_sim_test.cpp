@@ -37,7 +37,7 @@ double measure_run_s(SimCluster& cluster, FunctionRef<void(SimCluster&)> disturb
 
 /// Checks in both modes that a run with `disturb` takes at most 1.5 times as long, plus a second.
 /// The time depends on which datagrams are lost, and varies by half, so the median seed counts.
-/// No seed may take three times as long, which would be a stall.
+/// No seed may take over three times as long, plus a second, which would be a stall.
 void check_costs_little(FunctionRef<void(SimCluster&)> disturb) {
   in_both_modes(make_bursty_job(), [&](SimCluster& undisturbed) {
     SimOptions options = undisturbed.options();
