@@ -501,8 +501,14 @@ Encoding make_encoding(const RunConstants& constants, unsigned threads) {
 }
 
 std::uint64_t estimate_encoding_bytes(const RunConstants& constants) {
+  const auto has_common_scale = [&](std::size_t j) {
+    return constants.feature_mean[j] == 0 && constants.feature_scale[j] == 1;
+  };
+  std::size_t scale_count = constants.feature_scale.size();
+  while (scale_count > 0 && has_common_scale(scale_count - 1)) --scale_count;
+
   return FeatureIndex::estimate_bytes(constants.feature_ids) +
-         constants.feature_scale.size() * sizeof(Encoding::Scale);
+         scale_count * sizeof(Encoding::Scale);
 }
 
 std::uint64_t hash_encoding(const RunConstants& constants) {
