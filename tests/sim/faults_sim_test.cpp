@@ -372,8 +372,9 @@ BOOST_AUTO_TEST_CASE(in_every_async_seed_connected_nodes_end_with_one_model) {
 // Seed 630: joiners took the result of the smaller side, and counted themselves as a majority.
 // Seed 647: a link broke before the last member had arrived, which caused a needless warning.
 // Seed 2966: a member had lost another before it entered the run, and finished as if it were alone.
+// Seed 6204480: a joiner got its updates from a member that had been cut off from the result.
 BOOST_AUTO_TEST_CASE(in_every_sync_seed_connected_nodes_end_with_one_model) {
-  for_each_seed(seeds_to_run(200, {577, 630, 647, 2966}), [](FaultInjector& faults) {
+  for_each_seed(seeds_to_run(200, {577, 630, 647, 2966, 6204480}), [](FaultInjector& faults) {
     SimOptions options = faults.bad_network();
     options.is_sync = true;
     options.epochs = static_cast<double>(4 + faults.random_below(300));

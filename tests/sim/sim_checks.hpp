@@ -88,7 +88,9 @@ inline void require_justified_results(SimCluster& cluster, milliseconds timeout,
         BOOST_TEST(record.updates == sums->updates());
       }
       // The result may not have clearly fewer updates than a node had, unless it was cut off.
-      BOOST_TEST((cluster.node(node).max_applied_updates <= record.updates * 5 / 4 + 1000 ||
+      // The updates that a joiner got from its donor are checked at that donor.
+      const std::uint64_t updates = std::max(record.updates, cluster.node(node).updates_at_entry);
+      BOOST_TEST((cluster.node(node).max_applied_updates <= updates * 5 / 4 + 1000 ||
                   cluster.had_outage(node)));
     }
     BOOST_TEST(job_keys.size() == jobs);

@@ -275,6 +275,7 @@ bool SimNode::check_progress() {
   if (run.spec()->id != progress_.run) {
     progress_ = {.run = run.spec()->id};
     max_applied_updates = 0;
+    updates_at_entry = find_replica(run)->sums().updates();
   }
 
   // The phase may step back when a final record is replaced by a record with more updates.

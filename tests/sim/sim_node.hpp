@@ -205,6 +205,7 @@ class SimNode {
   std::uint64_t trained_updates = 0;  ///< The rows that the worker trained on, published or not.
   std::vector<std::uint32_t> row_counts;  ///< How often the worker trained on each row.
   std::uint64_t max_applied_updates = 0;  ///< The replica's peak during synchronous training.
+  std::uint64_t updates_at_entry = 0;     ///< The updates with which the node entered its run.
   Bytes downloaded;                       ///< The training data received from donors so far.
   std::size_t corrupt_downloads = 0;      ///< How often the downloaded data were corrupt.
   LeaveCause leave_cause = LeaveCause::kNone;
