@@ -36,15 +36,23 @@ FeatureIndex FeatureIndex::make_compact(Features features) {
 }
 
 std::size_t FeatureIndex::estimate_bytes(Features features) {
-  const std::size_t max_bytes = find_max_lookup_bytes(features);
   const std::size_t table_size = count_ids(features);
-  const std::size_t table_bytes = table_size * sizeof(std::uint32_t);
-  if (table_bytes <= max_bytes) return features.size_bytes() + table_bytes;
+  const std::size_t list_bytes = features.size_bytes();
+  switch (choose_layout(table_size, find_max_lookup_bytes(features))) {
+    case Layout::kTable:  // features_ and the table
+      return list_bytes + table_size * sizeof(std::uint32_t);
+    case Layout::kBitmap:  // features_, ids_, indices_ and the bitmap
+      return 3 * list_bytes + table_size / kWordBits * sizeof(BitmapWord);
+    case Layout::kRanges:  // features_, ids_, indices_ and up to two ranges per feature
+      return 5 * list_bytes;
+  }
+  std::unreachable();
+}
 
-  // The other layouts have features_, ids_ and indices_, and a bitmap or two ranges per feature.
-  const std::size_t bitmap_bytes = table_size / kWordBits * sizeof(BitmapWord);
-  const std::size_t range_bytes = 2 * features.size_bytes();
-  return 3 * features.size_bytes() + (bitmap_bytes <= max_bytes ? bitmap_bytes : range_bytes);
+FeatureIndex::Layout FeatureIndex::choose_layout(std::size_t table_size, std::size_t max_bytes) {
+  if (table_size * sizeof(std::uint32_t) <= max_bytes) return Layout::kTable;
+  if (table_size / kWordBits * sizeof(BitmapWord) <= max_bytes) return Layout::kBitmap;
+  return Layout::kRanges;
 }
 
 FeatureIndex FeatureIndex::build(Features features, std::size_t max_bytes, unsigned threads) {
@@ -52,12 +60,16 @@ FeatureIndex FeatureIndex::build(Features features, std::size_t max_bytes, unsig
   result.features_ = Array<std::uint32_t>::copy_of(features);
 
   const std::size_t table_size = count_ids(features);
-  if (table_size * sizeof(std::uint32_t) <= max_bytes) {
-    result.build_table(table_size, threads);
-  } else if (table_size / kWordBits * sizeof(BitmapWord) <= max_bytes) {
-    result.build_bitmap(table_size);
-  } else {
-    result.build_ranges(table_size);
+  switch (choose_layout(table_size, max_bytes)) {
+    case Layout::kTable:
+      result.build_table(table_size, threads);
+      break;
+    case Layout::kBitmap:
+      result.build_bitmap(table_size);
+      break;
+    case Layout::kRanges:
+      result.build_ranges(table_size);
+      break;
   }
   return result;
 }

@@ -68,13 +68,19 @@ class FeatureIndex {
     std::uint32_t first_slot;
   };
 
-  /// Builds the fastest layout whose table or bitmap takes at most `max_bytes`.
+  /// The lookup structures, fastest first. A table is best for dense ids, a bitmap for hashed ids,
+  /// and a binary search within ranges for very sparse ids.
+  enum class Layout : std::uint8_t { kTable, kBitmap, kRanges };
+
+  /// Returns the fastest layout for the ids below `table_size` whose table or bitmap takes at most
+  /// `max_bytes`.
+  [[nodiscard]] static Layout choose_layout(std::size_t table_size, std::size_t max_bytes);
+  /// Builds the mapping in the layout that choose_layout() returns for `max_bytes`.
   [[nodiscard]] static FeatureIndex build(Features features, std::size_t max_bytes,
                                           unsigned threads);
 
   // Each of the following functions builds one lookup structure for features_. All ids must be less
-  // than `table_size`. A table is best for dense ids, a bitmap for hashed ids, and a binary search
-  // within ranges for very sparse ids.
+  // than `table_size`.
   void build_table(std::size_t table_size, unsigned threads);
   void build_bitmap(std::size_t table_size);
   void build_ranges(std::size_t table_size);
