@@ -389,6 +389,16 @@ std::expected<void, std::string> add_earlier_summary(const InitialModel& initial
   return {};
 }
 
+/// Returns one more than the index of the last feature that has a mean or a factor of its own.
+std::size_t count_listed_scales(const RunConstants& constants) {
+  const auto has_common_scale = [&](std::size_t j) {
+    return constants.feature_mean[j] == 0 && constants.feature_scale[j] == 1;
+  };
+  std::size_t count = constants.feature_scale.size();
+  while (count > 0 && has_common_scale(count - 1)) --count;
+  return count;
+}
+
 }  // namespace
 
 std::expected<void, std::string> validate_declared_labels(const LabelSummary& labels,
@@ -481,16 +491,12 @@ std::vector<std::uint64_t> find_segment_starts(
 Encoding make_encoding(const RunConstants& constants, unsigned threads) {
   // List the scales only up to the last feature that has its own. One more entry, the common scale,
   // then applies to all remaining features.
-  const Encoding::Scale common{.factor = std::ldexp(1.0F, constants.scale_exponent)};
-  std::vector<Encoding::Scale> scales;
-  for (std::size_t j = 0; j < constants.feature_scale.size(); ++j) {
-    const Encoding::Scale scale{constants.feature_mean[j],
-                                constants.feature_scale[j] * common.factor};
-    if (scale == common) continue;
-    scales.resize(j, common);
-    scales.push_back(scale);
+  const float common_factor = std::ldexp(1.0F, constants.scale_exponent);
+  const std::size_t listed = count_listed_scales(constants);
+  std::vector<Encoding::Scale> scales(listed + 1, {.factor = common_factor});
+  for (std::size_t j = 0; j < listed; ++j) {
+    scales[j] = {constants.feature_mean[j], constants.feature_scale[j] * common_factor};
   }
-  scales.push_back(common);
 
   return {.index = FeatureIndex::from_features(constants.feature_ids, threads),
           .labels = constants.labels,
@@ -501,14 +507,8 @@ Encoding make_encoding(const RunConstants& constants, unsigned threads) {
 }
 
 std::uint64_t estimate_encoding_bytes(const RunConstants& constants) {
-  const auto has_common_scale = [&](std::size_t j) {
-    return constants.feature_mean[j] == 0 && constants.feature_scale[j] == 1;
-  };
-  std::size_t scale_count = constants.feature_scale.size();
-  while (scale_count > 0 && has_common_scale(scale_count - 1)) --scale_count;
-
   return FeatureIndex::estimate_bytes(constants.feature_ids) +
-         scale_count * sizeof(Encoding::Scale);
+         count_listed_scales(constants) * sizeof(Encoding::Scale);
 }
 
 std::uint64_t hash_encoding(const RunConstants& constants) {

@@ -18,7 +18,6 @@ struct Encoding {
     /// The value to subtract. If it is nonzero, every row stores an entry for this feature.
     float mean = 0.0F;
     float factor = 1.0F;
-    friend bool operator==(const Scale&, const Scale&) = default;
   };
 
   FeatureIndex index{};
