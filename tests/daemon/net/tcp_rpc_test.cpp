@@ -1,7 +1,5 @@
 #include "daemon/net/tcp_rpc.hpp"
 
-#include <malloc.h>
-
 #include <boost/asio/io_context.hpp>
 #include <boost/test/unit_test.hpp>
 #include <chrono>
@@ -12,6 +10,7 @@
 
 #include "tests/http/raw_sockets.hpp"
 #include "tests/support/chunks.hpp"
+#include "tests/support/heap.hpp"
 #include "tests/support/labels.hpp"
 #include "tests/support/stopped_clock.hpp"
 
@@ -61,12 +60,6 @@ RpcResult send_request(std::uint16_t port, std::chrono::nanoseconds timeout) {
               });
   context.run();
   return result;
-}
-
-/// Returns the size of all live allocations, or 0 under a sanitizer.
-std::size_t allocated_bytes() {
-  const auto heap = ::mallinfo2();
-  return heap.uordblks + heap.hblkhd;
 }
 
 }  // namespace

@@ -21,6 +21,7 @@
 #include "sgd/rows/io/line_reader.hpp"
 #include "tests/sgd/rows/datasets.hpp"
 #include "tests/sgd/rows/files.hpp"
+#include "tests/support/heap.hpp"
 #include "tests/support/labels.hpp"
 
 namespace hogwild::sgd {
@@ -269,6 +270,24 @@ BOOST_AUTO_TEST_CASE(a_feature_index_finds_exactly_its_features_however_sparse_t
     BOOST_TEST(std::ranges::is_sorted(index.list_partition(0, 1)));
     BOOST_CHECK(FeatureIndex::make_compact(present).list_partition(0, 1) ==
                 index.list_partition(0, 1));
+  }
+}
+
+BOOST_AUTO_TEST_CASE(a_feature_index_takes_about_as_much_memory_as_estimated) {
+  // These spacings select the table, the bitmap, and the most and the fewest ranges per feature.
+  for (const std::uint32_t spacing : {3U, 300U, 65'000U, 66'000U}) {
+    BOOST_TEST_INFO_SCOPE("spacing " << spacing);
+    std::vector<std::uint32_t> features;
+    for (std::uint32_t i = 0; i < 30'000; ++i) features.push_back(i * spacing);
+
+    const std::size_t before = allocated_bytes();
+    const FeatureIndex index = FeatureIndex::from_features(features);
+    const auto held = static_cast<double>(allocated_bytes() - before);
+    if (held == 0) return;  // A sanitizer has replaced the allocator.
+
+    const auto estimate = static_cast<double>(FeatureIndex::estimate_bytes(features));
+    BOOST_TEST(held < 1.05 * estimate);
+    BOOST_TEST(held > 0.75 * estimate);
   }
 }
 
