@@ -281,12 +281,12 @@ BOOST_AUTO_TEST_CASE(a_feature_index_takes_about_as_much_memory_as_estimated) {
     for (std::uint32_t i = 0; i < 30'000; ++i) features.push_back(i * spacing);
 
     const std::size_t before = allocated_bytes();
+    if (before == 0) return;  // A sanitizer has replaced the allocator.
     const FeatureIndex index = FeatureIndex::from_features(features);
     const auto held = static_cast<double>(allocated_bytes() - before);
-    if (held == 0) return;  // A sanitizer has replaced the allocator.
 
     const auto estimate = static_cast<double>(FeatureIndex::estimate_bytes(features));
-    BOOST_TEST(held < 1.05 * estimate);
+    BOOST_TEST(held < 1.15 * estimate);  // malloc() may round up to pages of 64 KiB.
     BOOST_TEST(held > 0.75 * estimate);
   }
 }
