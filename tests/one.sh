@@ -17,6 +17,7 @@ edit=$build/edit
 
 prepare_build() {
   prepare_toolchain
+  # Small units keep a rebuild short. -Og is GCC's level for debugging, and compiles faster than -O2.
   configure_build "$edit" -Dunity_size=8 -Doptimization=g -Dcpp_args=-g1
 }
 
