@@ -135,7 +135,7 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
     intercept_ : ndarray of shape (1,) or (n_classes,)
         Intercepts.
     n_iter_ : int
-        Number of epochs of the last training run, without the passes of the exact solver.
+        Number of epochs of the last training run, without the exact passes.
     n_features_in_ : int
         Number of columns of X in training.
     feature_names_in_ : ndarray of shape (n_features_in_,)
