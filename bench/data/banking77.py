@@ -8,7 +8,8 @@ import polars as pl
 from huggingface_hub import hf_hub_download
 from tokenizers import Tokenizer
 
-from bench.harness import RunError, cache_directory, cached_file
+from bench.data.real import find_banking77
+from bench.harness import cached_file
 
 MODEL = "Xenova/all-MiniLM-L6-v2"
 
@@ -33,10 +34,7 @@ def embedded_file(part: str) -> Path:
     """Return the cached part "train" or "test" as Parquet, with the columns text, embedding and label."""
 
     def write(path: Path) -> None:
-        source = cache_directory() / f"banking77.{part}.csv"
-        if not source.exists():
-            raise RunError(f"{source} is missing; --help says where to get it")
-        rows = pl.read_csv(source)
+        rows = pl.read_csv(find_banking77(part))
         embeddings = pl.Series(embed(rows["text"].to_list())).arr.to_list()
         rows.select("text", embedding=embeddings, label="category").write_parquet(path)
 

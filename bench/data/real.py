@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pandas as pd
 
-from bench.harness import REPOSITORY, RunError, cached_file
+from bench.harness import REPOSITORY, RunError, cache_directory, cached_file
 
 TEST_SHARE = 0.2
 LIVING_TOPICS = "topic-05", "topic-18", "topic-20"  # animals, persons and plants
@@ -88,6 +88,14 @@ def read_wordnet() -> pd.DataFrame:
     """Return the definitions of the nouns, labelled by whether they name a living thing, as in run.sh."""
     table = read_wordnet_topics()
     return table.assign(label=table["label"].isin(LIVING_TOPICS).astype(int))
+
+
+def find_banking77(part: str) -> Path:
+    """Return the part "train" or "test" of Banking77, a CSV file with the columns text and category."""
+    path = cache_directory() / f"banking77.{part}.csv"
+    if not path.exists():
+        raise RunError(f"{path} is missing; `corpus --help` says where to get it")
+    return path
 
 
 def prepare_split(name: str, table: Table, seed: int) -> tuple[Path, Path]:

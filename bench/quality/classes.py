@@ -22,11 +22,10 @@ from collections import Counter
 from pathlib import Path
 
 from bench.data.debian import Row, Split, load_split, split_randomly
-from bench.data.real import read_wordnet_lines
+from bench.data.real import find_banking77, read_wordnet_lines
 from bench.harness import (
     RunError,
     add_jobs,
-    cache_directory,
     find_program,
     make_parser,
     print_header,
@@ -41,10 +40,7 @@ MAX_ACCURACY_DROP = 0.01
 
 def load_banking77() -> Split:
     def read(part: str) -> list[Row]:
-        path = cache_directory() / f"banking77.{part}.csv"
-        if not path.exists():
-            raise RunError(f"{path} is missing; `corpus --help` says where to get it")
-        with path.open(encoding="utf-8", newline="") as file:
+        with find_banking77(part).open(encoding="utf-8", newline="") as file:
             return [Row(row["category"], row["text"]) for row in csv.DictReader(file)]
 
     return Split(read("train"), read("test"))

@@ -11,7 +11,7 @@ Both programs have one thread, except in `memory`. --runs applies to `scoring`; 
 The command fails if `scoring`, `memory` or `embeddings` misses its goal.
 
 Needs: Debian 12's apt sources; pip install fasttext orjson scikit-learn zstandard
-       for embeddings: pip install huggingface-hub onnxruntime polars pyarrow 'tokenizers>=1', and the files of
+       for embeddings: pip install huggingface-hub onnxruntime pandas polars pyarrow 'tokenizers>=1', and the files of
        github.com/PolyAI-LDN/task-specific-datasets as banking77.train.csv and banking77.test.csv in the cache directory
 """
 
