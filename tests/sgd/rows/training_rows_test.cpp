@@ -275,7 +275,7 @@ BOOST_AUTO_TEST_CASE(a_feature_index_finds_exactly_its_features_however_sparse_t
 
 BOOST_AUTO_TEST_CASE(a_feature_index_takes_about_as_much_memory_as_estimated) {
   // These spacings select the table, the bitmap, and the most and the fewest ranges per feature.
-  for (const std::uint32_t spacing : {3U, 300U, 65'000U, 66'000U}) {
+  for (const std::uint32_t spacing : {3U, 150U, 65'000U, 66'000U}) {
     BOOST_TEST_INFO_SCOPE("spacing " << spacing);
     std::vector<std::uint32_t> features;
     for (std::uint32_t i = 0; i < 30'000; ++i) features.push_back(i * spacing);
