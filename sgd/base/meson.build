@@ -10,6 +10,7 @@ sgd_base_sources = files(
   'spline.cpp',
   'strings.cpp',
   'text_buffer.cpp',
+  'unicode.cpp',
 )
 
 sgd_base_lib = static_library('hogwild_sgd_base', sgd_base_sources, dependencies: sgd_base_deps)
