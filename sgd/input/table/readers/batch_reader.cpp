@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "sgd/input/table/readers/json_table.hpp"
+#include "sgd/input/table/readers/record_cursor.hpp"
 #include "sgd/input/table/values/arrow_batch.hpp"
 
 namespace hogwild::sgd {

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "sgd/base/parallel.hpp"
+#include "sgd/input/table/readers/decimal_separator.hpp"
 #include "sgd/input/table/readers/json_table.hpp"
 #include "sgd/rows/io/file_type.hpp"
 

@@ -6,6 +6,7 @@
 #include <boost/test/unit_test.hpp>
 #include <numeric>
 
+#include "sgd/input/table/readers/record_cursor.hpp"
 #include "tests/sgd/input/table/tables.hpp"
 
 namespace hogwild::sgd {
