@@ -37,7 +37,7 @@ Timeouts::Duration Timeouts::coordinator_heartbeat_interval() const {
 }
 
 // With N members and the queueing delay q, the interval is N × q / kHeartbeatsPerQueueingDelay, but
-// at least 2 q. docs/internals/protocol.md, "Overload", lists the formulas of all timers.
+// at least 2 q.
 Timeouts::Duration Timeouts::overload_interval() const {
   return std::clamp<Duration>(per_member(queueing_delay_) / kHeartbeatsPerQueueingDelay,
                               2 * queueing_delay_, 2 * kMaxRoundTrip);
