@@ -1,22 +1,18 @@
 """Trains tiny models on generated rows, and records their predictions for test_old_models.py.
 
-    PYTHONPATH=tests/e2e build/venv/bin/python tests/e2e/compatibility/make_models.py VERSION
-
-This adds the models that the folder models/VERSION lacks. Existing files stand for the models that users
-have, so never regenerate or edit them. For a new kind of column, loss or field of the model file, add an entry to JOBS.
+For a new kind of column, loss or field of the model file, add an entry to JOBS, and run make_files.py.
 """
 
+import contextlib
 import csv
 import json
 import math
-import os
 import pathlib
 import random
 import shlex
-import sys
 import tempfile
 
-from recorded_predictions import MODELS, predict
+from recorded_predictions import predict
 
 from support import hogwild
 
@@ -159,11 +155,9 @@ def make_model(name, scratch):
         record_update(model, job, rows_file, scratch_model)
 
 
-if __name__ == "__main__":
-    folder = MODELS / sys.argv[1]
-    folder.mkdir(parents=True, exist_ok=True)
-    os.chdir(folder)
-    with tempfile.TemporaryDirectory() as directory:
-        for job_name in JOBS:
-            if not (folder / f"{job_name}.model").exists():
-                make_model(job_name, pathlib.Path(directory))
+def make_models(folder):
+    """Adds the models that `folder` lacks."""
+    with tempfile.TemporaryDirectory() as directory, contextlib.chdir(folder):
+        for name in JOBS:
+            if not (folder / f"{name}.model").exists():
+                make_model(name, pathlib.Path(directory))

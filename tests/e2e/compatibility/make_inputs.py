@@ -1,0 +1,28 @@
+"""Generates the rows in inputs/, which the stored checkpoints, row files, reports and pickles were made from."""
+
+import random
+
+from make_models import make_row, write_rows
+
+# Some categories differ only in case or in the encoding of an accent, and some occur only once or twice.
+CITIES = ["Oslo", "oslo", "OSLO", "São Paulo", "Sa\u0303o Paulo", "ZÜRICH", "Zürich", "東京", "17", "True", "NA"]
+RARE_CITIES = [f"Bad Königshofen {number}" for number in range(12)]
+COLUMNS = ["size", "price", "wait", "rooms", "time", "born", "city", "note", "count", "grade", "amount"]
+ROW_COUNTS = {"train-1": 400, "train-2": 300, "later": 200, "test": 200}
+
+
+def format_sparse_line(rng, row):
+    """Returns a row in svmlight's format, with dense features and with rare ones."""
+    features = dict(enumerate(row["vector"] or [], start=1)) | {10 + int(rng.expovariate(0.15)): 1 for _ in range(3)}
+    pairs = (f"{feature}:{value}" for feature, value in sorted(features.items()))
+    return " ".join(["1" if row["sold"] == "yes" else "-1", *pairs]) + "\n"
+
+
+def make_inputs(folder):
+    """Writes each part of ROW_COUNTS as a table, as text and in svmlight's format."""
+    rng = random.Random(1)
+    for name, count in ROW_COUNTS.items():
+        rows = [make_row(rng, RARE_CITIES if rng.random() < 0.02 else CITIES) for _ in range(count)]
+        write_rows(folder / f"{name}.csv", rows, COLUMNS, "sold")
+        write_rows(folder / f"{name}.txt", rows, [], "grade")
+        (folder / f"{name}.svm").write_text("".join(format_sparse_line(rng, row) for row in rows))
