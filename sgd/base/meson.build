@@ -2,6 +2,7 @@
 sgd_base_deps = [root_dep, absl, boost, fmt, threads, utf8proc, xxhash]
 sgd_base_sources = files(
   'array.cpp',
+  'array_pool.cpp',
   'block_hash.cpp',
   'byte_io.cpp',
   'decimal.cpp',

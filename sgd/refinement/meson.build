@@ -12,7 +12,6 @@ sgd_refinement_sources = files(
   'methods/parameter_tiles.cpp',
   'methods/regularized_hessian.cpp',
   'methods/temperature.cpp',
-  'passes/array_pool.cpp',
   'passes/block_accumulators.cpp',
   'passes/census.cpp',
   'passes/pass_request.cpp',

@@ -6,7 +6,7 @@
 #include <span>
 #include <vector>
 
-#include "sgd/refinement/passes/array_pool.hpp"
+#include "sgd/base/array_pool.hpp"
 #include "sgd/refinement/passes/problem.hpp"
 
 namespace hogwild::sgd {

@@ -8,8 +8,8 @@
 #include <variant>
 #include <vector>
 
+#include "sgd/base/array_pool.hpp"
 #include "sgd/base/codec.hpp"
-#include "sgd/refinement/passes/array_pool.hpp"
 
 namespace hogwild::sgd {
 

@@ -1,4 +1,4 @@
-#include "sgd/refinement/passes/array_pool.hpp"
+#include "sgd/base/array_pool.hpp"
 
 #include <algorithm>
 #include <mutex>
