@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "sgd/base/ids.hpp"
-#include "sgd/base/rates.hpp"
+#include "sgd/cluster/member/rates.hpp"
 #include "sgd/cluster/member/timeouts.hpp"
 #include "sgd/cluster/member/wait.hpp"
 #include "sgd/cluster/messages/snapshot.hpp"

@@ -13,7 +13,7 @@
 #include <optional>
 #include <vector>
 
-#include "sgd/base/rates.hpp"
+#include "sgd/cluster/member/rates.hpp"
 #include "sgd/cluster/state/commit_policy.hpp"
 #include "sgd/cluster/state/coverage.hpp"
 #include "sgd/job/sampling/block_sampler.hpp"
