@@ -116,8 +116,3 @@ def prepare_split(name: str, table: Table, seed: int) -> tuple[Path, Path]:
 
     directory = cached_file(f"{name}.{zlib.crc32(repr(table).encode()):08x}.{seed}", write)
     return directory / "train.csv", directory / "test.csv"
-
-
-def read_rows(table: Table, path: Path) -> pd.DataFrame:
-    """Return the rows of a file from `prepare_split`. The labels are numbers or strings, as the task requires."""
-    return pd.read_csv(path, dtype=dict.fromkeys(table.codes, str) | {table.label: table.label_type})

@@ -1,1 +1,1 @@
-"""Quality of the models, compared with other programs."""
+"""Quality of the models, compared with other programs and with recorded results."""
