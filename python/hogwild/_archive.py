@@ -1,12 +1,24 @@
 """Reads and writes the container of a model file: a JSON header, arrays and a checksum (docs/reference/formats.md)."""
 
 import json
+import re
 import zlib
 from typing import Any
 
 import numpy as np
 
-_FIRST_LINES = (b"hogwild model 8\n", b"hogwild model 9\n")  # Version 9 adds masked arrays.
+MODEL_VERSION = 9  # Version 9 adds masked arrays to version 8.
+_OLDEST_VERSION = 8
+_FIRST_LINE = re.compile(rb"hogwild model (\d{1,9})\n")
+
+
+def reject_newer_version(version: int, newest: int, what: str) -> None:
+    """Raise ValueError if the format `version` of a stored `what` is above the `newest` that this package reads."""
+    if version > newest:
+        raise ValueError(
+            f"this {what} was written by a newer version of hogwild, in format {version}, but this version reads "
+            f"formats up to {newest}; upgrade hogwild"
+        )
 
 
 def escape(name: str) -> str:
@@ -15,12 +27,15 @@ def escape(name: str) -> str:
 
 
 def read_archive(content: bytes) -> dict[str, Any]:
-    """Return the fields of a model file, with its arrays in place. Raise ValueError if it is corrupt."""
-    checksum = int.from_bytes(content[-4:], "little")
-    if not content.startswith(_FIRST_LINES) or zlib.crc32(memoryview(content)[:-4]) != checksum:
-        raise ValueError("the model is corrupt, or was written by another version of hogwild")
+    """Return the fields of a model file, with its arrays in place. Raise ValueError if it is corrupt or too new."""
+    first_line = _FIRST_LINE.match(content)
+    if not first_line or int(first_line[1]) < _OLDEST_VERSION:
+        raise ValueError("the model is corrupt: its first line is not that of a model file")
+    reject_newer_version(int(first_line[1]), MODEL_VERSION, "model")
+    if zlib.crc32(memoryview(content)[:-4]) != int.from_bytes(content[-4:], "little"):
+        raise ValueError("the model is corrupt: it does not match its checksum")
 
-    header_start = len(_FIRST_LINES[0])
+    header_start = first_line.end()
     header_end = content.index(b"\n", header_start)
     header, arrays = content[header_start:header_end], memoryview(content)[header_end + 1 :]
 
@@ -55,5 +70,5 @@ def write_archive(fields: dict[str, Any]) -> bytes:
         return {"dtype": array.dtype.str, "offset": offset, "count": array.size}
 
     header = json.dumps(fields, default=store).encode()
-    content = b"".join([_FIRST_LINES[-1], header, b"\n", arrays])
+    content = b"".join([b"hogwild model %d\n" % MODEL_VERSION, header, b"\n", arrays])
     return content + zlib.crc32(content).to_bytes(4, "little")

@@ -17,7 +17,7 @@ from sklearn.base import BaseEstimator
 from sklearn.exceptions import ConvergenceWarning
 from sklearn.utils.validation import check_is_fitted
 
-from . import _options, _validation
+from . import _options, _pickling, _validation
 from ._cluster.dispatch import is_dask, reject_distributed
 from ._data import Rows, open_rows
 from ._feature_names import FeatureNames, read_feature_names
@@ -95,6 +95,12 @@ class LinearModel(BaseEstimator):
     def __sklearn_is_fitted__(self) -> bool:
         return hasattr(self, "_model")
 
+    def __getstate__(self) -> dict[str, Any]:
+        return _pickling.export_state(self)
+
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        _pickling.restore_state(self, state)
+
     # ── Training ──
 
     def _validate_rows(
@@ -155,13 +161,18 @@ class LinearModel(BaseEstimator):
         """Return the model with the values of `coef_` and `intercept_`, as arrays of 2 and 1 dimensions."""
         return self._model.with_coefficients(coef, intercept)
 
+    def _has_edited_coefficients(self) -> bool:
+        """Return True if the user has changed `coef_` or `intercept_`."""
+        coef, intercept = self._extract_coefficients(self._model)
+        return not (np.array_equal(coef, self.coef_) and np.array_equal(intercept, self.intercept_))
+
     def _get_model(self) -> Model:
         """Return the model, with any changes that the user has made to `coef_` and `intercept_`."""
         check_is_fitted(self)
-        coef, intercept = self._extract_coefficients(self._model)
-        if np.array_equal(coef, self.coef_) and np.array_equal(intercept, self.intercept_):
+        if not self._has_edited_coefficients():
             return self._model
 
+        coef, intercept = self._extract_coefficients(self._model)
         if np.shape(self.coef_) != coef.shape:
             raise ValueError(f"coef_ was changed to the shape {np.shape(self.coef_)}; expected {coef.shape}")
         return self._insert_coefficients(np.atleast_2d(self.coef_), np.broadcast_to(self.intercept_, intercept.shape))

@@ -41,6 +41,7 @@ from pyspark.ml.util import (
 from pyspark.sql import DataFrame, types
 from scipy.special import expit, softmax
 
+from ._archive import reject_newer_version
 from ._classes import ClassEncoding
 from ._classifier import HogwildClassifier
 from ._cluster import driver, spark_engine
@@ -60,6 +61,7 @@ __all__ = [
 
 _SPARK_TYPES = {"b": types.BooleanType(), "f": types.DoubleType(), "O": types.StringType()}  # by the dtype of classes
 _SCORES_TYPE = types.ArrayType(types.DoubleType())
+_SAVED_VERSION = 1  # of the column `state` in a saved model; `_ModelReader` must keep reading all earlier versions
 
 
 # ── Parameters ──
@@ -285,6 +287,7 @@ class _ModelWriter(MLWriter):
 
         estimator, features = self._model._estimator, self._model._features
         state = {
+            "version": _SAVED_VERSION,
             "columns": features.names,
             "is_table": features.is_table,
             "n_features": estimator.n_features_in_,
@@ -309,11 +312,12 @@ class _ModelReader(MLReader):
         """Restore the parameters of the model in `path`, and then its fitted scikit-learn estimator."""
         model = self._model_class()
         metadata = DefaultParamsReader.loadMetadata(path, self.sc, f"{__name__}.{self._model_class.__name__}")
-        model._resetUid(metadata["uid"])
-        DefaultParamsReader.getAndSetParams(model, metadata)
-
         row = self.sparkSession.read.parquet(os.path.join(path, "data")).first()
         state = json.loads(row.state)
+        reject_newer_version(state.get("version", 1), _SAVED_VERSION, "Spark model")
+
+        model._resetUid(metadata["uid"])
+        DefaultParamsReader.getAndSetParams(model, metadata)
         result = TrainingResult(
             model=ModelFile(bytes(row.model)),
             report={"result": {"epochs": state["epochs"]}},
