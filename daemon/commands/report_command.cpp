@@ -1,3 +1,4 @@
+#include <array>
 #include <boost/json.hpp>
 #include <chrono>
 
@@ -7,9 +8,12 @@
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/messages.hpp"
 #include "daemon/os/output_file.hpp"
+#include "daemon/os/version.hpp"
 #include "daemon/report/html_report.hpp"
 #include "daemon/report/result_writer.hpp"
 #include "http/util/json.hpp"
+#include "sgd/base/decimal.hpp"
+#include "sgd/base/text_buffer.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -61,6 +65,15 @@ std::filesystem::path find_report_directory(const std::filesystem::path& out) {
   return newest;
 }
 
+/// Returns the three numbers of a release such as "0.1.0". A part that is no number counts as 0.
+std::array<unsigned, 3> parse_release(std::string_view text) {
+  std::array<unsigned, 3> numbers{};
+  for (unsigned& number : numbers) {
+    number = sgd::parse_number<unsigned>(sgd::take_until(text, '.')).value_or(0);
+  }
+  return numbers;
+}
+
 }  // namespace
 
 int run_report(ReportOptions options) {
@@ -85,6 +98,12 @@ int run_report(ReportOptions options) {
     return report_error("report", file + " is not the report of a run", kBadData);
   }
   auto report = http::from_json<NodeReport>(content);
+
+  // A newer report may have fields that this program would omit, and an upload rewrites the file.
+  if (parse_release(report.version) > parse_release(version())) {
+    return report_error(
+        "report", file + " was written by a newer version of hogwild; upgrade hogwild", kBadData);
+  }
 
   if (!options.report.empty()) {
     const auto written = write_file(options.report, render_report(options.report, report));
