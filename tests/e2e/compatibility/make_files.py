@@ -11,9 +11,19 @@ import argparse
 from make_checkpoints import make_checkpoints
 from make_inputs import make_inputs
 from make_models import make_models
+from make_pickles import make_pickles
+from make_rows_and_reports import make_reports, make_row_files
+from make_spark_models import make_spark_models
 from stored_files import INPUTS, ROOT
 
-MAKERS = {"models": make_models, "checkpoints": make_checkpoints}
+MAKERS = {
+    "models": make_models,
+    "rows": make_row_files,
+    "reports": make_reports,
+    "checkpoints": make_checkpoints,
+    "pickles": make_pickles,
+    "spark": make_spark_models,
+}
 
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)

@@ -47,6 +47,8 @@ def make_row(rng, cities=CITIES):
         "amount": round(score, 2),
         "visits": round(math.exp(score / 2)),
     }
+    row["shelf"] = f"{WORDS.index(words[0])}{WORDS.index(words[1])}{'ab'[row['rooms'] > 2]}"  # 200 classes
+    row["code"] = f"a{row['shelf']} b{row['shelf']}x{int(row['id'][1:]) % 40}"  # words that each belong to one class
     if rng.random() < 0.3:
         row[rng.choice(["size", "time", "city", "vector"])] = None
     return row
@@ -105,8 +107,13 @@ JOBS = {
     "bins": ("csv", ["size", "price", "rooms"], "sold", "--splines --cross size@3:rooms@values"),
     "ngrams": ("txt", [], "sold", "--from text --ngrams 2 --char-ngrams --hash 6"),
     "digits": ("csv", ["size", "rooms"], "sold", "--columns rooms=text"),
+    # These models have over a million weights. Training prunes most of them, so the files have masked arrays.
+    "classes": ("csv", ["code"], "shelf", "--columns code=text"),
+    "masked": ("csv", ["code"], "shelf", "--columns code=text"),
 }
-EXPORTED = ["curves", "text"]  # Their training state would take 90 KB each. `bins` and `ngrams` cover such updates.
+ROW_COUNTS = {"classes": 9000, "masked": 9000}  # The others have 200 rows.
+# These models have no training state, which would take 90 KB or more. `bins`, `ngrams` and `classes` cover such updates.
+EXPORTED = ["curves", "text", "masked"]
 UPDATED = ["prices", "words"]  # The result of their update is kept too, as NAME-updated.model.
 
 
@@ -121,7 +128,8 @@ def record_update(model, job, rows_file, result):
     """Updates `model` into `result`, records the rows and predictions as NAME.update.*, and returns the options."""
     ending, columns, label, _ = job
     rng, later_file = random.Random(model.stem), model.with_suffix(f".update.{ending}")
-    write_rows(later_file, [make_row(rng, LATER_CITIES) for _ in range(30)], columns, label)
+    later_count = ROW_COUNTS.get(model.stem, 150) // 5
+    write_rows(later_file, [make_row(rng, LATER_CITIES) for _ in range(later_count)], columns, label)
 
     options = f"{later_file} --init {model}" + (" --from text" if ending == "txt" else "")
     hogwild("train", *shlex.split(options), "--threads", 1, "--model", result)
@@ -135,11 +143,11 @@ def make_model(name, scratch):
     model, rows_file = pathlib.Path(f"{name}.model"), pathlib.Path(f"{name}.{ending}")
     train, scratch_model = scratch / f"train.{ending}", scratch / "scratch.model"
     rng = random.Random(1)
-    write_rows(train, [make_row(rng) for _ in range(200)], columns, label)
+    write_rows(train, [make_row(rng) for _ in range(ROW_COUNTS.get(name, 200))], columns, label)
     write_rows(rows_file, make_rows_to_predict(rng), columns)
 
     # A small lambda gives every feature a weight that shows in the scores.
-    options += " --lambda 0.001" + (f" --label {label}" if columns else "")
+    options += (" --lambda 0.001" if name not in ROW_COUNTS else "") + (f" --label {label}" if columns else "")
     hogwild("train", train, *shlex.split(options), "--threads", 1, "--model", model)
     if name in EXPORTED:
         hogwild("export", model, scratch_model)

@@ -1,12 +1,9 @@
 """Gets the program's predictions in the form that models/VERSION/NAME.json records."""
 
-import pathlib
 import struct
 
 from support import hogwild
 from support.model_file import read_model
-
-MODELS = pathlib.Path(__file__).resolve().parent / "models"
 
 
 def predict(model, rows_file):

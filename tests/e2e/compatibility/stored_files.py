@@ -39,3 +39,15 @@ def write_json(path, record):
 def close_to(expected):
     """Allows for the rounding of other CPUs and libraries: a score adds many features, which have 7 digits each."""
     return expected if isinstance(expected, str) else pytest.approx(expected, rel=2e-5, abs=2e-5)
+
+
+def assert_contains(actual, expected, where=""):
+    """Checks that JSON data has all of `expected`, up to rounding. Later versions may add fields."""
+    if isinstance(expected, dict):
+        for name, value in expected.items():
+            assert_contains(actual[name], value, f"{where}.{name}")
+    elif isinstance(expected, list):
+        for item, value in zip(actual, expected, strict=True):
+            assert_contains(item, value, f"{where}[]")
+    else:
+        assert actual == (close_to(expected) if isinstance(expected, float) else expected), where

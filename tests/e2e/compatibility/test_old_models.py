@@ -1,6 +1,6 @@
 """The models of released versions still predict what they did, as docs/reference/compatibility.md promises.
 
-If a prediction differs, fix the program. Never regenerate the files in models/; see make_models.py.
+If a prediction differs, fix the program. Never regenerate the files in models/; see make_files.py.
 """
 
 import csv
@@ -9,21 +9,21 @@ import re
 import shlex
 
 import pytest
-from recorded_predictions import MODELS, predict
+from recorded_predictions import predict
+from stored_files import ROOT, close_to
 
 from support import hogwild
 from support.model_file import read_model
 
-ALL_MODELS = sorted(MODELS.glob("*/*.model"))
+ALL_MODELS = sorted(ROOT.glob("models/*/*.model"))
 
 
 def for_models(models):
-    return pytest.mark.parametrize("model", models, ids=lambda model: f"{model.parent.name}-{model.stem}")
-
-
-def close_to(expected):
-    """Allows for the rounding of other CPUs and libraries: a score adds many features, which have 7 digits each."""
-    return expected if isinstance(expected, str) else pytest.approx(expected, rel=2e-5, abs=2e-5)
+    """The default tier has the models of the first version, and one with masked arrays."""
+    ids = [f"{model.parent.name}-{model.stem}" for model in models]
+    quick = [name for name in ids if name.startswith("0.1.0-") or name == "ca059aef-masked"]
+    parametrize = pytest.mark.parametrize("model", models, ids=ids)
+    return lambda test: parametrize(pytest.mark.extended(except_for=quick)(test))
 
 
 def read_record(model, suffix=".json"):
@@ -122,7 +122,7 @@ def list_accepted_values(option, wrong_value):
 
 
 def test_the_models_cover_every_kind_of_column_and_every_loss():
-    """If this fails for a new kind or loss, add an entry to JOBS in make_models.py, and run that script."""
+    """If this fails for a new kind or loss, add an entry to JOBS in make_models.py, and run make_files.py."""
     models = [read_model(path) for path in ALL_MODELS]
     kinds = {column["kind"] for model in models if model.get("recipe") for column in model["recipe"]["columns"]}
     assert kinds == list_accepted_values("--columns", "a=unknown")
