@@ -34,6 +34,7 @@
 #include "daemon/os/process.hpp"
 #include "daemon/os/thread_limits.hpp"
 #include "daemon/report/run_files.hpp"
+#include "daemon/secrets/user_key.hpp"
 #include "http/util/strings.hpp"
 #include "membership/types/member.hpp"
 #include "sgd/base/strings.hpp"
@@ -397,7 +398,6 @@ class LocalCluster {
     // This process prints the progress and the result, so the nodes leave those out.
     node.log.is_watched = node.log.has_viewer = true;
     node.log.prefix = node.name + " | ";
-    node.warns_without_user_key = index == 0;
 
     // Each node takes two adjacent ports. Port 0 lets the system choose.
     const unsigned first = first_port_;
@@ -870,6 +870,13 @@ class LocalCluster {
 
 }  // namespace
 
-int run_local(const LocalOptions& options) { return LocalCluster(options).run(); }
+int run_local(const LocalOptions& options) {
+  // Report a missing key once, instead of once for each node.
+  if (options.node.wants_user_key()) {
+    const auto key = provide_user_key();
+    if (!key) return report_error("local", key.error(), kUsage);
+  }
+  return LocalCluster(options).run();
+}
 
 }  // namespace hogwild::daemon

@@ -173,27 +173,10 @@ class TerminalView {
 };
 
 /// Returns the keys of --key-file, no key with --insecure, and otherwise the key of this user.
-std::expected<KeyRing, std::string> load_cluster_keys(const NodeOptions& options, Logging& log) {
+std::expected<KeyRing, std::string> load_cluster_keys(const NodeOptions& options) {
   if (!options.key_file.empty()) return read_key_file(options.key_file);
   if (options.insecure) return KeyRing();
-
-  if (const auto file = provide_user_key_file()) {
-    if (auto keys = read_key_file(*file)) return keys;
-    return std::unexpected(
-        fmt::format("your key {} is damaged or accessible to other users; remove the file to "
-                    "generate a new key",
-                    file->string()));
-  }
-
-  if (options.warns_without_user_key) {
-    log.warning(
-        "key_missing",
-        {{"reason",
-          "there is no private directory to store a key in. Without a key, any user of this "
-          "machine can join, read the data and stop the run"},
-         {"hint", "set HOME to a directory that you own, or give all nodes the same --key-file"}});
-  }
-  return KeyRing();
+  return provide_user_key();
 }
 
 /// Runs `node`, and returns its exit code. An exception terminates the process immediately, because
@@ -210,7 +193,7 @@ int run_event_loop(Node& node, Logging& log) {
 /// Runs a node until it has left the cluster, and returns the exit code.
 /// REQUIRES: SIGHUP is blocked.
 int run_job(NodeOptions& options, NodeHooks hooks, Logging& log, JobInputs inputs) {
-  auto keys = load_cluster_keys(options, log);
+  auto keys = load_cluster_keys(options);
   if (!keys) return report_error("node", keys.error(), kUsage);
 
   auto checkpoint = load_checkpoint(options);

@@ -3,9 +3,9 @@
 // daemon/secrets/ creates the secrets by which a node tells its user from the other users of the
 // machine. Each is a file in a directory that only this user can enter:
 //
-//   user_key.hpp           the cluster key of nodes without --key-file, which guards the gossip
-//   port http_token.hpp         a node's bearer token, which guards the HTTP requests that change a
-//   run private_directory.hpp  finds and creates such directories
+//   user_key.hpp           the cluster key of nodes without --key-file, for the gossip port
+//   http_token.hpp         the bearer token, for the HTTP port
+//   private_directory.hpp  finds and creates such directories
 
 #include <filesystem>
 #include <optional>

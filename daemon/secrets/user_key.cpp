@@ -5,10 +5,11 @@
 #include <unistd.h>
 
 #include <cstdlib>
+#include <filesystem>
+#include <optional>
 #include <string>
 #include <utility>
 
-#include "daemon/core/cluster_key.hpp"
 #include "daemon/secrets/private_directory.hpp"
 #include "http/util/strings.hpp"
 
@@ -54,8 +55,6 @@ std::optional<std::filesystem::path> provide_temporary_key(const std::filesystem
   return make_user_directory_in(parent).and_then(provide_key_in);
 }
 
-}  // namespace
-
 // All nodes of a user must find the same file, also under cron, sudo or `env -i`. The places that
 // depend on the environment therefore come last.
 std::optional<std::filesystem::path> provide_user_key_file() {
@@ -66,6 +65,23 @@ std::optional<std::filesystem::path> provide_user_key_file() {
 
   if (auto file = provide_key_in_home(http::get_env("HOME"))) return file;
   return provide_temporary_key(http::get_env("TMPDIR"));
+}
+
+}  // namespace
+
+std::expected<KeyRing, std::string> provide_user_key() {
+  const auto file = provide_user_key_file();
+  if (!file) {
+    return std::unexpected(
+        "cannot store your key, because neither your home nor /tmp can hold a private file; set "
+        "HOME to a directory that you own, give all nodes the same --key-file, or use --insecure "
+        "to let any user join and read the rows");
+  }
+
+  if (auto keys = read_key_file(*file)) return keys;
+  return std::unexpected("your key " + file->string() +
+                         " is damaged or accessible to other users; remove the file to generate a "
+                         "new key");
 }
 
 }  // namespace hogwild::daemon

@@ -4,13 +4,16 @@
 // --insecure. Like Erlang's cookie, it is a private file that the first node creates, and that all
 // later nodes of the same user find by themselves.
 
-#include <filesystem>
-#include <optional>
+#include <expected>
+#include <string>
+
+#include "daemon/core/cluster_key.hpp"
 
 namespace hogwild::daemon {
 
-/// Returns the path of this user's key file, and creates the file on first use. Returns nullopt if
-/// no private file can be written. Processes that call it at the same time get the same key.
-[[nodiscard]] std::optional<std::filesystem::path> provide_user_key_file();
+/// Returns this user's key, and creates its file on first use. Processes that call it at the same
+/// time get the same key. Returns a message for the user if no private file can be written, or if
+/// the file is invalid.
+[[nodiscard]] std::expected<KeyRing, std::string> provide_user_key();
 
 }  // namespace hogwild::daemon

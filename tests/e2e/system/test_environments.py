@@ -345,7 +345,6 @@ class Server:
 def test_a_read_only_root_with_a_tiny_tmp_is_enough_for_any_user(swarm, user):
     output = run_command(*Server(swarm).program(user), "local", 3, "penguins.csv", "--label", "species")
     assert "identical on all 3 nodes" in output
-    assert "key_missing" not in output
 
 
 @needs_root
@@ -402,12 +401,22 @@ def test_a_damaged_user_key_is_an_error_and_not_a_run_without_a_key(swarm):
 
 @needs_root
 @pytest.mark.smoke
-def test_without_a_place_for_a_key_the_run_warns_once(swarm):
+def test_without_a_place_for_a_key_nodes_start_only_with_a_key_file_or_insecure(swarm):
     server = Server(swarm)
     shell(f"mount -o remount,bind,ro {server.tmp}")
-    output = run_command(*server.program(NAMELESS), "local", 3, "penguins.csv", "--label", "species")
+    program = server.program(NAMELESS)
+    swarm.launch("node", *IDLE, program=program).assert_ends(2, "cannot store your key.*--key-file.*--insecure")
+    local = subprocess.run([*program, "local", "3", "penguins.csv"], capture_output=True, text=True, check=False)
+    assert (local.returncode, local.stderr.count("cannot store your key")) == (2, 1)
+
+    key = swarm.write("key", shell("hogwild keygen"))
+    shutil.chown(key, NAMELESS)
+    swarm.start("with-key", *IDLE, "--key-file", key, program=program)
+    swarm.start("insecure", *IDLE, "--insecure", program=program)
+    output = run_command(
+        *server.program(NAMELESS, f"TMPDIR={server.work}"), "local", 3, "penguins.csv", "--label=species"
+    )
     assert "identical on all 3 nodes" in output
-    assert len(re.findall("any user of this machine can join.*--key-file", output)) == 1
 
 
 # ---- Settings of the shell ------------------------------------------------------------------------------------------
