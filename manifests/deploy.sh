@@ -203,8 +203,6 @@ labels:
       ${deployed_by%%=*}: ${deployed_by#*=}
 resources:
   - ../$mode
-components:
-  - ../components/key
 generatorOptions:
   disableNameSuffixHash: true
 secretGenerator:

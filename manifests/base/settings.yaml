@@ -22,8 +22,9 @@ data:
   HOGWILD_JOIN: hogwild-gossip:7420,hogwild-0:7420
   HOGWILD_GOSSIP: 0.0.0.0:7420
   HOGWILD_HTTP: 0.0.0.0:7421
-  # Without a key, any pod that the NetworkPolicy admits can join. ../secure encrypts and authenticates the traffic.
-  HOGWILD_INSECURE: "true"
+  # The files of the Secret hogwild-secrets.
+  HOGWILD_KEY_FILE: /run/secrets/hogwild/cluster.key
+  HOGWILD_HTTP_TOKEN_FILE: /run/secrets/hogwild/http.token
   HOGWILD_OUT: /var/lib/hogwild/out
   HOGWILD_STATE: /var/lib/hogwild/state
   # Holds rows that do not fit into memory, and the pod's share of the rows if HOGWILD_SPLIT is set.

@@ -139,7 +139,16 @@ spec:
           volumeMounts:
             - name: work
               mountPath: /var/lib/hogwild
+            - name: secrets
+              mountPath: /run/secrets/hogwild
+              readOnly: true
       volumes:
         - name: work
           emptyDir:
             sizeLimit: 1Gi
+        # The pods wait until you have created this Secret; see docs/how-to/kubernetes.md.
+        - name: secrets
+          secret:
+            secretName: hogwild-secrets
+            # Only root and the pod's group (fsGroup) may read the files.
+            defaultMode: 0440

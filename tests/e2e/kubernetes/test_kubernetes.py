@@ -55,7 +55,8 @@ def assert_shows_excerpt(command, output):
 
 
 START = commands("Try it")[0]
-APPLY, STATUS, WATCH = commands("Deploy it yourself")
+*CREATE_SECRET, APPLY, STATUS, WATCH = commands("Deploy it yourself")
+DEPLOY = "\n".join([*CREATE_SECRET, APPLY])
 SCALE_TO_TWO, STOP = commands("Scale and stop")
 JOB_RESULT = re.search(r"`(kubectl logs .*)` shows the result", (REPOSITORY / REFERENCE).read_text()).group(1)
 
@@ -77,7 +78,7 @@ def kustomization(image, variant, pods, additions):
 
     if variant == "job":
         text = re.sub(r"replicas:\n.*\n.*\n", "", text)
-        text += "components: [../manifests/components/key, ../manifests/components/monitoring]\n"
+        text += "components: [../manifests/components/monitoring]\n"
     return text
 
 
@@ -261,7 +262,7 @@ def find_own_address(peer):
 def test_volumes_outlive_their_pods(namespace):
     provide_volumes(namespace, 2)
     create_data_claim(namespace)
-    namespace.shell(APPLY, cwd=namespace.write_overlay("async", 1, "Your own data", "Checkpoints and results"))
+    namespace.shell(DEPLOY, cwd=namespace.write_overlay("async", 1, "Your own data", "Checkpoints and results"))
     namespace.await_log("hogwild-0", "event=evaluation")
     namespace.shell(f"""kubectl scale statefulset hogwild --replicas=0
         {WAIT} --for=delete pod/hogwild-0
@@ -315,6 +316,7 @@ def test_a_followed_run_survives_a_restart_scaling_and_a_drain(namespace):
     namespace.start(forward.removesuffix(" &"), until="Forwarding")
     assert "hogwild-" in namespace.shell("\n".join(requests), cwd=namespace.directory)
     assert (namespace.directory / "model.bin").read_bytes().startswith(b"hogwild model")
+    assert len(namespace.shell(commands("The Secret")[0]).strip()) >= 32  # the token
     namespace.shell(STOP)
     assert follower.wait(TIMEOUT_SECONDS) == 0, output.read_text()
     assert_shows_excerpt(start, output.read_text())
@@ -338,7 +340,7 @@ def test_a_job_replaces_evicted_pods_and_ends_with_a_result(namespace):
         namespace.shell(f"kubectl create -f - --raw {url}", stdin=json.dumps(eviction))
 
     define_operator_resources(namespace)
-    namespace.shell("\n".join([*commands("The Secret")[:2], APPLY]), cwd=namespace.write_overlay("job", 2, "A Job"))
+    namespace.shell(DEPLOY, cwd=namespace.write_overlay("job", 2, "A Job"))
     first = await_training_pods()
     for pod in first:
         evict(pod)
@@ -362,6 +364,7 @@ def test_a_pod_uploads_over_https_only_to_a_server_that_its_roots_cover(cluster,
         container = {
             "name": "hogwild",
             "args": ["node", SETTINGS["HOGWILD_TRAIN"], "--out=/out", f"--upload={target.url}"],
+            "env": [{"name": "TMPDIR", "value": "/out"}],  # for the node's key, if the pod has no /dev/shm
             "volumeMounts": [{"name": "roots", "mountPath": "/etc/ssl/certs"}, {"name": "out", "mountPath": "/out"}],
         }
         volumes = [{"name": "roots", "configMap": {"name": name}}, {"name": "out", "emptyDir": {}}]
@@ -391,7 +394,7 @@ def test_every_manifest_variant_is_valid_under_the_restricted_policy(namespace):
         assert "Warning" not in output, variant
 
     define_operator_resources(namespace)
-    run_concurrently(check, ["async", "sync", "job", "secure", "monitoring"])
+    run_concurrently(check, ["async", "sync", "job", "monitoring"])
     overlay = namespace.write_overlay("job", 2, "A Job", "Your own data", "Disk space", "Files of a Job")
     job = namespace.shell(f"{APPLY} --dry-run=server --validate=strict -o yaml", cwd=overlay)
     for patched in ["claimName: data", "ephemeral-storage: 50Gi", "claimName: work"]:
