@@ -203,22 +203,14 @@ HostPort find_local_node() {
 int run_client(ClientOptions options) {
   if (options.nodes.empty()) options.nodes = {find_local_node()};
 
-  // A request that changes the node's state needs its token.
-  std::optional<std::string> token;
-  if (!options.http_token_file.empty()) {
-    token = read_token(options.http_token_file);
-    if (!token) {
-      return report_error(
-          command_name(options.command),
-          fmt::format("--http-token-file {}: cannot read a token from its first line",
-                      options.http_token_file.string()),
-          kUsage);
-    }
-  }
-  const bool is_mutation = options.command == kStopCommand || options.command == kLeaveCommand;
-  if (is_mutation && !token) token = find_local_token(options);
+  auto token = read_token_option(options.http_token_file);
+  if (!token) return report_error(command_name(options.command), token.error(), kUsage);
 
-  const NodeClient node{options, std::move(token)};
+  // A request that changes the node's state needs its token.
+  const bool is_mutation = options.command == kStopCommand || options.command == kLeaveCommand;
+  if (is_mutation && !*token) *token = find_local_token(options);
+
+  const NodeClient node{options, std::move(*token)};
   const auto width = terminal_width(STDOUT_FILENO);
   const bool writes_to_terminal = width.has_value();
   auto text = is_mutation ? request_stop_or_leave(node) : fetch_view(node, writes_to_terminal);

@@ -64,7 +64,8 @@ std::expected<void, std::string> validate_http_files(Options& options) {
     const std::filesystem::path* const path = find_member(options, members...);
     return path != nullptr ? *path : std::filesystem::path();
   };
-  const auto token_file = find_path(&NodeOptions::http_token_file, &ClientOptions::http_token_file);
+  const auto token_file =
+      find_path(&HttpServerOptions::http_token_file, &ClientOptions::http_token_file);
   const auto cert_file = find_path(&HttpServerOptions::http_cert);
   const auto key_file = find_path(&HttpServerOptions::http_key);
   const auto ca_file = find_path(&ResultOptions::ca_file, &ClientOptions::ca_file);

@@ -10,6 +10,7 @@
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/messages.hpp"
 #include "daemon/os/process.hpp"
+#include "daemon/secrets/http_token.hpp"
 #include "daemon/serving/model_server.hpp"
 #include "http/api/server_index.hpp"
 #include "http/util/strings.hpp"
@@ -25,10 +26,13 @@ int run_serve(const ServeOptions& options) {
   auto model = read_with_retries([&] { return load_served_model(options); });
   if (!model) return report_error("serve", model.error().message(), to_exit_code(model.error()));
 
+  warn_if_not_private(options.http_token_file, **log);
   warn_if_not_private(options.http_key, **log);
-  if (!options.http_key.empty()) protect_secrets();
+  if (!options.http_token_file.empty() || !options.http_key.empty()) protect_secrets();
+  const auto token = read_token_option(options.http_token_file);
+  if (!token) return report_error("serve", token.error(), kUsage);
 
-  ModelServer server(options, std::move(*model), **log);
+  ModelServer server(options, std::move(*model), *token, **log);
   const auto url = server.listen();
   if (!url) {
     (*log)->drain();

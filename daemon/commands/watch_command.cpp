@@ -23,6 +23,7 @@
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/messages.hpp"
 #include "daemon/report/result_text.hpp"
+#include "daemon/secrets/http_token.hpp"
 #include "http/api/sse.hpp"
 #include "http/api/text_views.hpp"
 #include "http/client/client.hpp"
@@ -116,9 +117,11 @@ void sleep_unless_stopped(std::chrono::milliseconds time, const std::stop_token&
 /// each event once, whichever node reports it.
 class RunWatcher {
  public:
-  RunWatcher(const ClientOptions& options, std::vector<HostPort> nodes, WatchControl control = {},
+  RunWatcher(const ClientOptions& options, std::vector<HostPort> nodes,
+             std::optional<std::string> token, WatchControl control = {},
              OnFinish on_finish = OnFinish::kExit)
       : options_(options),
+        token_(std::move(token)),
         on_finish_(on_finish),
         nodes_(std::move(nodes)),
         control_(std::move(control)),
@@ -208,6 +211,7 @@ class RunWatcher {
   [[nodiscard]] http::ClientRequest make_request(const HostPort& node, std::string target) const {
     return {.server = node,
             .target = std::move(target),
+            .token = token_,
             .is_tls = options_.is_tls,
             .ca_file = options_.ca_file,
             .verify_hostname =
@@ -542,6 +546,7 @@ class RunWatcher {
   }
 
   const ClientOptions& options_;
+  const std::optional<std::string> token_;
   const OnFinish on_finish_;  ///< The --on-finish of the nodes, if this program has started them.
   const Clock::time_point started_ = Clock::now();
   std::vector<HostPort> nodes_;  ///< The endpoints to try, in order.
@@ -570,7 +575,10 @@ class RunWatcher {
 }  // namespace
 
 int run_watch(const ClientOptions& options) {
-  const auto code = RunWatcher(options, options.nodes).run();
+  const auto token = read_token_option(options.http_token_file);
+  if (!token) return report_error("watch", token.error(), kUsage);
+
+  const auto code = RunWatcher(options, options.nodes, *token).run();
   return code ? *code : report_error("watch", code.error(), kFailed);
 }
 
@@ -583,7 +591,7 @@ std::future<WatchOutcome> watch_own_nodes(const NodeOptions& options, std::vecto
   client.ca_file = options.http_cert;
 
   return std::async(std::launch::async, [=, on_finish = options.on_finish] {
-    RunWatcher watcher(client, nodes, control, on_finish);
+    RunWatcher watcher(client, nodes, /*token=*/std::nullopt, control, on_finish);
     const auto code = watcher.run();
     return WatchOutcome{.exit_code = code ? std::optional(*code) : std::nullopt,
                         .live_members = watcher.list_live_members(),

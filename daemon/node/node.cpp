@@ -419,7 +419,7 @@ void Node::shut_down() {
   if (services_.results.writes_records()) {
     context_.log.warn_if_failed("log_files_unfinished", context_.log.finish_files());
   }
-  if (context_.hooks.on_end) context_.hooks.on_end(backend_->status());
+  if (context_.hooks.on_end) context_.hooks.on_end(backend_->status(http::Audience::kTrusted));
 
   signals_.cancel();
   services_.transport.close();

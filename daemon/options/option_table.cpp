@@ -423,14 +423,13 @@ constexpr OptionSpec kOptions[] = {
      "Keep the training state, which --init needs. The training state can reveal training rows.",
      member_target<&ExportOptions::keeps_state>()},
     // HTTP.
-    {"http-token-file", kFileValue, kNodes | kClients,
+    {"http-token-file", kFileValue, kNodes | kServeCommand | kClients | kWatchCommand,
      {},
-     "the node generates a token, and commands that you run on the same machine find it "
-     "automatically",
-     "File with the token that authorizes stop and leave. You need this option to run these "
-     "commands from another machine. The token is required for all requests that change state. It "
-     "is also required to download a model together with its training state.",
-     member_target<&NodeOptions::http_token_file, &ClientOptions::http_token_file>()},
+     "a node generates a token, which stop and leave find on the same machine",
+     "File with the HTTP token. Requests that change state need the token, and so does a download "
+     "of the training state. Other users and machines also need it to see values from the rows, "
+     "such as the model, its categories and its words.",
+     member_target<&HttpServerOptions::http_token_file, &ClientOptions::http_token_file>()},
     {"http-host", "NAME", kNodes | kServeCommand, {}, "none",
      "Additional host name to accept in HTTP requests. For example, pass the name of a reverse "
      "proxy.",

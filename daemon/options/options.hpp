@@ -156,6 +156,8 @@ struct HttpServerOptions {
   std::filesystem::path http_cert;      ///< If empty, the HTTP server does not use TLS.
   /// The PEM file with the private key of `http_cert`.
   std::filesystem::path http_key;
+  /// The file with the bearer token. If empty, a node generates a token, and `serve` has none.
+  std::filesystem::path http_token_file;
   /// Returns the base URL of the node's HTTP server, such as `http://127.0.0.1:7421`.
   [[nodiscard]] std::string http_url() const {
     return (http_cert.empty() ? "http://" : "https://") + http.text();
@@ -202,8 +204,6 @@ struct NodeOptions : CommonOptions, ResultOptions, HttpServerOptions {
   bool insecure = false;           ///< True to let other users and machines join without a key.
   /// Returns true if the node takes the private key of its user, and so admits only that user.
   [[nodiscard]] bool wants_user_key() const { return key_file.empty() && !insecure; }
-  /// False for all nodes of `hogwild local` but the first, which would repeat its warning.
-  bool warns_without_user_key = true;
 
   NodeMode mode = NodeMode::kAsync;
   /// True for the idle node through which `hogwild local` follows a run after its other nodes have
@@ -225,9 +225,6 @@ struct NodeOptions : CommonOptions, ResultOptions, HttpServerOptions {
   [[nodiscard]] sgd::OptionalFiles optional_files() const {
     return {.has_checkpoints = !state.empty(), .has_weights_csv = !weights.empty()};
   }
-
-  /// The file with the bearer token for mutating HTTP requests. If empty, a token is generated.
-  std::filesystem::path http_token_file;
 
   FaultSpec fault;
   /// Messages about defaults that were chosen automatically. The node logs them at startup.

@@ -89,6 +89,14 @@ std::optional<std::string> read_token(const std::filesystem::path& file) {
   return std::string(http::trim_ascii(token));
 }
 
+std::expected<std::optional<std::string>, std::string> read_token_option(
+    const std::filesystem::path& file) {
+  if (file.empty()) return std::nullopt;
+  if (auto token = read_token(file)) return token;
+  return std::unexpected(
+      fmt::format("--http-token-file {}: cannot read a token from its first line", file.string()));
+}
+
 // Writes a new bearer token to a private file in `state_directory`, or else in the user's runtime
 // directory. Returns the path of the file.
 std::optional<std::filesystem::path> create_token_file(const std::filesystem::path& state_directory,

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <expected>
 #include <filesystem>
 #include <optional>
 #include <string>
@@ -10,6 +11,11 @@ namespace hogwild::daemon {
 /// Returns the bearer token on the first line of `file`, without surrounding whitespace. Returns
 /// nullopt if that line is blank or the file cannot be read.
 [[nodiscard]] std::optional<std::string> read_token(const std::filesystem::path& file);
+
+/// Returns the token in `file`, the value of --http-token-file, or nullopt if `file` is empty.
+/// Returns a message for the user if the file has no token.
+[[nodiscard]] std::expected<std::optional<std::string>, std::string> read_token_option(
+    const std::filesystem::path& file);
 
 /// Writes a new random bearer token to a file that only this user can read, and returns the path.
 ///

@@ -10,6 +10,7 @@
 #include <string_view>
 #include <vector>
 
+#include "http/api/backend.hpp"
 #include "sgd/input/table/features/row_converter.hpp"
 #include "sgd/input/table/json/json_rows.hpp"
 #include "sgd/input/table/recipe/input_schema.hpp"
@@ -30,9 +31,10 @@ struct JsonInput {
 /// A row is an object keyed by column name; for text it may also be a string. Null and an absent
 /// key are an empty field. Unknown keys are ignored. Returns a message if a value is invalid, or if
 /// there are keys and the model knows none of them. `keeps_terms` is passed to
-/// RowConverter::convert().
+/// RowConverter::convert(). The warnings quote the training data only for a trusted `audience`.
 [[nodiscard]] std::expected<JsonInput, std::string> convert_json_records(
-    sgd::JsonRows rows, const sgd::RowConverter& converter, bool keeps_terms = false);
+    sgd::JsonRows rows, const sgd::RowConverter& converter, bool keeps_terms = false,
+    http::Audience audience = http::Audience::kPublic);
 
 /// Converts `rows` for a model that was trained on numeric features with the schema `trained`.
 ///

@@ -62,7 +62,8 @@ sgd::Result<LoadedModel> load_served_model(const ModelOptions& options) {
   return LoadedModel{std::move(served), std::move(summary)};
 }
 
-ModelServer::ModelServer(ServeOptions options, LoadedModel model, Logging& log)
+ModelServer::ModelServer(ServeOptions options, LoadedModel model, std::optional<std::string> token,
+                         Logging& log)
     : options_(std::move(options)),
       log_(log),
       model_(std::move(model)),
@@ -76,7 +77,7 @@ ModelServer::ModelServer(ServeOptions options, LoadedModel model, Logging& log)
       workers_(options_.threads) {
   add_daemon_signals(signals_);
 
-  http::AccessPolicy access{.token = {}, .hosts = options_.http_hosts};
+  http::AccessPolicy access{.token = std::move(token), .hosts = options_.http_hosts};
   access.hosts.push_back(host_name());
   access.hosts.push_back(options_.http.host);
   server_.set_access(std::move(access));

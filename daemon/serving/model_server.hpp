@@ -42,8 +42,9 @@ struct LoadedModel {
 class ModelServer final : public http::PredictionBackend {
  public:
   /// Creates a server for `model`, which came from `options.model`, and installs the signal
-  /// handlers. `log` must outlive the server.
-  ModelServer(ServeOptions options, LoadedModel model, Logging& log);
+  /// handlers. `token` is the content of --http-token-file. `log` must outlive the server.
+  ModelServer(ServeOptions options, LoadedModel model, std::optional<std::string> token,
+              Logging& log);
 
   /// Binds the server to --http, and returns its URL. Returns a message for the user on failure.
   [[nodiscard]] std::expected<std::string, std::string> listen();

@@ -229,9 +229,9 @@ ServedModel::Answer ServedModel::predict_json(const http::PredictionQuery& query
     return std::unexpected(valid.error());
   }
 
-  auto input = model_.recipe
-                   ? convert_json_records(std::move(*rows), *converter_, query.with_contributions)
-                   : convert_json_features(*rows, model_.input());
+  auto input = model_.recipe ? convert_json_records(std::move(*rows), *converter_,
+                                                    query.with_contributions, query.audience)
+                             : convert_json_features(*rows, model_.input());
   if (!input) return std::unexpected(input.error());
   if (sgd::has_shifted_probabilities(model_)) {
     input->warnings.emplace_back(sgd::kShiftedProbabilitiesWarning);

@@ -30,10 +30,24 @@ bool matches_bearer_token(std::string_view credential, std::string_view token) {
          CRYPTO_memcmp(credential.data(), token.data(), credential.size()) == 0;
 }
 
+/// Returns true if `request` has one of the headers that proxies add.
+bool is_forwarded(const Request& request) {
+  constexpr std::string_view kProxyHeaders[] = {
+      "Forwarded", "Via", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto", "X-Real-IP"};
+  return std::ranges::any_of(kProxyHeaders,
+                             [&](std::string_view name) { return request.count(name) > 0; });
+}
+
+constexpr std::string_view kWrongTokenMessage = "the bearer token is wrong";
+
+Response make_unauthorized_response(std::string_view detail) {
+  return make_error_response(401, detail)
+      .with_header("WWW-Authenticate", "Bearer realm=\"hogwild\"");
+}
+
 }  // namespace
 
-std::optional<Response> check_host(const Request& request, std::optional<std::string_view> host,
-                                   const AccessPolicy& access) {
+std::optional<Response> check_access_headers(const Request& request) {
   for (const std::string header : {"Host", "Origin", "Authorization"}) {
     if (request.count(header) > 1) {
       return make_error_response(400, "the " + header + " header appears more than once");
@@ -44,7 +58,11 @@ std::optional<Response> check_host(const Request& request, std::optional<std::st
   if (requires_host && request.count("Host") == 0) {
     return make_error_response(400, "the Host header is missing");
   }
+  return std::nullopt;
+}
 
+std::optional<Response> check_host(std::optional<std::string_view> host,
+                                   const AccessPolicy& access) {
   if (!host || is_allowed_http_host(*host, access)) return std::nullopt;
   return make_error_response(
       421, "the host name " + to_printable(*host) + " is not allowed; add it with --http-host");
@@ -68,16 +86,39 @@ std::optional<Response> check_authorization(const Request& request, std::string_
         "this node has no token, so it accepts no changes; start it with --http-token-file FILE");
   }
 
-  // The header has the form "Bearer TOKEN".
-  std::string_view credential = request["Authorization"];
-  const bool is_bearer = ascii_iequal(take_until(credential, ' '), "bearer");
-  if (is_bearer && matches_bearer_token(trim_ascii(credential), *access.token)) return std::nullopt;
+  const Credential credential = verify_credential(request, access);
+  if (credential == Credential::kToken) return std::nullopt;
+  return make_unauthorized_response(
+      credential == Credential::kWrongToken
+          ? kWrongTokenMessage
+          : "this request needs the header Authorization: Bearer TOKEN");
+}
 
-  const std::string_view detail = is_bearer
-                                      ? "the bearer token is wrong"
-                                      : "this request needs the header Authorization: Bearer TOKEN";
-  return make_error_response(401, detail)
-      .with_header("WWW-Authenticate", "Bearer realm=\"hogwild\"");
+Credential verify_credential(const Request& request, const AccessPolicy& access) {
+  // The header has the form "Bearer TOKEN".
+  std::string_view header = request["Authorization"];
+  if (!ascii_iequal(take_until(header, ' '), "bearer")) return Credential::kNone;
+
+  const bool is_right = access.token && matches_bearer_token(trim_ascii(header), *access.token);
+  return is_right ? Credential::kToken : Credential::kWrongToken;
+}
+
+Audience select_audience(const Request& request, Credential credential, bool is_owners_socket) {
+  const bool is_owner = is_owners_socket && !is_forwarded(request);
+  return is_owner || credential == Credential::kToken ? Audience::kTrusted : Audience::kPublic;
+}
+
+Response refuse_row_values(Credential credential, const AccessPolicy& access) {
+  if (access.token && credential == Credential::kWrongToken) {
+    return make_unauthorized_response(kWrongTokenMessage);
+  }
+
+  std::string detail = "this response has values from the training rows; ";
+  if (!access.token) detail += "restart the server with --http-token-file FILE, and then ";
+  return make_unauthorized_response(
+      detail +
+      "send the header Authorization: Bearer TOKEN, or add #token=TOKEN to the address of the web "
+      "page. Only the owner on the same machine needs no token");
 }
 
 }  // namespace hogwild::http

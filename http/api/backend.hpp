@@ -17,10 +17,18 @@ namespace hogwild::http {
 
 /// The rules that decide which HTTP requests a node accepts.
 struct AccessPolicy {
-  /// The bearer token that mutating requests must carry. If unset, they are all rejected.
+  /// The bearer token. It is required for changes, and lets anyone read values from the rows. If
+  /// it is unset, all changes are rejected.
   std::optional<std::string> token;
   /// Host names accepted in the Host header, in addition to `localhost` and any IP address.
   std::vector<std::string> hosts;
+};
+
+/// Who receives a response. This decides whether it may have values from the rows, such as
+/// categories, words, ranges and test labels. The names of columns and classes are not such values.
+enum class Audience {
+  kPublic,   ///< Any client. It receives no values from the rows.
+  kTrusted,  ///< The owner of this process on the same machine, or a client with the token.
 };
 
 /// An error with which a Backend rejects a request. The request has had no effect.
@@ -49,6 +57,7 @@ struct PredictionQuery {
   /// If set, only the given number of most likely classes is returned. Implies
   /// `with_probabilities`.
   std::optional<std::size_t> top{};
+  Audience audience = Audience::kPublic;  ///< Decides whether warnings quote the training data.
 };
 
 /// The result of a Backend call: a value, or the error to send to the client.
@@ -107,7 +116,7 @@ class Backend : public PredictionBackend {
   [[nodiscard]] Backend* as_node() final { return this; }
 
   /// Returns the state of the node, the cluster and the run, for `GET /v1/status`.
-  [[nodiscard]] virtual NodeStatus status() const = 0;
+  [[nodiscard]] virtual NodeStatus status(Audience audience) const = 0;
   /// Returns all known members, including dead ones, for `GET /v1/members`.
   [[nodiscard]] virtual MemberList members() const = 0;
   /// Returns all evaluations of the run, oldest first, for `GET /v1/training/history`.
@@ -120,7 +129,7 @@ class Backend : public PredictionBackend {
   /// Returns the effective settings and their sources, for `GET /v1/config`.
   [[nodiscard]] virtual Config config() const = 0;
   /// Returns the output files of the run, for `GET /v1/report`. Only these can be downloaded.
-  [[nodiscard]] virtual ReportStatus report() const = 0;
+  [[nodiscard]] virtual ReportStatus report(Audience audience) const = 0;
 
   /// Asks the whole cluster to stop the run. `reason` is reported as the run's `stop_reason`.
   virtual ApiResult<void> request_stop(std::string_view reason) = 0;

@@ -26,7 +26,7 @@ constexpr std::string_view kDocumentTemplate = R"({
   "components": {
     "securitySchemes": {"token": {
       "type": "http", "scheme": "bearer",
-      "description": "The token in --http-token-file, or in the generated file whose path is in /v1/config."
+      "description": "The token in --http-token-file, or in the generated file whose path is in /v1/config. Changes need it. So do values from the rows, unless the client is the owner on the same machine."
     }},
     "schemas": {
       "Config": {
@@ -186,6 +186,9 @@ constexpr std::pair<std::string_view, std::string_view> kFieldDescriptions[] = {
     {"positive", "The class that f1 describes; null without f1."},
     {"published_seq", "The sequence number of the last delta that this node published."},
     {"reason", "The cause of the state or the event that this object describes."},
+    {"redacted",
+     "Present if the client is not the owner and has sent no token. The columns then lack their "
+     "categories and means."},
     {"refused_by", "Nodes that report that they reject this node's messages."},
     {"repeated_blocks", "Blocks that were trained on more than once."},
     {"result", "The outcome of the run; null until the run has ended on this node."},
@@ -348,15 +351,15 @@ json::value describe_request_body(const Route& route) {
   // The only other route with a body is /v1/predict. Its text types have an empty schema, because
   // ?from= lets them carry any format, even JSON.
   const json::value any_body = {{"schema", json::object()}};
-  return {{"description",
-           "The rows to predict. Unless the type is JSON or CSV, they are read in the model's own "
-           "format. A body that starts with { or [ is then read as JSON, except by a model for "
-           "text. JSON is answered with JSON, and CSV with CSV."},
-          {"required", true},
-          {"content",
-           {{kJsonType, {{"schema", make_schema_ref("Rows")}}},
-            {"text/csv", any_body},
-            {"text/plain", any_body}}}};
+  return {
+      {"description",
+       "The rows to predict. Unless the type is JSON or CSV, they are read in the model's own "
+       "format, or as JSON if they look like it. JSON is answered with JSON, and CSV with CSV."},
+      {"required", true},
+      {"content",
+       {{kJsonType, {{"schema", make_schema_ref("Rows")}}},
+        {"text/csv", any_body},
+        {"text/plain", any_body}}}};
 }
 
 /// Returns the name that client generators give to the route, such as `get_v1_model_csv`.
@@ -388,7 +391,13 @@ json::object describe_operation(const Route& route) {
        {{"2XX", {{"description", "OK"}, {"content", describe_content(route)}}},
         {"default", error_response}}}};
 
-  if (route.is_mutating()) operation["security"] = {{{"token", json::array()}}};
+  // An empty requirement makes the token optional, since the owner reads without it.
+  const json::object token = {{"token", json::array()}};
+  if (route.is_mutating()) {
+    operation["security"].emplace_array().emplace_back(token);
+  } else if (route.exposure != Exposure::kAnyHost) {
+    operation["security"] = json::array{json::object(), token};
+  }
   if (route.method != "GET" && route.method != "DELETE") {
     operation["requestBody"] = describe_request_body(route);
   }

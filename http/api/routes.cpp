@@ -24,7 +24,9 @@ struct ApiCall {
   RequestTarget target;
   std::string_view argument;  ///< The path segment that matched the pattern's {placeholder}.
   PredictionBackend& backend;
-  bool has_token = false;  ///< True if the request has proven that it knows the token.
+  const AccessPolicy& access;
+  Credential credential = Credential::kNone;
+  Audience audience = Audience::kPublic;
 
   /// Returns the node. REQUIRES: the route is not shared with `hogwild serve`.
   [[nodiscard]] Backend& node() const { return *backend.as_node(); }
@@ -94,8 +96,28 @@ HandlerResult get(const ApiCall& call) {
   return render(call, (call.node().*kRead)());
 }
 
+HandlerResult get_status(const ApiCall& call) {
+  return render(call, call.node().status(call.audience));
+}
+
+HandlerResult get_report(const ApiCall& call) {
+  return render(call, call.node().report(call.audience));
+}
+
+/// Describes the current model, as far as the client may see it.
+ModelSummary describe_model_for_client(const ApiCall& call) {
+  ModelSummary model = call.backend.model_summary();
+  if (call.audience == Audience::kTrusted) return model;
+
+  model.redacted = true;
+  for (InputColumn& column : model.columns) {
+    column = {.name = column.name, .kind = column.kind, .mean = std::nullopt};
+  }
+  return model;
+}
+
 HandlerResult get_model_summary(const ApiCall& call) {
-  return render(call, call.backend.model_summary());
+  return render(call, describe_model_for_client(call));
 }
 
 /// Responds with the checks in the Health member `kChecks`, in the format that Kubernetes uses.
@@ -184,7 +206,7 @@ HandlerResult get_model(const ApiCall& call) {
   constexpr const char* kFileByFormat[] = {"model.liblinear", "weights.csv", "model.bin"};
   const std::string file = kFileByFormat[std::to_underlying(kFormat)];
   // The training state can reveal training rows, so only a client with the token receives it.
-  const bool with_state = kFormat == ModelFormat::kBinary && call.has_token;
+  const bool with_state = kFormat == ModelFormat::kBinary && call.credential == Credential::kToken;
 
   // Skip the export if the client already has this version (304 Not Modified).
   const std::string etag = fmt::format("\"{}-{}{}\"", model_tag, file, with_state ? "-state" : "");
@@ -212,13 +234,21 @@ HandlerResult get_logs(const ApiCall& call) {
 /// Responds with one of the run's output files.
 HandlerResult get_report_file(const ApiCall& call) {
   // The file name is untrusted. To prevent path traversal, serve only files that the report lists.
-  const ReportStatus report = call.node().report();
+  const ReportStatus report = call.node().report(call.audience);
   if (std::ranges::count(report.files, call.argument, &ReportFile::name) == 0) {
     return make_error_response(404, "the run has no such file; /v1/report lists its files");
   }
 
+  const bool is_public_file =
+      call.argument.ends_with("_stats.csv") || call.argument.ends_with("_logs.txt");
+  if (!is_public_file && call.audience != Audience::kTrusted) {
+    return refuse_row_values(call.credential, call.access);
+  }
+
   // The model on disk may hold the training state. Without the token, export a model that has none.
-  if (call.argument == "model.bin" && !call.has_token) return get_model<ModelFormat::kBinary>(call);
+  if (call.argument == "model.bin" && call.credential != Credential::kToken) {
+    return get_model<ModelFormat::kBinary>(call);
+  }
 
   const std::string_view type = guess_content_type(call.argument);
   Response response(200, type, std::filesystem::path(report.directory.value()) / call.argument);
@@ -231,7 +261,7 @@ HandlerResult get_report_file(const ApiCall& call) {
       "frame-ancestors 'none'");
 }
 
-HandlerResult get_events(const ApiCall&) { return EventStream{}; }
+HandlerResult get_events(const ApiCall& call) { return EventStream{call.audience}; }
 
 /// Returns the format that ?from= names, or else the Content-Type. Returns std::nullopt if ?from=
 /// is invalid, or if the request names no format.
@@ -290,7 +320,8 @@ HandlerResult post_predict(const ApiCall& call) {
                                          .from = from,
                                          .with_probabilities = *probabilities || top.has_value(),
                                          .with_contributions = *contributions,
-                                         .top = top});
+                                         .top = top,
+                                         .audience = call.audience});
 }
 
 /// Responds with the embedded file `name` of the web page, compressed if the client accepts gzip.
@@ -356,20 +387,22 @@ HandlerResult get_index(const ApiCall& call);
 HandlerResult get_openapi(const ApiCall& call);
 
 constexpr bool kShared = true;
+constexpr bool kNodeOnly = false;
 
 // clang-format off
 constexpr Route kRoutes[] = {
     {"GET", "/", "a short status, or a web page for browsers", {}, get_index, "text/*", kShared},
     {"GET", "/assets/{file}", "assets of the web page", {}, get_asset, "*/*", kShared},
     {"GET", "/livez", "200 while the process is healthy; ?verbose",
-     {"verbose"}, get_health<&Health::live>, "text/plain", kShared},
+     {"verbose"}, get_health<&Health::live>, "text/plain", kShared, Exposure::kAnyHost},
     {"GET", "/readyz", "200 while it is ready for work; ?verbose",
-     {"verbose"}, get_health<&Health::ready>, "text/plain", kShared},
+     {"verbose"}, get_health<&Health::ready>, "text/plain", kShared, Exposure::kAnyHost},
     {"GET", "/startupz", "200 once it has started; ?verbose",
-     {"verbose"}, get_health<&Health::startup>, "text/plain", kShared},
-    {"GET", "/metrics", "metrics for Prometheus", {}, get_metrics, "text/plain", kShared},
+     {"verbose"}, get_health<&Health::startup>, "text/plain", kShared, Exposure::kAnyHost},
+    {"GET", "/metrics", "metrics for Prometheus",
+     {}, get_metrics, "text/plain", kShared, Exposure::kAnyHost},
     {"GET", "/v1/status", "node, cluster, training, network; ?format=text",
-     {"format"}, get<&Backend::status>, "Status"},
+     {"format"}, get_status, "Status"},
     {"GET", "/v1/members", "cluster members; ?state=alive|suspect|dead|left",
      {"format", "state"}, get_members, "Members"},
     {"GET", "/v1/training/history", "evaluations; ?format=csv&since=",
@@ -379,16 +412,17 @@ constexpr Route kRoutes[] = {
     {"GET", "/v1/model", "the current model: digest, classes and input columns",
      {"format"}, get_model_summary, "Model", kShared},
     {"GET", "/v1/model.liblinear", "the model in LIBLINEAR's format",
-     {}, get_model<ModelFormat::kLiblinear>, "text/plain"},
-    {"GET", "/v1/model.csv", "the table of weights", {}, get_model<ModelFormat::kCsv>, "text/csv", kShared},
+     {}, get_model<ModelFormat::kLiblinear>, "text/plain", kNodeOnly, Exposure::kTrusted},
+    {"GET", "/v1/model.csv", "the table of weights",
+     {}, get_model<ModelFormat::kCsv>, "text/csv", kShared, Exposure::kTrusted},
     {"GET", "/v1/model.bin", "the model; with the token, also its training state",
-     {}, get_model<ModelFormat::kBinary>, kBinaryType},
+     {}, get_model<ModelFormat::kBinary>, kBinaryType, kNodeOnly, Exposure::kTrusted},
     {"GET", "/v1/logs", "latest log lines; ?level=&limit=&since=",
      {"format", "level", "limit", "since"}, get_logs, "Logs"},
     {"GET", "/v1/events", "live events, as Server-Sent Events",
      {}, get_events, "text/event-stream"},
     {"GET", "/v1/report", "the output files of the run and their links",
-     {"format"}, get<&Backend::report>, "Report"},
+     {"format"}, get_report, "Report"},
     {"GET", "/v1/report/{file}", "download an output file", {}, get_report_file, "*/*"},
     {"GET", "/v1/config", "all settings", {"format"}, get<&Backend::config>, "Config"},
     {"GET", "/v1/openapi.json", "this API as an OpenAPI document", {}, get_openapi, kJsonType, kShared},
@@ -414,13 +448,13 @@ std::vector<Route> list_routes(PredictionBackend& backend) {
 /// Returns the text of `GET /`.
 std::string format_index(const ApiCall& call) {
   if (const Backend* node = call.backend.as_node()) {
-    return format_status_summary(node->status(), /*scheme=*/"") +
+    return format_status_summary(node->status(call.audience), /*scheme=*/"") +
            "\nSee also /v1/status, /v1/members and /metrics. /v1/openapi.json lists all paths.\n";
   }
 
   const std::string url =
       (call.backend.uses_tls() ? "https://" : "http://") + std::string(call.request["Host"]);
-  std::string text = format_server_greeting(call.backend.model_summary(), url) + '\n';
+  std::string text = format_server_greeting(describe_model_for_client(call), url) + '\n';
   for (const Route& each : list_routes(call.backend)) {
     text += fmt::format("{:6}{:18}{}\n", each.method, each.pattern, each.summary);
   }
@@ -585,18 +619,16 @@ std::optional<Response> check_route_method(const Route& route, const Request& re
 /// Returns true if `call` downloads model.bin with a bearer token, to get the training state too.
 ///
 /// The token is optional there, but a wrong token must be an error rather than silently yield a
-/// model without the state. Other reads ignore Authorization, because a proxy may set that header.
+/// model without the state. Other reads ignore a wrong token, because a proxy may set the header.
 bool offers_token_for_model(const ApiCall& call) {
-  constexpr std::string_view kScheme = "bearer ";
-  return call.target.path.ends_with("/model.bin") &&
-         ascii_iequal(call.request["Authorization"].substr(0, kScheme.size()), kScheme);
+  return call.target.path.ends_with("/model.bin") && call.credential != Credential::kNone;
 }
 
 }  // namespace
 
 // Checks `request` and calls its handler. The result includes the route's pattern, for the metrics.
 RouteResult route_request(const Request& request, const AccessPolicy& access,
-                          PredictionBackend& backend) {
+                          PredictionBackend& backend, bool is_owners_socket) {
   auto target = parse_target(request.target());
   if (!target) {
     return {
@@ -604,29 +636,41 @@ RouteResult route_request(const Request& request, const AccessPolicy& access,
         make_error_response(400, "the request target must be a path with valid percent-encoding")};
   }
 
-  // A host in the request target takes priority over the Host header (RFC 9112, 3.2.2).
-  std::optional<std::string_view> host = target->authority;
-  if (!host && request.count("Host") > 0) host = request["Host"];
-  if (auto error = check_host(request, host, access)) return {kUnmatchedRoute, std::move(*error)};
+  if (auto error = check_access_headers(request)) return {kUnmatchedRoute, std::move(*error)};
 
   target->path = resolve_path_alias(target->path);
   const Route* const route = find_route(target->path);
+
+  // A host in the request target takes priority over the Host header (RFC 9112, 3.2.2).
+  std::optional<std::string_view> host = target->authority;
+  if (!host && request.count("Host") > 0) host = request["Host"];
+  if (route == nullptr || route->exposure != Exposure::kAnyHost) {
+    if (auto error = check_host(host, access)) return {kUnmatchedRoute, std::move(*error)};
+  }
+
   if (route == nullptr || !supports_route(backend, *route)) {
     return {kUnmatchedRoute, make_unknown_path_response(target->path, backend)};
   }
   if (auto error = check_route_method(*route, request)) return {route->pattern, std::move(*error)};
 
+  const Credential credential = verify_credential(request, access);
   ApiCall call{.request = request,
                .target = *target,
                .argument = *match_pattern(route->pattern, target->path),
-               .backend = backend};
+               .backend = backend,
+               .access = access,
+               .credential = credential,
+               .audience = select_audience(request, credential, is_owners_socket)};
+  if (route->exposure == Exposure::kTrusted && call.audience != Audience::kTrusted) {
+    return {route->pattern, refuse_row_values(credential, access)};
+  }
+
   // A change needs the token. For a download of the model, the token is optional, and adds the
   // training state to the file.
   if (route->is_mutating() || offers_token_for_model(call)) {
     if (auto error = check_authorization(request, host.value_or(""), access)) {
       return {route->pattern, std::move(*error)};
     }
-    call.has_token = true;
   }
   if (auto error = check_and_merge_parameters(*route, call)) {
     return {route->pattern, std::move(*error)};

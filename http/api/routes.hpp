@@ -3,10 +3,11 @@
 // http/api: the HTTP API of a node, as a function from a request to a response. It does no I/O.
 //
 // The server passes each parsed request to route_request(), which
-//   1. checks the Host header, to prevent DNS rebinding (access.hpp),
-//   2. finds the Route for the path and the method (routes.cpp),
+//   1. finds the Route for the path and the method (routes.cpp),
+//   2. checks the Host header, to prevent DNS rebinding (access.hpp),
 //   3. checks the Origin header and the bearer token if the route changes state,
-//   4. rejects unknown parameters, and calls the route's handler.
+//   4. selects the Audience, which decides whether the client receives values from the rows,
+//   5. rejects unknown parameters, and calls the route's handler.
 //
 // `hogwild serve` implements only PredictionBackend, and has only the routes that need no node.
 //
@@ -31,7 +32,9 @@
 namespace hogwild::http {
 
 /// A handler result that tells the server to stream Server-Sent Events on this connection.
-struct EventStream {};
+struct EventStream {
+  Audience audience = Audience::kPublic;
+};
 /// A callback that delivers the response to a deferred request. Call it once, from any thread.
 using ResponseCallback = std::move_only_function<void(Response)>;
 /// A function that starts the work for a slow request. It passes the response to its callback,
@@ -52,16 +55,24 @@ struct RouteResult {
 
 /// Validates `request`, authorizes it against the token and host names in `access`, and calls the
 /// handler of its route, which queries or controls the node through `backend`. Performs no I/O. An
-/// invalid request results in an error response.
+/// invalid request results in an error response. `is_owners_socket` is true if the owner of this
+/// process has opened the connection.
 ///
 /// Unless `backend` is a node, only the shared routes exist.
 ///
 /// HEAD is handled like GET, and the server drops the body. `backend` must outlive a returned
 /// DeferredResponse.
 [[nodiscard]] RouteResult route_request(const Request& request, const AccessPolicy& access,
-                                        PredictionBackend& backend);
+                                        PredictionBackend& backend, bool is_owners_socket = false);
 
 struct ApiCall;
+
+/// Which clients a route answers.
+enum class Exposure {
+  kAnyHost,  ///< Everyone, under any host name, because monitors use names that nobody configures.
+  kPublic,   ///< Everyone. The handler leaves out what the client's Audience may not see.
+  kTrusted,  ///< Only Audience::kTrusted, because the whole response is made of the rows.
+};
 
 /// An entry of the route table: an HTTP method, a path pattern and their handler.
 struct Route {
@@ -75,6 +86,7 @@ struct Route {
   std::string_view response_type = {};
   /// True if `hogwild serve` has the route too. Its handler then must not need a node.
   bool is_shared = false;
+  Exposure exposure = Exposure::kPublic;
 
   /// Returns true if the route changes state. Such a route requires the bearer token, and also
   /// accepts its parameters in a JSON body.

@@ -50,9 +50,13 @@ bool EventReader::read(std::string_view chunk, const Handler& handle) {
   return pending_.size() <= kMaxEventBytes;
 }
 
-void EventLog::publish(std::string_view type, std::string_view data) {
+void EventLog::publish(std::string_view type, std::string_view data,
+                       std::optional<std::string_view> trusted_data) {
   ++newest_;
-  events_.push_back(fmt::format("id: {}{}\n{}", prefix_, newest_, format_event(type, data)));
+  const auto format_with_id = [&](std::string_view payload) {
+    return fmt::format("id: {}{}\n{}", prefix_, newest_, format_event(type, payload));
+  };
+  events_.push_back({format_with_id(data), trusted_data.transform(format_with_id)});
   if (events_.size() > kMaxEvents) events_.pop_front();
 }
 
@@ -63,14 +67,14 @@ std::uint64_t EventLog::find_resume_position(std::string_view last_event_id) con
   return number.value_or(newest_) + 1;
 }
 
-std::string EventLog::read_next(std::uint64_t& position) const {
+std::string EventLog::read_next(std::uint64_t& position, Audience audience) const {
   const std::uint64_t oldest = newest_ + 1 - events_.size();
   position = std::max(position, oldest);
   if (position > newest_) return "";
 
-  const std::string& event = events_[position - oldest];
+  const Event& event = events_[position - oldest];
   ++position;
-  return event;
+  return audience == Audience::kTrusted ? event.trusted_text.value_or(event.text) : event.text;
 }
 
 }  // namespace hogwild::http

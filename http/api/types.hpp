@@ -421,11 +421,13 @@ struct ModelSummary {
   std::optional<std::string> input_format{};  ///< "csv", "text" or "svmlight".
   std::optional<std::string> label_column{};
   std::vector<InputColumn> columns{};  ///< The keys of a JSON row. Empty for svmlight.
+  /// Present if the client may not see values from the rows, so `columns` has only names and kinds.
+  Omissible<bool> redacted{};
 };
 BOOST_DESCRIBE_STRUCT(ModelSummary, (),
                       (state_digest, updates, features, nonzero_weights, norm, file, digest, rows,
                        loaded_at, reload_error, task, loss, link, classes, positive_class,
-                       has_probabilities, threshold, input_format, label_column, columns))
+                       has_probabilities, threshold, input_format, label_column, columns, redacted))
 
 /// One line of the node's log: an entry of `GET /v1/logs`.
 struct LogLine {

@@ -15,6 +15,7 @@
 //
 // These belong only to the page:
 //
+//   token.js             the token in the link, and downloads with it
 //   members.js           the table of nodes
 //   predict_form.js      the form that tries the model
 //   status.js            converts the responses of the API, and calls all of the above
@@ -49,7 +50,8 @@ let failedPolls = 0; // The number of failed polls since then.
 
 /// Sends a GET request. Throws on a timeout or an error status.
 async function request(path) {
-  const response = await fetch(path, { headers: { Accept: "application/json" }, signal: AbortSignal.timeout(5000) });
+  const headers = { Accept: "application/json", ...tokenHeaders };
+  const response = await fetch(path, { headers, signal: AbortSignal.timeout(5000) });
   if (!response.ok) throw new Error(`${path}: ${response.status}`);
   latest.nowMs = Date.parse(response.headers.get("Date")) || Date.now();
   return response;
@@ -74,7 +76,7 @@ async function fetchLatest() {
   const known = stage === loadedStage ? latest.history : [];
   if (stage !== loadedStage) {
     [latest.model, latest.report] = await Promise.all(["v1/model", "v1/report"].map(fetchJson));
-    const hasReport = status.node.state === "finished" &&
+    const hasReport = status.node.state === "finished" && !latest.model.redacted &&
       latest.report.files.some(({ name }) => name === "report.json");
     latest.finalReport = hasReport ? await fetchJson("v1/report/report.json") : null;
   }
@@ -147,6 +149,7 @@ async function refresh() {
 
   lastResponseMs = Date.now();
   failedPolls = 0;
+  renderTokenNote(latest.model);
   if (isServer()) {
     renderServer(latest.model);
   } else {

@@ -87,7 +87,7 @@ function readRow() {
 async function requestPrediction(row) {
   const options = {
     method: "POST",
-    headers: { "Content-Type": "application/json" },
+    headers: { "Content-Type": "application/json", ...tokenHeaders },
     body: JSON.stringify([row]),
     signal: AbortSignal.timeout(30000),
   };

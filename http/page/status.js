@@ -8,6 +8,15 @@ function setHeadline(headline, origin) {
   document.title = joinFacts([headline, origin]);
 }
 
+/// Says how to pass the token, if the server has left values out of `model`, as in GET /v1/model.
+function renderTokenNote(model) {
+  const advice = pageToken === null
+    ? "To see them, add #token=TOKEN to the address of this page."
+    : "The token in the link is wrong.";
+  const note = `Values from the rows, such as categories and words, are shown only with the token. ${advice}`;
+  setContent($("token-note"), model.redacted && note);
+}
+
 // ---- A node
 
 function formatOutcome(result) {
@@ -144,9 +153,9 @@ function renderProgress({ node, training }, seconds) {
 }
 
 /// Offers the downloads of a finished run, and prepares the note that appears once the node has exited.
-function renderResultFiles({ files, directory }, isFinished) {
+function renderResultFiles({ files, directory }, canDownload) {
   const hasReport = files.some(({ name }) => name === "report.html");
-  $("downloads").hidden = !hasReport || !isFinished;
+  $("downloads").hidden = !hasReport || !canDownload;
 
   const whereabouts = directory ? ` Its model and its report are in ${directory}.` : "";
   setContent($("exit-note"), `The run is over, and this node has exited.${whereabouts}`);
@@ -170,7 +179,7 @@ function renderNode({ status, members, history, timeline, model, report, finalRe
   setHeadline(formatHeadline(status), `${node.name} in cluster ${cluster.name}`);
   setContent($("about"), hasRun && describeRun(facts));
   renderProgress(status, summary.seconds);
-  renderResultFiles(report, summary.isFinished);
+  renderResultFiles(report, summary.isFinished && !model.redacted);
   renderJoinCommand(node, members.members);
 
   // The run and the cluster.

@@ -20,6 +20,7 @@
 #include "http/connection.hpp"
 #include "http/resolver.hpp"
 #include "http/server/connection_limiter.hpp"
+#include "http/server/socket_owner.hpp"
 #include "http/util/json.hpp"
 
 namespace hogwild::http {
@@ -257,7 +258,7 @@ class Server::Session {
       }
       count_request(request, routed);
       if (response == nullptr) {
-        co_await stream_events(request);
+        co_await stream_events(request, std::get<EventStream>(routed.result).audience);
         co_return;
       }
 
@@ -387,7 +388,8 @@ class Server::Session {
   /// Routes `request` and waits for any deferred work. The result is never a DeferredResponse.
   asio::awaitable<RouteResult> dispatch(const Request& request) {
     try {
-      RouteResult routed = route_request(request, server_->access, *server_->backend);
+      RouteResult routed =
+          route_request(request, server_->access, *server_->backend, is_owners_socket_);
 
       if (auto* const deferred = std::get_if<DeferredResponse>(&routed.result)) {
         routed.result = co_await wait_for(std::move(*deferred));
@@ -473,13 +475,13 @@ class Server::Session {
   }
 
   /// Returns an event with the node's current status, and schedules the following status event.
-  std::string next_status_event() {
+  std::string next_status_event(Audience audience) {
     slot_.status_timer.expires_after(options().status_interval);
-    return format_event("status", format_json(server_->backend->as_node()->status()));
+    return format_event("status", format_json(server_->backend->as_node()->status(audience)));
   }
 
   /// Streams published events and a periodic status event until either side closes the connection.
-  asio::awaitable<void> stream_events(const Request& request) {
+  asio::awaitable<void> stream_events(const Request& request, Audience audience) {
     Response response(200, "text/event-stream; charset=utf-8", {});
     response.set("X-Accel-Buffering", "no");  // Tells nginx not to buffer the stream.
     const std::string head = format_response_head(response, /*keep_alive=*/false);
@@ -490,14 +492,16 @@ class Server::Session {
 
     // Begin with the current status. "retry" tells a browser to reconnect after 2000 ms.
     std::uint64_t position = server_->events.find_resume_position(request["Last-Event-ID"]);
-    std::string text = "retry: 2000\n\n" + next_status_event();
+    std::string text = "retry: 2000\n\n" + next_status_event(audience);
     if (!co_await write(head, text)) co_return;
 
     // Published events take priority over the status. With nothing to send, sleep until the next
     // status is due, or until Server::publish() cancels the timer.
     while (!is_server_gone() && slot_.is_open()) {
-      text = server_->events.read_next(position);
-      if (text.empty() && Clock::now() >= slot_.status_timer.expiry()) text = next_status_event();
+      text = server_->events.read_next(position, audience);
+      if (text.empty() && Clock::now() >= slot_.status_timer.expiry()) {
+        text = next_status_event(audience);
+      }
 
       if (!text.empty()) {
         if (!co_await write(text)) co_return;
@@ -528,6 +532,7 @@ class Server::Session {
   Connection& connection_ = slot_.connection;
   /// The time that this connection spent in the listen queue. It counts only for the first request.
   std::chrono::milliseconds queue_time_ = measure_queue_time(connection_.socket());
+  const bool is_owners_socket_ = is_connected_to_owner(connection_.socket());
 };
 
 std::size_t claim_connections(std::size_t wanted, std::size_t other_files) {
@@ -605,8 +610,9 @@ void Server::serve(int descriptor) {
 
 const ServerMetrics& Server::metrics() const { return shared_->metrics; }
 
-void Server::publish(std::string_view type, std::string_view data) {
-  shared_->events.publish(type, data);
+void Server::publish(std::string_view type, std::string_view data,
+                     std::optional<std::string_view> trusted_data) {
+  shared_->events.publish(type, data, trusted_data);
   for (ClientSlot* const slot : shared_->limiter.slots()) slot->wake();
 }
 

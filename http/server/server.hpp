@@ -26,6 +26,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <tuple>
@@ -113,8 +114,10 @@ class Server {
 
   [[nodiscard]] const ServerMetrics& metrics() const;
   /// Sends a Server-Sent Event with the name `type` and the payload `data` to all clients of
-  /// /v1/events. REQUIRES: `data` contains no newline.
-  void publish(std::string_view type, std::string_view data);
+  /// /v1/events. Values from the rows may be only in `trusted_data`, which replaces `data` for
+  /// trusted clients. REQUIRES: neither contains a newline.
+  void publish(std::string_view type, std::string_view data,
+               std::optional<std::string_view> trusted_data = std::nullopt);
   /// Replaces the bearer token and the allowed host names, for all later requests.
   void set_access(AccessPolicy access);
   /// Loads or reloads the TLS certificate and key for new connections. On error, returns a message

@@ -14,7 +14,7 @@ namespace hogwild::http {
 class FakeBackend : public Backend {
  public:
   bool uses_tls() const override { return false; }
-  NodeStatus status() const override { return status_value; }
+  NodeStatus status(Audience) const override { return status_value; }
   MemberList members() const override { return members_value; }
   History history() const override { return {history_value}; }
   Timeline timeline() const override { return timeline_value; }
@@ -27,7 +27,7 @@ class FakeBackend : public Backend {
     return {logs_value};
   }
   Config config() const override { return config_value; }
-  ReportStatus report() const override { return report_value; }
+  ReportStatus report(Audience) const override { return report_value; }
   void warn_of_overload(std::string_view) override { ++overload_warnings; }
 
   void export_model(ModelFormat format, ExportCallback completion) override {

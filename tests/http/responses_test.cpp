@@ -121,7 +121,8 @@ void fill_with_edge_cases(FakeBackend& node) {
 
 std::string fetch_body(FakeBackend& node, const std::string& target) {
   const Request request(boost::beast::http::verb::get, target, 10);
-  const auto response = std::get<Response>(route_request(request, {}, node).result);
+  const auto response =
+      std::get<Response>(route_request(request, {}, node, /*is_owners_socket=*/true).result);
   BOOST_TEST(response.result_int() == 200U, target);
   return std::get<std::string>(response.body);
 }
@@ -183,7 +184,7 @@ BOOST_AUTO_TEST_CASE(json_round_trips_through_from_json) {
     BOOST_TEST(format_json(from_json<Value>(parse_json(format_json(value)))) == format_json(value));
     BOOST_TEST(format_json_value(to_json(value)) == format_json(value));
   };
-  check(FinishedEvent{node.status(), node.report()});
+  check(FinishedEvent{node.status_value, node.report_value});
   check(node.members());
   check(node.history());
   check(node.config());

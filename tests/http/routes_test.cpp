@@ -39,7 +39,7 @@ struct Node : FakeBackend {
     }
     request.body() = text;
     calls.clear();
-    auto [pattern, result] = route_request(request, access, *this);
+    auto [pattern, result] = route_request(request, access, *this, is_owners_socket);
     Response response(200, "text/event-stream", {});
     if (auto* immediate = std::get_if<Response>(&result)) response = *immediate;
     if (auto* deferred = std::get_if<DeferredResponse>(&result)) {
@@ -78,6 +78,7 @@ struct Node : FakeBackend {
   }
 
   AccessPolicy access{"t", {}};
+  bool is_owners_socket = true;
 };
 
 const Texts kTables{"/v1/status", "/v1/members", "/v1/training/history", "/v1/model", "/v1/logs",
@@ -336,20 +337,57 @@ BOOST_AUTO_TEST_CASE(members_and_history_are_filtered) {
 
 BOOST_AUTO_TEST_CASE(host_header_must_appear_once_and_name_this_node) {
   access.hosts = {"node-1", "Host.Example"};
-  check_all(200, "GET /livez\nHost: ",
+  check_all(200, "GET /status\nHost: ",
             {"localhost", "LOCALHOST:80", "localhost.", "localhost.:80", "127.0.0.1", "10.1.2.3:80",
              "[::1]", "[2001:db8::1]:80", "NODE-1:7421", "host.example."});
   check_all(
-      421, "GET /livez\nHost: ",
+      421, "GET /status\nHost: ",
       {"", ":80", "node-2", "evil.example:7421", "localhost.evil.example", "127.0.0.1.evil", "[::1",
        "::1]", "[]", "[127.0.0.1]", "localhost:80:80", "localhost:x", "localhost,evil", "1.2.3",
        "127.0.0.1@evil", "[::1]evil", "[::1]evil:80", "localhost evil", "999.1.1.1"});
-  check_all(400, "GET /livez\n", {"-Host", "Host: localhost\nhost: localhost"});
-  BOOST_TEST(std::stoi(send_request("GET /livez\n-Host", 10)) == 200);
-  BOOST_TEST(std::stoi(send_request("GET /livez\nHost: evil.example", 10)) == 421);
+  check_all(400, "GET /status\n", {"-Host", "Host: localhost\nhost: localhost"});
+  BOOST_TEST(std::stoi(send_request("GET /status\n-Host", 10)) == 200);
+  BOOST_TEST(std::stoi(send_request("GET /status\nHost: evil.example", 10)) == 421);
   // RFC 9112, 3.2.2: the host in the target overrides the Host header.
-  check("GET http://evil.example/livez", 421);
-  check("GET http://localhost/livez\nHost: evil.example", 200);
+  check("GET http://evil.example/status", 421);
+  check("GET http://localhost/status\nHost: evil.example", 200);
+}
+
+BOOST_AUTO_TEST_CASE(only_health_checks_and_metrics_answer_under_any_host_name) {
+  const std::string other_host = "\nHost: scorer:8080";
+  for (const char* path : {"/livez", "/readyz", "/startupz", "/healthz", "/metrics"}) {
+    check("GET " + (path + other_host), 200);
+  }
+  for (const char* path : {"/", "/v1/model", "/v1/model.csv", "/v1/report/report.json", "/none"}) {
+    check("GET " + (path + other_host), 421);
+  }
+}
+
+BOOST_AUTO_TEST_CASE(values_from_the_rows_need_the_owner_without_a_proxy_or_the_token) {
+  model_value.columns = {{"city", "categorical", {}, "Ulm", {"Ulm"}}};
+  const auto expect = [&](const std::string& headers, bool is_trusted) {
+    for (const char* path : {"model.bin", "model.csv", "model.liblinear", "report/model.bin",
+                             "report/report.json", "report/report.html", "report/a.txt"}) {
+      check("GET /v1/" + (path + headers), is_trusted ? 200 : 401);
+    }
+    check("GET /v1/report/val_stats.csv" + headers, 200);
+    check("GET /v1/model" + headers, 200, {"city", is_trusted ? "Ulm" : R"("redacted":true)"});
+    BOOST_TEST(send_request("GET /v1/model" + headers).contains("Ulm") == is_trusted);
+  };
+
+  expect("\n-Authorization", true);
+  expect("\nAuthorization: Basic YTpi", true);
+  for (const std::string header : {"Forwarded", "x-forwarded-for", "X-Real-IP", "Via"}) {
+    expect("\n-Authorization\n" + header + ": 127.0.0.1", false);
+    expect("\n" + header + ": 127.0.0.1", true);
+  }
+
+  is_owners_socket = false;
+  expect("\n-Authorization", false);
+  expect("\nAuthorization: Bearer x", false);
+  expect("\nAuthorization: Bearer t", true);
+  access.token.reset();
+  expect("\nAuthorization: Bearer", false);
 }
 
 BOOST_AUTO_TEST_CASE(mutating_requests_need_the_token_and_the_same_origin) {

@@ -80,8 +80,7 @@ void NodeBackend::close() {
   server_.drain(std::chrono::seconds(1), [this] { context_.io.stop(); });
 }
 
-// Gives the HTTP server the bearer token for requests that change state, and the names that it
-// accepts in the Host header.
+// Gives the HTTP server the bearer token, and the names that it accepts in the Host header.
 void NodeBackend::configure_access() {
   NodeOptions& options = context_.options;
 
@@ -93,17 +92,13 @@ void NodeBackend::configure_access() {
     }
   }
 
-  http::AccessPolicy access{.token = {}, .hosts = options.http_hosts};
+  const auto token = read_token_option(options.http_token_file);
+  if (!token) throw std::runtime_error(token.error());
+
+  http::AccessPolicy access{.token = *token, .hosts = options.http_hosts};
   access.hosts.push_back(options.name);
   access.hosts.push_back(options.http.host);
   if (options.advertise) access.hosts.push_back(options.advertise->host);
-
-  const auto& file = options.http_token_file;
-  if (!file.empty()) access.token = read_token(file);
-  if (!file.empty() && !access.token) {
-    throw std::runtime_error("--http-token-file " + file.string() +
-                             ": cannot read a token from its first line");
-  }
   server_.set_access(std::move(access));
 }
 
@@ -140,16 +135,30 @@ http::Config NodeBackend::config() const {
   return make_config_response(context_.options, values, has_run);
 }
 
-http::ReportStatus NodeBackend::report() const {
+NodeReport NodeBackend::build_report_for(http::Audience audience) const {
+  NodeReport report = services_.results.build_short_report();
+  if (audience == http::Audience::kTrusted) return report;
+
+  // Keep the names of the classes and the columns. An effect with a label is a category or a word.
+  DataNames names{.classes = report.data->classes, .leak_warning = report.data->leak_warning};
+  for (const http::FeatureEffect& effect : report.data->effects) {
+    if (effect.label.empty()) names.effects.push_back(effect);
+  }
+  report.data = std::move(names);
+  return report;
+}
+
+http::ReportStatus NodeBackend::report(http::Audience audience) const {
+  const NodeReport result = build_report_for(audience);
   http::ReportStatus report;
   report.complete = services_.results.stage() == RunResults::Stage::kComplete;
-  report.effects = services_.results.effects();
+  report.effects = result.data->effects;
   report.upload = services_.results.upload_status();
   if (const auto& id = services_.results.uploader_id()) {
     report.uploader = membership::to_string(*id);
   }
 
-  const std::string details = format_details(services_.results.build_short_report());
+  const std::string details = format_details(result);
   for (std::string_view rest = details; !rest.empty();) {
     report.details.emplace_back(http::take_until(rest, '\n'));
   }
@@ -283,9 +292,12 @@ void NodeBackend::publish_evaluations() {
 
 void NodeBackend::publish_result() {
   publish_evaluations();
-  const http::FinishedEvent end{status(), report()};
+  using enum http::Audience;
+  const http::FinishedEvent end{status(kPublic), report(kPublic)};
+  const http::FinishedEvent trusted_end{status(kTrusted), report(kTrusted)};
   if (end.report.complete) finished_at_ = Clock::now();
-  server_.publish(end.report.complete ? "finished" : "uploading", format_json(end));
+  server_.publish(end.report.complete ? "finished" : "uploading", format_json(end),
+                  format_json(trusted_end));
 }
 
 void NodeBackend::publish_coordinator() {

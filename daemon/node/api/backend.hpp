@@ -96,7 +96,7 @@ class NodeBackend final : public http::Backend {
   /// Returns true if the node has a certificate for HTTPS.
   [[nodiscard]] bool uses_tls() const override { return !context_.options.http_cert.empty(); }
   /// Returns the state of the node, the cluster and the run, for `GET /v1/status`.
-  [[nodiscard]] http::NodeStatus status() const override;
+  [[nodiscard]] http::NodeStatus status(http::Audience audience) const override;
   /// Returns all known members, including dead ones, for `GET /v1/members`.
   [[nodiscard]] http::MemberList members() const override;
   /// Returns all evaluations of the run, oldest first.
@@ -114,7 +114,7 @@ class NodeBackend final : public http::Backend {
   /// Returns the effective settings and their sources.
   [[nodiscard]] http::Config config() const override;
   /// Returns the output files of the run and the state of their upload.
-  [[nodiscard]] http::ReportStatus report() const override;
+  [[nodiscard]] http::ReportStatus report(http::Audience audience) const override;
   /// Serializes the current model in `format`, and passes the bytes or an error to `completion`,
   /// possibly on another thread.
   void export_model(http::ModelFormat format, http::ExportCallback completion) override;
@@ -148,6 +148,9 @@ class NodeBackend final : public http::Backend {
   void with_model(std::move_only_function<void(ModelSource)> use);
   /// Returns the input and the output of the run's model. REQUIRES: there is a run.
   [[nodiscard]] http::ModelSummary describe_model_interface() const;
+
+  /// Returns the short report of the run, without the features that `audience` may not see.
+  [[nodiscard]] NodeReport build_report_for(http::Audience audience) const;
 
   // Downloads of the model (backend.cpp).
   void start_next_export();

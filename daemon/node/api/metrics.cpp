@@ -135,7 +135,7 @@ void NodeBackend::add_quality_metrics(const http::TrainingInfo& info,
   out.gauge("hogwild_r2", "Latest coefficient of determination of a regression.")
       .sample(info.test_r2, {{"set", "test"}});
 
-  const auto result = status().result;
+  const auto result = status(http::Audience::kPublic).result;
   out.gauge("hogwild_mae", "Mean absolute error of the final regression model.");
   if (result && result->metrics) out.sample(result->metrics->mae, {{"set", "test"}});
 

@@ -271,7 +271,7 @@ http::NodeInfo NodeBackend::node_info() const {
   return info;
 }
 
-http::NodeStatus NodeBackend::status() const {
+http::NodeStatus NodeBackend::status(http::Audience audience) const {
   const NodeCore& core = *context_.core;
   const sgd::Run& run = core.run();
   http::NodeStatus status;
@@ -301,7 +301,7 @@ http::NodeStatus NodeBackend::status() const {
   if (!run.outcome()) return status;
 
   // The run has ended. The status is polled often, so it omits the large tables of the result.
-  const NodeReport report = services_.results.build_short_report();
+  const NodeReport report = build_report_for(audience);
   status.summary = summarize_result(report, services_.results.paths());
   status.result = report.result;
   if (auto& metrics = status.result->metrics) {

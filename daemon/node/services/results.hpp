@@ -66,10 +66,6 @@ class RunResults {
   [[nodiscard]] const std::optional<std::string>& full_disk_error() const {
     return full_disk_error_;
   }
-  /// Returns the model's most important features. Empty until the model is exported.
-  [[nodiscard]] const std::vector<http::FeatureEffect>& effects() const {
-    return saved_.names.effects;
-  }
   /// Returns the member that uploads its files, if the run has ended and there is such a member.
   [[nodiscard]] const std::optional<membership::NodeId>& uploader_id() const {
     return uploader_id_;

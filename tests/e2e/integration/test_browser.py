@@ -303,6 +303,53 @@ def test_the_form_of_a_server_predicts_a_row(swarm, browser):
     assert_no_errors_or_external_requests(page, url)
 
 
+def open_through_proxy(browser, url):
+    """Opens `url` with the header that a proxy adds, so that the node does not take the browser for its owner."""
+    context = new_context(browser)
+    context.set_extra_http_headers({"X-Forwarded-For": "192.0.2.1"})
+    return open_tab(browser, url, context)
+
+
+def start_with_token(swarm, token):
+    """Starts a node that serves a model of the penguins, and returns its URL."""
+    penguins = ["--train", REPOSITORY / "docs/examples/penguins.csv", "--label", "species", "--test", "20%"]
+    return f"http://{swarm.start_finished('--http-token-file', swarm.write('token', token), data=penguins).http}/"
+
+
+@pytest.mark.parametrize(("fragment", "note"), [("", "add #token=TOKEN"), ("#token=other", "is wrong")])
+def test_without_the_token_the_page_works_but_shows_no_values(swarm, browser, fragment, note):
+    url = start_with_token(swarm, "secret")
+    page = open_through_proxy(browser, url + fragment)
+    assert page.text("#headline").startswith("Finished")
+    assert note in page.text("#token-note")
+    assert not page.page.is_visible("#downloads")
+    page.open_details()
+    assert "Torgersen" not in page.page.content()
+
+    page.predict({"island": "Biscoe", "flipper_length_mm": "225", "bill_depth_mm": "14", "body_mass_g": "5500"})
+    page.wait_for_text("#prediction .figure", "Gentoo")
+    assert_no_errors_or_external_requests(page, url)
+
+
+def test_the_page_takes_the_token_from_the_link(swarm, browser):
+    token = "a+b/c="  # as in Base64
+    url = start_with_token(swarm, token)
+    page = open_through_proxy(browser, url)
+    page.page.goto(f"{url}#token={token}")
+    page.wait_for_text("#predict-fields", "Torgersen")
+    assert page.page.url == url
+
+    page.page.reload()
+    page.wait_for_text("#terms", "island")
+    assert not page.page.is_visible("#token-note")
+    with page.page.expect_download() as download:
+        page.page.get_by_text("Download the model").click()
+    assert download.value.suggested_filename == "model.bin"
+    assert download.value.path().read_bytes().startswith(b"hogwild model")
+    assert page.errors == []
+    assert [each for each in page.requests if token in each.partition("#")[0]] == []
+
+
 def test_a_model_file_alone_gives_a_report_with_curves_and_a_form_with_categories(swarm, browser):
     penguins = REPOSITORY / "docs/examples/penguins.csv"
     model, file = swarm.directory / "mass.bin", swarm.directory / "mass.html"
