@@ -75,6 +75,10 @@ sgd::Result<sgd::ConvertedChunk> parse_request_rows(
   return converter->convert(*chunk, /*names=*/nullptr, keeps_terms);
 }
 
+bool reads_text(const sgd::LinearModel& model) {
+  return model.recipe && model.recipe->format == sgd::InputFormat::kText;
+}
+
 /// Returns `body` without a byte order mark and leading white space.
 std::string_view skip_to_content(std::string_view body) {
   if (body.starts_with(sgd::kByteOrderMark)) body.remove_prefix(sgd::kByteOrderMark.size());
@@ -87,6 +91,18 @@ bool starts_like_json(std::string_view body) {
   return content.starts_with('[') || content.starts_with('{');
 }
 
+/// Returns true if `body` starts and ends like JSON objects, or like an array of texts or objects.
+/// Texts such as "[URGENT] call me" and "[1]" do not.
+bool is_wrapped_in_json(std::string_view body) {
+  std::string_view content = http::trim_ascii(skip_to_content(body));
+  if (!starts_like_json(content) || !(content.ends_with(']') || content.ends_with('}'))) {
+    return false;
+  }
+
+  while (starts_like_json(content)) content = skip_to_content(content).substr(1);
+  return skip_to_content(content).starts_with('"');
+}
+
 /// Returns true if `body` starts with the name of a column of the training table.
 bool starts_with_column_name(std::string_view body, const sgd::Recipe& recipe) {
   const auto is_first = [content = skip_to_content(body)](const std::string& name) {
@@ -97,10 +113,12 @@ bool starts_with_column_name(std::string_view body, const sgd::Recipe& recipe) {
 }
 
 /// Returns the format of a `body` whose request names none: JSON, or the format of the rows that
-/// `model` was trained on. A line of text may start with any character, so it never counts as JSON.
+/// `model` was trained on.
 RowFormat infer_row_format(std::string_view body, const sgd::LinearModel& model) {
   if (!model.recipe) return starts_like_json(body) ? RowFormat::kJson : RowFormat::kSvmlight;
-  if (model.recipe->format == sgd::InputFormat::kText) return RowFormat::kText;
+  if (reads_text(model)) {
+    return is_wrapped_in_json(body) ? RowFormat::kJson : RowFormat::kText;
+  }
 
   // A header can start with a bracket too, as in "[Order Date],[Price]".
   const bool is_json = starts_like_json(body) && !starts_with_column_name(body, *model.recipe);
@@ -192,7 +210,12 @@ http::PredictResult ServedModel::predict(const http::PredictionQuery& query,
   try {
     Answer answer = from == RowFormat::kJson ? predict_json(query, counters)
                                              : predict_lines(query, from, counters);
-    if (!answer) return api_error(ApiError::kInvalid, answer.error());
+    if (!answer) {
+      const bool may_be_text = !query.from && from == RowFormat::kJson && reads_text(model_);
+      return api_error(
+          ApiError::kInvalid,
+          answer.error() + (may_be_text ? "; if the body is text, add ?from=text" : ""));
+    }
     return http::PredictedRows{from, std::move(*answer)};
   } catch (const std::bad_alloc&) {  // One request must not end the process.
     return api_error(ApiError::kUnavailable, "out of memory; send fewer rows per request");
@@ -221,7 +244,8 @@ ServedModel::Answer ServedModel::predict_json(const http::PredictionQuery& query
   auto rows = sgd::parse_json_request(query.rows);
   if (!rows) {
     // A colon after a quote ends a key, so such a body was meant as JSON.
-    const bool may_be_csv = !query.from && model_.recipe && !query.rows.contains("\":");
+    const bool may_be_csv =
+        !query.from && model_.recipe && !reads_text(model_) && !query.rows.contains("\":");
     return std::unexpected(rows.error() +
                            (may_be_csv ? "; if the body is CSV, add ?from=csv" : ""));
   }

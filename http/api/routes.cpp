@@ -1,6 +1,5 @@
 #include "http/api/routes.hpp"
 
-#include <absl/strings/ascii.h>
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -11,6 +10,7 @@
 #include <vector>
 
 #include "http/api/access.hpp"
+#include "http/api/row_format.hpp"
 #include "http/api/server_index.hpp"
 #include "http/api/text_views.hpp"
 #include "http/url.hpp"
@@ -263,27 +263,6 @@ HandlerResult get_report_file(const ApiCall& call) {
 
 HandlerResult get_events(const ApiCall& call) { return EventStream{call.audience}; }
 
-/// Returns the format that ?from= names, or else the Content-Type. Returns std::nullopt if ?from=
-/// is invalid, or if the request names no format.
-std::optional<RowFormat> select_row_format(const ApiCall& call) {
-  if (const auto from = call.target.find("from")) {
-    if (*from == "json" || *from == "jsonl") return RowFormat::kJson;
-    if (*from == "csv") return RowFormat::kCsv;
-    if (*from == "text") return RowFormat::kText;
-    if (*from == "svmlight") return RowFormat::kSvmlight;
-    return std::nullopt;
-  }
-
-  std::string_view header = call.request["Content-Type"];
-  std::string type(trim_ascii(take_until(header, ';')));
-  absl::AsciiStrToLower(&type);
-
-  if (type == kJsonType || type.ends_with("+json")) return RowFormat::kJson;
-  if (type == "text/csv" || type == "text/tab-separated-values") return RowFormat::kCsv;
-  // Other types say nothing: by default, curl labels every body as form data, and browsers as text.
-  return std::nullopt;
-}
-
 /// Returns the media type of the predictions for rows that were sent in `format`.
 std::string_view select_prediction_media_type(RowFormat format) {
   if (format == RowFormat::kJson) return kJsonType;
@@ -310,9 +289,15 @@ HandlerResult post_predict(const ApiCall& call) {
   if (!contributions) return make_parameter_error("contributions", "given without a value");
   const auto top = parse_integer<std::size_t>(call.target.find("top").value_or(""), 1, 1'000'000);
   if (!top && call.target.find("top")) return make_parameter_error("top", "from 1 to 1000000");
-  const auto from = select_row_format(call);
-  if (!from && call.target.find("from")) {
-    return make_parameter_error("from", "json, csv, text or svmlight");
+
+  const std::string_view content_type = call.request["Content-Type"];
+  const auto format_name = call.target.find("from");
+  const auto from = format_name ? parse_row_format(*format_name) : find_row_format(content_type);
+  if (!from && format_name) return make_parameter_error("from", "json, csv, text or svmlight");
+  if (!from && is_encoded_form(content_type, call.request.body())) {
+    return make_error_response(
+        400, R"(the body is a form; send JSON such as {"text": "a bird"}, as curl --json does, or )"
+             "only the rows. If the body is a text, add ?from=text");
   }
 
   if (call.backend.model_tag().empty()) return make_error_response(503, kNoModelMessage);

@@ -251,6 +251,8 @@ BOOST_AUTO_TEST_CASE(content_type_selects_the_row_format_unless_from_is_given) {
   };
   expect("", "application/json", RowFormat::kJson);
   expect("", "Application/JSON ; charset=utf-8", RowFormat::kJson);
+  expect("", "application/x-ndjson", RowFormat::kJson);
+  expect("", "application/jsonl", RowFormat::kJson);
   expect("", "application/vnd.api+json", RowFormat::kJson);
   expect("", "text/csv; header=present", RowFormat::kCsv);
   expect("?from=csv", "application/json", RowFormat::kCsv);
@@ -261,6 +263,18 @@ BOOST_AUTO_TEST_CASE(content_type_selects_the_row_format_unless_from_is_given) {
   own_format = RowFormat::kCsv;
   expect("", "text/plain", RowFormat::kCsv);
   expect("", "application/x-www-form-urlencoded", RowFormat::kCsv);
+}
+
+BOOST_AUTO_TEST_CASE(a_form_is_refused_but_a_text_that_curl_labels_as_one_is_not) {
+  const std::string as_form = "\nContent-Type: application/x-www-form-urlencoded\n\n";
+  check_all(400, "POST /v1/predict" + as_form,
+            {"text=bird", "text=a+bird", "text=a bird", "text=%D0%BE\n", "id=7&text=bird",
+             "message=a%20bird", "city=Ulm&age=3"},
+            {"is a form", "?from=text"});
+  check_all(200, "POST /v1/predict" + as_form,
+            {"a bird", "E=mc2", "1+1=2", "x=1 & y=2", "see /?a=1&text=b", "text=a\ntext=b", "=+"});
+  check("POST /v1/predict?from=text" + as_form + "text=a+bird", 200);
+  check("POST /v1/predict\nContent-Type: text/plain\n\ntext=a+bird", 200);
 }
 
 BOOST_AUTO_TEST_CASE(responses_that_depend_on_accept_say_so) {

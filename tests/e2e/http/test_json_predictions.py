@@ -182,3 +182,19 @@ def test_an_svmlight_model_takes_feature_ids_or_arrays(swarm, model):
 def test_a_multilabel_model_gives_a_list_of_labels(swarm, model):
     server = serve_trained(swarm, model, swarm.write("t.svm", "1,2 1:1\n3 2:1\n2 3:1\n" * 30))
     assert [row["label"] for row in server.predict([{"1": 1}, {"2": 1}])["predictions"]] == [[1, 2], [3]]
+
+
+def test_a_text_model_never_scores_the_wrapping_of_a_request(swarm, model):
+    lines = "good\tочень хорошо\nbad\tсовсем плохо\nbad\tужасно плохо\n" * 30
+    server = serve_trained(swarm, model, swarm.write("t.txt", lines), "--from", "text")
+    rows = "\n".join(json.dumps({"text": text}) for text in ["очень хорошо", "плохо"])
+    for content_type in ["application/x-ndjson", "application/jsonl", "application/jsonlines"]:
+        answer = json.loads(server.request("/v1/predict", "POST", {"Content-Type": content_type}, rows)[2])
+        assert [row["label"] for row in answer["predictions"]] == ["good", "bad"]
+
+    as_form = {"Content-Type": "application/x-www-form-urlencoded"}
+    for body in ["text=%D0%BF%D0%BB%D0%BE%D1%85%D0%BE", '["a", "b",]', '{"message": "a"}']:
+        status, _, text = server.request("/v1/predict", "POST", as_form, body)
+        assert status == 400
+        assert "?from=text" in text
+    assert server.request("/v1/predict", "POST", as_form, "очень хорошо".encode())[2].startswith("good ")

@@ -250,11 +250,17 @@ def test_csv_is_answered_with_the_table_that_predict_writes(swarm):
             assert (swarm.directory / name).read_text() == text.replace(",", delimiter)
 
 
+TEXT_BODIES = {
+    **dict.fromkeys(["good", "[sic] bad", "[1]", "{}", '["good"] she said', "[bad] day [sic]"], "text"),
+    **dict.fromkeys(['["good", "bad"]', '[\n {"text": "good"}\n]\n', '{"text": "good"}\n{"text": "bad"}'], "json"),
+}
+
+
 @pytest.mark.parametrize(
     ("trained_on", "rows", "bodies"),
     [
         ("csv", "x,label\n" + "1,a\n2,b\n" * 9, {"x\n1\n": "csv", '{"x": 1}': "json", '\n [{"x": 1}]': "json"}),
-        ("text", "a\tgood day\nb\tbad day\n" * 9, {"good": "text", "[sic] bad": "text"}),
+        ("text", "a\tgood day\nb\tbad day\n" * 9, TEXT_BODIES),
         ("svmlight", "1 1:1\n-1 2:1\n" * 9, {"1:1": "svmlight", '{"1": 1}': "json"}),
     ],
     ids=["csv", "text", "svmlight"],
