@@ -34,8 +34,8 @@ def test_a_newer_model_is_refused(swarm):
     assert_refused(model, "info", model)
     assert_refused(model, "predict", model, rows)
     assert_refused(model, "serve", model, "--http", "127.0.0.1:0")
-    assert_refused(model, "export", model, model)
-    assert_refused(model, "train", rows, "--init", model, "--model", model)
+    assert_refused(model, "export", model, swarm.directory / "public.model")
+    assert_refused(model, "train", rows, "--init", model)
 
 
 def test_a_newer_row_file_is_refused(swarm):
