@@ -401,7 +401,8 @@ BOOST_AUTO_TEST_CASE(values_from_the_rows_need_the_owner_without_a_proxy_or_the_
   expect("\nAuthorization: Bearer x", false);
   expect("\nAuthorization: Bearer t", true);
   access.token.reset();
-  expect("\nAuthorization: Bearer", false);
+  expect("\n-Authorization", false);
+  check("GET /v1/model.csv\nAuthorization: Bearer", 401, {"--http-token-file"});
 }
 
 BOOST_AUTO_TEST_CASE(mutating_requests_need_the_token_and_the_same_origin) {
