@@ -27,6 +27,11 @@ ISOLATED = [
         ("daemon/core/", "membership/", "sgd/"),
         ("boost/asio", "boost/beast", "sys/socket.h", "netinet/", "arpa/", "daemon/os/clocks.hpp"),
     ),
+    (
+        "the headers of the cluster refer to recipes and models only by name",
+        tuple(str(path.relative_to(ROOT)) for path in (ROOT / "sgd/cluster").rglob("*.hpp")),
+        ("sgd/input/table/csv/", "sgd/input/table/columns/", "sgd/input/table/recipe/recipe.hpp", "sgd/model/model_"),
+    ),
     ("membership/ uses only the standard library", ("membership/",), ("boost/", "fmt/", "Eigen/", "zlib")),
 ]
 
@@ -126,7 +131,7 @@ def check_type_names(sources: Sources) -> Iterator[str]:
     places = collections.defaultdict(list)
     for path, lines in sources.items():
         for line in lines:
-            if match := re.match(r"(?:struct|class|enum class) ([A-Z]\w*)(?: final)? [{:]", line):
+            if match := re.match(r"(?:struct|class|enum class) ([A-Z]\w*)(?: final)? (?:{|:[^;]*(?:{|$))", line):
                 places[match[1]].append(path)
     for name, paths in places.items():
         if len(paths) > 1 and name not in SHARED_TYPE_NAMES:

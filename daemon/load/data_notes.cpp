@@ -9,6 +9,7 @@
 
 #include "daemon/options/feature_options.hpp"
 #include "sgd/job/advice/advice.hpp"
+#include "sgd/model/initial_model.hpp"
 
 namespace hogwild::daemon {
 namespace {

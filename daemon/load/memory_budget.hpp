@@ -15,6 +15,7 @@
 
 #include "daemon/os/memory_limits.hpp"
 #include "daemon/os/thread_limits.hpp"
+#include "sgd/job/memory_estimate.hpp"
 #include "sgd/job/run_spec.hpp"
 #include "sgd/rows/dataset/row_store.hpp"
 #include "sgd/rows/io/progress.hpp"

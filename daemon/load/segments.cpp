@@ -9,6 +9,7 @@
 
 #include "sgd/base/mix64.hpp"
 #include "sgd/input/data_source.hpp"
+#include "sgd/job/data_summary.hpp"
 #include "sgd/job/update/initial_model_tester.hpp"
 #include "sgd/rows/io/line_reader.hpp"
 #include "sgd/rows/training/rare_features.hpp"

@@ -11,6 +11,7 @@
 
 #include "daemon/load/read_retry.hpp"
 #include "sgd/job/local_data.hpp"
+#include "sgd/rows/training/encoding.hpp"
 
 namespace hogwild::daemon {
 

@@ -8,6 +8,7 @@
 #include "daemon/load/data_notes.hpp"
 #include "sgd/job/local_data.hpp"
 #include "sgd/job/stages/job_rows.hpp"
+#include "sgd/rows/training/encoding.hpp"
 
 namespace hogwild::daemon {
 

@@ -15,6 +15,7 @@
 #include "sgd/input/table/recipe/recipe.hpp"
 #include "sgd/input/table/stats/table_stats.hpp"
 #include "sgd/learn/losses/loss.hpp"
+#include "sgd/model/initial_model.hpp"
 #include "sgd/model/model_file.hpp"
 #include "sgd/model/positive_class.hpp"
 

@@ -14,7 +14,7 @@
 #include "sgd/cluster/train/straggler_rule.hpp"
 #include "sgd/cluster/train/training_mode.hpp"
 #include "sgd/cluster/transfer/row_transfers.hpp"
-#include "sgd/job/stages/export_model.hpp"
+#include "sgd/job/stages/model_state.hpp"
 #include "sgd/job/stages/outcome.hpp"
 
 namespace hogwild::sgd {

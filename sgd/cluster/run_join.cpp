@@ -8,6 +8,8 @@
 
 #include "sgd/cluster/run.hpp"
 #include "sgd/cluster/start/compatibility.hpp"
+#include "sgd/job/data_summary.hpp"
+#include "sgd/model/initial_model.hpp"
 
 namespace hogwild::sgd {
 namespace {

@@ -3,6 +3,7 @@
 #include <cmath>
 #include <utility>
 
+#include "sgd/model/initial_model.hpp"
 #include "sgd/rows/training/feature_totals.hpp"
 
 namespace hogwild::sgd {

@@ -8,6 +8,7 @@
 #include <limits>
 
 #include "sgd/job/data_summary.hpp"
+#include "sgd/model/model_file.hpp"
 
 namespace hogwild::sgd {
 

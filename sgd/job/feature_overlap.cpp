@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdint>
 
+#include "sgd/job/data_summary.hpp"
 #include "sgd/rows/training/feature_index.hpp"
 
 namespace hogwild::sgd {

@@ -20,6 +20,7 @@
 #include "sgd/job/refinement.hpp"
 #include "sgd/job/run_spec.hpp"
 #include "sgd/learn/rule/validation_rows.hpp"
+#include "sgd/model/initial_model.hpp"
 
 namespace hogwild::sgd {
 namespace {

@@ -6,9 +6,11 @@
 #include <string>
 #include <vector>
 
-#include "sgd/job/data_summary.hpp"
+#include "sgd/job/run_spec.hpp"
 
 namespace hogwild::sgd {
+
+struct DataSummary;
 
 /// Describes the rows that one process has read. Used to plan a job.
 struct LocalData {
@@ -46,9 +48,7 @@ struct LocalData {
   UpdateTest update_test{};  ///< Becomes RunSpec::update_test if this process creates the run.
 
   /// Returns true for a shard that must agree on a recipe with the other shards.
-  [[nodiscard]] bool shares_shard_statistics() const {
-    return summary && summary->shard_statistics;
-  }
+  [[nodiscard]] bool shares_shard_statistics() const;
 };
 
 }  // namespace hogwild::sgd

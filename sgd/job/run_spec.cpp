@@ -9,8 +9,10 @@
 
 #include "sgd/input/table/recipe/recipe.hpp"
 #include "sgd/input/table/values/parse_values.hpp"
+#include "sgd/job/memory_estimate.hpp"
 #include "sgd/job/sampling/block_sampler.hpp"
 #include "sgd/job/sampling/partition_sampler.hpp"
+#include "sgd/model/initial_model.hpp"
 #include "sgd/model/positive_class.hpp"
 
 namespace hogwild::sgd {
@@ -269,30 +271,6 @@ void code(Codec& codec, SegmentSummary& segment) {
 static void code(Codec& codec, OutlierFeature& outlier) {
   codec.fixed(outlier.index, outlier.ratio, outlier.extreme, outlier.gap);
   codec.flags(outlier.is_blurred);
-}
-
-static void code(Codec& codec, DataProfile& profile, std::size_t features) {
-  codec.fixed(profile.rows, profile.weight, profile.row_length, profile.max_norm);
-  codec.array(profile.labels, Codec::kAnySize);
-  codec.raw(profile.label_shares, profile.labels.size());
-  codec.array(profile.sizes, features);
-  codec.array(profile.values, Codec::kAnySize);
-  codec.raw(profile.shares, profile.values.size());
-  codec.check([&] { return profile.is_valid(features); });
-}
-
-/// Encodes or decodes the initial model as a model file. An empty file stands for no model.
-static void code(Codec& codec, std::shared_ptr<const InitialModel>& initial) {
-  std::string file = initial ? serialize_model(initial->model).value() : "";
-  std::uint64_t max_weight = initial ? initial->max_weight : 0;
-  codec.array(file, Codec::kAnySize);
-  if (file.empty()) return;
-  codec.fixed(max_weight);
-  if (!codec.is_reading()) return;
-
-  auto model = parse_model(file, {});
-  codec.check([&] { return model.has_value(); });
-  if (model) initial = std::make_shared<InitialModel>(InitialModel{std::move(*model), max_weight});
 }
 
 /// Encodes or decodes one value for each of `count` features. The rare features come last and

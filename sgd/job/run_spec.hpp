@@ -35,8 +35,7 @@
 
 #include "sgd/base/codec.hpp"
 #include "sgd/base/ids.hpp"
-#include "sgd/input/table/recipe/recipe.hpp"
-#include "sgd/job/memory_estimate.hpp"
+#include "sgd/input/table/recipe/recipe_types.hpp"
 #include "sgd/job/options/job.hpp"
 #include "sgd/job/sampling/partition.hpp"
 #include "sgd/learn/metrics/probability.hpp"
@@ -44,13 +43,16 @@
 #include "sgd/learn/rule/solution.hpp"
 #include "sgd/learn/rule/sums_layout.hpp"
 #include "sgd/learn/rule/update_rule.hpp"
-#include "sgd/model/model_file.hpp"
+#include "sgd/model/data_profile.hpp"
 #include "sgd/rows/dataset/labels.hpp"
 #include "sgd/rows/dataset/source.hpp"
 #include "sgd/rows/training/rare_features.hpp"
 #include "sgd/rows/training/standardization.hpp"
 
 namespace hogwild::sgd {
+
+struct InitialModel;
+struct ModelShape;
 
 /// Statistics of one input segment in a --split run, collected before the run starts.
 struct SegmentSummary {
@@ -159,24 +161,6 @@ inline constexpr std::uint64_t kMaxRunRows = std::uint64_t{1} << 40U;
 inline constexpr std::size_t kMaxSegments = 60'000;
 /// The maximum size of RunSpec::initial_members.
 inline constexpr std::size_t kMaxInitialMembers = 4096;
-
-/// The model from which a run continues (--init); see continuation.hpp.
-struct InitialModel {
-  LinearModel model;
-  /// The limit on the total sample weight of the earlier rows, set by --forget.
-  std::uint64_t max_weight = UINT64_MAX;
-
-  /// Returns the total sample weight of the model's rows, or `assumed` if that is unknown.
-  [[nodiscard]] double trained_weight(double assumed) const {
-    if (model.state) return model.state->profile.weight;
-    return model.rows > 0 ? static_cast<double>(model.rows) : assumed;
-  }
-  /// Returns the total sample weight given to the model's earlier rows in an update, after applying
-  /// the --forget limit. `new_weight` is the total sample weight of the new rows.
-  [[nodiscard]] double weigh(double new_weight) const {
-    return std::min(trained_weight(new_weight), static_cast<double>(max_weight));
-  }
-};
 
 /// The immutable description of a training run: its id, the user's settings, and the constants
 /// derived from the data. Every member has an identical copy, and computes the update rule from it.

@@ -14,6 +14,7 @@
 #include "sgd/input/table/recipe/recipe.hpp"
 #include "sgd/job/data_summary.hpp"
 #include "sgd/job/earlier_rows.hpp"
+#include "sgd/model/initial_model.hpp"
 #include "sgd/model/positive_class.hpp"
 
 namespace hogwild::sgd {

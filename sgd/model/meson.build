@@ -2,8 +2,10 @@
 sgd_model_deps = [sgd_input_dep]
 sgd_model_sources = files(
   'contributions.cpp',
+  'data_profile.cpp',
   'decomposition.cpp',
   'feature_importance.cpp',
+  'initial_model.cpp',
   'liblinear.cpp',
   'model_file.cpp',
   'positive_class.cpp',

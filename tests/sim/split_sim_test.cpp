@@ -4,6 +4,7 @@
 #include <boost/test/unit_test.hpp>
 #include <random>
 
+#include "sgd/job/data_summary.hpp"
 #include "tests/sim/sim_checks.hpp"
 #include "tests/support/function_ref.hpp"
 #include "tests/support/seeds.hpp"

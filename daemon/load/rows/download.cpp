@@ -5,6 +5,7 @@
 #include "daemon/load/rows/training_input.hpp"
 #include "sgd/base/mix64.hpp"
 #include "sgd/input/formats/row_file.hpp"
+#include "sgd/job/data_summary.hpp"
 
 namespace hogwild::daemon {
 

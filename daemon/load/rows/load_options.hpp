@@ -6,6 +6,7 @@
 #include "daemon/load/read_retry.hpp"
 #include "daemon/load/warm_start.hpp"
 #include "sgd/input/table/recipe/input_schema.hpp"
+#include "sgd/model/initial_model.hpp"
 
 namespace hogwild::daemon {
 

@@ -6,6 +6,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "sgd/job/data_summary.hpp"
+
 namespace hogwild::daemon {
 
 SplitInput::SplitInput(const LoadOptions& options, const MemoryBudget& budget, TestInput& test,

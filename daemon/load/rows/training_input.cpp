@@ -3,6 +3,8 @@
 #include <utility>
 #include <vector>
 
+#include "sgd/job/data_summary.hpp"
+
 namespace hogwild::daemon {
 
 DataResult<void> validate_before_reading(sgd::Source& source, const LoadOptions& options,

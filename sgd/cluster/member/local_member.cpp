@@ -2,7 +2,8 @@
 
 #include <cassert>
 
-#include "sgd/input/table/recipe/recipe.hpp"
+#include "sgd/input/table/recipe/recipe_types.hpp"
+#include "sgd/job/data_summary.hpp"
 
 namespace hogwild::sgd {
 

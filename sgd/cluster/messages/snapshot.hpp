@@ -14,6 +14,7 @@
 #include "sgd/cluster/replica/replica.hpp"
 #include "sgd/job/run_spec.hpp"
 #include "sgd/job/stages/outcome.hpp"
+#include "sgd/job/stages/reduction_codec.hpp"
 #include "sgd/learn/metrics/history.hpp"
 
 namespace hogwild::sgd {
@@ -67,17 +68,6 @@ struct FinalRecord {
 /// A subset of a job's partitions.
 struct PartitionSet {
   std::vector<std::uint32_t> indices;  ///< Positions in the list of all partitions, ascending.
-};
-
-/// Describes the model that a reduction applies to. The model determines the shape of requests and
-/// answers. Before a run exists, both pointers are null, and only kReading and kStatistics
-/// reductions are possible.
-struct ReduceFormat {
-  std::shared_ptr<const RunSpec> spec{};
-  std::shared_ptr<const UpdateRule> rule{};
-  ArrayPool pool{};  ///< Allocates the vectors for decoded requests and answers.
-
-  [[nodiscard]] RunId run() const { return spec ? spec->id : 0; }
 };
 
 /// The partitions that one member is asked to sum.
@@ -178,23 +168,11 @@ void code(Codec& codec, Snapshot& snapshot);
 /// decoding fails.
 void code(Codec& codec, RunReport& report, const RunSpec& spec,
           const std::shared_ptr<const Solution>& known = nullptr);
-/// Encodes or decodes all fields of `result` except its number, depending on the direction of
-/// `codec`. Decoding fails if the result does not match the run described by `spec`. `known` is a
-/// model that both sides already have, and is therefore not sent.
-void code(Codec& codec, EvaluationReport& result, const RunSpec& spec,
-          const std::shared_ptr<const Solution>& known = nullptr);
 /// Encodes or decodes `shares`. After decoding, the receiver must verify that it can read the
 /// partitions in the first share.
 void code(Codec& codec, Subtree& shares);
-/// Encodes or decodes `request`, which must match `format`.
-void code(Codec& codec, ReduceRequest& request, const ReduceFormat& format);
 /// Encodes or decodes `task`.
 void code(Codec& codec, ReduceTask& task, const ReduceFormat& format);
-/// Returns true if all sums in `answer` are finite (neither infinite nor NaN).
-[[nodiscard]] bool has_finite_sums(const ReduceAnswer& answer);
-/// Encodes or decodes `answer`, which must have the shape that `request` asks for.
-void code(Codec& codec, ReduceAnswer& answer, const ReduceRequest& request,
-          const ReduceFormat& format);
 /// Encodes or decodes `sum`. The receiver must check that it requested all partitions in
 /// `sum.covered`.
 void code(Codec& codec, PartialSum& sum, const ReduceRequest& request, const ReduceFormat& format);

@@ -6,6 +6,8 @@
 #include <utility>
 #include <variant>
 
+#include "sgd/job/data_summary.hpp"
+
 namespace hogwild::sgd {
 namespace {
 

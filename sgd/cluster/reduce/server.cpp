@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "sgd/input/table/fitting/shard_statistics.hpp"
+#include "sgd/job/data_summary.hpp"
 
 namespace hogwild::sgd {
 namespace {

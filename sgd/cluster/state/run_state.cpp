@@ -4,6 +4,7 @@
 #include <limits>
 #include <utility>
 
+#include "sgd/job/data_summary.hpp"
 #include "sgd/job/repeated_work.hpp"
 
 namespace hogwild::sgd {

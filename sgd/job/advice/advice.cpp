@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cmath>
 
+#include "sgd/input/table/recipe/recipe.hpp"
 #include "sgd/job/stages/stop_rule.hpp"
 #include "sgd/job/update/update_check.hpp"
 

@@ -7,6 +7,7 @@
 #include "sgd/base/block_hash.hpp"
 #include "sgd/base/ids.hpp"
 #include "sgd/base/mix64.hpp"
+#include "sgd/input/table/recipe/recipe.hpp"
 #include "sgd/job/options/setting_values.hpp"
 
 namespace hogwild::sgd {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "sgd/input/table/recipe/recipe.hpp"
 #include "sgd/job/options/setting_values.hpp"
 
 namespace hogwild::sgd {

@@ -14,7 +14,7 @@
 #include <string>
 #include <vector>
 
-#include "sgd/input/table/recipe/recipe.hpp"
+#include "sgd/input/table/recipe/recipe_types.hpp"
 #include "sgd/job/options/settings.hpp"
 
 namespace hogwild::sgd {

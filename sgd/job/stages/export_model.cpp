@@ -13,8 +13,8 @@
 #include "sgd/base/parallel.hpp"
 #include "sgd/input/table/recipe/recipe.hpp"
 #include "sgd/job/refinement.hpp"
-#include "sgd/job/stages/pruning.hpp"
 #include "sgd/job/update/continuation.hpp"
+#include "sgd/model/initial_model.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -196,16 +196,6 @@ LinearModel to_linear_model(const Weights& weights, const RunSpec& spec, const F
                     .class_weight = spec.settings.class_weight.to_string(),
                     .is_lambda_automatic = spec.settings.is_lambda_automatic};
   return model;
-}
-
-Weights ModelState::weights(const RunSpec& spec, const UpdateRule& rule) const {
-  if (solution) return solution->weights;
-  if (spec.initial) return import_weights(spec);
-
-  // Refinement starts from all weights, and prunes its own result.
-  Solution trained{compute_weights(*sums, rule)};
-  if (spec.settings.refinement == Refinement::kNone) prune_weights(spec, trained);
-  return std::move(trained.weights);
 }
 
 LinearModel to_linear_model(ModelState state, const RunSpec& spec, const UpdateRule& rule,

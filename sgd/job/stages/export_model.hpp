@@ -3,6 +3,7 @@
 #include <memory>
 
 #include "sgd/job/run_spec.hpp"
+#include "sgd/job/stages/model_state.hpp"
 #include "sgd/learn/rule/solution.hpp"
 #include "sgd/learn/rule/weights.hpp"
 #include "sgd/model/feature_importance.hpp"
@@ -18,18 +19,6 @@ namespace hogwild::sgd {
 [[nodiscard]] LinearModel to_linear_model(const Weights& weights, const RunSpec& spec,
                                           const FeatureIndex* order = nullptr, unsigned threads = 1,
                                           const TermStatistics& terms = {});
-
-/// A copy of a node's model, which is cheap to take on the network thread and can be exported on
-/// another thread.
-struct ModelState {
-  std::shared_ptr<const SumsSnapshot> sums{};  ///< The SGD state; ignored if `solution` is set.
-  std::shared_ptr<const Solution> solution{};  ///< The result of the refinement, or null.
-  /// The term statistics from the final evaluation, or null.
-  std::shared_ptr<const TermStatistics> terms{};
-
-  /// Returns the model's weights. `spec` describes the run, and `rule` is its update rule.
-  [[nodiscard]] Weights weights(const RunSpec& spec, const UpdateRule& rule) const;
-};
 
 /// Like the overload above, but converts a ModelState. `rule` is the update rule of the run `spec`.
 /// If the run uses --init, returns the initial model until the refinement has produced a solution.

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "sgd/input/table/recipe/recipe.hpp"
+#include "sgd/job/data_summary.hpp"
 #include "sgd/job/defaults.hpp"
 #include "sgd/model/term_layout.hpp"
 

@@ -11,7 +11,6 @@
 #include <span>
 #include <vector>
 
-#include "sgd/job/data_summary.hpp"
 #include "sgd/job/refinement.hpp"
 #include "sgd/job/stages/job_rows.hpp"
 #include "sgd/job/training_sums.hpp"
@@ -19,6 +18,9 @@
 #include "sgd/refinement/passes/sum_rows.hpp"
 
 namespace hogwild::sgd {
+
+struct DataSummary;
+struct ShardStatistics;
 
 /// Selects what a ReduceRequest asks for.
 enum class ReduceKind : std::uint8_t {

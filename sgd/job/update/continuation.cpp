@@ -7,6 +7,7 @@
 #include "sgd/job/class_dispersion.hpp"
 #include "sgd/job/earlier_rows.hpp"
 #include "sgd/job/refinement.hpp"
+#include "sgd/model/initial_model.hpp"
 #include "sgd/refinement/methods/laplace_prior.hpp"
 #include "sgd/refinement/methods/temperature.hpp"
 #include "sgd/refinement/passes/pass_layout.hpp"

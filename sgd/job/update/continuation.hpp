@@ -16,6 +16,7 @@
 // See docs/internals/algorithm.md, "Incremental training".
 
 #include "sgd/job/data_summary.hpp"
+#include "sgd/model/model_file.hpp"
 #include "sgd/refinement/passes/problem.hpp"
 
 namespace hogwild::sgd {

@@ -7,6 +7,7 @@
 #include "sgd/job/class_dispersion.hpp"
 #include "sgd/job/defaults.hpp"
 #include "sgd/job/refinement.hpp"
+#include "sgd/model/initial_model.hpp"
 
 namespace hogwild::sgd {
 namespace {

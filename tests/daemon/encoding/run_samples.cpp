@@ -9,6 +9,7 @@
 #include "sgd/cluster/transfer/transfer.hpp"
 #include "sgd/input/table/fitting/shard_statistics.hpp"
 #include "sgd/job/data_summary.hpp"
+#include "sgd/model/initial_model.hpp"
 #include "sgd/refinement/passes/census.hpp"
 #include "sgd/refinement/passes/pass_layout.hpp"
 #include "tests/daemon/encoding/samples.hpp"

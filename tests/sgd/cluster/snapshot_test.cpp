@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "sgd/input/table/recipe/recipe.hpp"
 #include "sgd/refinement/passes/pass_layout.hpp"
 #include "tests/sgd/cluster/replica/decoding.hpp"
 #include "tests/support/fuzz.hpp"

@@ -15,6 +15,7 @@
 #include "sgd/cluster/train/async_mode.hpp"
 #include "sgd/cluster/train/stop_rules.hpp"
 #include "sgd/cluster/train/sync_mode.hpp"
+#include "sgd/job/data_summary.hpp"
 #include "tests/sgd/cluster/toy_run.hpp"
 
 namespace hogwild::sgd {

@@ -6,6 +6,8 @@
 #include <functional>
 #include <vector>
 
+#include "sgd/model/initial_model.hpp"
+
 namespace hogwild::sgd {
 
 BOOST_AUTO_TEST_SUITE(defaults)

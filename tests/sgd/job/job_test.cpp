@@ -2,6 +2,8 @@
 
 #include <boost/test/unit_test.hpp>
 
+#include "sgd/input/table/recipe/recipe.hpp"
+
 namespace hogwild::sgd {
 
 BOOST_AUTO_TEST_SUITE(jobs)

@@ -25,39 +25,18 @@
 #include "sgd/base/error.hpp"
 #include "sgd/input/table/crosses/cross.hpp"
 #include "sgd/input/table/csv/csv_reader.hpp"
+#include "sgd/input/table/recipe/recipe_types.hpp"
 #include "sgd/learn/losses/loss.hpp"
 #include "sgd/rows/dataset/holdout.hpp"
 #include "sgd/rows/dataset/labels.hpp"
 
 namespace hogwild::sgd {
 
-/// The input formats that need a Recipe: `LABEL<TAB>TEXT` lines, and tables with named columns.
-enum class InputFormat : std::uint8_t { kText, kTable };
-
-/// The names of the InputFormat values in options, model files and messages.
-inline constexpr auto kInputFormatNames = std::to_array<std::string_view>({"text", "csv"});
-static_assert(kInputFormatNames.size() == kEnumSize<InputFormat>);
-
 /// Returns the name of `value`. `words` must list the enumerators' names in declaration order.
 template <std::size_t N, typename Enum>
 [[nodiscard]] std::string enum_name(const std::array<std::string_view, N>& words, Enum value) {
   return std::string(words[static_cast<std::size_t>(value)]);
 }
-
-/// The user's declaration for one column. Unset fields are inferred.
-struct DeclaredColumn {
-  std::string name{};
-  ColumnKind kind = ColumnKind::kIgnored;
-  std::optional<DateOrder> date_order{};
-  std::optional<unsigned> first_year{};
-  std::optional<std::string> zone{};  ///< A time zone name; see TimeZone::load().
-
-  /// Returns true if `column` matches this declaration. An undecided column also matches, because a
-  /// later update can still assign it the declared kind.
-  [[nodiscard]] bool matches(const Column& column) const;
-
-  friend bool operator==(const DeclaredColumn&, const DeclaredColumn&) = default;
-};
 
 /// User-specified CSV syntax. Unset fields are detected for each file.
 struct CsvOptions {
@@ -169,9 +148,6 @@ struct Recipe {
   friend bool operator==(const Recipe&, const Recipe&) = default;
 };
 
-/// A fitted recipe, shared by a job, its data and its models. Null for numeric input.
-using SharedRecipe = std::shared_ptr<const Recipe>;
-
 /// Assigns zero-based feature ids for a recipe. If k columns have a NumberScale, the first k
 /// features are their values, and the next k are their missing-value indicators. The calendar
 /// indicators follow, and then the listed categories, curve basis functions and embeddings, in
@@ -195,13 +171,6 @@ void archive_recipe(Archive& archive, SharedRecipe& recipe);
 [[nodiscard]] Result<SharedRecipe> parse_recipe(std::string_view file, const std::string& name);
 /// Reads a model file, which may be compressed, and returns its recipe as parse_recipe() does.
 [[nodiscard]] Result<SharedRecipe> load_recipe(const std::string& path);
-
-/// Encodes or decodes `recipe`, depending on the direction of `codec`. Decoding validates it.
-void code(Codec& codec, SharedRecipe& recipe);
-
-/// Returns a hash of the features that `recipe` defines, as 16 hexadecimal digits, or "" for null.
-/// The hash excludes observed statistics such as ranges, which continued training may widen.
-[[nodiscard]] std::string hash_recipe(const SharedRecipe& recipe);
 
 /// The range of values observed in one column, over a set of training rows.
 struct ColumnRange {

@@ -3,6 +3,7 @@
 #include <boost/test/unit_test.hpp>
 
 #include "sgd/input/data_source.hpp"
+#include "sgd/job/data_summary.hpp"
 #include "sgd/job/stages/plan.hpp"
 #include "sgd/model/predictor.hpp"
 
