@@ -201,6 +201,10 @@ class RowFileSource final : public Source {
       return damaged("not a row file (.hwd), or corrupted in transfer");
     }
     if (header_.version == RowFileHeader::kVersion) return {};
+    if (header_.version > RowFileHeader::kVersion) {
+      return file_error(path_,
+                        "the row file was written by a newer version of hogwild; upgrade hogwild");
+    }
     return damaged(fmt::format("the row file has version {}; expected version {}", header_.version,
                                RowFileHeader::kVersion));
   }

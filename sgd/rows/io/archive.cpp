@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "sgd/base/array.hpp"
+#include "sgd/base/block_hash.hpp"
 #include "sgd/base/decimal.hpp"
 #include "sgd/base/strings.hpp"
 #include "sgd/base/text_buffer.hpp"
@@ -21,9 +22,9 @@ namespace hogwild::sgd {
 namespace {
 
 constexpr std::string_view kArchiveMagic = "hogwild model ";
-constexpr std::string_view kArchiveFirstLine = "hogwild model 8\n";
-/// Only a file with masked arrays has this version, so that older programs can read all others.
-constexpr std::string_view kMaskedArchiveFirstLine = "hogwild model 9\n";
+constexpr unsigned kModelVersion = 9;
+/// The oldest version that users may have stored. Later versions only add fields and masked arrays.
+constexpr unsigned kOldestModelVersion = 8;
 constexpr std::size_t kMaskWordBits = 32;
 constexpr std::size_t kCrcBytes = 4;
 
@@ -44,13 +45,17 @@ std::optional<std::string> find_framing_error(std::string_view file) {
     return "not a model file; create one with hogwild train DATA --model FILE";
   }
 
+  // The rest of a newer file may have any layout, so the version is checked first.
+  std::string_view rest = file.substr(kArchiveMagic.size());
+  const auto version = parse_number<unsigned>(take_until(rest, '\n'));
+  if (version > kModelVersion) {
+    return "the model was written by a newer version of hogwild; upgrade hogwild";
+  }
+
   if (!file.ends_with(compute_crc(file.substr(0, file.size() - kCrcBytes)))) {
     return "the checksum does not match, so the model file was truncated or modified";
   }
-  if (!file.starts_with(kArchiveFirstLine) && !file.starts_with(kMaskedArchiveFirstLine)) {
-    return "this model was written by another version of hogwild, in an unsupported format; "
-           "upgrade hogwild";
-  }
+  if (version < kOldestModelVersion) return "the first line of the model has an unknown version";
   return std::nullopt;
 }
 
@@ -176,11 +181,20 @@ Archive::Archive(std::string_view file)
 
 Archive::~Archive() = default;
 
-std::string Archive::to_file() && {
+std::string Archive::to_file() && { return std::move(*this).to_file(kModelVersion); }
+
+// Checkpoints store these hashes, so their first line must never change.
+std::uint64_t Archive::to_hash() && {
+  return hash_chunk(std::move(*this).to_file(kOldestModelVersion));
+}
+
+std::string Archive::to_file(unsigned version) && {
+  const std::string first_line = fmt::format("{}{}\n", kArchiveMagic, version);
+
   // The header can list megabytes of categories, so its tree is freed before its text is copied.
   std::string file = boost::json::serialize(std::exchange(tree_->root, nullptr));
-  reserve_large(file, kArchiveFirstLine.size() + file.size() + 1 + copied_bytes_ + kCrcBytes);
-  file.insert(0, has_masks_ ? kMaskedArchiveFirstLine : kArchiveFirstLine);
+  reserve_large(file, first_line.size() + file.size() + 1 + copied_bytes_ + kCrcBytes);
+  file.insert(0, first_line);
   file += '\n';
 
   // Moving each array into a temporary frees its memory as soon as it is copied.
@@ -327,7 +341,6 @@ bool Archive::transfer_masked(std::vector<Number>& numbers, Format... format) {
   field("values", masked.values, format...);
   field_ = name;
 
-  has_masks_ = true;
   if (is_reading_ && !error_) check(masked.expand(numbers));
   return true;
 }

@@ -2,7 +2,7 @@
 
 // The container format of model files. docs/reference/formats.md lists the fields.
 //
-//   hogwild model 8\n
+//   hogwild model VERSION\n
 //   {"loss":"hinge","weights":{"dtype":"<f8","offset":0,"count":2},…}\n
 //   the bytes of all arrays
 //   the CRC-32 of everything above, in 4 little-endian bytes
@@ -13,7 +13,7 @@
 // be valid UTF-8, but user-supplied names may not be, so invalid bytes and '%' are escaped as %NN.
 //
 // A long array of floats that are mostly 0 is *masked*: {"size":…,"mask":…,"values":…} stores one
-// bit per element, plus the nonzero values. Files with masked arrays use format version 9.
+// bit per element, plus the nonzero values.
 
 #include <algorithm>
 #include <cstddef>
@@ -54,6 +54,8 @@ class Archive {
   /// Serializes the fields written so far and returns the file contents. Each array is freed as
   /// soon as it has been copied.
   [[nodiscard]] std::string to_file() &&;
+  /// Returns a hash of the fields written so far. It does not depend on the version of the format.
+  [[nodiscard]] std::uint64_t to_hash() &&;
 
   /// Writes or reads a field. If the field is absent or null, `value` is left unchanged. For an
   /// enum, `format` must be the names of the enumerators. For a struct, it must be the function
@@ -70,6 +72,8 @@ class Archive {
 
  private:
   struct Tree;
+
+  [[nodiscard]] std::string to_file(unsigned version) &&;
 
   // Each overload writes its argument to the current JSON value, or reads the argument from that
   // value.
@@ -134,7 +138,6 @@ class Archive {
   void leave();
 
   bool is_reading_ = false;
-  bool has_masks_ = false;
   std::unique_ptr<Tree> tree_;  ///< The JSON header and the current position in it.
   /// The name of the most recently accessed field, for error messages.
   std::string_view field_;

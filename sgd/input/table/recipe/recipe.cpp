@@ -14,7 +14,6 @@
 #include <utility>
 #include <vector>
 
-#include "sgd/base/block_hash.hpp"
 #include "sgd/rows/dataset/labels.hpp"
 #include "sgd/rows/io/archive.hpp"
 #include "sgd/rows/io/line_reader.hpp"
@@ -294,7 +293,10 @@ std::string hash_recipe(const SharedRecipe& recipe) {
   Recipe definition = copy_without_values(*copy_without_ranges(recipe));
   definition.unweighted_features.clear();
   for (Column& column : definition.columns) column.forget_local_state();
-  return fmt::format("{:016x}", hash_chunk(format_recipe(definition)));
+
+  Archive archive;
+  write_recipe_field(archive, definition);
+  return fmt::format("{:016x}", std::move(archive).to_hash());
 }
 
 void code(Codec& codec, SharedRecipe& recipe) {

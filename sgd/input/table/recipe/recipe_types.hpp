@@ -51,6 +51,7 @@ void code(Codec& codec, SharedRecipe& recipe);
 
 /// Returns a hash of the features that `recipe` defines, as 16 hexadecimal digits, or "" for null.
 /// The hash excludes observed statistics such as ranges, which continued training may widen.
+/// Checkpoints store this hash, so a recipe must omit a new field that has its default value.
 [[nodiscard]] std::string hash_recipe(const SharedRecipe& recipe);
 
 }  // namespace hogwild::sgd
