@@ -1,8 +1,10 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 
 #include "daemon/load/data_failure.hpp"
+#include "daemon/load/saved_reading.hpp"
 #include "daemon/options/options.hpp"
 #include "sgd/job/run_spec.hpp"
 
@@ -18,6 +20,7 @@ struct JobInputs {
   /// True if the files were there at the start, which shows that their name is right.
   bool was_train_present = false;
   bool was_test_present = false;
+  std::optional<SavedReading> saved{};  ///< Set if the node has a checkpoint of a table or text.
 };
 
 /// Loads the --init model and the --recipe, if they are given, and adds them to `learn.job`.

@@ -34,6 +34,7 @@ sgd::SourceOptions InputReader::make_options(sgd::SharedRecipe recipe,
       .progress = options_.context.progress};
   source_options.fitting.holdout = options_.holdout();
 
+  if (is_train()) source_options.fitted_recipe = options_.context.saved_recipe;
   if (is_train() && options_.learn.job.init) {
     source_options.initial_recipe = options_.given_recipe();
     source_options.extension = extension;

@@ -20,6 +20,8 @@ struct LoadContext {
   sgd::OptionalFiles files{};       ///< The memory check leaves room for these.
   /// If set, these nodes train in place of this process, and the memory check covers all of them.
   std::optional<LocalNodes> local_nodes{};
+  /// If set, the training rows are converted with this recipe as if it had just been fitted.
+  sgd::SharedRecipe saved_recipe{};
 };
 
 /// The constant configuration of a RowLoader and its inputs.

@@ -42,6 +42,20 @@ DataResult<std::optional<sgd::RunSpec>> RowLoader::open() {
   return std::nullopt;
 }
 
+bool RowLoader::may_need_saved_recipe() {
+  const std::optional<SavedReading>& saved = options_.inputs.saved;
+  if (!saved || !saved->may_be_refitted(input().description(), options_.learn.job.table)) {
+    return false;
+  }
+  InputReader reader(sgd::DataSplit::kTrain, options_, budget_);
+  return reader.locate() && reader.located().can_divide();
+}
+
+bool RowLoader::has_saved_rows() {
+  const std::optional<SavedReading>& saved = options_.inputs.saved;
+  return saved && saved->matches(input().description());
+}
+
 /// Reports the mistakes that can be found without opening the training files.
 DataResult<void> RowLoader::validate_arguments() {
   const auto valid = sgd::validate_settings(options_.settings, options_.given_recipe());

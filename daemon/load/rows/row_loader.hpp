@@ -41,6 +41,12 @@ class RowLoader {
   /// rows, it also encodes them, and returns the result of sgd::derive_spec(). A node without
   /// training files skips this call.
   [[nodiscard]] DataResult<std::optional<sgd::RunSpec>> open();
+  /// Returns true if open() may have read the rows of the node's checkpoint with another recipe,
+  /// and a new loader could read them again; see LoadContext::saved_recipe.
+  [[nodiscard]] bool may_need_saved_recipe();
+  /// Returns true if open() has read the rows of the node's checkpoint with the saved recipe.
+  [[nodiscard]] bool has_saved_rows();
+
   /// Returns the input, for the steps of --split. REQUIRES: open() has chosen that mode.
   [[nodiscard]] SplitInput& split_input() { return std::get<SplitInput>(input_); }
   /// Returns the input, for the steps of --shard. REQUIRES: open() has chosen that mode.

@@ -48,20 +48,27 @@ void DataLoader::load(const sgd::JobOptions& job) {
 
   // Creating the RowLoader inspects the training files, if there are any. That may block, so it is
   // wrapped in a function that the loader thread can run.
-  auto create_loader = [this, job, own = context_.options.learn, inputs = inputs_,
-                        files = context_.options.optional_files(),
-                        handlers = read_monitor_.make_handlers()]() mutable -> DataResult<void> {
+  auto create_loader =
+      [this, job, own = context_.options.learn, inputs = inputs_,
+       files = context_.options.optional_files(),
+       handlers = read_monitor_.make_handlers()](bool uses_saved_recipe) -> DataResult<void> {
     const auto learn = adopt_reading_options(job, own, inputs, handlers);
     if (!learn) return std::unexpected(learn.error());
-    rows_.emplace(*learn, inputs,
-                  LoadContext{.progress = &progress_, .handlers = handlers, .files = files});
+
+    JobInputs own_inputs = inputs;
+    LoadContext load_context{.progress = &progress_, .handlers = handlers, .files = files};
+    if (uses_saved_recipe) {
+      load_context.saved_recipe = inputs.saved->recipe();
+      own_inputs.loaded.reset();
+    }
+    rows_.emplace(*learn, std::move(own_inputs), std::move(load_context));
     return {};
   };
 
   // Without training files, there is nothing to load yet, and nothing blocks. Any test data are
   // loaded later, once the run has decided how columns become features.
   if (context_.options.learn.train.empty() || context_.options.mode == NodeMode::kIdle) {
-    if (const auto created = create_loader()) {
+    if (const auto created = create_loader(/*uses_saved_recipe=*/false)) {
       context_.call_run(&sgd::Run::on_data_loaded, sgd::LocalData{});
     } else {
       reject_data(created.error());
@@ -69,10 +76,16 @@ void DataLoader::load(const sgd::JobOptions& job) {
     return;
   }
 
-  steps_.emplace_back([this, create_loader]() mutable -> DataResult<void> {
-    if (auto created = create_loader(); !created) return created;
+  const auto open = [this, create_loader](bool uses_saved_recipe) -> DataResult<void> {
+    if (auto created = create_loader(uses_saved_recipe); !created) return created;
     if (const auto opened = rows_->open(); !opened) return std::unexpected(opened.error());
     return {};
+  };
+  steps_.emplace_back([this, open]() -> DataResult<void> {
+    DataResult<void> opened = open(/*uses_saved_recipe=*/false);
+    if (!opened || !rows_->may_need_saved_recipe()) return opened;
+    if (open(/*uses_saved_recipe=*/true) && rows_->has_saved_rows()) return {};
+    return open(/*uses_saved_recipe=*/false);  // The files have changed since the checkpoint.
   });
   run_next_step();
 }

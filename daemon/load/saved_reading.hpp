@@ -1,0 +1,39 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+
+#include "sgd/job/local_data.hpp"
+#include "sgd/job/run_spec.hpp"
+
+namespace hogwild::daemon {
+
+/// Records how the run in a checkpoint has converted its table or text.
+///
+/// A node that resumes a run reads its files again, and must get the same features. A later version
+/// of the program may fit another recipe to the same files, and then needs the saved recipe.
+class SavedReading {
+ public:
+  /// Returns the reading of the run `spec`, or nullopt unless that run has fitted its recipe to
+  /// files that all of its members have.
+  [[nodiscard]] static std::optional<SavedReading> of(const sgd::RunSpec& spec);
+
+  [[nodiscard]] const sgd::SharedRecipe& recipe() const { return recipe_; }
+  /// Returns true if `data`, which were read with the options `table`, may be the run's rows with
+  /// a different recipe. Only reading them again with recipe() can show that they are.
+  [[nodiscard]] bool may_be_refitted(const sgd::LocalData& data,
+                                     const sgd::TableOptions& table) const;
+  /// Returns true if `data`, which were read with recipe(), are the rows of the run.
+  [[nodiscard]] bool matches(const sgd::LocalData& data) const;
+
+ private:
+  explicit SavedReading(const sgd::RunSpec& spec);
+
+  sgd::SharedRecipe recipe_;
+  sgd::TableOptions table_;
+  std::uint64_t rows_;
+  std::uint64_t fingerprint_;  ///< The hash of all rows. Not used with --split.
+  std::uint64_t files_id_;     ///< See sgd::RunConstants::files_id.
+};
+
+}  // namespace hogwild::daemon
