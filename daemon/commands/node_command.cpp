@@ -26,6 +26,7 @@
 #include "daemon/os/process.hpp"
 #include "daemon/secrets/user_key.hpp"
 #include "http/util/strings.hpp"
+#include "sgd/cluster/start/stored_snapshot.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -63,12 +64,9 @@ std::expected<std::optional<sgd::Snapshot>, DataFailure> load_checkpoint(NodeOpt
                                               path.string(), (*file)->cluster, options.cluster));
   }
 
-  auto checkpoint = sgd::decode<sgd::Snapshot>((*file)->content);
+  auto checkpoint = sgd::decode_stored_snapshot((*file)->version, std::move((*file)->content));
   if (!checkpoint) {
-    return data_failure(
-        kBadData,
-        path.string() +
-            ": this version of hogwild cannot read the checkpoint; remove it to start over");
+    return data_failure(kBadData, fmt::format("{}: {}", path.string(), kNewerCheckpointMessage));
   }
   return checkpoint;
 }
@@ -201,6 +199,8 @@ int run_job(NodeOptions& options, NodeHooks hooks, Logging& log, JobInputs input
     return report_error("node", "--state " + checkpoint.error().message.text,
                         checkpoint.error().exit_code);
   }
+
+  if (*checkpoint) inputs.saved = SavedReading::of((*checkpoint)->spec);
 
   std::unique_ptr<Node> node;
   try {

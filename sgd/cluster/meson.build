@@ -35,6 +35,7 @@ sgd_cluster_sources = files(
   'start/job_choice.cpp',
   'start/run_priority.cpp',
   'start/statistics_exchange.cpp',
+  'start/stored_snapshot.cpp',
   'state/coverage.cpp',
   'state/election.cpp',
   'state/evaluation.cpp',

@@ -8,16 +8,17 @@
 #include "daemon/os/output_file.hpp"
 #include "sgd/base/block_hash.hpp"
 #include "sgd/base/byte_io.hpp"
+#include "sgd/base/decimal.hpp"
 #include "sgd/base/mix64.hpp"
+#include "sgd/base/strings.hpp"
+#include "sgd/cluster/start/stored_snapshot.hpp"
 #include "sgd/rows/io/input_file.hpp"
 
 namespace hogwild::daemon {
 namespace {
 
-constexpr std::string_view kMagic = "hwckpt33\n";
-/// The prefix of the magic number in all versions of the format.
+/// The start of the first line, which ends with the version.
 constexpr std::string_view kMagicPrefix = "hwckpt";
-constexpr std::size_t kHeaderBytes = kMagic.size() + 2 * sizeof(std::uint64_t);
 
 std::uint64_t compute_checksum(std::string_view cluster, std::span<const std::byte> content) {
   return sgd::mix64(sgd::hash_chunk(cluster)) + sgd::hash_chunk(content);
@@ -40,7 +41,8 @@ std::expected<std::size_t, std::string> write_checkpoint(const std::filesystem::
 
   sgd::Bytes header;
   sgd::ByteWriter writer(header);
-  writer.raw(std::span(kMagic));
+  const std::string first_line = fmt::format("{}{}\n", kMagicPrefix, sgd::kSnapshotVersion);
+  writer.raw(std::span(first_line));
   writer.fixed(compute_checksum(cluster, content));
   writer.fixed(std::uint64_t{cluster.size()});
   writer.raw(std::span(cluster));
@@ -67,13 +69,21 @@ sgd::Result<std::optional<CheckpointFile>> parse_checkpoint_file(
         fmt::format("{}; remove it to start a new run or to join a run in progress", what));
   };
 
-  if (text.starts_with(kMagicPrefix) && !text.starts_with(kMagic)) {
-    return corrupt("the checkpoint was written by another version of this program");
+  // The rest of a newer file may have any layout, so the version is checked first.
+  std::string_view rest = text;
+  const std::string_view first_line = sgd::take_until(rest, '\n');
+  const auto version = first_line.starts_with(kMagicPrefix)
+                           ? sgd::parse_number<unsigned>(first_line.substr(kMagicPrefix.size()))
+                           : std::nullopt;
+  if (version > sgd::kSnapshotVersion) {
+    return sgd::file_error(path.string(), std::string(kNewerCheckpointMessage));
   }
-  if (!text.starts_with(kMagic)) return corrupt("not a checkpoint, or its header is damaged");
-  if (text.size() < kHeaderBytes) return corrupt("the checkpoint is truncated");
+  if (!version || !sgd::can_read_snapshot_version(*version)) {
+    return corrupt("not a checkpoint, or its header is damaged");
+  }
+  if (rest.size() < 2 * sizeof(std::uint64_t)) return corrupt("the checkpoint is truncated");
 
-  sgd::ByteReader reader(std::as_bytes(std::span(text)).subspan(kMagic.size()));
+  sgd::ByteReader reader(std::as_bytes(std::span(rest)));
   const std::uint64_t checksum = reader.fixed<std::uint64_t>();
   const std::uint64_t name_bytes = reader.fixed<std::uint64_t>();
   const auto cluster = reader.raw<std::string>(name_bytes);
@@ -82,7 +92,7 @@ sgd::Result<std::optional<CheckpointFile>> parse_checkpoint_file(
     return corrupt(fmt::format("the checkpoint is damaged: its {} bytes do not match its checksum",
                                text.size()));
   }
-  return CheckpointFile{cluster, std::move(content)};
+  return CheckpointFile{cluster, std::move(content), *version};
 }
 
 }  // namespace

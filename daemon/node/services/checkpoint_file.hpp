@@ -18,13 +18,14 @@ namespace hogwild::daemon {
 ///
 /// File format (little-endian):
 ///
-///     9 bytes  "hwckpt33\n"
+///     a line   "hwckpt" and the version of the snapshot; see stored_snapshot.hpp
 ///     u64      checksum of the name and the content (sgd/base/block_hash.hpp)
 ///     u64      length of the cluster's name, followed by the name
 ///     ...      content
 struct CheckpointFile {
   std::string cluster;             ///< The name of the cluster that wrote the file.
-  std::vector<std::byte> content;  ///< A snapshot, as encoded by sgd::encode_snapshot().
+  std::vector<std::byte> content;  ///< A snapshot; see sgd::decode_stored_snapshot().
+  unsigned version = 0;            ///< The version of `content`.
 };
 
 /// Returns the path of the checkpoint file within the --state directory.
@@ -37,8 +38,13 @@ struct CheckpointFile {
     std::span<const std::byte> content);
 
 /// Reads and verifies the checkpoint at `path`. Returns nullopt if the file does not exist, and an
-/// error if it is unreadable, corrupt or in another format version.
+/// error if it is unreadable, corrupt, or has a version that this program cannot read.
 [[nodiscard]] sgd::Result<std::optional<CheckpointFile>> read_checkpoint(
     const std::filesystem::path& path);
+
+/// Explains an intact checkpoint that this program cannot decode.
+inline constexpr std::string_view kNewerCheckpointMessage =
+    "the checkpoint was written by a newer version of hogwild; upgrade hogwild, or use a different "
+    "--state";
 
 }  // namespace hogwild::daemon

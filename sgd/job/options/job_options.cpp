@@ -51,32 +51,45 @@ static void code(Codec& codec, DeclaredColumn& column) {
   code_setting(codec, column.zone);
 }
 
-/// Encodes or decodes `table`. Decoding accepts only values within the ranges of their options.
-static void code(Codec& codec, TableOptions& table) {
-  code_within(codec, table.format, InputFormat{}, InputFormat{kEnumSize<InputFormat> - 1});
-  code_setting(codec, table.label);
-  codec.strings(table.classes, kMaxOutputs, Codec::kAnySize);
-  codec.list(table.columns, kMaxFeatures);
-  codec.strings(table.crosses, kMaxFeatures, Codec::kAnySize);
+/// Calls `visit(name, value, code_value)` for each field of `options`, including those of its
+/// table. `code_value(codec, value)` accepts only values within the range of the option.
+static void for_each_coded_option(JobOptions& options, const auto& visit) {
+  const auto any = [](Codec& codec, auto& value) { code_setting(codec, value); };
+  for_each_option(
+      [&](const char* name, auto member, OptionUnit) { visit(name, options.*member, any); });
 
-  code_setting(codec, table.has_splines);
-  code_setting(codec, table.has_char_ngrams);
-  code_setting(codec, table.has_auto_features);
-  code_within(codec, table.hash_bits, 1U, 24U);
-  code_within(codec, table.ngrams, 1U, 5U);
+  const auto within = [](auto min, auto max) {
+    return [=](Codec& codec, auto& value) { code_within(codec, value, min, max); };
+  };
+  const auto strings = [](std::uint64_t max) {
+    return [=](Codec& codec, auto& texts) { codec.strings(texts, max, Codec::kAnySize); };
+  };
+  TableOptions& table = options.table;
+  visit("from", table.format, within(InputFormat{}, InputFormat{kEnumSize<InputFormat> - 1}));
+  visit("label", table.label, any);
+  visit("classes", table.classes, strings(kMaxOutputs));
+  visit("columns", table.columns, [](Codec& codec, auto& all) { codec.list(all, kMaxFeatures); });
+  visit("cross", table.crosses, strings(kMaxFeatures));
 
-  code_within(codec, table.delimiter, '\t', '~');
-  code_within(codec, table.decimal_separator, ',', '.');
+  visit("splines", table.has_splines, any);
+  visit("char-ngrams", table.has_char_ngrams, any);
+  visit("auto-features", table.has_auto_features, any);
+  visit("hash", table.hash_bits, within(1U, 24U));
+  visit("ngrams", table.ngrams, within(1U, 5U));
+
+  visit("delimiter", table.delimiter, within('\t', '~'));
+  visit("decimal", table.decimal_separator, within(',', '.'));
   static_assert(kQuotingNames.size() == kEnumSize<Quoting>);
-  code_within(codec, table.quoting, Quoting{}, Quoting{kQuotingNames.size() - 1});
-  code_setting(codec, table.has_header);
-  code(codec, table.recipe);
+  visit("quoting", table.quoting, within(Quoting{}, Quoting{kQuotingNames.size() - 1}));
+  visit("header", table.has_header, any);
+  visit("recipe", table.recipe, [](Codec& codec, auto& recipe) { code(codec, recipe); });
+}
 
-  // The ranges of characters above include a few that cannot be separators.
-  codec.check([&] {
-    return std::ranges::is_sorted(table.classes) && table.decimal_separator != '-' &&
-           !std::string_view("\"\n\r").contains(table.delimiter.value_or(','));
-  });
+/// Returns true if `table` is valid in the ways that the range of a single option cannot express.
+static bool is_valid(const TableOptions& table) {
+  // The ranges of characters include a few that cannot be separators.
+  return std::ranges::is_sorted(table.classes) && table.decimal_separator != '-' &&
+         !std::string_view("\"\n\r").contains(table.delimiter.value_or(','));
 }
 
 JobOptions JobOptions::or_else(const JobOptions& fallback) const {
@@ -195,10 +208,21 @@ std::string format_setting(LambdaOption lambda) {
 }
 
 void code(Codec& codec, JobOptions& options) {
-  for_each_option(
-      [&](const char*, auto member, OptionUnit) { code_setting(codec, options.*member); });
-  code(codec, options.table);
-  codec.check([&] { return options.holdout.value_or(0.0) < 1.0; });
+  std::vector<std::string> given;
+  for_each_coded_option(options, [&]<typename Value>(const char* name, Value& value, const auto&) {
+    if (value != Value()) given.emplace_back(name);
+  });
+
+  code_by_name(codec, std::move(given), [&](std::string_view wanted) {
+    bool is_known = false;
+    for_each_coded_option(options, [&](const char* name, auto& value, const auto& code_value) {
+      if (name != wanted) return;
+      code_value(codec, value);
+      is_known = true;
+    });
+    return is_known;
+  });
+  codec.check([&] { return options.holdout.value_or(0.0) < 1.0 && is_valid(options.table); });
 }
 
 }  // namespace hogwild::sgd

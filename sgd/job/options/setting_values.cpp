@@ -1,6 +1,7 @@
 #include "sgd/job/options/setting_values.hpp"
 
 #include <cmath>
+#include <set>
 
 namespace hogwild::sgd {
 namespace {
@@ -60,6 +61,20 @@ void code_setting(Codec& codec, ClassWeightSetting& weights) {
 }
 void code_setting(Codec& codec, std::vector<float>& labels) {
   code_as_text(codec, labels, parse_label_list);
+}
+
+void code_by_name(Codec& codec, std::vector<std::string> names,
+                  const std::function<bool(std::string_view name)>& code_field) {
+  constexpr std::size_t kMaxFields = 256;
+  constexpr std::size_t kMaxNameBytes = 64;
+  if (codec.is_reading()) names.clear();
+  codec.strings(names, kMaxFields, kMaxNameBytes);
+  codec.check([&] { return std::set(names.begin(), names.end()).size() == names.size(); });
+
+  for (const std::string& name : names) {
+    const bool is_known = code_field(name);
+    codec.check([&] { return is_known; });
+  }
 }
 
 }  // namespace hogwild::sgd

@@ -5,8 +5,10 @@
 
 #include <charconv>
 #include <concepts>
+#include <functional>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "sgd/job/options/settings.hpp"
@@ -49,5 +51,14 @@ void code_setting(Codec& codec, std::optional<Value>& value) {
   codec.flags(value);
   if (value) code_setting(codec, *value);
 }
+
+/// Encodes or decodes the fields `names` of a record: first the list of names, and then each value
+/// with `code_field`, which returns false for an unknown name. Decoding ignores the given `names`,
+/// and leaves the fields that the input does not list unchanged.
+///
+/// Checkpoints store options and settings in this way, so adding one does not change their format.
+/// In return, a name keeps its type and its default, and an enum grows only at its end.
+void code_by_name(Codec& codec, std::vector<std::string> names,
+                  const std::function<bool(std::string_view name)>& code_field);
 
 }  // namespace hogwild::sgd

@@ -12,36 +12,46 @@ namespace {
 
 using Items = std::vector<std::pair<std::string, std::string>>;
 
-/// Calls `visit(name, field)` for each setting. The field's type selects the overloads of
-/// format_setting() and code_setting().
-void for_each_setting(auto& settings, const auto& visit) {
-  visit("mode", settings.mode);
-  visit("solver", settings.solver);
-  visit("loss", settings.loss);
-  visit("lambda", settings.lambda);
-  visit("automatic-lambda", settings.is_lambda_automatic);
-  visit("l1", settings.l1);
-  visit("class-weight", settings.class_weight);
-  visit("labels", settings.labels);
-  visit("init", settings.init);
-  visit("force", settings.is_forced);
-  visit("bias", settings.bias);
-  visit("threshold", settings.threshold);
-  visit("positive", settings.positive);
-  visit("epochs", settings.epochs);
-  visit("max-time", settings.max_time_s);
-  visit("updates", settings.updates);
-  visit("min-loss", settings.min_loss);
-  visit("refinement", settings.refinement);
-  visit("loss-interval", settings.loss_interval);
-  visit("broadcast-interval", settings.broadcast_interval);
-  visit("expect", settings.expect);
-  visit("seed", settings.seed);
-  visit("shard", settings.is_sharded);
-  visit("split", settings.is_split);
-  visit("holdout", settings.holdout);
-  visit("min-count", settings.min_count);
-  visit("recipe", settings.recipe);
+/// Calls `visit(name, member)` with a pointer to each setting. The member's type selects the
+/// overloads of format_setting() and code_setting().
+void for_each_setting(const auto& visit) {
+  visit("mode", &RunSettings::mode);
+  visit("solver", &RunSettings::solver);
+  visit("loss", &RunSettings::loss);
+  visit("lambda", &RunSettings::lambda);
+  visit("automatic-lambda", &RunSettings::is_lambda_automatic);
+  visit("l1", &RunSettings::l1);
+  visit("class-weight", &RunSettings::class_weight);
+  visit("labels", &RunSettings::labels);
+  visit("init", &RunSettings::init);
+  visit("force", &RunSettings::is_forced);
+  visit("bias", &RunSettings::bias);
+  visit("threshold", &RunSettings::threshold);
+  visit("positive", &RunSettings::positive);
+  visit("epochs", &RunSettings::epochs);
+  visit("max-time", &RunSettings::max_time_s);
+  visit("updates", &RunSettings::updates);
+  visit("min-loss", &RunSettings::min_loss);
+  visit("refinement", &RunSettings::refinement);
+  visit("loss-interval", &RunSettings::loss_interval);
+  visit("broadcast-interval", &RunSettings::broadcast_interval);
+  visit("expect", &RunSettings::expect);
+  visit("seed", &RunSettings::seed);
+  visit("shard", &RunSettings::is_sharded);
+  visit("split", &RunSettings::is_split);
+  visit("holdout", &RunSettings::holdout);
+  visit("min-count", &RunSettings::min_count);
+  visit("recipe", &RunSettings::recipe);
+}
+
+/// Returns the names of the `settings` that do not have their default values.
+std::vector<std::string> list_changed_settings(const RunSettings& settings) {
+  const RunSettings defaults;
+  std::vector<std::string> names;
+  for_each_setting([&](const char* name, auto member) {
+    if (settings.*member != defaults.*member) names.emplace_back(name);
+  });
+  return names;
 }
 
 }  // namespace
@@ -50,8 +60,8 @@ std::string Interval::text() const { return format_setting(amount) + (in_updates
 
 Items RunSettings::items() const {
   Items items;
-  for_each_setting(*this, [&](const char* name, const auto& value) {
-    items.emplace_back(name, format_setting(value));
+  for_each_setting([&](const char* name, auto member) {
+    items.emplace_back(name, format_setting(this->*member));
   });
   return items;
 }
@@ -61,7 +71,15 @@ std::string hash_text(std::string_view text) {
 }
 
 void code(Codec& codec, RunSettings& settings) {
-  for_each_setting(settings, [&](const char*, auto& value) { code_setting(codec, value); });
+  code_by_name(codec, list_changed_settings(settings), [&](std::string_view wanted) {
+    bool is_known = false;
+    for_each_setting([&](const char* name, auto member) {
+      if (name != wanted) return;
+      code_setting(codec, settings.*member);
+      is_known = true;
+    });
+    return is_known;
+  });
   codec.flags(settings.is_loss_automatic);
 
   constexpr std::size_t kMaxHashDigits = 16;  // 64 bits in hexadecimal

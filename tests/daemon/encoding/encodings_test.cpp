@@ -3,6 +3,7 @@
 
 #include <fmt/format.h>
 
+#include <boost/pfr/core.hpp>
 #include <boost/pfr/tuple_size.hpp>
 #include <boost/test/unit_test.hpp>
 #include <cstdlib>
@@ -10,6 +11,7 @@
 
 #include "daemon/node/services/checkpoint_file.hpp"
 #include "daemon/os/version.hpp"
+#include "sgd/input/table/recipe/recipe.hpp"
 #include "sgd/job/options/job_options.hpp"
 #include "sgd/job/options/settings.hpp"
 #include "tests/daemon/encoding/samples.hpp"
@@ -77,7 +79,7 @@ BOOST_AUTO_TEST_CASE(a_changed_message_needs_a_new_protocol_version) {
                fingerprints);
 }
 
-BOOST_AUTO_TEST_CASE(a_changed_checkpoint_needs_a_new_magic_number) {
+BOOST_AUTO_TEST_CASE(a_changed_checkpoint_needs_a_new_version) {
   const TemporaryDirectory directory;
   const auto path = daemon::checkpoint_path(directory.path());
   BOOST_REQUIRE(daemon::write_checkpoint(path, "cluster", sgd::Bytes(3, std::byte{7})));
@@ -85,11 +87,11 @@ BOOST_AUTO_TEST_CASE(a_changed_checkpoint_needs_a_new_magic_number) {
 
   Fingerprints fingerprints;
   fingerprints.add_bytes("checkpoint_file", std::as_bytes(std::span(file)));
-  add_snapshots(fingerprints);
+  add_checkpoints(fingerprints);
 
   check_format({.golden_file = "checkpoints.txt",
                 .version = file.substr(0, file.find('\n')),
-                .constant = "kMagic in daemon/node/services/checkpoint_file.cpp"},
+                .constant = "kSnapshotVersion in sgd/cluster/start/stored_snapshot.hpp"},
                fingerprints);
 }
 
@@ -99,10 +101,21 @@ BOOST_AUTO_TEST_CASE(every_option_is_sent) {
   BOOST_CHECK_MESSAGE(fields == boost::pfr::tuple_size_v<sgd::JobOptions>,
                       "for_each_option() must list each field of JobOptions once");
 
-  // The options for tables have no list, but every unset option takes exactly one byte.
-  const std::size_t table_bytes = sgd::encode(sgd::JobOptions()).size() - (fields - 1);
-  BOOST_CHECK_MESSAGE(table_bytes == boost::pfr::tuple_size_v<sgd::TableOptions>,
-                      "code() must encode each field of TableOptions once");
+  // Setting any option for tables changes the encoding.
+  sgd::JobOptions options;
+  const sgd::Bytes unset = sgd::encode(options);
+  boost::pfr::for_each_field(options.table, [&]<typename Field>(Field& field, std::size_t index) {
+    if constexpr (std::same_as<Field, sgd::SharedRecipe>) {
+      field = std::make_shared<const sgd::Recipe>();
+    } else if constexpr (requires { field.resize(1); }) {
+      field.resize(1);
+    } else {
+      field.emplace();
+    }
+    BOOST_CHECK_MESSAGE(sgd::encode(options) != unset,
+                        "for_each_coded_option() must list field " << index << " of TableOptions");
+    field = Field();
+  });
 }
 
 BOOST_AUTO_TEST_CASE(every_setting_is_sent) {

@@ -1,6 +1,8 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include <algorithm>
+#include <boost/test/unit_test.hpp>
 #include <memory>
 #include <numeric>
 
@@ -342,6 +344,20 @@ Snapshot make_snapshot(const RunSpec& spec, const ReduceRequest& refinement,
   return {spec, state};
 }
 
+/// Returns a snapshot in the middle of a pass. Its weights travel as floats.
+Snapshot make_classifier_snapshot() {
+  const ReduceRequest pass{.pass = share(make_pass(PassKind::kGradient))};
+  return make_snapshot(make_classifier_spec(), pass, share(make_solution({1, 0, 2})));
+}
+
+/// Returns a snapshot of an update with a recipe. Its weights travel as doubles.
+Snapshot make_update_snapshot() {
+  const ReduceRequest metrics{.kind = ReduceKind::kMetrics,
+                              .model = share(make_solution({0.1, 0, 1e-300})),
+                              .terms = share(make_terms())};
+  return make_snapshot(make_update_spec(), metrics, metrics.model);
+}
+
 // ---- Summaries of the data ----------------------------------------------------------------------
 
 ColumnProfile make_column_profile() {
@@ -606,21 +622,44 @@ void add_snapshots(Fingerprints& fingerprints) {
   fingerprints.add("settings", make_settings());
   add_names(fingerprints, "losses", kLossNames);
   add_names(fingerprints, "column_kinds", kColumnKindNames);
-
-  // The weights of the first model travel as floats, and those of the second as doubles.
-  const ReduceRequest pass{.pass = share(make_pass(PassKind::kGradient))};
-  fingerprints.add("snapshot_classifier",
-                   make_snapshot(make_classifier_spec(), pass, share(make_solution({1, 0, 2}))));
-
-  const ReduceRequest metrics{.kind = ReduceKind::kMetrics,
-                              .model = share(make_solution({0.1, 0, 1e-300})),
-                              .terms = share(make_terms())};
-  const auto [spec, state] = make_snapshot(make_update_spec(), metrics, metrics.model);
+  fingerprints.add("snapshot_classifier", make_classifier_snapshot());
 
   // Trying changes to the model files in this snapshot would take seconds, and their checksums
   // reject them all. The flags that only this snapshot has get a sample of their own.
-  fingerprints.add_bytes("snapshot_update", encode_snapshot(spec, state, state.replica.sums));
-  fingerprints.add("update_test", spec.update_test);
+  const Snapshot update = make_update_snapshot();
+  fingerprints.add_bytes("snapshot_update", encode(update));
+  fingerprints.add("update_test", update.spec.update_test);
+}
+
+void add_checkpoints(Fingerprints& fingerprints) {
+  fingerprints.add_bytes("job", encode(make_job()));
+  fingerprints.add_bytes("settings", encode(make_settings()));
+  fingerprints.add_bytes("snapshot_classifier", encode(make_classifier_snapshot()));
+
+  // The recipe and the initial model have the version of the model file, so they are left out.
+  const Snapshot update = make_update_snapshot();
+  Bytes bytes = encode(update);
+  for (const Bytes& file : {encode(update.spec.initial), encode(update.spec.recipe)}) {
+    const auto found = std::ranges::search(bytes, file);
+    BOOST_REQUIRE(!found.empty());
+    bytes.erase(found.begin(), found.end());
+  }
+  fingerprints.add_bytes("snapshot_update", bytes);
+
+  // A sample for each element lets these lists grow, but not change.
+  const auto add_text = [&](const std::string& name, const std::string& text) {
+    fingerprints.add_bytes(name, std::as_bytes(std::span(text)));
+  };
+  for (const auto& [name, value] : RunSettings().items()) add_text("default." + name, '=' + value);
+  const auto add_enumerators = [&](std::string_view type, std::span<const std::string_view> names) {
+    for (std::size_t i = 0; i < names.size(); ++i) {
+      add_text(fmt::format("{}.{}", type, i), std::string(names[i]));
+    }
+  };
+  add_enumerators("loss", kLossNames);
+  add_enumerators("column_kind", kColumnKindNames);
+  add_enumerators("date_order", kDateOrderNames);
+  add_enumerators("quoting", kQuotingNames);
 }
 
 }  // namespace hogwild::samples

@@ -45,7 +45,10 @@ class Fingerprints {
 void add_node_messages(Fingerprints& fingerprints);
 /// Adds the messages of a run, except for those of add_snapshots().
 void add_run_messages(Fingerprints& fingerprints);
-/// Adds snapshots and the settings in them, which are both sent and stored in checkpoints.
+/// Adds snapshots and the settings in them, as messages.
 void add_snapshots(Fingerprints& fingerprints);
+/// Adds what a checkpoint stores. These samples stay the same if a reader only accepts more, such
+/// as another option or another loss, because it can then still read all stored checkpoints.
+void add_checkpoints(Fingerprints& fingerprints);
 
 }  // namespace hogwild::samples

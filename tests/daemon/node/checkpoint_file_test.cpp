@@ -27,8 +27,8 @@ BOOST_AUTO_TEST_CASE(a_checkpoint_round_trips_and_any_corruption_is_rejected) {
     changed[at] = static_cast<char>(changed[at] ^ 0x10);
     BOOST_TEST((is_refused(changed) && is_refused(original.substr(0, at))), at);
   }
-  write_string_to_file(path, "hwckpt1\n" + original.substr(9));
-  BOOST_TEST(read_checkpoint(path).error().reason.contains("another version"));
+  write_string_to_file(path, "hwckpt100\nany layout");
+  BOOST_TEST(read_checkpoint(path).error().reason == kNewerCheckpointMessage);
   // Reading the first page of this file gives EIO.
   BOOST_CHECK(read_checkpoint("/proc/self/mem").error().cause ==
               sgd::DataError::Cause::kUnreadable);

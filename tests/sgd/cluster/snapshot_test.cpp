@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "sgd/input/table/recipe/recipe.hpp"
+#include "sgd/job/stages/result_codec.hpp"
 #include "sgd/refinement/passes/pass_layout.hpp"
 #include "tests/sgd/cluster/replica/decoding.hpp"
 #include "tests/support/fuzz.hpp"

@@ -57,6 +57,26 @@ BOOST_AUTO_TEST_CASE(a_joiner_requires_its_given_options_and_its_rows) {
   BOOST_TEST(conflict({.is_sharded = true}, {}) == "--shard");
 }
 
+BOOST_AUTO_TEST_CASE(options_are_decoded_by_name_and_an_unknown_name_is_rejected) {
+  // Each of these options is a set optional: a flag, and then a bool.
+  const auto decode_options = [](std::vector<std::string> names) {
+    Bytes bytes;
+    ByteWriter writer(bytes);
+    Codec(writer).strings(names, Codec::kAnySize, Codec::kAnySize);
+    for (const std::string& name : names) {
+      writer.u8(1);
+      writer.u8(name == "split" ? 1 : 0);
+    }
+    return decode<JobOptions>(bytes);
+  };
+
+  const JobOptions expected{.bias = false, .is_split = true, .table = {.has_header = false}};
+  BOOST_CHECK(decode_options({"bias", "split", "header"}) == expected);
+  BOOST_CHECK(decode_options({"header", "split", "bias"}) == expected);
+  BOOST_TEST(!decode_options({"bias", "option-of-a-later-version"}));
+  BOOST_TEST(!decode_options({"bias", "bias"}));
+}
+
 BOOST_AUTO_TEST_CASE(an_abridged_job_is_short_and_compares_like_the_whole_one) {
   JobOptions options{.labels = std::vector<float>(), .table = {.label = std::string(5'000, 'y')}};
   for (int label = 0; label < 2'000; ++label) options.labels->push_back(static_cast<float>(label));
