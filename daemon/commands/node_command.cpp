@@ -201,6 +201,10 @@ int run_job(NodeOptions& options, NodeHooks hooks, Logging& log, JobInputs input
   }
 
   if (*checkpoint) inputs.saved = SavedReading::of((*checkpoint)->spec);
+  if (options.lacks_shard_count()) {
+    if (!*checkpoint) return report_error("node", kShardCountRequirement, kUsage);
+    options.learn.job.expect = (*checkpoint)->spec.settings.expect;
+  }
 
   std::unique_ptr<Node> node;
   try {

@@ -293,7 +293,7 @@ constexpr OptionSpec kOptions[] = {
      member_target<&NodeOptions::mode>()},
     {"shard", {}, kNodeCommand, {}, "the same data on all nodes",
      "Treat --train as this node's private shard. The rows never leave the node, and no other "
-     "node trains on them. Set --expect to the number of shards. A shard may be empty. With --test N%, each node holds out that percentage of its own rows. A node is rejected if another node already has the same rows.",
+     "node trains on them. The node that defines the job must set --expect to the number of shards. A shard may be empty. With --test N%, each node holds out that percentage of its own rows. A node is rejected if another node already has the same rows.",
      job_target<&JobOptions::is_sharded>()},
     {"shard-id", "N", kNodeCommand, {}, "shards are identified only by their rows",
      "Number that distinguishes shards with identical rows. Shards with different numbers may "

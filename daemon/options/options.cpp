@@ -401,6 +401,9 @@ void validate_shard(const NodeOptions& options, UsageErrors& errors) {
   errors.add_if(learn.train.empty() || options.mode == NodeMode::kIdle,
                 "{} requires --train with this node's shard of the data",
                 options.option_source("shard"));
+
+  // A node with --state may get the number of shards from its checkpoint, which is read later.
+  errors.add_if(options.lacks_shard_count() && options.state.empty(), "{}", kShardCountRequirement);
 }
 
 /// Checks that a node's outputs are regular files. Several nodes can each replace the same file,

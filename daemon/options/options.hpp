@@ -226,10 +226,20 @@ struct NodeOptions : CommonOptions, ResultOptions, HttpServerOptions {
     return {.has_checkpoints = !state.empty(), .has_weights_csv = !weights.empty()};
   }
 
+  /// Returns true if the node defines a job with --shard, but not how many shards that job has.
+  [[nodiscard]] bool lacks_shard_count() const {
+    return learn.job.is_sharded == true && join.empty() && !learn.job.expect;
+  }
+
   FaultSpec fault;
   /// Messages about defaults that were chosen automatically. The node logs them at startup.
   std::vector<std::string> notices;
 };
+
+/// The error message for a node that NodeOptions::lacks_shard_count().
+inline constexpr std::string_view kShardCountRequirement =
+    "--shard requires --expect with the number of shards, so that training waits for all of them; "
+    "to join the job of another node, add --join instead";
 
 /// The options of `local`.
 struct LocalOptions {

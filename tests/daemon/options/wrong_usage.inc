@@ -180,6 +180,8 @@ $ node --upload http://
 # Options that contradict each other
 $ node --test 10%
 --test 10%: there is no training data to hold out rows from; add --train
+$ node --shard --train a.svm
+--shard requires --expect with the number of shards
 $ node --shard-id 1 --train a.svm
 --shard-id requires --shard
 $ data convert --hash 9 in out.svm

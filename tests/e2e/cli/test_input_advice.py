@@ -128,7 +128,7 @@ def test_shards_of_a_table_refuse_rates_that_are_many_only_together(swarm):
 @pytest.mark.parametrize("route", ["--shard", "--split"])
 def test_a_node_refuses_rates_in_svmlight_text(swarm, route):
     rates = swarm.write("rates.svm", [f"{i / 32} 1:1\n" for i in range(32)] * 5)
-    swarm.launch("node", rates, route, "--loss", "logistic").assert_ends(3, "look like rates")
+    swarm.launch("node", rates, route, "--expect=1", "--loss", "logistic").assert_ends(3, "look like rates")
 
 
 def test_a_frequent_code_that_looks_like_an_outlier_gets_the_advice_for_codes(swarm):

@@ -156,7 +156,7 @@ def test_a_service_keeps_its_model_and_its_piped_key_when_another_job_is_defined
     service.assert_ends(0)
 
 
-@pytest.mark.parametrize("division", [[], ["--split"], ["--shard"]], ids=["whole", "split", "shard"])
+@pytest.mark.parametrize("division", [[], ["--split"], ["--shard", "--expect", 1]], ids=["whole", "split", "shard"])
 def test_a_finished_job_is_trained_again_only_if_its_rows_or_options_change(swarm, division):
     def run(*options):
         node = swarm.launch("node", "--train", rows, "--state", swarm.directory / "state", *division, *options)

@@ -110,7 +110,7 @@ def test_tables_share_a_recipe_from_other_rows_and_may_have_only_a_header(swarm)
 
 def test_an_empty_test_file_is_an_error_for_a_shard(swarm):
     rows, empty = swarm.write("rows.svm", read_wine()), swarm.write("empty.svm", "")
-    swarm.launch("node", "--shard", "--train", rows, "--test", empty).assert_ends(3, "empty.svm: no rows")
+    swarm.launch("node", "--shard", "--expect=1", "--train", rows, "--test", empty).assert_ends(3, "empty.svm: no rows")
 
 
 def test_each_shard_holds_out_its_own_test_rows(swarm):

@@ -1,6 +1,7 @@
 """--shard: each node has its own private rows, and all nodes end with one model trained on all rows."""
 
 import csv
+import os
 import shutil
 import statistics
 
@@ -200,3 +201,32 @@ def test_a_classification_shard_cannot_join_a_regression_run(swarm):
         "later", "--shard", "--train", swarm.write("later.svm", "1 1:7\n2 1:14\n"), "--join", first.gossip
     )
     later.assert_ends(4, "the run began without this shard")
+
+
+@pytest.mark.parametrize("has_state", [False, True])
+def test_the_node_that_defines_the_job_must_state_the_number_of_shards(swarm, has_state):
+    rows, model = swarm.write("part.svm", shard_rows(0)), swarm.directory / "live.bin"
+    state = ["--state", swarm.directory / "state"] if has_state else []
+    swarm.launch("first", "--shard", rows, "--model", model, *state).assert_ends(2, "--shard requires --expect")
+    assert not model.exists()
+
+
+def test_a_new_job_keeps_the_number_of_shards_of_the_checkpoint(swarm):
+    state = ["--state", swarm.directory / "state"]
+    shards = [["--shard", swarm.write(f"part-{number}.svm", shard_rows(number))] for number in range(2)]
+    swarm.assert_same_result(swarm.start_together([*shards[0], *state], shards[1]), accuracy=None)
+    again = swarm.start("again", *shards[0], *state, "--lambda", 0.01)
+    again.await_status(lambda s: "1 of 2" in (s["node"]["waiting_for"] or ""), "it waits for the second shard")
+
+
+def test_the_run_waits_for_a_shard_that_dies_while_it_loads(swarm):
+    pipe = swarm.directory / "pipe.svm"
+    os.mkfifo(pipe)
+    swarm.defer(os.close, os.open(pipe, os.O_RDWR))  # a writer that never writes
+    first = swarm.start("first", "--shard", swarm.write("part-0.svm", shard_rows(0)), "--expect", 2)
+    dying = swarm.start("dying", "--shard", pipe, "--join", first.gossip)
+    first.await_status(lambda s: "dying to" in (s["node"]["waiting_for"] or ""), "it waits for the rows")
+    dying.signal(SIGKILL)
+    first.await_status(lambda s: "1 of 2" in (s["node"]["waiting_for"] or ""), "it waits for another shard")
+    second = swarm.start("second", "--shard", swarm.write("part-1.svm", shard_rows(1)), "--join", first.gossip)
+    assert swarm.assert_same_result([first, second], accuracy=None)["run"]["rows"] == 6000

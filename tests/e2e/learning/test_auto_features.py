@@ -282,7 +282,9 @@ def test_three_nodes_with_one_death_reach_the_loss_of_one_machine(swarm, options
 def test_shards_refuse_the_search_but_agree_on_bins(swarm):
     rides = make_rides()
     shards = [write(swarm, part, f"{is_late}.csv") for is_late, part in rides.groupby(rides["hour"] > 9)]
-    swarm.launch("alone", "--shard", "--train", shards[0], AUTO).assert_ends(3, "the options that it prints")
+    swarm.launch("alone", "--shard", "--expect=1", "--train", shards[0], AUTO).assert_ends(
+        3, "the options that it prints"
+    )
     options = "--splines", "--cross", RUSH_HOURS, "--cross", "celsius@values"
     nodes = swarm.start_together(*[["--shard", "--train", shard, *options] for shard in shards])
     swarm.assert_same_result(nodes, accuracy=None)
