@@ -106,64 +106,74 @@ std::string format_value_for_error(const OptionSpec& option, std::string_view te
   return sanitize_for_message(value);
 }
 
-/// Returns true if both paths refer to the same regular file, or would once it is created. Returns
-/// false for devices and pipes, which several outputs can share.
-bool is_same_file(const std::filesystem::path& a, const std::filesystem::path& b) {
-  std::error_code error;
-  const auto is_present = [&](const std::filesystem::path& path) {
-    const sgd::StorageCall call(path);  // Lets a watchdog notice if the storage hangs.
-    return std::filesystem::exists(path, error);
-  };
-  if (is_present(a)) {
-    return is_present(b) && std::filesystem::is_regular_file(a, error) &&
-           std::filesystem::equivalent(a, b, error);
-  }
-
-  // The file does not exist yet, so compare the places where it would be created.
-  const auto resolve = [&](const std::filesystem::path& path) {
-    return weakly_canonical(absolute(resolve_trusted_links(path), error), error);
-  };
-  return resolve(a) == resolve(b);
-}
-
-/// Returns true if two inputs are the same pipe, which can be read only once.
-bool is_same_pipe(const std::filesystem::path& a, const std::filesystem::path& b) {
-  const auto stat_path = [](const std::filesystem::path& path, struct stat& info) {
-    const sgd::StorageCall call(path);
-    return (path == "-" ? ::fstat(STDIN_FILENO, &info) : ::stat(path.c_str(), &info)) == 0;
-  };
-  struct stat first {};
-  struct stat second {};
-  return stat_path(a, first) && stat_path(b, second) && S_ISFIFO(first.st_mode) &&
-         first.st_dev == second.st_dev && first.st_ino == second.st_ino;
-}
-
 /// A file that a command reads or writes.
 struct FileArgument {
   std::string_view source;
   std::string_view option;  ///< Empty for a positional argument.
+  /// The path "-" is standard input for an input, and standard output for an output.
   std::filesystem::path path;
   bool is_written = false;
+
+  [[nodiscard]] bool is_standard_stream() const { return path == "-"; }
 };
+
+/// Returns the status of `file`, or nullopt if it does not exist.
+std::optional<struct stat> stat_argument(const FileArgument& file) {
+  const sgd::StorageCall call(file.path);  // Lets a watchdog notice if the storage hangs.
+  const int stream = file.is_written ? STDOUT_FILENO : STDIN_FILENO;
+  struct stat info {};
+  const int result =
+      file.is_standard_stream() ? ::fstat(stream, &info) : ::stat(file.path.c_str(), &info);
+  return result == 0 ? std::optional(info) : std::nullopt;
+}
+
+/// Returns true if `first` is the status of a file of the `type`, such as S_IFREG, and `second` is
+/// that very file.
+bool is_same_inode(const struct stat& first, const FileArgument& second, mode_t type) {
+  if ((first.st_mode & S_IFMT) != type) return false;
+  const auto other = stat_argument(second);
+  return other && first.st_dev == other->st_dev && first.st_ino == other->st_ino;
+}
+
+/// Returns true if both arguments refer to the same regular file, or would once it is created.
+/// Returns false for devices and pipes, which several outputs can share.
+bool is_same_file(const FileArgument& a, const FileArgument& b) {
+  if (const auto info = stat_argument(a)) return is_same_inode(*info, b, S_IFREG);
+  if (a.is_standard_stream() || b.is_standard_stream()) return false;
+
+  // The file does not exist yet, so compare the places where it would be created.
+  std::error_code error;
+  const auto resolve = [&](const std::filesystem::path& path) {
+    return weakly_canonical(absolute(resolve_trusted_links(path), error), error);
+  };
+  return resolve(a.path) == resolve(b.path);
+}
+
+/// Returns true if two inputs are the same pipe, which can be read only once.
+bool is_same_pipe(const FileArgument& a, const FileArgument& b) {
+  const auto info = stat_argument(a);
+  return info && is_same_inode(*info, b, S_IFIFO);
+}
 
 /// Returns true if using one of the files would overwrite or consume the other.
 bool is_conflict(const FileArgument& a, const FileArgument& b) {
-  // "-" is standard input for an input, and standard output for an output.
-  if (a.path == "-" && b.path == "-") return a.is_written == b.is_written;
-  if (!a.is_written && !b.is_written) return is_same_pipe(a.path, b.path);
-  if (a.is_written && b.is_written) return is_same_file(a.path, b.path);
+  if (a.is_written == b.is_written) {
+    if (a.is_standard_stream() && b.is_standard_stream()) return true;
+    return a.is_written ? is_same_file(a, b) : is_same_pipe(a, b);
+  }
 
   // An input may stand for several files, each with a file of sample weights beside it.
-  const std::filesystem::path& output = a.is_written ? a.path : b.path;
-  const std::filesystem::path& input = a.is_written ? b.path : a.path;
-  const bool may_be_weight_file = output.extension() == sgd::kWeightSuffix;
-  for (const std::string& file : sgd::list_source_files(input)) {
-    if (is_same_file(file, output)) return true;
-    if (may_be_weight_file && is_same_file(file + std::string(sgd::kWeightSuffix), output)) {
-      return true;
-    }
-  }
-  return false;
+  const FileArgument& output = a.is_written ? a : b;
+  const FileArgument& input = a.is_written ? b : a;
+  const auto is_output = [&](const std::string& path) {
+    return is_same_file({.source = input.source, .option = input.option, .path = path}, output);
+  };
+  const bool may_be_weight_file =
+      output.is_standard_stream() || output.path.extension() == sgd::kWeightSuffix;
+  return std::ranges::any_of(sgd::list_source_files(input.path), [&](const std::string& file) {
+    return is_output(file) ||
+           (may_be_weight_file && is_output(file + std::string(sgd::kWeightSuffix)));
+  });
 }
 
 /// Returns the endings that name a format which `option` writes, with the usual one first. The name
@@ -249,9 +259,38 @@ std::string describe_file_conflict(const FileArgument& first, const FileArgument
           ? "save the new model under a different name (for example, add the date). Otherwise, a "
             "retry would train on the same rows twice, and you could not undo a bad update"
           : "use two different files";
-  const std::filesystem::path& shown = second.is_written ? second.path : first.path;
+  // Show the name of the output, unless only the other argument has a name.
+  const FileArgument& output = second.is_written ? second : first;
+  const FileArgument& other = second.is_written ? first : second;
+  const std::filesystem::path& shown = output.is_standard_stream() ? other.path : output.path;
   return fmt::format("{} and {} name the same file, '{}'; {}", first.source, second.source,
                      sanitize_for_message(shown.string()), advice);
+}
+
+/// Checks that the shell has not redirected standard output into one of the `files` of `command`,
+/// as in `hogwild predict MODEL rows.csv >>rows.csv`.
+void validate_redirection(const std::vector<FileArgument>& files, Command command,
+                          UsageErrors& errors) {
+  const FileArgument redirected{
+      .source = "standard output", .option = {}, .path = "-", .is_written = true};
+  const auto info = stat_argument(redirected);
+  if (!info || !S_ISREG(info->st_mode)) return;
+
+  // A node must not touch storage, which may hang, before it has joined. And a stream that is named
+  // as an output has been checked like all others.
+  const auto is_named = [](const FileArgument& file) {
+    return file.is_written && is_standard_output(file.path);
+  };
+  if ((command & kNodes) != 0 || std::ranges::any_of(files, is_named)) return;
+
+  // Another output may replace the file if that has only messages, but not if it has predictions.
+  const bool has_predictions =
+      command == kPredictCommand && std::ranges::count(files, "output", &FileArgument::option) == 0;
+  for (const FileArgument& file : files) {
+    if ((has_predictions || !file.is_written) && is_conflict(file, redirected)) {
+      errors.push_back(describe_file_conflict(file, redirected));
+    }
+  }
 }
 
 /// Checks that no output overwrites an input or another output, that no pipe is read twice, and
@@ -267,6 +306,8 @@ void validate_files(const std::vector<RawOption>& raw_options, const CommonOptio
       has_conflict = true;
     }
   }
+
+  validate_redirection(files, options.command, errors);
 
   // An output that names an input also has the wrong ending, which is not worth a second error.
   if (has_conflict) return;
