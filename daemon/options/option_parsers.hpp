@@ -1,6 +1,7 @@
 #pragma once
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <array>
@@ -373,13 +374,15 @@ inline ParseResult<void> add_class_weight(const OptionSpec&, std::string_view te
 /// from 1, as the CSV and text readers do.
 inline ParseResult<void> set_labels(const OptionSpec&, std::string_view text, Options& values) {
   auto* const job = find_group<sgd::JobOptions>(values);  // Null for `data convert`.
-  if (auto numbers = sgd::parse_label_list(text); numbers && !numbers->empty()) {
+  std::vector<std::string> names;
+  while (!text.empty()) names.emplace_back(http::trim_ascii(http::take_until(text, ',')));
+
+  auto numbers = sgd::parse_label_list(fmt::to_string(fmt::join(names, ",")));
+  if (numbers && !numbers->empty()) {
     if (job != nullptr) job->labels = std::move(*numbers);
     return {};
   }
 
-  std::vector<std::string> names;
-  while (!text.empty()) names.emplace_back(http::take_until(text, ','));
   std::ranges::sort(names);
 
   // A list of only numbers gets here if it was invalid above, so it must not pass as names.

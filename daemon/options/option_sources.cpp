@@ -16,6 +16,7 @@
 #include "http/util/strings.hpp"
 #include "sgd/base/strings.hpp"
 #include "sgd/input/formats/rcv1.hpp"
+#include "sgd/rows/io/input_file.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -29,16 +30,23 @@ constexpr std::pair<std::string_view, std::string_view> kSynonyms[] = {
     {"json", "log-format"}};
 
 /// Appends `text` to the values of `raw`. For a repeatable option, splits it at commas first,
-/// except at `\,`.
+/// except at `\,`, and drops the blanks around each value.
 void add_value(std::string_view text, RawOption& raw) {
   const OptionTarget& target = raw.option->target;
+  if (!target.repeatable) {
+    raw.values.emplace_back(text);
+    return;
+  }
+
   std::string value;
+  const auto is_whole = [&] {
+    return target.is_whole_value == nullptr || target.is_whole_value(http::trim_ascii(value));
+  };
   for (const char c : text) {
-    const bool is_comma = c == ',' && target.repeatable;
-    if (is_comma && value.ends_with('\\')) {
+    if (c == ',' && value.ends_with('\\')) {
       value.back() = ',';  // The comma replaces its escape character.
-    } else if (is_comma && (target.is_whole_value == nullptr || target.is_whole_value(value))) {
-      raw.values.push_back(std::move(value));
+    } else if (c == ',' && is_whole()) {
+      raw.values.emplace_back(http::trim_ascii(value));
       value.clear();
     } else {
       value += c;
@@ -46,7 +54,29 @@ void add_value(std::string_view text, RawOption& raw) {
   }
 
   // A trailing comma adds no value. An empty text does, so that the option's parser sees it.
-  if (!value.empty() || text.empty()) raw.values.push_back(std::move(value));
+  const std::string_view last = http::trim_ascii(value);
+  if (!last.empty() || !text.contains(',')) raw.values.emplace_back(last);
+}
+
+/// Returns `value` and the rest of its list, if the shell has split that list at the blanks after
+/// its commas, as in `--keep id, name`. Removes that rest from the `following` arguments.
+std::string complete_list(const OptionSpec& option, std::string value,
+                          std::span<const std::string>& following) {
+  if (!option.target.repeatable && option.name != "labels") return value;
+
+  // A list may also just end in a comma, and be followed by an option or by the data.
+  const auto is_item = [](const std::string& argument) {
+    std::error_code error;
+    const bool is_data = argument == "-" || argument.contains('*') ||
+                         argument.starts_with("synth:") || sgd::is_bucket_url(argument) ||
+                         std::filesystem::exists(argument, error);
+    return !argument.starts_with("--") && !is_data;
+  };
+  while (value.ends_with(',') && !following.empty() && is_item(following.front())) {
+    value += ' ' + following.front();
+    following = following.subspan(1);
+  }
+  return value;
 }
 
 /// Converts a TOML value to its command-line form. Returns nullopt for values that have none, such
@@ -204,12 +234,13 @@ struct OptionCollector {
     RawOption& raw = options.try_emplace(option->name, RawOption{option, flag}).first->second;
     const bool is_value_next = !following.empty() && !following.front().starts_with("--");
     if (!attached_value.empty()) {
-      add_value(attached_value, raw);
+      add_value(complete_list(*option, std::string(attached_value), following), raw);
     } else if (!has_equals && option->is_switch()) {
       add_value("true", raw);
     } else if (!has_equals && is_value_next) {
-      add_value(following.front(), raw);
+      const std::string& value = following.front();
       following = following.subspan(1);
+      add_value(complete_list(*option, value, following), raw);
     } else {
       errors.add("{}: a value is required", flag);
     }

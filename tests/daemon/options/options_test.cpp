@@ -164,6 +164,11 @@ BOOST_AUTO_TEST_CASE(a_seed_may_be_the_url_of_a_node) {
       "members https://a:1 shows that address");
 }
 
+BOOST_AUTO_TEST_CASE(a_list_of_seeds_may_have_blanks_after_its_commas) {
+  BOOST_TEST(
+      (parse_or_fail("node --join a:1, b:2").join == parse_or_fail("node --join a:1,b:2").join));
+}
+
 BOOST_AUTO_TEST_CASE(only_a_joiner_without_a_cluster_name_adopts_one) {
   BOOST_TEST(parse_or_fail("node --join a").adopts_cluster_name);
   for (const std::string line :
