@@ -20,9 +20,10 @@ constexpr Unit kTimeUnits[] = {{"ns", 1},  {"us", 1e3}, {"ms", 1e6},
                                {"s", 1e9}, {"m", 60e9}, {"h", 3600e9}};
 constexpr Unit kBandwidthUnits[] = {{"bit", 1}, {"kbit", 1e3}, {"Mbit", 1e6}, {"Gbit", 1e9}};
 
+constexpr double kMaxExactInteger = 0x1p53;  // 104 days in nanoseconds. Options allow less.
+
 /// Parses a non-negative number followed by one of `units`, and converts it to the smallest unit.
 std::optional<std::int64_t> parse_amount(std::string_view text, std::span<const Unit> units) {
-  constexpr double kMaxExactInteger = 0x1p53;  // 104 days in nanoseconds. Options allow less.
   for (const auto& [name, factor] : units) {
     if (!text.ends_with(name)) continue;
     const auto number = parse_finite_double(text.substr(0, text.size() - name.size()));
@@ -117,7 +118,18 @@ std::string format_si(double number, std::string_view unit) {
 }
 
 std::optional<Duration> parse_duration(std::string_view text) {
-  return std::optional<Duration>(parse_amount(text, kTimeUnits));
+  // Abseil reads no exponents, which scripts produce when they format a float, as in 1e-05s.
+  if (text.find_first_of("eE") != std::string_view::npos) {
+    return std::optional<Duration>(parse_amount(text, kTimeUnits));
+  }
+
+  // Of the texts that Abseil accepts, only "0" and "inf" do not end in a unit.
+  const bool has_unit = text.ends_with('s') || text.ends_with('m') || text.ends_with('h');
+  absl::Duration time;
+  if (!has_unit || !absl::ParseDuration(std::string(text), &time) || time < absl::ZeroDuration()) {
+    return std::nullopt;
+  }
+  return absl::ToChronoNanoseconds(std::min(time, absl::Nanoseconds(kMaxExactInteger)));
 }
 
 std::string format_duration(Duration duration) {

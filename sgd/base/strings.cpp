@@ -3,7 +3,7 @@
 #include <absl/strings/ascii.h>
 
 #include <algorithm>
-#include <charconv>
+#include <boost/url/pct_string_view.hpp>
 #include <numeric>
 #include <set>
 #include <utility>
@@ -53,20 +53,13 @@ std::string format_short_list(std::vector<std::string> names) {
 }
 
 std::string decode_percent_escapes(std::string_view text) {
+  // Boost.URL rejects a text with a stray '%', so it gets one '%' at a time.
   std::string plain;
-  const char* at = text.data();
-  const char* const end = at + text.size();
-  while (at < end) {
-    unsigned char byte = 0;
-    const bool is_escape =
-        *at == '%' && end - at > 2 && std::from_chars(at + 1, at + 3, byte, 16).ptr == at + 3;
-    if (is_escape) {
-      plain += static_cast<char>(byte);
-      at += 3;
-    } else {
-      plain += *at;
-      ++at;
-    }
+  while (!text.empty()) {
+    const std::string_view piece = text.substr(0, text.find('%', 1));
+    const auto escaped = boost::urls::make_pct_string_view(piece);
+    plain += escaped ? escaped->decode() : std::string(piece);
+    text.remove_prefix(piece.size());
   }
   return plain;
 }

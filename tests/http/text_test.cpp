@@ -58,9 +58,14 @@ BOOST_AUTO_TEST_CASE(each_parser_consumes_the_entire_text_or_fails) {
          {"1.5s", 1500ms},
          {"2m", 2min},
          {"1h", 1h},
+         {"1h30m", 90min},
+         {".5s", 500ms},
+         {"0s", 0s},
+         {"1e-05s", 10us},
+         {"9999999h", Duration(1LL << 53)},
          {"1e300h", Duration(1LL << 53)}},
-        {"", "60", "s", "-1s", "1 s", "1S", "1sec", "1s1ms", "nan s", "infs", "1e999s", "0x1s",
-         "1m "});
+        {"", "60", "s", "-1s", "1 s", "1S", "1sec", "0", "inf", "1m30", "nan s", "infs", "1e999s",
+         "0x1s", "1m "});
   check(parse_bandwidth,
         {{"200Mbit", 200'000'000}, {"1.5Gbit", 1'500'000'000}, {"64kbit", 64'000}, {"9bit", 9}},
         {"", "1", "1MB", "1Mb", "1mbit", "-1Mbit", "Mbit", "1Gibit"});
