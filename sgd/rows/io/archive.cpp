@@ -17,11 +17,11 @@
 #include "sgd/base/decimal.hpp"
 #include "sgd/base/strings.hpp"
 #include "sgd/base/text_buffer.hpp"
+#include "sgd/rows/io/file_type.hpp"
 
 namespace hogwild::sgd {
 namespace {
 
-constexpr std::string_view kArchiveMagic = "hogwild model ";
 constexpr unsigned kModelVersion = 9;
 /// The oldest version that users may have stored. Later versions only add fields and masked arrays.
 constexpr unsigned kOldestModelVersion = 8;
@@ -41,12 +41,12 @@ std::optional<std::string> find_framing_error(std::string_view file) {
     return "the file contains exported weights, which hogwild cannot load; use the model file "
            "written by hogwild train --model";
   }
-  if (!file.starts_with(kArchiveMagic)) {
+  if (!file.starts_with(kModelFileMagic)) {
     return "not a model file; create one with hogwild train DATA --model FILE";
   }
 
   // The rest of a newer file may have any layout, so the version is checked first.
-  std::string_view rest = file.substr(kArchiveMagic.size());
+  std::string_view rest = file.substr(kModelFileMagic.size());
   const auto version = parse_number<unsigned>(take_until(rest, '\n'));
   if (version > kModelVersion) {
     return "the model was written by a newer version of hogwild; upgrade hogwild";
@@ -189,7 +189,7 @@ std::uint64_t Archive::to_hash() && {
 }
 
 std::string Archive::to_file(unsigned version) && {
-  const std::string first_line = fmt::format("{}{}\n", kArchiveMagic, version);
+  const std::string first_line = fmt::format("{}{}\n", kModelFileMagic, version);
 
   // The header can list megabytes of categories, so its tree is freed before its text is copied.
   std::string file = boost::json::serialize(std::exchange(tree_->root, nullptr));

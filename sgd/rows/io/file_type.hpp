@@ -10,6 +10,9 @@ namespace hogwild::sgd {
 /// converting line endings or stripping bit 7.
 inline constexpr std::string_view kRowFileMagic = "\x89HWD\r\n\x1a\n";
 
+/// The first bytes of a model file; see archive.hpp.
+inline constexpr std::string_view kModelFileMagic = "hogwild model ";
+
 /// The first bytes of a NumPy file (`.npy`).
 inline constexpr std::string_view kNpyMagic = "\x93NUMPY";
 

@@ -281,6 +281,15 @@ std::optional<TextBuffer> LineReader::next() {
   return text;
 }
 
+TextBuffer LineReader::read_all_if(std::string_view magic) {
+  constexpr std::size_t kPrefixBytes = 512;  // As describe_unsupported_format() needs them.
+  compression_ = detect_compression(input_.peek(4));
+  TextBuffer bytes;
+  fill(bytes, kPrefixBytes);
+  while (!at_end_ && bytes.view().starts_with(magic)) fill(bytes, chunk_bytes_);
+  return bytes;
+}
+
 TextBuffer LineReader::read_whole_lines() {
   TextBuffer text;
   text.append(partial_line_);
@@ -390,6 +399,19 @@ Result<TextBuffer> read_decompressed(const std::string& path) {
   while (const auto chunk = reader.next()) text.append(chunk->view());
   if (!reader.status()) return std::unexpected(reader.status().error());
   return text;
+}
+
+Result<TextBuffer> read_model_file(const std::string& path) {
+  LineReader reader({.file = path, .is_whole = true});
+  TextBuffer bytes = reader.read_all_if(kModelFileMagic);
+  if (!reader.status()) return std::unexpected(reader.status().error());
+  if (bytes.view().starts_with(kModelFileMagic)) return bytes;
+
+  // The model may be inside an archive.
+  if (const auto valid = validate_text_prefix(bytes.view()); !valid) {
+    return file_error(path, valid.error());
+  }
+  return bytes;
 }
 
 DataError locate_error(const TextSegment& segment, DataError error) {

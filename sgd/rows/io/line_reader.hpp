@@ -67,6 +67,9 @@ class LineReader {
   /// Returns the next chunk, or nullopt at the end of the input or after an error. Every chunk but
   /// the last ends in a newline.
   [[nodiscard]] std::optional<TextBuffer> next();
+  /// Returns the whole input unchanged, in place of next(). If the input does not start with
+  /// `magic`, reads and returns only its first bytes.
+  [[nodiscard]] TextBuffer read_all_if(std::string_view magic);
   /// Returns the first error: the file is unreadable; the compressed data is corrupt, truncated or
   /// followed by garbage; or the decompressed data is in a binary or unsupported format.
   [[nodiscard]] const Result<void>& status() const { return input_.status(); }
@@ -130,6 +133,10 @@ class LineReader {
 /// Reads a whole file, or standard input for "-", into memory, and decompresses it if necessary.
 /// Fails if the file is unreadable or its compressed data is corrupt.
 [[nodiscard]] Result<TextBuffer> read_decompressed(const std::string& path);
+
+/// Reads a model file like read_decompressed(). Of any other file, returns only the first bytes,
+/// from which an Archive can tell what is wrong.
+[[nodiscard]] Result<TextBuffer> read_model_file(const std::string& path);
 
 /// Converts the line number in `error` from segment-relative to file-relative. This reads the file
 /// up to the start of the segment.

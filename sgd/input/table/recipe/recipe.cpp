@@ -321,7 +321,7 @@ Result<SharedRecipe> parse_recipe(std::string_view file, const std::string& name
 }
 
 Result<SharedRecipe> load_recipe(const std::string& path) {
-  const auto text = read_decompressed(path);
+  const auto text = read_model_file(path);
   if (!text) return std::unexpected(text.error());
   return parse_recipe(text->view(), path);
 }
