@@ -261,6 +261,13 @@ std::optional<std::string> describe_foreign_file(const std::string& path) {
 /// Finds the rows to predict, and determines their format.
 DataResult<LocatedInput> locate_prediction_input(const PredictOptions& options,
                                                  const sgd::SharedRecipe& recipe) {
+  // With --recipe, the user states that the rows have been converted to numbers.
+  const bool expects_text = recipe && recipe->format == sgd::InputFormat::kText &&
+                            !options.table.format && options.recipe.empty();
+  if (expects_text && may_be_lines_of_text(options.data)) {
+    return locate_input(options.data, sgd::InputFormat::kText, sgd::DataSplit::kTest);
+  }
+
   auto located = locate_input(options.data, options.table.format, sgd::DataSplit::kTest);
   if (!located || located->source.kind != sgd::DataSource::Kind::kSvmlight) return located;
 

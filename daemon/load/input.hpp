@@ -28,6 +28,11 @@ struct LocatedInput {
 /// Returns true if the DATA argument `text` names local files, and all of them may be read.
 [[nodiscard]] bool is_input_present(const std::string& text);
 
+/// Returns true if the DATA argument `text` may hold lines of text, because neither the name nor
+/// the start of its first file shows another format. A model of text reads such input without
+/// --from.
+[[nodiscard]] bool may_be_lines_of_text(const std::string& text);
+
 /// Parses a DATA argument like sgd::parse_data_source(), and lists its files. Retries faults of the
 /// storage. A missing file counts as one only if the input `was_present` earlier.
 [[nodiscard]] DataResult<LocatedInput> locate_input(const std::string& text,

@@ -130,6 +130,15 @@ DataResult<void> validate_init_model(const sgd::LinearModel& model, const LearnO
   return {};
 }
 
+/// Returns true if the inputs of `learn` are lines of text for its --init `model`, although --from
+/// does not say so. With --recipe, the user states that they have been converted to numbers.
+bool implies_lines_of_text(const sgd::LinearModel& model, const LearnOptions& learn) {
+  const bool has_test_file = !learn.test.empty() && !learn.job.holdout;
+  return model.input().format == sgd::InputFormat::kText && !learn.job.table.format &&
+         learn.recipe.empty() && may_be_lines_of_text(learn.train) &&
+         (!has_test_file || may_be_lines_of_text(learn.test));
+}
+
 }  // namespace
 
 DataResult<JobInputs> load_job_inputs(LearnOptions& learn, bool defines_job) {
@@ -173,6 +182,7 @@ DataResult<JobInputs> load_job_inputs(LearnOptions& learn, bool defines_job) {
   auto continued = continue_options(job, *model);
   if (!continued) return init_failure(kBadData, path, continued.error());
   if (defines_job) job = std::move(*continued);
+  if (implies_lines_of_text(*model, learn)) job.table.format = sgd::InputFormat::kText;
   // Prefer the model's recipe even to an equal --recipe, which may not include the value ranges.
   if (model->recipe) job.table.recipe = model->recipe;
   job.init = sgd::compute_model_digest(sgd::serialize_model(*model));
