@@ -386,7 +386,7 @@ constexpr OptionSpec kOptions[] = {
      "input row.",
      member_target<&PredictOptions::output>()},
     {"keep", "COLUMN", kPredictCommand, {}, "all columns for a .csv or .tsv, otherwise none",
-     "Copy only these input columns, such as id,url. The values are copied unchanged. With this "
+     "Copy only these input columns, such as id,url. Only formulas get an apostrophe. With this "
      "option, the output is always a table with a header, even on standard output.",
      parsed_target<parse_value<std::string>, &PredictOptions::kept_columns>()},
     {"top", "K", kPredictCommand, {}, "off",

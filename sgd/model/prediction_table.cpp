@@ -1,5 +1,7 @@
 #include "sgd/model/prediction_table.hpp"
 
+#include <absl/strings/ascii.h>
+
 #include <algorithm>
 #include <cmath>
 #include <memory>
@@ -19,6 +21,21 @@ char choose_output_delimiter(TableFormat format, const TableFile& input) {
   if (format == TableFormat::kTsv) return '\t';
   if (input.dialect.delimiter != '\t') return input.dialect.delimiter;
   return input.decimal_separator == ',' ? ';' : ',';
+}
+
+/// Returns true if a spreadsheet could call a function or a program when it opens the `cell`.
+///
+/// Ids, mentions and phone numbers also start with a sign or `@`. Such a cell counts only if it has
+/// a name before a parenthesis, as in `@SUM(A1)`, or the bar of a DDE link, as in `+cmd|'…'!A0`.
+bool may_run_in_spreadsheet(std::string_view cell) {
+  cell.remove_prefix(std::min(cell.find_first_not_of(" \t\r\n"), cell.size()));
+  if (cell.starts_with('=')) return true;
+  if (!cell.starts_with('+') && !cell.starts_with('-') && !cell.starts_with('@')) return false;
+
+  // Spreadsheets translate the names of functions, so any byte outside ASCII may be a letter.
+  const auto is_letter = [](unsigned char c) { return absl::ascii_isalpha(c) || c >= 0x80; };
+  const auto first_letter = std::ranges::find_if(cell, is_letter);
+  return cell.contains('|') || std::string_view(first_letter, cell.end()).contains('(');
 }
 
 /// Appends predictions to the kept columns of a table, as new columns.
@@ -76,7 +93,7 @@ class TableJoiner {
     }
 
     std::string line;
-    for (const std::string& name : names) append(name, line);
+    for (const std::string& name : names) append_copy(name, line);
     line.back() = '\n';  // Replaces the last delimiter.
     return line;
   }
@@ -98,7 +115,7 @@ class TableJoiner {
     const auto append_record = [&](const RowPrediction& prediction) {
       if (out.size() > max_bytes) return;
       for (const std::size_t column : columns) {
-        append(column == kNoField ? std::string_view() : kept.at(row, column), out);
+        append_copy(column == kNoField ? std::string_view() : kept.at(row, column), out);
       }
       append_prediction(prediction, out);
       ++row;
@@ -123,6 +140,15 @@ class TableJoiner {
     }
     for (const double number : row.contributions) append(format_score(number), out);
     out.back() = '\n';  // Replaces the last delimiter.
+  }
+
+  /// Appends a `cell` of the input, as text that a spreadsheet does not run.
+  void append_copy(std::string_view cell, std::string& out) const {
+    if (may_run_in_spreadsheet(cell)) {
+      append(std::string("'").append(cell), out);
+    } else {
+      append(cell, out);
+    }
   }
 
   void append(std::string_view field, std::string& out) const {

@@ -9,7 +9,7 @@ import pytest
 
 from support import hogwild
 
-IDS = ["007", "18446744073709551615", "9007199254740993", "NA", "", "1.50", " a ", ' "b", c ', "two\nlines", "=1+1"]
+IDS = ["007", "18446744073709551615", "9007199254740993", "NA", "", "1.50", " a ", ' "b", c ', "two\nlines", "-x1"]
 # For each colour, the counts of the classes a, b and c.
 COUNTS = {"red": [60, 30, 10], "blue": [30, 10, 60]}
 

@@ -1,7 +1,11 @@
 """Names from the data control neither a terminal nor a spreadsheet."""
 
 import csv
+import io
+import json
 import re
+
+import pytest
 
 from support import HOGWILD, hogwild
 from support.terminal import Terminal
@@ -50,3 +54,30 @@ def test_names_become_no_formulas_and_numbers_stay_numbers(swarm):
     hogwild("predict", model, table, "--output", predicted)
     assert read_column(weights, "name") >= {"'@c=ax", "'=1+1", "''=2", "'-x", "-2"}
     assert read_column(weights, "label") == read_column(predicted, "predicted_label") == {"'=A1", "'+cmd", "-1.5", "+"}
+
+
+FORMULAS = ['=HYPERLINK("http://x","y")', "=A1", "@SUM(A1)", "-2+3+cmd|' /C calc'!A0", "+СУММ (1)", "\n=NOW()"]
+PLAIN_CELLS = ["@ann", "-x1", "+4912", "-1.5e3", "+1 (555) 010-0100", "-", "f(x)", "a=b|c", "'=NOW()"]
+
+
+@pytest.mark.parametrize("route", ["jsonl to csv", "csv to tsv", "--keep", "server"])
+def test_copied_cells_and_names_call_no_function_and_ids_stay(swarm, route):
+    model, name, cells = swarm.directory / "model", "=NOW()", FORMULAS + PLAIN_CELLS
+    hogwild("train", write_table(swarm, ["c"], ["no", "yes"]), "--model", model)
+    text = io.StringIO()
+    csv.writer(text).writerows([[name, "@id", "c"], *([cell, "7", "ax"] for cell in cells)])
+    table = swarm.write("new.csv", text.getvalue())
+    lines = swarm.write("new.jsonl", [json.dumps({name: cell, "@id": 7, "c": "ax"}) + "\n" for cell in cells])
+
+    if route == "server":
+        output = swarm.serve(model).text("/v1/predict?from=csv", "POST", text.getvalue().encode())
+    elif route == "--keep":
+        output = hogwild("predict", model, table, "--keep", f"{name},@id").stdout
+    else:
+        path = swarm.directory / f"out.{route[-3:]}"
+        hogwild("predict", model, lines if route.startswith("jsonl") else table, "--output", path)
+        output = path.read_text()
+
+    copied = list(csv.DictReader(io.StringIO(output), delimiter="\t" if route.endswith("tsv") else ","))
+    assert [row[f"'{name}"] for row in copied] == [f"'{cell}" for cell in FORMULAS] + PLAIN_CELLS
+    assert {row["@id"] for row in copied} == {"7"}
