@@ -5,13 +5,12 @@
 
 namespace hogwild::sgd {
 
-/// Exports the labels, weights and intercepts of `model` in LIBLINEAR's text format, in chunks. All
-/// numbers are exact. liblinear-predict can use the result if the labels are integers; for a
-/// multilabel model, it prints only one label.
+/// Exports `model` in LIBLINEAR's text format, in chunks, so that liblinear-predict gives the
+/// labels of a Predictor. That format has only weights and intercepts, so these also include the
+/// threshold and the scores of values that training has not seen.
 ///
-/// Returns the first error from `write`, if any. The format stores zero weights explicitly, so the
-/// output can be very large. If it would contain more than 2²⁸ numbers, the function fails without
-/// writing anything.
+/// Returns the first error from `write`, if any. Fails without writing anything if the format
+/// cannot express the model, or would have more than 2²⁸ numbers, as it also stores zero weights.
 [[nodiscard]] WriteResult write_liblinear(const LinearModel& model, const ByteSink& write);
 
 }  // namespace hogwild::sgd

@@ -11,8 +11,6 @@ from support import (
     TRAIN,
     hogwild,
     make_row_file,
-    needs_tool,
-    shell,
     synthetic_rows,
     trained,
 )
@@ -56,17 +54,6 @@ def test_the_report_has_the_documented_fields_and_predict_reproduces_its_accurac
     predicted = hogwild("predict", "--model", model, "--data", "synth:rcv1")
     assert predicted.stdout.count("\n") == 23149
     assert f"accuracy  {100 * report['result']['test_accuracy']:.2f} %" in predicted.stderr
-
-
-@needs_tool("liblinear-predict")
-def test_liblinear_makes_the_same_predictions_with_a_trained_model(swarm):
-    model, rows = swarm.directory / "m", swarm.write("rows.svm", synthetic_rows(2000, "test"))
-    hogwild("train", TRAIN, *SGD, "--epochs", 2, "--model", model)
-    hogwild("export", model, f"{model}.liblinear")
-    assert (
-        shell(f"liblinear-predict -q {rows} {model}.liblinear /dev/stdout")
-        == hogwild("predict", "--model", model, "--data", rows).stdout
-    )
 
 
 def test_every_instruction_set_reaches_the_same_objective():

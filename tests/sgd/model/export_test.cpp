@@ -45,21 +45,17 @@ BOOST_AUTO_TEST_CASE(models_are_written_as_liblinear_writes_them) {
       dense(
           {.loss = Loss::kLogistic, .labels = {-1, 1}, .weight = {1.0 / 3}, .intercept = {-0.25}}),
       header("L2R_LR", "2\nlabel -1 1", 1, 1) + "0.3333333333333333\n-0.25\n");
-  check({.loss = Loss::kSquaredHinge, .labels = {7.5F, 0}, .intercept = {0.5}},
-        header("L2R_L2LOSS_SVC_DUAL", "2\nlabel 7.5 0", 0, 1) + "0.5\n");
+  check({.loss = Loss::kSquaredHinge, .labels = {7, 0}, .intercept = {0.5}},
+        header("L2R_L2LOSS_SVC_DUAL", "2\nlabel 7 0", 0, 1) + "0.5\n");
   check(dense({.loss = Loss::kSquared, .labels = {}, .weight = {0.5, -2}, .intercept = {3}}),
         header("L2R_L2LOSS_SVR", "2", 2, 1) + "0.5\n-2\n3\n");
   check(dense({.loss = Loss::kHuber, .labels = {}, .weight = {4}}),
         header("L2R_L1LOSS_SVR_DUAL", "2", 1, -1) + "4\n");
   LinearModel model = dense(
-      {.labels = {1, 100000, 2.5F}, .weight = {0.5, 0, -1, 2, 3e-7, 0}, .intercept = {1, -1, 0}});
-  std::string text = header("L2R_L1LOSS_SVC_DUAL", "3\nlabel 1 100000 2.5", 2, 1) +
-                     "0.5 0 -1\n2 3e-07 0\n1 -1 0\n";
+      {.labels = {1, 100000, 2}, .weight = {0.5, 0, -1, 2, 3e-7, 0}, .intercept = {1, -1, 0}});
+  std::string text =
+      header("L2R_L1LOSS_SVC_DUAL", "3\nlabel 1 100000 2", 2, 1) + "0.5 0 -1\n2 3e-07 0\n1 -1 0\n";
   check(model, text);
-  model.is_multilabel = true;
-  check(model, text);
-  check(dense({.labels = {3, 17}, .is_multilabel = true, .weight = {0.5, 0.25}}),
-        header("MCSVM_CS", "2\nlabel 3 17", 1, -1) + "0.5 0.25\n");
 }
 
 BOOST_AUTO_TEST_CASE(a_model_of_two_classes_has_the_positive_one_first) {
@@ -164,19 +160,6 @@ BOOST_FIXTURE_TEST_CASE(liblinear_predicts_the_same_with_our_models, Liblinear,
       std::generate_n(std::back_inserter(model.intercept), model.output_count(), draw);
     }
   }
-}
-
-BOOST_FIXTURE_TEST_CASE(liblinear_gives_the_best_label_of_our_multilabel_model, Liblinear,
-                        *boost::unit_test::precondition(Liblinear::is_installed)) {
-  write_file("rows", "1 1:1\n1 2:1\n1 1:1 2:1\n");
-  write_file("model",
-             to_liblinear(dense(
-                 {.labels = {3, 17, 4}, .is_multilabel = true, .weight = {1, 2, 0, 2, 0, 3}})));
-  BOOST_TEST(labels() == "17\n4\n3\n");
-  write_file(
-      "model",
-      to_liblinear(dense({.labels = {3, 17}, .is_multilabel = true, .weight = {1, 2, -3, 1}})));
-  BOOST_TEST(labels() == "3\n17\n17\n");  // with two labels, only the first score is used
 }
 
 BOOST_AUTO_TEST_SUITE_END()
