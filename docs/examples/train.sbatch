@@ -20,8 +20,8 @@ rm -f "$run/finished"
 port=$((20000 + SLURM_JOB_ID % 10000))
 seeds=$(scontrol show hostnames | head -n 3 | sed "s/\$/:$port/" | paste -s -d ,)
 
-# Since Slurm 22.05, srun does not inherit --cpus-per-task.
-export SRUN_CPUS_PER_TASK="${SLURM_CPUS_PER_TASK:-1}"
+# Since Slurm 22.05, srun does not inherit --cpus-per-task. By default, a task gets the job's CPUs on its host.
+if [ -n "${SLURM_CPUS_PER_TASK:-}" ]; then export SRUN_CPUS_PER_TASK="$SLURM_CPUS_PER_TASK"; fi
 
 # The options of srun let the other tasks continue when one fails. The trap lets a node save its checkpoint when Slurm
 # ends the job.

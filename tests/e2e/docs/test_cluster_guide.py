@@ -140,6 +140,14 @@ def assert_completes(lab, job, task=0):
     return report
 
 
+@pytest.mark.parametrize(("option", "cpus"), [("--exclusive", 2), ("--cpus-per-task 2", 2), ("", 1)])
+def test_a_node_uses_all_cpus_that_the_job_has_on_its_host(lab, option, cpus):
+    job = submit(lab, f"sbatch --nodes 1 --nodelist beta {option} docs/examples/train.sbatch {SLOW_RUN}")
+    await_first_epoch(lab, job)
+    [node] = lab.list_nodes("beta")
+    assert lab.shell(f"python3 -c 'import os; print(len(os.sched_getaffinity({node})))'") == f"{cpus}\n"
+
+
 def test_the_command_of_the_guide_trains_on_all_hosts(lab):
     sbatch, summary = parse_examples(GUIDE["Slurm"])
     job = submit(lab, sbatch.command)
