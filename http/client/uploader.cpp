@@ -33,12 +33,21 @@ struct AttemptResult {
     kFatal,      ///< No attempt for any file can succeed.
   };
   Kind kind = kRetryable;
-  std::string text{};  ///< The link to the stored file, or an error message.
+  std::string text{};   ///< The link to the stored file, or an error message.
+  unsigned status = 0;  ///< The status of an error response, or 0.
 };
 
-/// Returns true for Request Timeout, Too Early, Too Many Requests and all server errors.
+/// Returns true for Request Timeout, Too Early, Too Many Requests and server errors, except for the
+/// permanent Not Implemented and HTTP Version Not Supported.
 bool is_retryable(unsigned status) {
+  if (status == 501 || status == 505) return false;
   return status == 408 || status == 425 || status == 429 || status >= 500;
+}
+
+/// Returns true if a WebDAV server may respond with `status` to a PUT into a missing folder. RFC
+/// 4918 asks for 409, but nginx responds with 500, and other servers with 403 or 404.
+bool may_mean_missing_folder(unsigned status) {
+  return status == 403 || status == 404 || status == 409 || status == 500;
 }
 
 /// Returns the status code and the reason phrase, such as "404 Not Found".
@@ -95,6 +104,14 @@ class Uploader::UploadTask {
       const auto tls = make_client_tls(options_.ca_file);
       if (!tls) abort_reason_ = tls.error();  // Each file then fails with this reason.
       tls_ = tls.value_or(nullptr);
+    }
+
+    if (options_.veto && !is_aborted()) {
+      const bool is_vetoed = co_await check_veto(*options_.veto);
+      if (is_vetoed) {
+        outcome_.first_error = options_.veto->reason;
+        files.clear();
+      }
     }
 
     unreachable_deadline_ = Clock::now() + options_.unreachable_timeout;
@@ -167,6 +184,13 @@ class Uploader::UploadTask {
       ++outcome_.attempts;
       const AttemptResult last = co_await try_upload(upload);
       connection_.close();
+      if (may_lack_folder_ && may_mean_missing_folder(last.status) && !is_cancelled()) {
+        may_lack_folder_ = false;
+        const bool is_created = co_await create_folder();
+        if (is_created) continue;
+      }
+      if (last.kind == AttemptResult::kStored) may_lack_folder_ = false;
+
       const bool is_final =
           last.kind == AttemptResult::kStored || last.kind == AttemptResult::kRejected;
       if (is_final || is_cancelled()) co_return last;
@@ -189,32 +213,78 @@ class Uploader::UploadTask {
     co_return AttemptResult{AttemptResult::kFatal, abort_reason_};
   }
 
-  /// Returns the request line and the headers of the PUT request for the file `name`.
-  [[nodiscard]] std::string format_put_head(const std::string& name, std::uint64_t bytes) const {
+  /// Returns the request line and the headers of a request for `path` on the server. `fields` has
+  /// the headers that depend on the `method`.
+  [[nodiscard]] std::string format_head(std::string_view method, const std::string& path,
+                                        std::string_view fields = {}) const {
     const Url& url = options_.url;
     // A proxy that forwards the request needs the absolute URL and its own credentials.
     const bool is_forwarded = options_.proxy && !url.is_tls;
     return fmt::format(
-        "PUT {} HTTP/1.1\r\nHost: {}\r\nUser-Agent: hogwild\r\nContent-Type: {}\r\n"
-        "Content-Length: {}\r\n{}{}Connection: close\r\n\r\n",
-        is_forwarded ? url.link(name) : url.target(name), url.authority(), guess_content_type(name),
-        bytes, format_header("Authorization", url.authorization),
-        is_forwarded ? proxy_header() : "");
+        "{} {}{} HTTP/1.1\r\nHost: {}\r\nUser-Agent: hogwild\r\n{}{}{}Connection: close\r\n\r\n",
+        method, is_forwarded ? "http://" + url.authority() : "", path, url.authority(), fields,
+        format_header("Authorization", url.authorization), is_forwarded ? proxy_header() : "");
+  }
+
+  /// Makes one attempt at a request without a body. Returns the status of the response, which is in
+  /// `parser`, or 0 if no complete response has arrived.
+  asio::awaitable<unsigned> try_request(std::string head, ResponseParser& parser) {
+    const auto failed = co_await open_connection();
+    Connection::Error error;
+    if (!failed) {
+      connection_.set_timeout(options_.response_timeout);
+      error = co_await connection_.write(head);
+      while (!error && !parser.is_done()) error = co_await connection_.read_some(parser);
+    }
+    connection_.close();
+    co_return parser.is_done() ? parser.get().result_int() : 0;
+  }
+
+  /// Fetches the file that `veto` names, and returns true if it prevents the upload.
+  asio::awaitable<bool> check_veto(const UploadVeto& veto) {
+    unreachable_deadline_ = Clock::now() + options_.unreachable_timeout;
+    restart_stall_timeout();
+
+    ResponseParser parser;
+    parser.body_limit(64 * 1024 * 1024);
+    const unsigned status =
+        co_await try_request(format_head("GET", options_.url.target(veto.name)), parser);
+    co_return status == 200 && veto.applies_to(parser.get().body());
+  }
+
+  /// Creates the folder of the URL and its missing parents. Returns true if it has succeeded.
+  asio::awaitable<bool> create_folder() {
+    // A request fails with 409 if the parent is missing. So go up until a folder has been created,
+    // and then down again.
+    std::vector<std::string> missing{options_.url.path};
+    bool has_created = false;
+    while (!missing.empty() && !missing.back().empty() && !is_cancelled()) {
+      const std::string path = missing.back();
+      ResponseParser parser;
+      const unsigned status = co_await try_request(format_head("MKCOL", path + '/'), parser);
+      if (status == 201) {
+        has_created = true;
+        missing.pop_back();
+      } else if (status == 409 && !has_created) {
+        missing.push_back(path.substr(0, path.rfind('/')));
+      } else {
+        break;
+      }
+    }
+    co_return missing.empty();
   }
 
   /// Makes one attempt to store a file: connects, sends the PUT request and reads the response.
   asio::awaitable<AttemptResult> try_upload(const Upload& upload) {
     auto body = BodyReader::open(upload.content);
     if (!body) co_return AttemptResult{AttemptResult::kRejected, body.error()};
-
-    auto failed = co_await connect();
-    if (!failed && tls_ && options_.proxy) failed = co_await open_tunnel();
-    if (!failed && tls_) failed = co_await handshake();
+    const auto failed = co_await open_connection();
     if (failed) co_return *failed;
-    unreachable_deadline_ = Clock::time_point::max();  // The server has been reached.
 
     // Send the file in chunks. The head goes out with the first chunk, even if the file is empty.
-    std::string head = format_put_head(upload.name, body->size());
+    std::string head = format_head("PUT", options_.url.target(upload.name),
+                                   fmt::format("Content-Type: {}\r\nContent-Length: {}\r\n",
+                                               guess_content_type(upload.name), body->size()));
     Connection::Error error;
     while (!head.empty() || body->offset() < body->size()) {
       const auto chunk = body->next();
@@ -235,14 +305,23 @@ class Uploader::UploadTask {
     }
 
     // A server may reject the file and close early. Its response says more than the write error.
-    const AttemptResult response = co_await read_response(upload.name);
+    AttemptResult response = co_await read_response(upload.name);
     if (error && response.kind == AttemptResult::kRetryable) {
-      co_return make_retryable_error("interrupted the upload", error);
+      response.text = make_retryable_error("interrupted the upload", error).text;
     }
     co_return response;
   }
 
-  // connect(), open_tunnel() and handshake() return the failure, or std::nullopt on success.
+  // The next four functions return the failure, or std::nullopt on success.
+
+  /// Prepares `connection_` for a request.
+  asio::awaitable<std::optional<AttemptResult>> open_connection() {
+    auto failed = co_await connect();
+    if (!failed && tls_ && options_.proxy) failed = co_await open_tunnel();
+    if (!failed && tls_) failed = co_await handshake();
+    if (!failed) unreachable_deadline_ = Clock::time_point::max();  // The server has been reached.
+    co_return failed;
+  }
 
   /// Opens a TCP connection to the proxy if there is one, and otherwise to the server.
   asio::awaitable<std::optional<AttemptResult>> connect() {
@@ -346,7 +425,8 @@ class Uploader::UploadTask {
       text += "; put USER:PASSWORD@ before the host in the URL";
     }
     if (status / 100 == 3) text += ", a redirect to '" + to_printable(response["Location"]) + '\'';
-    return {is_retryable(status) ? AttemptResult::kRetryable : AttemptResult::kRejected, text};
+    return {is_retryable(status) ? AttemptResult::kRetryable : AttemptResult::kRejected, text,
+            status};
   }
 
   [[nodiscard]] AttemptResult make_retryable_error(std::string_view what,
@@ -376,6 +456,7 @@ class Uploader::UploadTask {
   Clock::time_point unreachable_deadline_;  // Applies until an attempt has reached the server.
   Clock::time_point stall_deadline_;        // Moves forward whenever an attempt makes progress.
   std::uint64_t max_bytes_sent_ = 0;  // The most bytes of the current file sent in one attempt.
+  bool may_lack_folder_ = true;       // False once a file is stored, or MKCOL has been tried.
   std::string abort_reason_;          // Empty unless the upload has been aborted.
 };
 

@@ -38,6 +38,13 @@ struct Upload {
   std::function<std::string(const UploadOutcome&)> make_content{};
 };
 
+/// Lets a file that is already on the server prevent an upload.
+struct UploadVeto {
+  std::string name;  ///< The file to fetch from URL/NAME. If that fails, the upload proceeds.
+  std::function<bool(std::string_view content)> applies_to;
+  std::string reason;  ///< The error of the upload if the veto applies.
+};
+
 /// The destination, timeouts and retry policy of an Uploader.
 struct UploadOptions {
   using Time = std::chrono::milliseconds;
@@ -45,6 +52,7 @@ struct UploadOptions {
   Url url;                          ///< The base URL. Each file is sent to URL/NAME.
   std::filesystem::path ca_file{};  ///< The CAs to trust (PEM). If empty, the system's CAs.
   std::optional<Proxy> proxy{};
+  std::optional<UploadVeto> veto{};
 
   Time connect_timeout{5'000};     ///< The time allowed for the DNS lookup, and for each address.
   Time handshake_timeout{10'000};  ///< The time allowed for each of proxy tunnel and TLS handshake.
@@ -69,10 +77,13 @@ struct UploadOptions {
 /// Uploads files asynchronously, one at a time, with `PUT URL/NAME`. As in the protocol of
 /// transfer.sh, the response body is the link to the file.
 ///
-/// Network errors and the statuses 408, 425, 429 and 5xx are retried with exponential backoff and
-/// jitter. Any other response is final for that file. An attempt makes progress if it sends more of
-/// the file than all earlier attempts. If the server is unreachable or no attempt makes progress
-/// for too long, the upload is aborted, and the remaining files fail with the same error.
+/// If the first file fails as it would without its folder, that is created with WebDAV's MKCOL.
+///
+/// Network errors and the statuses 408, 425, 429 and 5xx, except for 501 and 505, are retried with
+/// exponential backoff and jitter. Any other response is final for that file. An attempt makes
+/// progress if it sends more of the file than all earlier attempts. If the server is unreachable or
+/// no attempt makes progress for too long, the upload is aborted, and the remaining files fail with
+/// the same error.
 ///
 /// Thread safety: use it only on the thread that runs its io_context, which also reads the files.
 class Uploader {

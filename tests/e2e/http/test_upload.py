@@ -297,3 +297,26 @@ def test_a_linked_report_is_printed_but_not_uploaded(tmp_path):
     with Target() as target:
         assert "is a symbolic link" in hogwild("report", tmp_path, "--upload", target.url, code=3).stderr
     assert not target.requests
+
+
+@pytest.mark.parametrize("status", [501, 505])
+def test_a_permanent_server_error_is_not_retried(swarm, status):
+    with Target([status] * 2) as target:
+        completed = hogwild("train", *DATA, "--epochs", 1, "--out", swarm.directory / "out", "--upload", target.url)
+    assert target.requests == ["/val_stats.csv", "/train_stats.csv"]
+    assert f"responded with {status}" in completed.stderr
+
+
+@pytest.mark.parametrize("folders", [{""}, {"", "/runs"}, {"", "/runs", "/runs/today"}], ids=len)
+def test_missing_folders_are_created(swarm, folders):
+    with Target(folders=set(folders), credentials="ann:secret") as target:
+        train(swarm, "--upload", target.url.replace("//", "//ann:secret@") + "/runs/today/")
+    assert target.folders == {"", "/runs", "/runs/today"}
+    assert sorted(target.stored) == SENT_FILES
+
+
+def test_a_file_that_is_refused_in_an_existing_folder_is_sent_only_once(swarm):
+    with Target([403], folders={"", "/runs"}) as target:
+        node = train(swarm, "--upload", target.url + "/runs")
+    assert len(target.requests) == len(SENT_FILES)
+    assert list(node.report()["upload"]["errors"]) == ["val_stats.csv"]

@@ -23,7 +23,7 @@ http {{
   server {{
     listen 127.0.0.1:8080;
     root {directory}/files;
-    location / {{ dav_methods PUT; create_full_put_path on; }}
+    location / {{ dav_methods PUT MKCOL; }}
   }}
 }}
 """
@@ -31,20 +31,21 @@ http {{
 
 @pytest.fixture
 def url(swarm):
-    """Starts nginx, and returns the URL of a folder that accepts uploads."""
+    """Starts nginx, and returns the URL of a folder that the upload has to create, with its parent."""
+    (swarm.directory / "files").mkdir()
     swarm.enter(own_network())
     configuration = swarm.write("nginx.conf", CONFIGURATION.format(directory=swarm.directory))
     nginx = swarm.enter(subprocess.Popen(["nginx", "-e", "stderr", "-p", swarm.directory, "-c", configuration]))
     swarm.defer(nginx.terminate)
     wait_until((swarm.directory / "nginx.pid").exists, "nginx listens")
-    return "http://127.0.0.1:8080/run"
+    return "http://127.0.0.1:8080/runs/today"
 
 
 @needs_tool("nginx")
 def test_every_file_arrives_and_its_link_is_printed(swarm, url):
     nodes = swarm.start_swarm(2, "--epochs", "2", "--upload", url, "--upload-model")
     swarm.assert_same_result(nodes, accuracy=0.5)
-    stored = swarm.directory / "files" / "run"
+    stored = swarm.directory / "files/runs/today"
     assert sorted(path.name for path in stored.iterdir()) == FILES
     assert (stored / "model.bin").read_bytes() == (nodes[0].out / "model.bin").read_bytes()
     [uploader] = [node for node in nodes if node.report()["links"]]

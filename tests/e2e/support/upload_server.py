@@ -27,16 +27,18 @@ class Target(http.server.ThreadingHTTPServer):
 
     Each of the first requests consumes one entry of `faults`. An entry is either an HTTP error status, or "stall",
     which sets `stalled` and blocks until `released` is set. `tls` is an optional ssl.SSLContext. With `credentials`,
-    such as "user:password", the server requires Basic authentication.
+    such as "user:password", the server requires Basic authentication. With `folders`, a set of paths in which "" is
+    the root, it stores files only in those, and creates further folders like a WebDAV server.
     """
 
     daemon_threads = True
 
-    def __init__(self, faults=(), tls=None, host="127.0.0.1", credentials=None):
+    def __init__(self, faults=(), tls=None, host="127.0.0.1", credentials=None, folders=None):
         super().__init__((host, 0), Handler)
         self.socket = tls.wrap_socket(self.socket, server_side=True) if tls else self.socket
         self.faults = list(faults)
         self.authorization = credentials and "Basic " + base64.b64encode(credentials.encode()).decode()
+        self.folders = folders
         self.stored = {}
         self.requests = []
         self.stalled, self.released = threading.Event(), threading.Event()
@@ -64,6 +66,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
         content = self.rfile.read(length)
         if self.headers["Authorization"] != self.server.authorization:
             fault = 401
+        elif self.lacks_parent(self.path):
+            fault = 409
         if fault:
             self.send_error(fault)
             return
@@ -74,6 +78,30 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.send_header("Content-Length", str(len(link)))
         self.end_headers()
         self.wfile.write(link)
+
+    def do_GET(self):
+        content = self.server.stored.get(self.path.rsplit("/", 1)[1])
+        if content is None:
+            self.send_error(404)
+            return
+        self.send_response(200)
+        self.send_header("Content-Length", str(len(content)))
+        self.end_headers()
+        self.wfile.write(content)
+
+    def do_MKCOL(self):
+        folder = self.path.removesuffix("/")
+        if self.server.folders is None or folder in self.server.folders:
+            self.send_error(405)
+        elif self.lacks_parent(folder):
+            self.send_error(409)
+        else:
+            self.server.folders.add(folder)
+            self.send_response(201)
+            self.end_headers()
+
+    def lacks_parent(self, path):
+        return self.server.folders is not None and path.rsplit("/", 1)[0] not in self.server.folders
 
     def log_message(self, *_):
         pass
