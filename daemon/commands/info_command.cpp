@@ -12,6 +12,7 @@
 #include "daemon/os/messages.hpp"
 #include "daemon/report/result_text.hpp"
 #include "daemon/serving/served_model.hpp"
+#include "http/api/text_views.hpp"
 #include "http/util/json.hpp"
 #include "http/util/strings.hpp"
 #include "sgd/base/strings.hpp"
@@ -82,7 +83,8 @@ std::vector<std::string> list_recipe_options(const sgd::LinearModel& model) {
 
 /// Says on how many rows and with which objective `model` was trained.
 std::string describe_training(const sgd::LinearModel& model) {
-  std::string text = model.rows > 0 ? fmt::format("on {} rows, ", model.rows) : "";
+  const bool has_seen_all_rows = model.rows > 0 && model.shortfall.empty();
+  std::string text = has_seen_all_rows ? fmt::format("on {} rows, ", model.rows) : "";
   text += fmt::format("with the {} loss", sgd::to_string(model.loss));
   if (!model.settings) return text;
 
@@ -112,6 +114,9 @@ http::Summary summarize_model(const sgd::LinearModel& model, const http::ModelSu
   }
   summary.push_back({"input", describe_expected_input(model, interface)});
 
+  if (!model.shortfall.empty()) {
+    summary.push_back({"outcome", http::format_outcome("incomplete", model.shortfall)});
+  }
   summary.push_back({"trained", describe_training(model)});
   if (const auto options = list_recipe_options(model); !options.empty()) {
     // The tab keeps the options on one line, ready to paste; see wrap_text().
@@ -145,6 +150,8 @@ boost::json::object to_model_json(const sgd::LinearModel& model,
                            {"l1", settings->l1},
                            {"class_weight", settings->class_weight}};
   }
+  fields["shortfall"] = nullptr;
+  if (!model.shortfall.empty()) fields["shortfall"] = http::to_printable(model.shortfall);
   fields["options"] = http::to_json(list_recipe_options(model));
   fields["has_training_state"] = model.has_training_state();
   return fields;

@@ -39,6 +39,9 @@ void print_upload_start(const ResultOptions& options, const UploadPlan& plan) {
       fmt::format("sending {} files of {} ({}) to {}{}", plan.files.size(), options.out.string(),
                   http::format_si(static_cast<double>(plan.bytes), "B"), options.upload->text(),
                   proxy ? " through the proxy " + proxy->server.text() : ""));
+  if (plan.withholds_model) {
+    print_prose(stderr, fmt::format("model.bin is not sent: {}", kIncompleteModelNotice));
+  }
 }
 
 void print_links(const http::UploadOutcome& outcome) {

@@ -325,13 +325,18 @@ class RunWatcher {
   int conclude(const HostPort& node) {
     if (find_live_terminal()) redraw_line(stdout);
     if (upload_error_) print_upload_failure();
-    if (on_finish_ == OnFinish::kServe && passes_check(node, "/readyz")) {
-      print_to(stdout, "Serving the result; press Ctrl-C to stop\n");
+
+    // A node with an incomplete result is never ready.
+    const auto& result = run_end_->status.result;
+    const bool is_incomplete = result && result->outcome == "incomplete";
+    if (on_finish_ == OnFinish::kServe &&
+        passes_check(node, is_incomplete ? "/livez" : "/readyz")) {
+      print_to(stdout, "Serving the {}; press Ctrl-C to stop\n",
+               is_incomplete ? "report, but not the model" : "result");
     }
     std::fflush(stdout);
 
-    const auto& result = run_end_->status.result;
-    if (!result || result->outcome != "incomplete") return kDone;
+    if (!is_incomplete) return kDone;
     return result->diverged ? kFailed : kIncomplete;
   }
 

@@ -81,6 +81,11 @@ void log_upload_start(const ResultOptions& options, const UploadPlan& plan, cons
   const LogField fields[] = {
       {"to", url}, {"through", through}, {"files", names}, {"bytes", plan.bytes}};
   sink(LogLevel::kMinimal, "uploading", fields);
+
+  if (plan.withholds_model) {
+    const LogField withheld[] = {{"file", "model.bin"}, {"reason", kIncompleteModelNotice}};
+    sink(kLogWarning, "file_not_uploaded", withheld);
+  }
 }
 
 void log_upload_failure(const ResultOptions& options, const http::UploadOutcome& outcome,

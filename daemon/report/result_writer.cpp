@@ -43,9 +43,13 @@ std::expected<void, std::string> ResultWriter::open() {
   return {};
 }
 
-void ResultWriter::write_model(const sgd::LinearModel& model, const sgd::RunSpec& spec,
+void ResultWriter::write_model(sgd::LinearModel model, const sgd::RunSpec& spec,
                                const sgd::EvaluationReport& evaluation, const sgd::Outcome& outcome,
                                const PathPredicate& is_newer) {
+  // An update without a solution leaves the old model, which is as complete as it was before.
+  const bool is_old_model = spec.initial && !evaluation.solution;
+  if (!is_old_model) model.shortfall = outcome.reason().value_or("");
+
   // First explain the model. The reports are written later, and take these facts from `result_`.
   const sgd::FeatureInfo features = sgd::make_feature_info(model, spec);
   result_.names = explain_model(model, features, evaluation.metrics);

@@ -47,9 +47,10 @@ class ResultWriter {
 
   /// Opens the files that the user has named, so that a mistake shows before training.
   [[nodiscard]] std::expected<void, std::string> open();
-  /// Writes the model and its weights. A file of the user is not replaced by an incomplete result,
-  /// or if it `is_newer` than the run. The model is then only in --out, or else beside that file.
-  void write_model(const sgd::LinearModel& model, const sgd::RunSpec& spec,
+  /// Writes the model, which records an incomplete `outcome`, and its weights. A file of the user
+  /// is not replaced by an incomplete result, or if it `is_newer` than the run. The model is then
+  /// only in --out, or else beside that file.
+  void write_model(sgd::LinearModel model, const sgd::RunSpec& spec,
                    const sgd::EvaluationReport& evaluation, const sgd::Outcome& outcome,
                    const PathPredicate& is_newer = {});
   /// Writes val_stats.csv and train_stats.csv to --out.

@@ -32,6 +32,19 @@ NodeReport read_earlier_report(const std::filesystem::path& directory) {
   return http::from_json<NodeReport>(http::parse_json(read_report_file(directory).value_or("")));
 }
 
+/// Returns the veto that protects the upload of nodes that have finished the run of `report`
+/// without the warning that the models may differ. REQUIRES: report.run is set.
+http::UploadVeto yield_to_majority(const NodeReport& report) {
+  const auto is_from_majority = [run_id = report.run->id](std::string_view content) {
+    const auto stored = http::from_json<NodeReport>(http::parse_json(content));
+    return stored.run && stored.run->id == run_id && stored.result.outcome == "complete" &&
+           !stored.result.may_differ;
+  };
+  return {.name = "report.json",
+          .applies_to = is_from_majority,
+          .reason = "the majority of the nodes has already uploaded its result of this run"};
+}
+
 /// Renames the logs in `directory` if their process was killed, which shows in a missing report.
 void keep_crash_logs(const std::filesystem::path& directory) {
   std::error_code ignored;
@@ -142,12 +155,17 @@ std::expected<UploadPlan, std::string> plan_upload(const ResultOptions& options,
   auto server = http::make_upload_options(*options.upload, options.ca_file);
   if (!server) return std::unexpected(server.error());
   UploadPlan upload{std::move(*server)};
+  if (report.result.may_differ && report.run) upload.destination.veto = yield_to_majority(report);
 
   const std::filesystem::path& directory = options.out;
   for (const auto& [name, bytes, link, error] : list_run_files(directory)) {
     const bool should_upload =
         options.upload_model || name.ends_with("_stats.csv") || name == "filtered_logs.txt";
     if (!should_upload || name.starts_with("report.")) continue;
+    if (name == "model.bin" && report.result.outcome == "incomplete") {
+      upload.withholds_model = true;
+      continue;
+    }
     upload.files.push_back({name, directory / name});
     upload.bytes += bytes;
   }

@@ -45,18 +45,26 @@ namespace hogwild::daemon {
 [[nodiscard]] bool has_report_of(const std::filesystem::path& directory,
                                  std::string_view state_digest, std::string_view run_id);
 
+/// Explains why neither an upload nor the HTTP API hands out the model of an incomplete result.
+inline constexpr std::string_view kIncompleteModelNotice =
+    "the result is incomplete, so its model is only in --out";
+
 /// Lists the output files of a run that are to be uploaded, in order.
 struct UploadPlan {
   http::UploadOptions destination;
   std::vector<http::Upload> files{};
   /// The total size, without the links that the two reports get during the upload.
   std::uint64_t bytes = 0;
+  bool withholds_model = false;  ///< True if model.bin is left out in spite of --upload-model.
 };
 
 /// Selects the files in --out to upload: the statistics and the filtered log, or all files with
 /// --upload-model. report.html and report.json come last, so that they can link to the others. They
 /// are rendered from `report`, without the parts that quote the data. Fails if the URL or the proxy
 /// is invalid. REQUIRES: report.upload is set.
+///
+/// The model of an incomplete result is never uploaded. A result that may differ from that of other
+/// nodes does not replace the upload of their majority.
 [[nodiscard]] std::expected<UploadPlan, std::string> plan_upload(const ResultOptions& options,
                                                                  NodeReport report);
 

@@ -167,6 +167,9 @@ http::ReportStatus NodeBackend::report(http::Audience audience) const {
   if (!services_.results.directory()) return report;
   report.directory = services_.results.directory()->string();
   report.files = list_run_files(*report.directory);
+  if (services_.results.withholds_model()) {
+    std::erase_if(report.files, [](const auto& file) { return file.name == "model.bin"; });
+  }
   const auto& errors = services_.results.upload().errors;
   for (http::ReportFile& file : report.files) {
     file.link = find_link(services_.results.upload().links, file.name);
@@ -186,6 +189,10 @@ void NodeBackend::with_model(std::move_only_function<void(ModelSource)> use) {
 }
 
 void NodeBackend::export_model(http::ModelFormat format, http::ExportCallback completion) {
+  if (services_.results.withholds_model()) {
+    completion(api_error(ApiError::kUnavailable, std::string(kIncompleteModelNotice)));
+    return;
+  }
   if (export_jobs_.use_count() > kMaxPendingExports) {
     completion(api_error(ApiError::kUnavailable, "too many requests are waiting; try again"));
     return;

@@ -6,6 +6,7 @@
 
 #include "daemon/node/api/backend.hpp"
 #include "daemon/os/task.hpp"
+#include "daemon/report/run_files.hpp"
 #include "daemon/serving/served_model.hpp"
 
 namespace hogwild::daemon {
@@ -55,6 +56,10 @@ http::ModelSummary NodeBackend::describe_model_interface() const {
 }
 
 void NodeBackend::predict(http::PredictionQuery query, http::PredictCallback completion) {
+  if (services_.results.withholds_model()) {
+    completion(api_error(http::ApiError::kUnavailable, std::string(kIncompleteModelNotice)));
+    return;
+  }
   if (query.with_probabilities) warn_of_shifted_probabilities();
 
   auto reservation = waiting_bytes_.reserve(query);

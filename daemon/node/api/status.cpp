@@ -11,6 +11,7 @@
 #include "daemon/node/api/backend.hpp"
 #include "daemon/os/clocks.hpp"
 #include "daemon/os/version.hpp"
+#include "daemon/report/run_files.hpp"
 #include "daemon/report/run_report.hpp"
 
 namespace hogwild::daemon {
@@ -449,6 +450,7 @@ http::Health NodeBackend::health() const {
           // A rolling update proceeds to the next node once this node is ready.
           .ready = {{"data_loaded", has_data ? "" : "data is being loaded"},
                     {"joined", describe_pending_join(context_)},
+                    {"result", services_.results.withholds_model() ? kIncompleteModelNotice : ""},
                     {"not_leaving", context_.is_leaving ? "this node is leaving the cluster" : ""}},
           .startup = {{"data_loaded", is_loaded ? "" : "data is being loaded"}}};
 }

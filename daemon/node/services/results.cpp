@@ -65,6 +65,9 @@ struct FinalModelJob {
   NodeOptions options;
   /// The files that the result may replace, with their modification times.
   std::map<std::filesystem::path, std::filesystem::file_time_type> earlier_files;
+  /// True if this node has just finished without the warning that the models may differ.
+  bool is_majority = false;
+  bool has_lost_nodes = false;
   sgd::ArrayPool pass_vectors;
   Logging& log;
   ResultWriter::FullDiskPolicy full_disk_policy;
@@ -76,20 +79,33 @@ struct FinalModelJob {
     // the heap. So first return the buffers of the training to the system.
     pass_vectors.release();
     ::malloc_trim(0);
-    const sgd::LinearModel model =
+    sgd::LinearModel model =
         sgd::to_linear_model(std::move(state), *spec, *rule, order.get(), options.learn.threads);
 
     ResultWriter writer(options, full_disk_policy, options.learn.threads, options.name);
-    // The writer does not replace a user's file that is newer than this run.
-    writer.write_model(
-        model, *spec, evaluation, outcome,
-        [this](const std::filesystem::path& path) { return is_newer_than_run(path); });
+    // The writer does not replace a user's file that is newer than this run, unless a minority of
+    // this run's nodes has written it.
+    const bool replaces_newer_files = is_majority && has_minority_written_files(model);
+    writer.write_model(std::move(model), *spec, evaluation, outcome,
+                       [&](const std::filesystem::path& path) {
+                         return !replaces_newer_files && is_newer_than_run(path);
+                       });
     writer.write_statistics(make_history_rows(*spec, history));
 
     for (const std::string& path : writer.result().kept_files) {
       warn_of_kept_file(path, outcome, options.out, log);
     }
     return writer.result();
+  }
+
+  /// Returns true if the user's files seem to come from other nodes of this job, whose result is
+  /// `model` here. A table of weights does not show its job, so without --model, the lost nodes are
+  /// the only evidence.
+  bool has_minority_written_files(const sgd::LinearModel& model) {
+    if (options.model.empty()) return has_lost_nodes;
+    if (!is_newer_than_run(options.model)) return false;
+    const auto stored = sgd::load_model(options.model);
+    return stored && sgd::is_of_same_job(*stored, model);
   }
 
   /// Returns true if a file exists at `path`, and is not the one from before the run.
@@ -115,6 +131,11 @@ void log_lost_nodes(const http::ResultInfo& result, Logging& log) {
 }
 
 }  // namespace
+
+bool RunResults::withholds_model() const {
+  const std::optional<sgd::Outcome> outcome = context_.run().outcome();
+  return outcome && outcome->is_incomplete();
+}
 
 NodeReport RunResults::build_short_report() const {
   NodeReport report = make_node_report(context_.run());
@@ -245,6 +266,8 @@ void RunResults::write_model(sgd::ModelState state,
                     .evaluation = run.final_record()->result,
                     .options = make_writer_options(),
                     .earlier_files = earlier_files_,
+                    .is_majority = !run.confirmation().may_differ && !is_result_old_,
+                    .has_lost_nodes = !run.confirmation().lost.empty(),
                     .pass_vectors = run.state()->pass_vectors(),
                     .log = context_.log,
                     .full_disk_policy = {.on_first_wait = report_full_disk,
@@ -273,9 +296,10 @@ NodeOptions RunResults::make_writer_options() const {
 
 void RunResults::on_full_disk(const std::string& error) {
   full_disk_error_ = error;
-  const std::string hint = fmt::format(
-      "free some space; this node keeps retrying, and serves the model at {}/v1/model.bin",
-      context_.options.http_url());
+  std::string hint = "free some space; this node keeps retrying";
+  if (!withholds_model()) {
+    hint += fmt::format(", and serves the model at {}/v1/model.bin", context_.options.http_url());
+  }
   context_.log.warning("disk_full", {{"reason", error}, {"hint", hint}});
 }
 
@@ -396,7 +420,12 @@ void RunResults::write_report() {
     if (exists(options.report, error)) options.report.clear();
   }
 
+  // A shared --report must describe the model that has stayed in --model.
   const NodeReport report = build_report();
+  const bool has_yielded =
+      report.result.may_differ && !withholds_model() && !saved_.kept_files.empty();
+  if (std::error_code error; has_yielded && exists(options.report, error)) options.report.clear();
+
   ResultWriter writer(options);
   // If there is a model, the table of evaluations has already been written with it.
   if (!has_final_model()) writer.write_statistics(report.history);

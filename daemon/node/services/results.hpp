@@ -56,6 +56,9 @@ class RunResults {
   void complete();
 
   [[nodiscard]] Stage stage() const { return stage_; }
+  /// Returns true if the run has ended with an incomplete result. Its model must then leave the
+  /// process only to --out: no request may download it or predict with it.
+  [[nodiscard]] bool withholds_model() const;
   /// Returns the --out directory, or std::nullopt before open().
   [[nodiscard]] const std::optional<std::filesystem::path>& directory() const { return out_; }
   /// Returns the report without its long lists: the history, the members and the timeline.

@@ -3,6 +3,7 @@
 import json
 import os
 import shutil
+import signal
 import time
 
 import pytest
@@ -21,6 +22,7 @@ from support import (
     synthetic_rows,
     wait_until,
 )
+from support.upload_server import Target
 
 GOOD = "the last good model"
 
@@ -81,7 +83,9 @@ def test_a_terminated_node_leaves_the_model_and_the_weights_alone(swarm, model):
 
 def test_a_run_without_one_of_its_shards_is_incomplete(swarm):
     rows, final = synthetic_rows(6000), swarm.directory / "final.bin"
-    common = ["--shard", *ENDLESS, "--model", final, "--on-finish", "serve"]
+    target = swarm.enter(Target())
+    upload = ["--upload", target.url, "--upload-model"]
+    common = ["--shard", *ENDLESS, "--model", final, "--on-finish", "serve", *upload]
     first, second = swarm.start_together(
         [*common, "--train", swarm.write("a.svm", rows[:1500])], [*common, "--train", swarm.write("b.svm", rows[1500:])]
     )
@@ -89,14 +93,92 @@ def test_a_run_without_one_of_its_shards_is_incomplete(swarm):
     first.await_own_updates()
     second.signal(SIGKILL)
     first.await_status(lambda s: s["run"]["rows_missing"], "the shard is missing")
+    first.text("/v1/predict", "POST", rows[0])
     first.stop_run()
     assert "outcome   incomplete: rows missing" in hogwild("watch", first.http, code=5).stdout
+
+    for path in ["/readyz", "/v1/model.bin", "/v1/model.csv", "/v1/model.liblinear"]:
+        assert "incomplete" in first.text(path, status=503)
+    assert "incomplete" in first.text("/v1/predict", "POST", rows[0], status=503)
+    for headers in [{}, first.authorization()]:
+        assert first.request("/v1/report/model.bin", headers=headers)[0] == 404
+    first.text("/livez")
+    first.text("/v1/report/val_stats.csv")
+
     first.signal(SIGTERM)
     first.assert_ends(5)
     assert get_outcome(first.report()) == ("incomplete", "rows_missing")
     assert "<h1>Incomplete" in (first.out / "report.html").read_text()
-    assert (first.out / "model.bin").exists()
     assert not final.exists()
+
+    info = hogwild("info", first.out / "model.bin").stdout
+    assert "outcome   incomplete: rows missing" in info
+    assert "6000 rows" not in info
+    assert "model.bin is not sent" in hogwild("report", first.out, *upload).stderr
+    assert set(target.stored) == set(FILES) - {"model.bin"}
+
+
+def test_train_uploads_no_model_after_a_refused_update(swarm, monkeypatch):
+    monkeypatch.chdir(swarm.directory)
+    for name, labels in [("old", "ab"), ("new", "ba")]:
+        swarm.write(f"{name}.csv", ["x,label\n", *(f"{i % 2 + i % 7 / 10},{labels[i % 2]}\n" for i in range(2000))])
+    with Target() as target:
+        upload = ["--out", "out", "--upload", target.url, "--upload-model"]
+        hogwild("train", "old.csv", "--model", "old.bin", *upload)
+        assert json.loads(hogwild("info", "old.bin", "--json").stdout)["shortfall"] is None
+        target.stored["model.bin"] = GOOD
+        assert "model.bin is not sent" in hogwild("train", "new.csv", "--init", "old.bin", *upload, code=3).stderr
+    assert target.stored["model.bin"] == GOOD
+    assert get_outcome(json.loads(target.stored["report.json"])) == ("incomplete", "update_refused")
+
+
+def finish_alone(nodes, others):
+    """Ends the run of `nodes` while the `others` are frozen, and then lets the others continue."""
+    for node in others:
+        node.signal(signal.SIGSTOP)
+    for node in nodes:
+        node.await_members(dead=len(others))
+    nodes[0].stop_run()
+    for node in nodes:
+        node.assert_ends(0)
+    for node in others:
+        node.signal(signal.SIGCONT)
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("first", ["minority", "majority"])
+@pytest.mark.parametrize("solver", [SGD, []], ids=["sgd", "exact"])
+def test_the_files_of_the_majority_stay_after_a_partition(swarm, model, first, solver):
+    weights, report = swarm.directory / "live.csv", swarm.directory / "live.json"
+    target = swarm.enter(Target())
+    files = ["--model", model, "--weights-csv", weights, "--report", report, "--upload", target.url, "--upload-model"]
+    *majority, minority = swarm.start_swarm(3, *solver, "--max-time", "10m", "--rate", 3000, *files)
+    for node in [*majority, minority]:
+        node.await_own_updates()
+
+    early, late = ([minority], majority) if first == "minority" else (majority, [minority])
+    finish_alone(early, late)
+    late[0].request("/v1/stop", "POST")
+    for node in late:
+        node.assert_ends(0)
+
+    assert [node.report()["result"]["may_differ"] for node in [*majority, minority]] == [False, False, True]
+    assert majority[0].digest() != minority.digest()
+    assert model.read_bytes() == target.stored["model.bin"] == (majority[0].out / "model.bin").read_bytes()
+    assert weights.read_text() == majority[0].export("weights.csv").read_text()
+    for content in [report.read_text(), target.stored["report.json"]]:
+        assert json.loads(content)["result"]["digest"] == majority[0].digest()
+
+
+@pytest.mark.parametrize("other_job", [["--lambda", 0.5], ["--loss", "hinge"]], ids=["lambda", "loss"])
+def test_a_newer_model_of_another_job_on_the_same_rows_stays(swarm, model, other_job):
+    node = swarm.start("node", *DATA, *ENDLESS, "--model", model)
+    node.await_training()
+    hogwild("train", *DATA, *SGD, "--epochs", 1, *other_job, "--model", model)
+    newer = model.read_bytes()
+    node.stop_run()
+    node.assert_ends(0, "the file is newer than the run")
+    assert model.read_bytes() == newer
 
 
 @pytest.mark.parametrize("is_written_by_peer", [False, True])
@@ -193,4 +275,5 @@ def test_an_interrupted_train_writes_beside_the_existing_model(swarm, row_file, 
     report = json.loads(path.read_text())
     assert get_outcome(report) == ("incomplete", "interrupted")
     assert report["result"]["test_accuracy"] > 0.85
+    assert json.loads(hogwild("info", beside, "--json").stdout)["shortfall"] == "interrupted"
     assert report["result"]["digest"] == swarm.serve(beside).json("/v1/model")["digest"]
