@@ -3,6 +3,7 @@
 #include <utf8proc.h>
 
 #include <array>
+#include <atomic>
 #include <utility>
 
 #include "sgd/base/decimal.hpp"
@@ -21,22 +22,19 @@ constexpr std::pair<std::int32_t, std::int32_t> kUnspacedBlocks[] = {
     {0x20000, 0x3ffff},  // rare CJK ideographs
 };
 
-/// One decoded character of a text.
+/// One decoded character of a text. It fits into an atomic word.
 struct Character {
-  enum class Role { kSeparator, kLetter, kMark, kUnspaced, kInvalid };
+  enum class Role : std::uint16_t { kUnknown, kSeparator, kLetter, kMark, kUnspaced };
   Role role;
-  std::size_t bytes;
-  std::int32_t code;
+  std::uint16_t bytes;
+  std::int32_t lower_code;  ///< The code point of its lower case.
 };
 
-/// Decodes the first UTF-8 character of `text`, and classifies it.
-/// An invalid byte counts as one character.
-Character decode_character(std::string_view text) {
+/// Looks up the character that has `code`, and a length of `bytes`.
+[[gnu::noinline]] Character classify_character(std::int32_t code, std::uint16_t bytes) {
   using enum Character::Role;
-  std::int32_t code = 0;
-  const auto bytes = utf8proc_iterate(reinterpret_cast<const utf8proc_uint8_t*>(text.data()),
-                                      std::ssize(text), &code);
-  if (bytes <= 0) return {.role = kInvalid, .bytes = 1, .code = 0};
+  constexpr std::int32_t kFinalSigma = 0x3c2;
+  constexpr std::int32_t kSigma = 0x3c3;
 
   // The categories of letters, marks and numbers have consecutive values.
   const utf8proc_category_t category = utf8proc_category(code);
@@ -55,28 +53,43 @@ Character decode_character(std::string_view text) {
   } else if (is_mark) {
     role = kMark;
   }
-  return {role, static_cast<std::size_t>(bytes), code};
+
+  // Greek Σ has two lower cases. Use only σ, so that a word matches its upper-case form.
+  const std::int32_t lower = code == kFinalSigma ? kSigma : utf8proc_tolower(code);
+  return {.role = role, .bytes = bytes, .lower_code = lower};
+}
+
+/// Decodes the first UTF-8 character of `text`, and classifies it.
+/// An invalid byte counts as a separator.
+[[gnu::always_inline]] inline Character decode_character(std::string_view text) {
+  constexpr std::size_t kCachedCodes = 0x10000;
+  static std::array<std::atomic<Character>, kCachedCodes> known;
+
+  std::int32_t code = 0;
+  const auto length = utf8proc_iterate(reinterpret_cast<const utf8proc_uint8_t*>(text.data()),
+                                       std::ssize(text), &code);
+  if (length <= 0) return {.role = Character::Role::kSeparator, .bytes = 1, .lower_code = 0};
+  const auto bytes = static_cast<std::uint16_t>(length);
+  if (std::cmp_greater_equal(code, kCachedCodes)) return classify_character(code, bytes);
+
+  // Relaxed: all threads store the same value, and it refers to no other memory.
+  std::atomic<Character>& entry = known[static_cast<std::size_t>(code)];
+  Character character = entry.load(std::memory_order_relaxed);
+  if (character.role == Character::Role::kUnknown) {
+    character = classify_character(code, bytes);
+    entry.store(character, std::memory_order_relaxed);
+  }
+  return character;
 }
 
 /// Consumes one non-ASCII character of a word, and writes its lower case to `out`. Returns false
 /// if `text` does not start with one. `is_first` says whether the word would start with it.
 bool take_letter(std::string_view& text, char*& out, bool is_first) {
   using enum Character::Role;
-  constexpr std::int32_t kFinalSigma = 0x3c2;
-  constexpr std::int32_t kSigma = 0x3c3;
-
   const Character next = decode_character(text);
-  if (next.role == kInvalid) {
-    // An invalid byte may be a letter in another encoding, so it is kept.
-    *out++ = text.front();
-  } else if (next.role == kLetter || (next.role == kMark && !is_first)) {
-    // Greek Σ has two lower cases. Use only σ, so that a word matches its upper-case form.
-    const std::int32_t lower = next.code == kFinalSigma ? kSigma : utf8proc_tolower(next.code);
-    out += utf8proc_encode_char(lower, reinterpret_cast<utf8proc_uint8_t*>(out));
-  } else {
-    return false;
-  }
+  if (next.role != kLetter && (next.role != kMark || is_first)) return false;
 
+  out += utf8proc_encode_char(next.lower_code, reinterpret_cast<utf8proc_uint8_t*>(out));
   text.remove_prefix(next.bytes);
   return true;
 }
@@ -147,7 +160,8 @@ std::uint64_t gather_top_bits(std::uint64_t matches) {
     std::string_view rest = text;
     char* end = out;
     while (starts_with_non_ascii(rest) && take_letter(rest, end, /*is_first=*/length == 0)) {
-      length += 1 + take_ascii_letters(rest, end);
+      ++length;
+      if (!starts_with_non_ascii(rest)) length += take_ascii_letters(rest, end);
     }
     text = rest;
     out = end;

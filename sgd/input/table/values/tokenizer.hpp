@@ -62,8 +62,7 @@ namespace hogwild::sgd {
 ///
 /// A word is a run of two or more Unicode letters, digits or underscores, with their combining
 /// marks. In scripts without spaces (Chinese, Japanese, Thai, Lao, Khmer, Burmese and Tibetan),
-/// each pair of adjacent characters is a word, and so is a character that stands alone. Bytes that
-/// are not valid UTF-8 count as letters.
+/// each pair of adjacent characters is a word, and so is a character that stands alone.
 /// Thread safety: not thread-safe.
 class Tokenizer {
  public:

@@ -81,8 +81,8 @@ BOOST_AUTO_TEST_CASE(scripts_without_spaces_give_pairs_and_single_characters) {
   BOOST_TEST(list_terms("한국어 사전") == "한국어|사전|");  // Korean has spaces.
 }
 
-BOOST_AUTO_TEST_CASE(invalid_utf8_counts_as_letters) {
-  BOOST_TEST(list_terms("Caf\xe9 \xff\xfe") == "caf\xe9|\xff\xfe|");
+BOOST_AUTO_TEST_CASE(invalid_utf8_separates_words) {
+  BOOST_TEST(list_terms("Caf\xe9 \xff\xfe au\xe7\x8clait") == "caf|au|lait|");
 }
 
 BOOST_AUTO_TEST_CASE(ngrams_join_consecutive_words_with_one_space) {
