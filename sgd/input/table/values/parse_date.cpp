@@ -9,6 +9,7 @@
 #include <cmath>
 #include <cstddef>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 
@@ -22,6 +23,8 @@ namespace {
 constexpr int kHourSeconds = 3600;
 constexpr std::array kMonths{"January", "February", "March",     "April",   "May",      "June",
                              "July",    "August",   "September", "October", "November", "December"};
+constexpr std::array kWeekdays{"Monday", "Tuesday",  "Wednesday", "Thursday",
+                               "Friday", "Saturday", "Sunday"};
 
 /// One component of a date or time: a number, or a month name.
 struct DateField {
@@ -43,18 +46,19 @@ std::optional<DateField> take_number(std::string_view& text, std::size_t max_dig
   return field.digits > 0 ? std::optional(field) : std::nullopt;
 }
 
-/// Consumes a full or abbreviated English month name, such as `Aug`, `August` or `Sept`.
-std::optional<DateField> take_month(std::string_view& text) {
+/// Consumes one of `names`, or its abbreviation, such as `Aug` or `Sept`. Returns its number
+/// from 1.
+std::optional<DateField> take_name(std::string_view& text, std::span<const char* const> names) {
   const std::size_t length = std::min(text.find_first_of(" -/.,"), text.size());
   if (length < 3) return std::nullopt;
 
   const absl::string_view word(text.data(), length);
   const auto found = std::ranges::find_if(
-      kMonths, [&](const char* month) { return absl::StartsWithIgnoreCase(month, word); });
-  if (found == kMonths.end()) return std::nullopt;
+      names, [&](const char* name) { return absl::StartsWithIgnoreCase(name, word); });
+  if (found == names.end()) return std::nullopt;
 
   text.remove_prefix(length);
-  return DateField{.value = static_cast<int>(found - kMonths.begin()) + 1};
+  return DateField{.value = static_cast<int>(found - names.begin()) + 1};
 }
 
 /// Consumes the first character of `text` and returns true, if it is one of `any_of`.
@@ -64,11 +68,37 @@ bool take(std::string_view& text, std::string_view any_of) {
   return true;
 }
 
-/// Consumes and returns a separator, and skips a space after it. Returns '\0' if there is none.
+/// Consumes a run of spaces, which may be non-breaking. Returns false if there is none.
+bool take_spaces(std::string_view& text) {
+  constexpr std::string_view kNoBreakSpace = "\u00a0";
+  constexpr std::string_view kNarrowNoBreakSpace = "\u202f";
+  const std::size_t size_before = text.size();
+  while (true) {
+    if (text.starts_with(' ')) {
+      text.remove_prefix(1);
+    } else if (text.starts_with(kNoBreakSpace)) {
+      text.remove_prefix(kNoBreakSpace.size());
+    } else if (text.starts_with(kNarrowNoBreakSpace)) {
+      text.remove_prefix(kNarrowNoBreakSpace.size());
+    } else {
+      return text.size() < size_before;
+    }
+  }
+}
+
+/// Consumes a leading weekday, such as `Thu,` or `Thursday`, which adds nothing to a date.
+void skip_weekday(std::string_view& text) {
+  if (text.empty() || is_digit(text.front()) || !take_name(text, kWeekdays)) return;
+  take(text, ".");
+  take(text, ",");
+  take_spaces(text);
+}
+
+/// Consumes and returns a separator, and skips spaces after it. Returns '\0' if there is none.
 char take_separator(std::string_view& text) {
   const char separator = text.empty() ? '\0' : text.front();
   if (!take(text, "-/., ")) return '\0';
-  if (separator != ' ') take(text, " ");
+  while (text.starts_with(' ')) text.remove_prefix(1);
   return separator;
 }
 
@@ -93,7 +123,7 @@ std::optional<WrittenDateFields> take_date_fields(std::string_view& text) {
     }
 
     auto field = take_number(text, /*max_digits=*/4);
-    if (!field) field = take_month(text);
+    if (!field) field = take_name(text, kMonths);
     if (!field) return std::nullopt;
     written.fields[written.count] = *field;
     ++written.count;
@@ -146,6 +176,15 @@ int expand_short_year(DateField year, int first_year) {
   return first_year + (year.value + 100 - first_year % 100) % 100;
 }
 
+/// Returns the days from 1970-01-01 to the given date, or nullopt if that date does not exist.
+std::optional<double> count_days(int year, DateField month, DateField day) {
+  const std::chrono::year_month_day date(std::chrono::year{year},
+                                         std::chrono::month(static_cast<unsigned>(month.value)),
+                                         std::chrono::day(static_cast<unsigned>(day.value)));
+  if (!date.ok()) return std::nullopt;
+  return std::chrono::sys_days(date).time_since_epoch().count();
+}
+
 /// Consumes a date from the front of `text`. Returns the days since 1970-01-01, or nullopt if there
 /// is no valid date. See parse_time() for `order` and `first_year`.
 std::optional<double> take_date(std::string_view& text, DateOrder order, int first_year) {
@@ -164,11 +203,7 @@ std::optional<double> take_date(std::string_view& text, DateOrder order, int fir
   const bool has_misplaced_name = name_count == 1 && !month.is_name();
   if (has_misplaced_name || month.digits > 2 || day.digits > 2) return std::nullopt;
 
-  const std::chrono::year_month_day date(std::chrono::year{expand_short_year(year, first_year)},
-                                         std::chrono::month(static_cast<unsigned>(month.value)),
-                                         std::chrono::day(static_cast<unsigned>(day.value)));
-  if (!date.ok()) return std::nullopt;
-  return std::chrono::sys_days(date).time_since_epoch().count();
+  return count_days(expand_short_year(year, first_year), month, day);
 }
 
 /// Consumes a time such as `14:30` or `14:30:15.250`, and returns it in seconds.
@@ -207,11 +242,25 @@ std::optional<int> parse_utc_offset(std::string_view text) {
   return sign * (kHourSeconds * hours->value + 60 * minutes);
 }
 
+/// Returns true if `text` has the form of an abbreviated time zone, such as CET or AEDT.
+bool is_zone_abbreviation(std::string_view text) {
+  const auto is_capital = [](char letter) { return letter >= 'A' && letter <= 'Z'; };
+  return text.size() >= 3 && text.size() <= 4 && std::ranges::all_of(text, is_capital) &&
+         (text.ends_with('T') || text == "MSK");
+}
+
 /// Parses all of `text` as a zone, such as `Z`, `+02:00` or `+02:00[Europe/Rome]`. Returns the
 /// local `time` converted from that zone to UTC, or nullopt if `text` is no zone.
 std::optional<WrittenTime> apply_written_zone(WrittenTime time, std::string_view text) {
+  // Mail writes +0200 (CEST), and JavaScript GMT+0200 (Central European Summer Time).
+  if (text.ends_with(')')) text = text.substr(0, text.find(" ("));
+  if (text.size() > 3 && (text.starts_with("GMT") || text.starts_with("UTC")) && text[3] != '[') {
+    text.remove_prefix(3);
+  }
+
   const std::string_view offset = text.ends_with(']') ? text.substr(0, text.find('[')) : text;
   const bool is_utc = offset == "Z" || offset == "z" || offset == "UTC" || offset == "GMT";
+  if (!is_utc && is_zone_abbreviation(text)) return time;
   time.offset_seconds = is_utc ? 0 : parse_utc_offset(offset);
   if (!time.offset_seconds) return std::nullopt;
   time.seconds -= *time.offset_seconds;
@@ -233,7 +282,7 @@ std::optional<WrittenTime> parse_time_of_day(std::string_view text) {
   WrittenTime time{.seconds = *clock};
 
   // On a 12-hour clock, the hours go from 1 to 12, and 12 stands for 0.
-  take(text, " ");
+  take_spaces(text);
   if (const std::string half = to_lower(text.substr(0, 2)); half == "am" || half == "pm") {
     if (*clock < kHourSeconds || *clock >= kNoon + kHourSeconds) return std::nullopt;
     time.seconds = std::fmod(*clock, kNoon) + (half == "pm" ? kNoon : 0.0);
@@ -242,6 +291,41 @@ std::optional<WrittenTime> parse_time_of_day(std::string_view text) {
 
   if (text.empty()) return time;
   return apply_written_zone(time, text);
+}
+
+/// Consumes what separates a date from its time: a T, or a comma, spaces and the word "at". Returns
+/// false if there is no separator.
+bool take_time_separator(std::string_view& text) {
+  if (take(text, "Tt")) return true;
+
+  const bool has_comma = take(text, ",");
+  const bool has_spaces = take_spaces(text);
+  if (text.starts_with("at ")) text.remove_prefix(3);
+  return (has_comma || has_spaces) && !text.empty();
+}
+
+/// Returns the `time` of day on the date that is `days` after 1970-01-01, if both are valid.
+std::optional<WrittenTime> add_date(std::optional<WrittenTime> time, std::optional<double> days) {
+  if (!time || !days) return std::nullopt;
+  time->seconds += *days * kDaySeconds;
+  time->has_date = true;
+  return time;
+}
+
+/// Parses the form of C's asctime() and of the command `date` after the weekday, such as
+/// `Jul 28 17:27:43 2022` or `Jul 28 17:27:43 UTC 2022`.
+std::optional<WrittenTime> parse_time_before_year(std::string_view text) {
+  const auto month = take_name(text, kMonths);
+  if (!month || !take_spaces(text)) return std::nullopt;
+  const auto day = take_number(text, 2);
+  const std::size_t last_space = text.rfind(' ');
+  if (!day || !text.starts_with(' ') || last_space == 0) return std::nullopt;
+
+  std::string_view year_text = text.substr(last_space + 1);
+  const auto year = take_number(year_text, 4);
+  if (!year || !year->is_long_year() || !year_text.empty()) return std::nullopt;
+  return add_date(parse_time_of_day(trim(text.substr(0, last_space))),
+                  count_days(year->value, *month, *day));
 }
 
 /// Consumes a number and the `unit` after it. Returns 0, and consumes nothing, if either is absent.
@@ -282,17 +366,52 @@ std::optional<WrittenTime> parse_time(std::string_view text, DateOrder order, un
   const bool starts_with_hour = text.find(':') <= 2;
   if (starts_with_hour) return parse_time_of_day(text);
 
+  skip_weekday(text);
+  if (!text.empty() && !is_digit(text.front())) {
+    if (const auto time = parse_time_before_year(text)) return time;
+  }
+
   const auto days = take_date(text, order, static_cast<int>(first_year));
   if (!days) return std::nullopt;
 
-  // A time of day may follow after a space or a T. Without one, the time is midnight.
-  if (!text.empty() && !take(text, " Tt")) return std::nullopt;
-  auto time = text.empty() ? WrittenTime() : parse_time_of_day(text);
-  if (!time) return std::nullopt;
+  // Without a time of day, the time is midnight.
+  if (!text.empty() && !take_time_separator(text)) return std::nullopt;
+  return add_date(text.empty() ? WrittenTime() : parse_time_of_day(text), days);
+}
 
-  time->seconds += *days * kDaySeconds;
-  time->has_date = true;
-  return time;
+std::optional<DayAndMonth> find_day_and_month(std::string_view text, DateOrder usual_order) {
+  constexpr int kMaxMonth = 12;
+  constexpr int kMaxDay = 31;
+  const auto take_number_separator = [&text] {
+    const char separator = take_separator(text);
+    return separator == '/' || separator == '-' || separator == '.';
+  };
+
+  // Most dates start with their year, and end this function at once.
+  if (text.size() < 3 || (is_digit(text[1]) && is_digit(text[2]))) return std::nullopt;
+  text = trim(text);
+  skip_weekday(text);
+
+  const auto first = take_number(text, 2);
+  const bool has_dots = text.starts_with('.');
+  if (!first || !take_number_separator()) return std::nullopt;
+  const auto second = take_number(text, 2);
+  if (!second || !take_number_separator()) return std::nullopt;
+  const auto year = take_number(text, 4);
+  if (!year) return std::nullopt;
+
+  const bool is_year_last =
+      year->is_long_year() || (year->digits == 2 && usual_order != DateOrder::kYearFirst);
+  const auto [smaller, larger] = std::minmax(first->value, second->value);
+  if (!is_year_last || smaller == larger || smaller == 0 || smaller > kMaxMonth ||
+      larger > kMaxDay) {
+    return std::nullopt;
+  }
+
+  if (larger <= kMaxMonth) return DayAndMonth{.has_dots = has_dots};
+  return DayAndMonth{
+      .has_dots = has_dots,
+      .only_order = first->value == larger ? DateOrder::kDayFirst : DateOrder::kMonthFirst};
 }
 
 std::optional<double> parse_date(std::string_view text, DateOrder order, unsigned first_year) {
@@ -399,8 +518,7 @@ const std::string& format_calendar_value(unsigned value) {
     while (names.size() < kCalendarParts[0].count) {
       names.push_back("hour " + std::to_string(names.size()));
     }
-    names.insert(names.end(),
-                 {"Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday"});
+    names.insert(names.end(), kWeekdays.begin(), kWeekdays.end());
     names.insert(names.end(), kMonths.begin(), kMonths.end());
     return names;
   }();

@@ -77,7 +77,9 @@ struct WrittenTime {
 ///   2026-08-21   2026/8/21     2026-08       21.8.2026   8/21/2026   21-8-26
 ///   21 Aug 2026  Aug 21, 2026  August 2026   21-Aug-26
 ///
-/// A time (14:30, 2:30 PM, 14:30:15.250+02:00) may follow a space or a T, or stand alone. A missing
+/// A weekday may come first. A time (14:30, 2:30 PM, 14:30:15.250+02:00) may follow after spaces, a
+/// comma or a T, or stand alone. It may also precede the year, as in Fri Aug 21 14:30:15 2026. A
+/// time with an abbreviation such as CET counts as local, since these are not unique. A missing
 /// day means the first of the month. A two-digit year is mapped to the 100 years starting at
 /// `first_year`. `order` is used if neither a month name nor a four-digit year makes the date
 /// unambiguous. A zone name may follow the offset, as in 14:30+02:00[Europe/Rome] (RFC 9557).
@@ -86,6 +88,17 @@ struct WrittenTime {
 /// Returns the result of parse_time() as days since 1970-01-01, in UTC if it has a zone.
 [[nodiscard]] std::optional<double> parse_date(std::string_view text, DateOrder order,
                                                unsigned first_year = kDefaultFirstYear);
+
+/// Describes a date that starts with its day and its month as two different numbers.
+struct DayAndMonth {
+  bool has_dots = false;
+  /// The only possible order, if one of the numbers exceeds 12: kDayFirst or kMonthFirst.
+  std::optional<DateOrder> only_order{};
+};
+/// Returns nullopt unless the meaning of `text` depends on the order of day and month. If the
+/// `usual_order` of its column is kYearFirst, that requires a year of four digits.
+[[nodiscard]] std::optional<DayAndMonth> find_day_and_month(std::string_view text,
+                                                            DateOrder usual_order);
 
 /// Parses a duration in ISO 8601 format (P2DT1H30M, PT0.5S) or pandas format (2 days 01:30:00).
 /// Returns its length in seconds, or nullopt. Months and years are rejected because they have no

@@ -137,6 +137,37 @@ BOOST_AUTO_TEST_CASE(times_are_fractions_of_a_day) {
   }
 }
 
+BOOST_AUTO_TEST_CASE(the_timestamps_of_browsers_mail_and_http_are_parsed) {
+  const double expected = parse_date("2022-07-28 17:27:43", DateOrder::kBySeparator).value();
+  for (const std::string_view text :
+       {"7/28/2022, 5:27:43 PM", "7/28/2022  5:27:43  PM", "7/28/2022, 5:27:43\u202fPM",
+        "28.07.2022, 17:27:43", "2022-07-28 17:27:43 CET", "2022-07-28\u00a017:27:43",
+        "Thu, 28 Jul 2022 17:27:43 GMT", "Thu, 28 Jul 2022 19:27:43 +0200 (CEST)",
+        "Thursday, 28-Jul-22 17:27:43 GMT", "Thu Jul 28 17:27:43 2022",
+        "Thu Jul 28 17:27:43 +0000 2022", "Thu Jul 28 05:27:43 PM EDT 2022",
+        "Thu Jul 28 2022 19:27:43 GMT+0200 (Central European Summer Time)",
+        "Thursday, July 28, 2022 at 5:27:43 PM"}) {
+    BOOST_TEST(parse_date(text, DateOrder::kBySeparator).value_or(0) == expected, text);
+  }
+  BOOST_TEST((parse_date("Sun Nov  6 08:49:37 1994", DateOrder::kBySeparator) ==
+              parse_date("1994-11-06 08:49:37", DateOrder::kBySeparator)));
+}
+
+BOOST_AUTO_TEST_CASE(only_two_different_leading_numbers_depend_on_the_date_order) {
+  for (const std::string_view text :
+       {"", "2024-03-01", "01/01/2024", "1 Mar 2024", "3/2024", "13/14/2024", "1.5", "14:30"}) {
+    BOOST_TEST(!find_day_and_month(text, DateOrder::kBySeparator), text);
+  }
+  BOOST_TEST(!find_day_and_month("24/03/01", DateOrder::kYearFirst));
+
+  const auto find_only_order = [](std::string_view text) {
+    return find_day_and_month(text, DateOrder::kYearFirst).value().only_order;
+  };
+  BOOST_TEST(!find_only_order("Fri 1/3/2024, 14:30"));
+  BOOST_TEST((find_only_order("23-09-2024") == DateOrder::kDayFirst));
+  BOOST_TEST((find_only_order("9.23.2024") == DateOrder::kMonthFirst));
+}
+
 BOOST_AUTO_TEST_CASE(durations_are_seconds) {
   const std::pair<std::string_view, double> durations[] = {{"PT0.5S", 0.5},
                                                            {"P1DT1H1M1S", 90'061},
@@ -159,7 +190,8 @@ BOOST_AUTO_TEST_CASE(ambiguous_text_is_not_a_date) {
   for (const std::string& text : split_words(
            "|2024|20240821|30.2.2024|31.12|12/24|2024-13-01|2024-00-10|10.0.0.1|1.2.24|078-05-1120|"
            "21 08 2024|1,2,2024|Monday|May|Ma 2024|2024-08-21 25:00|2024-08-21x|24:00|1:5|5:60|"
-           "13:00 PM|12:30 +|Aug Aug 2024|21 8 Aug|+1-2-2024",
+           "13:00 PM|12:30 +|Aug Aug 2024|21 8 Aug|+1-2-2024|Monday,|Mon 5|2024-08-21,|"
+           "2024-08-21, 7|10:30 LHR|10:30 (late)|May 5 2|May 5 10:30 24",
            '|')) {
     BOOST_TEST(!parse_date(text, DateOrder::kBySeparator).has_value(), text);
     BOOST_TEST(!parse_date(text, DateOrder::kDayFirst).has_value(), text);
