@@ -7,6 +7,7 @@ sgd_rows_sources = files(
   'dataset/row_selection.cpp',
   'dataset/row_store.cpp',
   'dataset/source.cpp',
+  'dataset/spelling.cpp',
   'io/archive.cpp',
   'io/file_type.cpp',
   'io/input_file.cpp',

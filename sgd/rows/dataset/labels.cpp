@@ -15,6 +15,7 @@
 #include "sgd/base/decimal.hpp"
 #include "sgd/base/strings.hpp"
 #include "sgd/base/text_buffer.hpp"
+#include "sgd/rows/dataset/spelling.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -459,6 +460,29 @@ std::string_view to_key(std::string_view value, char decimal_separator) {
   return digits == "0" ? digits : integer;  // "-0.0" becomes "0".
 }
 
+ClassIndex::ClassIndex(std::span<const std::string> names) {
+  std::string buffer;
+  for (std::size_t i = 0; i < names.size(); ++i) {
+    const std::string_view key = to_key(names[i]);
+    by_key_.emplace(key, i);
+    const auto [entry, is_new] = by_folded_key_.emplace(fold_value(key, buffer), i);
+    if (!is_new) entry->second.reset();
+  }
+}
+
+std::optional<std::size_t> ClassIndex::find_exactly(std::string_view text) const {
+  const auto found = by_key_.find(to_key(text));
+  return found == by_key_.end() ? std::nullopt : found->second;
+}
+
+std::optional<std::size_t> ClassIndex::find(std::string_view text) const {
+  if (const auto index = find_exactly(text)) return index;
+
+  std::string buffer;
+  const auto found = by_folded_key_.find(fold_value(to_key(text), buffer));
+  return found == by_folded_key_.end() ? std::nullopt : found->second;
+}
+
 bool has_leading_zero(std::string_view text) {
   return text.size() > 1 && text[0] == '0' && is_digit(text[1]);
 }
@@ -527,7 +551,8 @@ std::optional<std::uint32_t> find_positive_by_name(std::span<const std::string> 
 
 bool is_label(std::string_view text, float label, std::span<const std::string> names) {
   if (names.empty()) return parse_numeric_class(text) == label;
-  return to_key(text, '.') == to_key(format_label(label, names), '.');
+  const std::optional<std::size_t> index = ClassIndex(names).find(text);
+  return index && static_cast<float>(*index + 1) == label;
 }
 
 }  // namespace hogwild::sgd

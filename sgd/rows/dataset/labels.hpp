@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <expected>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -274,6 +275,23 @@ inline constexpr std::uint64_t kManyClasses = 20;
 /// Orders class names by to_key(), so that a set or a map keeps the first spelling of each class.
 struct KeyLess {
   bool operator()(std::string_view a, std::string_view b) const { return to_key(a) < to_key(b); }
+};
+
+/// Finds a class by any of its spellings.
+class ClassIndex {
+ public:
+  explicit ClassIndex(std::span<const std::string> names);
+
+  /// Returns the index of the name that has the same to_key() as `text`.
+  [[nodiscard]] std::optional<std::size_t> find_exactly(std::string_view text) const;
+  /// Returns find_exactly(), or else the index of the only name with the same fold_value().
+  [[nodiscard]] std::optional<std::size_t> find(std::string_view text) const;
+
+ private:
+  using Indices = std::map<std::string, std::optional<std::size_t>, std::less<>>;
+
+  Indices by_key_;
+  Indices by_folded_key_;  ///< The index is unset if several names have that key.
 };
 
 /// Returns true if `text` has a leading zero that would be lost if it were parsed as a number, as
