@@ -97,7 +97,10 @@ class Recipe:
 
     @cached_property
     def scales(self) -> Scales:
-        """The scales of `number_columns` and of the elements of embeddings. A constant has the divisor 1."""
+        """The scales of `number_columns`, of the elements of embeddings, and of the indicators of sparse columns.
+
+        A constant has the divisor 1. The indicator of a sparse column is lowered by 1, as if that were its mean.
+        """
         numbers = self.number_columns
         features = list(range(len(numbers)))
         means, divisors = [column.mean for column in numbers], [column.deviation for column in numbers]
@@ -106,7 +109,14 @@ class Recipe:
                 features.extend(range(first, first + fields["length"]))
                 means.extend(fields["means"] if fields["is_centred"] else np.zeros(fields["length"]))
                 divisors.extend(fields["divisors"])
-        return Scales(np.array(features, np.int64), np.array(means), np.array([divisor or 1.0 for divisor in divisors]))
+
+        lowered = self._name_lowered_indicators()
+        features.extend(lowered)
+        means.extend([1.0] * len(lowered))
+        divisors = [divisor or 1.0 for divisor in divisors] + [1.0] * len(lowered)
+
+        order = np.argsort(features)
+        return Scales(np.array(features, np.int64)[order], np.array(means)[order], np.array(divisors)[order])
 
     @property
     def weight_column(self) -> str | None:
@@ -141,7 +151,7 @@ class Recipe:
         return terms
 
     def name_number_features(self) -> dict[int, str]:
-        """Return the names of the numbers, the parts of their curves and the embeddings, by zero-based feature."""
+        """Return the names of the features in `scales`, and of the parts of curves, by zero-based feature."""
         # The first features are the values of the numbers and dates.
         value_features = {column.name: feature for feature, column in enumerate(self.number_columns)}
         names = {feature: name for name, feature in value_features.items()}
@@ -154,7 +164,17 @@ class Recipe:
                 names |= {feature: f"{column.name}~{part}" for feature, part in enumerate(parts, first)}
             elif column.kind == "embedding":
                 names |= {first + index: f"{column.name}[{index}]" for index in range(fields["length"])}
-        return names
+        return names | self._name_lowered_indicators()
+
+    def _name_lowered_indicators(self) -> dict[int, str]:
+        """Return the names of the features that indicate an empty value in a sparse column, by zero-based feature."""
+        numbers = self.number_columns
+        missing_features = {column.name: feature for feature, column in enumerate(numbers, len(numbers))}
+        return {
+            missing_features.get(column.name, first): f"{column.name}="
+            for column, fields, first in self._locate_listed_features()
+            if fields.get("is_sparse")
+        }
 
     def _locate_listed_features(self) -> Iterator[tuple[Column, dict[str, Any], int]]:
         """Yield each column, its fields, and the first feature of its categories, curve parts or elements."""

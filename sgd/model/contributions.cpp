@@ -74,11 +74,11 @@ void ModelTerms::name_contributions() {
 /// Each feature gets a number, its mark. A category that training has seen has the mark 1, so the
 /// marks of an ordinary row add up to `usual_marks_`, one per categorical column. An unseen
 /// category makes the sum too small. A missing number that training has never seen makes the sum
-/// too large.
+/// too large. In a sparse column, the lowered indicator has the mark −1, so the usual sum is 0.
 void ModelTerms::assign_marks() {
   const Recipe& recipe = layout_.recipe();
-  usual_marks_ =
-      static_cast<std::uint32_t>(std::ranges::count_if(recipe.columns, averages_unseen_categories));
+  const auto categorical_count =
+      static_cast<std::int32_t>(std::ranges::count_if(recipe.columns, averages_unseen_categories));
   marks_.resize(layout_.features().first_cell + 1);
 
   for (std::size_t i = 0; i < recipe.columns.size(); ++i) {
@@ -87,10 +87,15 @@ void ModelTerms::assign_marks() {
     if (averages_unseen_categories(column)) {
       const std::uint32_t end = first.listed + column.count_features().listed;
       for (std::uint32_t id = first.listed; id < end; ++id) marks_[id] = is_known(id) ? 1 : 0;
+      if (column.is_sparse()) {
+        marks_[first.listed] = -1;
+      } else {
+        ++usual_marks_;
+      }
     } else if (column.scale() != nullptr && !is_known(first.missing)) {
       // A missing number needs imputing only in crosses, and in the calendar of a date.
       const bool has_levels = !recipe.crosses.empty() || layout_.count_lanes(i) > 1;
-      if (has_levels) marks_[first.missing] = usual_marks_ + 1;
+      if (has_levels) marks_[first.missing] = categorical_count + 1;
     }
   }
 }
@@ -110,7 +115,7 @@ bool ModelTerms::may_have_unseen_value(const RowMatrix& rows, std::size_t row) c
   if (marks_.empty()) return false;
 
   const std::size_t last = marks_.size() - 1;
-  std::uint64_t sum = 0;
+  std::int64_t sum = 0;
   rows.for_each_nonzero(
       row, [&](std::size_t feature, float /*value*/) { sum += marks_[std::min(feature, last)]; });
   return sum != usual_marks_;

@@ -69,8 +69,8 @@ class ModelTerms {
   /// A marker value for each column feature, used to detect rows that need imputation; see
   /// assign_marks(). All other features map to the last element, which is 0. Empty if the model
   /// does not impute any values.
-  std::vector<std::uint32_t> marks_;
-  std::uint32_t usual_marks_ = 0;
+  std::vector<std::int32_t> marks_;
+  std::int32_t usual_marks_ = 0;
 };
 
 }  // namespace hogwild::sgd

@@ -80,8 +80,13 @@ void Decomposition::impute(const DecodedRow& row, const Sink& add) const {
       const bool is_average =
           lane == 0 ? row.has_unseen_category(column) : row.has_substitute(column);
       if (!is_average) continue;
+
+      // In a sparse column, even an unseen category has the lowered indicator. Undo its score.
+      const bool is_lowered = lane == 0 && layout_.recipe().columns[column].is_sparse();
+      const std::uint32_t indicator = layout_.features().columns[column].listed;
       for (std::size_t c = 0; c < outputs_; ++c) {
-        add(column, c, mean(layout_.first_slot(column) + lane, c));
+        const double correction = is_lowered ? find_weight_(indicator, c) : 0.0;
+        add(column, c, mean(layout_.first_slot(column) + lane, c) + correction);
       }
     }
   }

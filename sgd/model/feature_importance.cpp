@@ -260,7 +260,7 @@ class WeightsCsvFormatter {
     out_.reserve(estimate_bytes());
 
     out_ += header();
-    if (!model_.intercept.empty()) append({.id = 0, .weights = model_.intercept.data()});
+    append_intercept();
     if (!is_named_) {
       append_features_by_id();
       return std::move(out_);
@@ -351,6 +351,20 @@ class WeightsCsvFormatter {
         .value();
   }
 
+  /// Appends the intercept that goes with indicators of 0 and 1, also in sparse columns.
+  void append_intercept() {
+    ScoreLine lowering;
+    if (model_.recipe && is_named_) {
+      for (const std::uint32_t feature : list_presence_features(*model_.recipe)) {
+        lowering.parts.push_back({feature, -1.0});
+      }
+    }
+
+    std::vector<double> intercept = compute_scores(model_, lowering);
+    for (std::size_t c = 0; c < model_.intercept.size(); ++c) intercept[c] += model_.intercept[c];
+    append({.id = 0, .weights = intercept.data()});
+  }
+
   void append_features_by_id() {
     append_entries(model_.feature.size(), [&](std::size_t i) {
       return Entry{.id = model_.feature[i] + 1, .weights = &model_.weight[i * outputs_]};
@@ -414,8 +428,15 @@ class WeightsCsvFormatter {
     for (std::size_t i = 0; i < model_.recipe->columns.size(); ++i) {
       const Column& column = model_.recipe->columns[i];
       if (!model_.term_means.empty() && averages_unseen_categories(column)) {
+        // The mean of a sparse column includes its lowered indicator, unlike the other lines.
+        const double lowering = column.is_sparse() ? 1.0 : 0.0;
+        std::vector<double> scores =
+            compute_scores(model_, {.parts = {{layout.features().columns[i].listed, lowering}}});
+        for (std::size_t c = 0; c < outputs_; ++c) {
+          scores[c] += model_.term_means[layout.first_slot(i) * outputs_ + c];
+        }
         const std::string name = column.name + "@unseen";
-        append({.weights = &model_.term_means[layout.first_slot(i) * outputs_], .name = name});
+        append({.weights = scores.data(), .name = name});
       }
 
       for (const ScoreLine& line : column.list_score_lines(layout.features().columns[i])) {

@@ -157,10 +157,20 @@ FeatureOrigin TermLayout::locate(std::uint32_t feature) const {
 // ── DecodedRow ──
 
 DecodedRow::DecodedRow(const TermLayout& layout)
-    : recipe_(layout.recipe()), terms_(std::max(recipe_.term_count(), 1UZ)) {}
+    : recipe_(layout.recipe()), defaults_(std::max(recipe_.term_count(), 1UZ)) {
+  for (std::size_t i = 0; i < recipe_.columns.size(); ++i) {
+    if (!recipe_.columns[i].is_sparse()) continue;
+    if (recipe_.columns[i].scale() != nullptr) {
+      defaults_[i].is_missing = true;
+    } else {
+      defaults_[i].indices[0] = 0;
+    }
+  }
+  clear();
+}
 
 void DecodedRow::clear() {
-  std::ranges::fill(terms_, TermValue());
+  terms_ = defaults_;
   may_have_hashed_category_ = false;
 }
 

@@ -176,9 +176,15 @@ class DecodedRow {
         term.standardized = static_cast<float>(value);
         break;
       case FeatureOrigin::Kind::kMissing:
-        term.is_missing = true;
+        term.is_missing = value > 0.0;  // In a sparse column, −1 says that there is a value.
         break;
       case FeatureOrigin::Kind::kIndicator:
+        if (value > 0.0) {
+          term.indices[origin.lane] = origin.index;
+        } else if (term.indices[0] == origin.index) {
+          term.indices[0].reset();  // A sparse column does not have its empty category.
+        }
+        break;
       case FeatureOrigin::Kind::kCell:
         term.indices[origin.lane] = origin.index;
         break;
@@ -222,6 +228,7 @@ class DecodedRow {
   [[nodiscard]] double restore_number(const Factor& factor) const;
 
   const Recipe& recipe_;
+  std::vector<TermValue> defaults_;  ///< The values of a row without features.
   std::vector<TermValue> terms_;
   bool may_have_hashed_category_ = false;
 };

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "sgd/base/strings.hpp"
+#include "sgd/input/table/features/file_date_orders.hpp"
 #include "sgd/input/table/features/key_checks.hpp"
 #include "sgd/input/table/features/table_notes.hpp"
 #include "sgd/input/table/fitting/recipe_fitter.hpp"
@@ -120,10 +121,12 @@ class TableSource final : public Source {
     TableStats stats;
     JsonKeys keys(columns);
     const auto consume = [&](const TableReader::ChunkStream& next, const TextSegment& origin) {
+      DatedChunks chunks(next, index, origin, *converter_, *date_orders_);
       const auto convert = [&](TableChunk chunk, OrderedTicket& ticket) {
-        return convert_chunk(chunk, origin, sink, ticket, stats, keys);
+        return convert_chunk(chunk, chunks.make_finder(chunk), origin, sink, ticket, stats, keys);
       };
-      const Result<void> done = parallel_for_ordered(options.threads, next, convert);
+      const Result<void> done = parallel_for_ordered(
+          options.threads, [&chunks] { return chunks.next(); }, convert);
       return done ? check_file_keys(origin, keys) : done;
     };
 
@@ -205,19 +208,20 @@ class TableSource final : public Source {
 
   /// Converts `chunk`, passes its rows to `sink`, and adds to `stats` and `keys`. Several threads
   /// call this concurrently, and `ticket` lets them merge their results in input order.
-  Result<void> convert_chunk(const TableChunk& chunk, const TextSegment& origin,
-                             const BatchSink& sink, OrderedTicket& ticket, TableStats& stats,
-                             JsonKeys& keys) {
+  Result<void> convert_chunk(const TableChunk& chunk, const DateOrderFinder& find_order,
+                             const TextSegment& origin, const BatchSink& sink,
+                             OrderedTicket& ticket, TableStats& stats, JsonKeys& keys) {
     if (chunk.file->names.empty()) return {};  // The file has only blank lines.
 
-    auto converted = converter_->convert(chunk, names_ ? &*names_ : nullptr, options_.keeps_terms);
+    auto converted =
+        converter_->convert(chunk, names_ ? &*names_ : nullptr, options_.keeps_terms, find_order);
     if (!converted) return std::unexpected(locate_error(origin, converted.error()));
     converted->rows.first_byte = origin.first;
 
     // A run with --init first tests the old model on the new rows. Values that this model has not
     // seen get other features in prediction than in training, so such a chunk is converted twice.
     if (init_model_converter_ && has_new_values(converted->stats)) {
-      const Result<void> added = add_rows_as_predicted(chunk, *converted);
+      const Result<void> added = add_rows_as_predicted(chunk, find_order, *converted);
       if (!added) return std::unexpected(locate_error(origin, added.error()));
     }
     converted->rows.may_be_empty = options_.use == TableUse::kPredict;
@@ -251,8 +255,10 @@ class TableSource final : public Source {
 
   /// Converts `chunk` once more, as the --init model would, and adds the rows and their novel
   /// values to `converted`. The old and the new recipe have the same order of columns.
-  Result<void> add_rows_as_predicted(const TableChunk& chunk, ConvertedChunk& converted) const {
-    auto predicted = init_model_converter_->convert(chunk);
+  Result<void> add_rows_as_predicted(const TableChunk& chunk, const DateOrderFinder& find_order,
+                                     ConvertedChunk& converted) const {
+    auto predicted =
+        init_model_converter_->convert(chunk, /*names=*/nullptr, /*keeps_terms=*/false, find_order);
     if (!predicted) return std::unexpected(predicted.error());
     assert(predicted->rows.row_count() == converted.rows.row_count());
 
@@ -331,6 +337,7 @@ class TableSource final : public Source {
                                   .keeps_records = options_.keeps_records,
                                   .kept_columns = options_.kept_columns};
     converter_.emplace(*recipe_, fitter_ ? fitter_->conversion_options() : given);
+    date_orders_.emplace(*reader_, segment_bytes().size(), *converter_);
     segment_stats_.clear();
     keys_ = JsonKeys(converter_->list_needed_columns());
     if (fitter_ && !is_preliminary()) findings().summary = fitter_->summary();
@@ -538,6 +545,7 @@ class TableSource final : public Source {
   SharedRecipe recipe_;  ///< The recipe of `converter_`.
   std::optional<RowConverter> converter_;
   std::optional<RowConverter> init_model_converter_;  ///< Applies SourceOptions::initial_recipe.
+  std::optional<FileDateOrders> date_orders_;
 
   std::mutex mutex_;  ///< Guards the changes that read() makes to the members below.
   SegmentStats segment_stats_{/*expects_gaps=*/options_.is_divided};

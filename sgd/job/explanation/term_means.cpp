@@ -520,7 +520,9 @@ RunTerms::RunTerms(const RunSpec& spec, const Weights& weights, const TermStatis
       decomposition_(layout_, statistics.means, weights.output_count(),
                      std::bind_front(&RunTerms::find_weight, this)) {
   const Recipe& recipe = *spec.recipe;
-  if (!recipe.crosses.empty()) index_ = FeatureIndex::make_compact(spec.constants.feature_ids);
+  if (!recipe.crosses.empty() || std::ranges::any_of(recipe.columns, &Column::is_sparse)) {
+    index_ = FeatureIndex::make_compact(spec.constants.feature_ids);
+  }
   if (can_impute(recipe)) decoder_.emplace(spec.constants, layout_, statistics.unseen_features);
 }
 

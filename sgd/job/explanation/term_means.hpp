@@ -123,7 +123,8 @@ class RunTerms {
   const RunSpec& spec_;
   const Weights& weights_;
   const TermLayout layout_{*spec_.recipe};
-  FeatureIndex index_;  ///< Maps feature ids to indices. Empty if the model has no crosses.
+  /// Maps feature ids to indices. Empty if the model has neither crosses nor sparse columns.
+  FeatureIndex index_;
   const Decomposition decomposition_;
   /// The row decoder. Unset if neither impute() nor move_effects() has any work to do.
   std::optional<RunRowDecoder> decoder_;

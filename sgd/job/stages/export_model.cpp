@@ -233,6 +233,7 @@ FeatureInfo make_feature_info(const LinearModel& model, const RunSpec& spec) {
 
   const RunConstants& constants = spec.constants;
   const auto order = FeatureIndex::make_compact(constants.feature_ids);
+  const std::vector<std::uint32_t> lowered = list_presence_features(*model.recipe);
   info.spread.reserve(model.feature.size());
   info.frequency.reserve(model.feature.size());
   for (std::size_t i = 0; i < model.feature.size(); ++i) {
@@ -244,6 +245,9 @@ FeatureInfo make_feature_info(const LinearModel& model, const RunSpec& spec) {
     info.spread.push_back(spread);
     // The frequency of a 0/1 feature is its mean. If it is not centred, use E[x] = E[x²] = spread².
     info.frequency.push_back(mean != 0.0 ? mean : spread * spread);
+    if (std::ranges::binary_search(lowered, model.feature[i])) {
+      info.frequency.back() = 1.0 - std::abs(info.frequency.back());
+    }
   }
   return info;
 }

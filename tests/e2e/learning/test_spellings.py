@@ -1,8 +1,10 @@
 """A category or a class is the same, whichever program has written it."""
 
+import unicodedata
+
 import pytest
 
-from support import hogwild
+from support import hogwild, trained
 from support.model_file import read_model
 
 PANDAS = ["17.0", "017", "True", "1.1", "1.10", "-3.00", f"{2**60}.0", f"{2**60 + 1}.0"]
@@ -54,3 +56,70 @@ def test_options_name_a_class_in_any_spelling(swarm, written, stated):
     for labels, expected in ([], written[1]), (["--labels", ",".join(stated)], stated[1]):
         hogwild("train", table, *labels, "--class-weight", f"{stated[1]}=9", "--model", model)
         assert set(hogwild("predict", model, table).stdout.split()) == {expected}
+
+
+def decompose(text):
+    return unicodedata.normalize("NFD", text)
+
+
+def write_customers(swarm, name, spell=str):
+    """Writes a table in which each of the two columns decides the label. `spell` rewrites all values."""
+    rows = [("Célibataire", "très déçu de İzmir", "Yes"), ("Married", "génial et réussi", "No")] * 40
+    return swarm.write(name, ["status,note,label\n", *(",".join(map(spell, row)) + "\n" for row in rows)])
+
+
+@pytest.mark.parametrize("columns", ["note=ignored", "status=ignored,note=text"])
+def test_case_and_decomposed_accents_do_not_change_a_prediction(swarm, columns):
+    clean, model = write_customers(swarm, "a.csv"), swarm.directory / "m.bin"
+    job = ["--columns", columns, "--char-ngrams", "--threads", 1]
+    hogwild("train", clean, *job, "--model", model)
+    expected = hogwild("predict", model, clean, "--scores")
+    assert expected.stdout.split()[:4:2] == ["Yes", "No"]
+
+    for spell in str.upper, str.lower, decompose:
+        other = write_customers(swarm, "b.csv", spell)
+        predicted = hogwild("predict", model, other, "--scores")
+        assert (predicted.stdout, predicted.stderr) == (expected.stdout, expected.stderr)
+        assert trained(clean, *job, "--test", other)["result"]["test_accuracy"] == 1
+
+
+@pytest.mark.parametrize("route", ["one file", "two files", "--init", "--split", "--shard"])
+def test_training_merges_the_spellings_and_shows_the_first(swarm, route):
+    files = [
+        write_customers(swarm, "a.csv", str.lower),
+        write_customers(swarm, "b.csv", lambda value: decompose(value.upper())),
+    ]
+    both, model = swarm.directory / "*.csv", swarm.directory / "m.bin"
+    if route in ("--split", "--shard"):
+        sources = files if route == "--shard" else [both] * 2
+        for node in swarm.start_together(*([route, "--train", source] for source in sources)):
+            node.assert_ends()
+            model = node.out / "model.bin"
+    elif route == "--init":
+        hogwild("train", files[0], "--model", swarm.directory / "old.model")
+        hogwild("train", files[1], "--init", swarm.directory / "old.model", "--model", model)
+    else:
+        source = swarm.write("joined.tsv", [file.read_text() for file in files]) if route == "one file" else both
+        hogwild("train", source, "--positive", "Yes", "--model", model)
+
+    recipe = read_model(model)["recipe"]
+    shown = (recipe["classes"], recipe["columns"][0]["categories"])
+    first, second = (["no", "yes"], ["célibataire", "married"]), (["NO", "YES"], [decompose("CÉLIBATAIRE"), "MARRIED"])
+    assert shown in ([first, second] if route == "--shard" else [first])
+    assert recipe["columns"][0]["has_all_categories"]
+
+
+def test_genotypes_and_listed_classes_stay_apart(swarm):
+    table = swarm.write("a.csv", "gene,label\n" + "AA,Red\nAa,red\naa,RED\n" * 30)
+    model = swarm.directory / "m.bin"
+    hogwild("train", table, "--labels", "Red,red,RED", "--model", model)
+    assert hogwild("predict", model, table).stdout.split()[:3] == ["Red", "red", "RED"]
+
+
+def test_an_unlisted_category_is_hashed_alike_in_any_case(swarm):
+    old, model = swarm.directory / "old.model", swarm.directory / "m.bin"
+    hogwild("train", swarm.write("a.csv", "city,label\n" + "Rome,1.5\nOslo,2.5\nBern,2\n" * 30), "--model", old)
+    hogwild("train", swarm.write("b.csv", "city,label\n" + "Lima,3\n" * 90), "--init", old, "--model", model)
+    predicted = hogwild("predict", model, swarm.write("c.csv", "city\nLima\nLIMA\nlima\n"))
+    assert list(map(float, predicted.stdout.split())) == pytest.approx([3] * 3, abs=0.1)
+    assert predicted.stderr == ""

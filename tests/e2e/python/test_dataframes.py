@@ -431,8 +431,8 @@ def test_fit_warns_of_an_integer_id_at_the_line_of_the_caller():
         ),
         ({"price": X.index.astype(str)}, "convert the column to a numeric type"),
         (
-            {"born": ["3/4/56", "5/6/78"] * 750},
-            'read as 1956-03-04; use column_kinds={"born": "date:ORDER:YEAR"} to set',
+            {"born": ["3/14/56", "5/6/78"] * 750},
+            'read as 1956-03-14; use column_kinds={"born": "date:ORDER:YEAR"} to set',
         ),
         ({"shop_id": X.index % 7}, 'column_kinds={"shop_id": "categorical"} to learn'),
     ],

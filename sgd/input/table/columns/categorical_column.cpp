@@ -9,6 +9,7 @@
 #include "sgd/base/block_hash.hpp"
 #include "sgd/input/table/values/parse_values.hpp"
 #include "sgd/input/table/values/tokenizer.hpp"
+#include "sgd/rows/dataset/spelling.hpp"
 #include "sgd/rows/io/archive.hpp"
 
 namespace hogwild::sgd {
@@ -23,13 +24,15 @@ namespace {
 /// of the category. About one lookup in 10¹⁴ mistakes a value for another.
 class CategoryTable {
  public:
+  /// Indexes `categories`. A value that occurs several times in the list is never found.
   explicit CategoryTable(std::span<const std::string> categories)
       : slots_(std::bit_ceil(2 * categories.size() + (categories.empty() ? 1 : kSpareSlots)),
                kEmpty),
         mask_(slots_.size() - 1) {
     for (std::size_t i = 0; i < categories.size(); ++i) {
       const std::uint64_t hash = hash_chunk(categories[i]);
-      slots_[find_slot(hash)] = (hash & ~kIndexBits) | i;
+      std::uint64_t& slot = slots_[find_slot(hash)];
+      slot = (hash & ~kIndexBits) | (slot == kEmpty ? i : kRepeated);
     }
   }
 
@@ -37,17 +40,18 @@ class CategoryTable {
 
   /// Returns the index of the category with `hash`, if it is listed.
   [[nodiscard, gnu::always_inline]] std::optional<std::uint32_t> find(std::uint64_t hash) const {
-    const std::uint64_t slot = slots_[find_slot(hash)];
-    if (slot == kEmpty) return std::nullopt;
-    return static_cast<std::uint32_t>(slot & kIndexBits);
+    const std::uint64_t index = slots_[find_slot(hash)] & kIndexBits;
+    if (index >= kRepeated) return std::nullopt;  // This includes an empty slot.
+    return static_cast<std::uint32_t>(index);
   }
 
  private:
   static constexpr std::uint64_t kIndexBits = 0xffff;
+  static constexpr std::uint64_t kRepeated = kIndexBits - 1;
   static constexpr std::uint64_t kEmpty = ~std::uint64_t{0};
   /// Collisions cost mispredicted branches, which a small table can avoid cheaply.
   static constexpr std::size_t kSpareSlots = 64;
-  static_assert(kMaxCategories < kIndexBits);
+  static_assert(kMaxCategories < kRepeated);
 
   /// Returns the slot that has the upper bits of `hash`, or else the empty slot where they belong.
   [[nodiscard, gnu::always_inline]] std::size_t find_slot(std::uint64_t hash) const {
@@ -60,6 +64,17 @@ class CategoryTable {
   std::size_t mask_;
 };
 
+/// Returns a table of the fold_value() of each of `categories`, or nullopt if that changes none.
+std::optional<CategoryTable> make_folded_table(std::span<const std::string> categories) {
+  std::string buffer;
+  const auto is_folded = [&](const std::string& key) { return fold_value(key, buffer) == key; };
+  if (std::ranges::all_of(categories, is_folded)) return std::nullopt;
+
+  std::vector<std::string> folded;
+  for (const std::string& key : categories) folded.emplace_back(fold_value(key, buffer));
+  return CategoryTable(folded);
+}
+
 /// The one-hot encoder of a CategoricalColumn.
 class CategoricalEncoder final : public ColumnEncoder {
  public:
@@ -68,16 +83,44 @@ class CategoricalEncoder final : public ColumnEncoder {
     for (std::uint32_t i = 0; setup.weighted_features && i < column.categories.size(); ++i) {
       is_novel_.push_back(setup.is_unseen(setup.features.listed + i));
     }
+    if (column.is_sparse && !is_novel_.empty()) is_novel_[0] = false;
   }
 
+  void encode(ColumnInput& input, FeatureBlock& block, NameProposals& names) const override {
+    const std::uint32_t first = setup_.features.listed;
+    const auto presence = column_.is_sparse ? block.add_lane(first) : std::span<FeatureEntry>();
+    const std::span<FeatureEntry> listed = block.add_lane(first);
+    encode_one_hot(input, listed, block, names);
+
+    // In a sparse column, the indicator of the empty category is lowered by 1.
+    for (std::size_t row = 0; row < presence.size(); ++row) {
+      const bool is_empty = listed[row].value != 0.0F && listed[row].feature == first;
+      if (is_empty) {
+        listed[row] = {};
+      } else {
+        presence[row] = {first, -1.0F};
+      }
+    }
+  }
+
+  void observe(ColumnInput& input, FeatureBlock& /*block*/, ColumnValues& values) const override {
+    const std::span<const std::string_view> texts = input.texts();
+    for (std::size_t row = 0; row < texts.size(); ++row) {
+      if (input.is_trained(row)) {
+        values.categories.add(to_key(texts[row], setup_.decimal_separator));
+      }
+    }
+  }
+
+ private:
   /// One-hot encodes a batch. Each category listed in the recipe has its own feature, and any other
   /// category is hashed to a bucket. Each lane of `block` is an array with one entry per row.
   /// During prediction, "novel" categories that did not occur in training are counted for a
   /// warning.
-  void encode(ColumnInput& input, FeatureBlock& block, NameProposals& names) const override {
+  void encode_one_hot(ColumnInput& input, std::span<FeatureEntry> listed, FeatureBlock& block,
+                      NameProposals& names) const {
     // Fast path: look up all values as they are written. An entry with the value 0 is a miss.
     const std::span<const std::string_view> texts = input.texts();
-    const std::span<FeatureEntry> listed = block.add_lane(setup_.features.listed);
     const std::size_t misses = look_up(texts, listed);
     // If the column is part of a cross, that cross later reads each row's category from `crossed`.
     const std::span<CrossValue> crossed =
@@ -88,12 +131,21 @@ class CategoricalEncoder final : public ColumnEncoder {
 
     const bool reports_novel = setup_.weighted_features.has_value();
     std::span<FeatureEntry> hashed;  // Allocated when the first row needs it.
+    std::string buffer;
     for (std::size_t row = 0; row < texts.size(); ++row) {
       std::string_view key = texts[row];
       // After a miss, try the canonical spelling of the value, which is what the recipe lists.
       if (listed[row].value == 0.0F) {
         key = to_key(key, setup_.decimal_separator);
-        if (key != texts[row]) listed[row] = find_entry(hash_chunk(key));
+        if (key != texts[row]) listed[row] = find_entry(table_, hash_chunk(key));
+      }
+      // After another miss, accept a category that differs only in its case or in its accents.
+      if (listed[row].value == 0.0F && may_fold(key, input.use())) {
+        const std::string_view folded = fold_value(key, buffer);
+        if (folded_table_ || folded != key) {
+          listed[row] = find_entry(folded_table_ ? *folded_table_ : table_, hash_chunk(folded));
+        }
+        if (setup_.folds_spellings) key = folded;
       }
 
       const bool is_listed = listed[row].value != 0.0F;
@@ -114,19 +166,18 @@ class CategoricalEncoder final : public ColumnEncoder {
     }
   }
 
-  void observe(ColumnInput& input, FeatureBlock& /*block*/, ColumnValues& values) const override {
-    const std::span<const std::string_view> texts = input.texts();
-    for (std::size_t row = 0; row < texts.size(); ++row) {
-      if (input.is_trained(row)) {
-        values.categories.add(to_key(texts[row], setup_.decimal_separator));
-      }
-    }
+  /// Returns true if the unlisted `key` may stand for a listed category. A recipe that was fitted
+  /// without folding allows that only in prediction, and only if the model has not learnt `key`.
+  [[nodiscard]] bool may_fold(std::string_view key, TableUse use) const {
+    if (setup_.folds_spellings) return true;
+    return use == TableUse::kPredict &&
+           (column_.has_all_categories ||
+            setup_.is_unseen(setup_.first_hashed + hash_to_bucket(key, setup_.hash_bits, seed_)));
   }
 
- private:
-  /// Returns the indicator of the category with `hash`, or an empty entry if it is not listed.
-  [[nodiscard]] FeatureEntry find_entry(std::uint64_t hash) const {
-    const auto index = table_.find(hash);
+  /// Returns the indicator of the category with `hash` in `table`, or else an empty entry.
+  [[nodiscard]] FeatureEntry find_entry(const CategoryTable& table, std::uint64_t hash) const {
+    const auto index = table.find(hash);
     return index ? FeatureEntry{setup_.features.listed + *index, 1.0F} : FeatureEntry();
   }
 
@@ -144,7 +195,7 @@ class CategoricalEncoder final : public ColumnEncoder {
         table_.prefetch(hashes[i]);
       }
       for (std::size_t i = 0; i < count; ++i) {
-        lane[first + i] = find_entry(hashes[i]);
+        lane[first + i] = find_entry(table_, hashes[i]);
         misses += lane[first + i].value == 0.0F ? 1U : 0U;
       }
     }
@@ -157,7 +208,10 @@ class CategoricalEncoder final : public ColumnEncoder {
                          NameProposals& names) const {
     const std::uint32_t bucket = hash_to_bucket(key, setup_.hash_bits, seed_);
     input.count_unlisted(row);
-    if (names.needs_name(bucket)) names.add(bucket, setup_.index, {setup_.name, "=", key});
+    if (names.needs_name(bucket)) {
+      const std::string_view spelling = to_key(input.texts()[row], setup_.decimal_separator);
+      names.add(bucket, setup_.index, {setup_.name, "=", spelling});
+    }
     if (setup_.is_unseen(setup_.first_hashed + bucket)) input.count(&UnexpectedValues::novel, row);
     return bucket;
   }
@@ -165,6 +219,7 @@ class CategoricalEncoder final : public ColumnEncoder {
   const CategoricalColumn& column_;
   const EncoderSetup setup_;
   const CategoryTable table_;
+  const std::optional<CategoryTable> folded_table_ = make_folded_table(column_.categories);
   const std::uint32_t seed_ = murmur3(setup_.name);
   std::vector<bool> is_novel_;  ///< Per listed category; empty unless they are checked.
 };
@@ -202,6 +257,8 @@ void CategoricalColumn::archive(Archive& archive) {
   archive.field("is_thinned", is_thinned);
   archive.field("categories", categories);
   archive.check(categories.size() <= kMaxCategories && is_sorted_and_unique(categories));
+  if (archive.is_reading() || is_sparse) archive.field("is_sparse", is_sparse);
+  archive.check(!is_sparse || (!categories.empty() && categories.front().empty()));
 }
 
 void CategoricalColumn::describe_features(const std::string& name, const ColumnFeatures& first,
@@ -219,6 +276,7 @@ std::vector<ChartPlan> CategoricalColumn::plan_charts(const std::string& name,
   ChartPlan plan{make_category_axis(name, categories)};
   for (std::uint32_t i = 0; i < categories.size(); ++i) {
     plan.points.push_back({{{first.listed + i, 1.0}}, {static_cast<double>(i), 1.0F}});
+    if (is_sparse) plan.points.back().features.push_back({first.listed, -1.0});
   }
   return {plan};
 }

@@ -22,6 +22,7 @@ struct CategoricalColumn {
   /// True if --min-count dropped some categories. Rows with these categories were trained as if the
   /// category's weight were 0.
   bool is_thinned = false;
+  bool is_sparse = false;  ///< See Column::is_sparse(). If true, the first category is empty.
 
   [[nodiscard]] std::unique_ptr<ColumnEncoder> make_encoder(const EncoderSetup& setup) const;
   void fit(const ColumnSample& sample, std::uint64_t documents);

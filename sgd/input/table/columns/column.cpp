@@ -56,6 +56,32 @@ std::optional<double> Column::parse(std::string_view text, char decimal_separato
   return HOGWILD_CALL_IF_PRESENT(std::optional<double>, parse, text, decimal_separator);
 }
 
+bool Column::is_sparse() const {
+  const auto* const categories = std::get_if<CategoricalColumn>(&reading);
+  return categories != nullptr ? categories->is_sparse : scale() != nullptr && scale()->is_sparse;
+}
+
+bool Column::ignores_empty_values() const {
+  return is_sparse() || HOGWILD_CALL_IF_PRESENT(bool, ignores_empty_values);
+}
+
+bool Column::is_mostly_empty(const ColumnSample& sample, const ColumnStats& stats) const {
+  // A curve has features even for a missing number.
+  if (scale() != nullptr) return list_knots().empty() && 2 * stats.numbers.count < stats.rows;
+
+  // The categories are sorted, so the empty one comes first.
+  return kind() == ColumnKind::kCategorical && !sample.categories.empty() &&
+         sample.categories.front().key.empty() &&
+         2 * sample.categories.front().rows > static_cast<double>(stats.rows);
+}
+
+void Column::set_sparse(bool is_sparse) {
+  if (NumberScale* const number_scale = scale()) number_scale->is_sparse = is_sparse;
+  if (auto* const categories = std::get_if<CategoricalColumn>(&reading)) {
+    categories->is_sparse = is_sparse;
+  }
+}
+
 void Column::fit(const ColumnSample& sample, std::uint64_t documents) {
   HOGWILD_CALL_IF_PRESENT(void, fit, sample, documents);
 }

@@ -87,10 +87,22 @@ struct Column {
   /// Returns the numeric value of `text`, or nullopt if it is invalid or the column has no scale().
   [[nodiscard]] std::optional<double> parse(std::string_view text, char decimal_separator) const;
 
+  /// Returns true if the column's indicator of a missing or empty value is lowered by 1: it is 0
+  /// for such a value, and −1 otherwise. Rows then have no features for the columns that they lack.
+  /// The weights keep their meaning, because the intercept makes up for the difference.
+  [[nodiscard]] bool is_sparse() const;
+  /// Returns true if an empty value gives no feature and no error, so that it need not be encoded.
+  [[nodiscard]] bool ignores_empty_values() const;
+
   // ── Fitting ──
 
   /// Fits the column's parameters to `sample`. `documents` is the number of rows in the sample.
   void fit(const ColumnSample& sample, std::uint64_t documents);
+  /// Returns true if the column can be made sparse, and is empty in most rows of the `sample` that
+  /// has these `stats`.
+  [[nodiscard]] bool is_mostly_empty(const ColumnSample& sample, const ColumnStats& stats) const;
+  /// Sets is_sparse(). REQUIRES: `is_sparse` is false, or is_mostly_empty() has returned true.
+  void set_sparse(bool is_sparse);
   /// Returns true if the current scale() is unsuitable for `numbers` and must be refitted.
   [[nodiscard]] bool is_scale_off(const NumberStats& numbers, bool has_intercept) const;
   /// Fits scale() to `numbers`. If `has_intercept` is false, the numbers are not centred.

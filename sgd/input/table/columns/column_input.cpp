@@ -13,6 +13,22 @@ void ColumnInput::select(std::size_t index, const ValueArray& values,
   sample_weights_ = sample_weights;
   texts_.reset();
   last_missing_.clear();
+  date_orders_ = {};
+}
+
+std::optional<DateOrder> ColumnInput::find_date_order(bool has_dots) {
+  auto& cached = date_orders_[has_dots ? 1 : 0];
+  if (cached) return *cached;
+
+  const Result<std::optional<DateOrder>> found = find_order_(index_, has_dots);
+  if (!found && status_) status_ = std::unexpected(found.error());
+  const std::optional<DateOrder> order = found.value_or(std::nullopt);
+  if (order && !has_dots && use_ == TableUse::kFit) {
+    UnexpectedValues& seen = stats_.unexpected[index_];
+    seen.has_day_first |= order == DateOrder::kDayFirst;
+    seen.has_month_first |= order == DateOrder::kMonthFirst;
+  }
+  return cached.emplace(order);
 }
 
 std::string ColumnInput::format_text(std::size_t row) const {
@@ -58,7 +74,9 @@ void ColumnInput::collect(std::span<const double> numbers, std::vector<double>& 
 }
 
 void ColumnInput::describe_first(std::size_t row, Occurrences& occurrences) const {
+  const std::uint64_t rank = occurrences.rank;
   occurrences = locate_(row);
+  occurrences.rank = rank;
   occurrences.count = 1;
   occurrences.value = format_text(row);
 }

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -12,6 +13,7 @@
 
 #include "sgd/base/error.hpp"
 #include "sgd/input/table/stats/table_stats.hpp"
+#include "sgd/input/table/values/parse_values.hpp"
 #include "sgd/input/table/values/record_batch.hpp"
 
 namespace hogwild::sgd {
@@ -43,6 +45,12 @@ enum class TableUse : std::uint8_t {
 /// Returns true if `use` denotes training rows.
 [[nodiscard]] constexpr bool is_training(TableUse use) { return use <= TableUse::kTrainShare; }
 
+/// Returns the order of day and month that a file shows in Recipe::columns[column], among its dates
+/// with or without dots, or nullopt if it shows none; see DateOrderVote. Fails if the file cannot
+/// be read.
+using DateOrderFinder =
+    std::function<Result<std::optional<DateOrder>>(std::size_t column, bool has_dots)>;
+
 /// Provides an encoder with one column of a batch, and collects the statistics, unexpected values
 /// and errors that the encoder reports. A single object is reused for all columns of a chunk.
 /// Thread safety: not thread-safe.
@@ -54,10 +62,13 @@ class ColumnInput {
 
   /// Creates an input that accumulates statistics in `stats`. `stats` must outlive this object and
   /// have an entry for every column.
-  ColumnInput(TableUse use, char decimal_separator, Locator locate, TableStats& stats)
+  ColumnInput(TableUse use, bool is_part_of_sample, char decimal_separator, Locator locate,
+              DateOrderFinder find_order, TableStats& stats)
       : use_(use),
+        is_part_of_sample_(is_part_of_sample),
         decimal_separator_(decimal_separator),
         locate_(std::move(locate)),
+        find_order_(std::move(find_order)),
         stats_(stats) {}
 
   /// Makes Recipe::columns[index] the current column. `sample_weights` has one element per row of
@@ -67,7 +78,11 @@ class ColumnInput {
   // ── The values ──
 
   [[nodiscard]] TableUse use() const { return use_; }
+  /// Returns true if the rows only serve to fit a recipe, and may lack the rest of their file.
+  [[nodiscard]] bool is_part_of_sample() const { return is_part_of_sample_; }
   [[nodiscard]] char decimal_separator() const { return decimal_separator_; }
+  /// Returns the result of the DateOrderFinder for the current column. A failure sets status().
+  [[nodiscard]] std::optional<DateOrder> find_date_order(bool has_dots);
   [[nodiscard]] const ValueArray& values() const { return *values_; }
   [[nodiscard]] std::size_t size() const { return values_->size(); }
   /// Returns each value as text, whatever its type. The views are valid until the next select().
@@ -118,8 +133,10 @@ class ColumnInput {
 
   // Fixed after construction.
   TableUse use_;
+  bool is_part_of_sample_;
   char decimal_separator_;
   Locator locate_;
+  DateOrderFinder find_order_;
   TableStats& stats_;
   // The current column.
   std::size_t index_ = 0;
@@ -127,6 +144,8 @@ class ColumnInput {
   std::span<const float> sample_weights_;
   std::optional<std::span<const std::string_view>> texts_;
   std::string last_missing_;  ///< Caches the last text that check_missing() accepted.
+  /// Caches the results of find_date_order() for each value of its argument.
+  std::array<std::optional<std::optional<DateOrder>>, 2> date_orders_;
   TextFormatter formatter_;
   std::vector<double> numbers_;
   std::vector<double> trained_numbers_;

@@ -188,6 +188,7 @@ struct EncoderSetup {
   unsigned hash_bits;
   unsigned ngrams;
   bool has_char_ngrams;
+  bool folds_spellings;  ///< See Recipe::folds_spellings.
   /// The decimal separator of the training data, used to format category names.
   char decimal_separator;
   bool is_crossed;        ///< If true, the encoder calls FeatureBlock::add_cross_values().

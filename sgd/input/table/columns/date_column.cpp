@@ -7,6 +7,7 @@
 #include <cmath>
 
 #include "sgd/base/decimal.hpp"
+#include "sgd/base/text_buffer.hpp"
 #include "sgd/rows/io/archive.hpp"
 
 namespace hogwild::sgd {
@@ -142,23 +143,71 @@ class DateEncoder final : public ColumnEncoder {
     const std::span<const std::string_view> texts = input.texts();
     for (std::size_t row = 0; row < texts.size(); ++row) {
       const std::string_view text = texts[row];
-      const auto time = parse_time(text, column_.order, column_.first_year);
+      const DateOrder order = choose_order(text, row, input);
+      const auto time = parse_time(text, order, column_.first_year);
       const auto converted = time ? column_.convert(*time) : std::nullopt;
       days[row] = converted.value_or(kMissingNumber);
 
       if (converted) {
+        const bool must_check_year = column_.is_order_unknown && input.use() != TableUse::kFit;
+        if (must_check_year) reject_year_first(row, *converted, input);
         if (has_other_offset(*time)) input.count(&UnexpectedValues::other_offset, row);
       } else if (time) {
         // The time is valid but of another type, for example without the expected zone. If the
         // column tolerates that, the time counts as it is written.
-        column_.scale.check_other_type(input, row, describe_value_type(text, column_.order),
-                                       expected_);
+        column_.scale.check_other_type(input, row, describe_value_type(text, order), expected_);
         input.count_misfit(&UnexpectedValues::other_type, row);
         days[row] = time->to_days(time->offset_seconds.value_or(0));
       } else if (!text.empty() && !input.check_missing(text)) {
         column_.scale.reject(input, row, describe_value_type(text, column_.order), expected_);
       }
     }
+  }
+
+  /// Returns the order in which to read `text`, the value in `row`. That is the order which its
+  /// file shows, or else the order of the training dates. Reports an error if neither is known.
+  DateOrder choose_order(std::string_view text, std::size_t row, ColumnInput& input) const {
+    const std::optional<DayAndMonth> date = find_day_and_month(text, column_.order);
+    if (!date) return column_.order;
+    if (const auto shown = input.find_date_order(date->has_dots)) return *shown;
+    if (input.is_part_of_sample()) return column_.order;
+
+    // A date can contradict the assumed order if the vote was a tie, or ended early in a pipe.
+    const bool is_known = !column_.is_order_unknown || date->has_dots;
+    if (is_known && (!date->only_order || parse_time(text, column_.order))) return column_.order;
+    const bool is_valid = parse_time(text, date->only_order.value_or(column_.order)).has_value();
+    if (is_valid && input.status()) input.fail(row, describe_unknown_order(text, *date));
+    return column_.order;
+  }
+
+  /// Reports an error if the value in `row`, which was read as `days`, more likely starts with its
+  /// year. A date such as 24-08-15 seems to show that the day comes first, but then it lies years
+  /// before the training dates.
+  void reject_year_first(std::size_t row, double days, ColumnInput& input) const {
+    constexpr double kYearDays = 366.0;
+    const double margin = 2.0 * column_.scale.deviation + kYearDays;
+    if (days >= column_.scale.mean - margin) return;
+
+    const std::string_view text = input.texts()[row];
+    const bool has_short_year =
+        find_day_and_month(text, column_.order) && !find_day_and_month(text, DateOrder::kYearFirst);
+    const auto other = parse_date(text, DateOrder::kYearFirst, column_.first_year);
+    if (!has_short_year || !other || std::abs(*other - column_.scale.mean) > margin) return;
+    input.fail(row, fmt::format(R"(found {} in the date column "{}", which may start or end with )"
+                                "its year; write the dates as in 2026-08-21",
+                                quote_value(text), setup_.name));
+  }
+
+  [[nodiscard]] std::string describe_unknown_order(std::string_view text, DayAndMonth date) const {
+    const std::string problem =
+        date.only_order
+            ? "the other dates have not shown its order of day and month"
+            : "the order of day and month is ambiguous, and neither the other dates nor the "
+              "training data show it";
+    return fmt::format(
+        R"(found {0} in the date column "{1}", but {2}; write the dates as in 2026-08-21, or )"
+        "train a new model with --columns '{1}=date:dmy' (or mdy)",
+        quote_value(text), setup_.name, problem);
   }
 
   /// Returns true if the column has a fixed offset from UTC and `time` has another, which suggests
@@ -258,11 +307,15 @@ void DateColumn::fit_scale(const NumberStats& numbers, bool /*has_intercept*/) {
   calendar_baseline = find_calendar_baseline(numbers.calendar);
 }
 
-// Dates such as 3/4/2026 fit both orders, until one such as 13/4/2026 comes.
-bool DateColumn::is_contradicted_by(const ColumnStats& stats) const {
-  const DateOrder other =
-      order == DateOrder::kDayFirst ? DateOrder::kBySeparator : DateOrder::kDayFirst;
-  return is_order_guessed && parse_date(stats.unexpected.invalid.value, other);
+void DateColumn::record(const ColumnStats& stats) {
+  calendar = stats.numbers.calendar;
+
+  // The profiled rows may have missed the few dates that show the order.
+  const UnexpectedValues& seen = stats.unexpected;
+  const bool has_one_order = seen.has_day_first != seen.has_month_first;
+  if (!is_order_unknown || !has_one_order || order == DateOrder::kYearFirst) return;
+  order = seen.has_day_first ? DateOrder::kDayFirst : DateOrder::kBySeparator;
+  is_order_unknown = is_order_guessed = false;
 }
 
 std::optional<ObservedRange> DateColumn::find_range() const {
@@ -283,6 +336,9 @@ void DateColumn::archive(Archive& archive) {
     archive.field("date_order", order, kDateOrderNames);
   }
   archive.field("is_date_order_guessed", is_order_guessed);
+  if (archive.is_reading() || is_order_unknown) {
+    archive.field("is_date_order_unknown", is_order_unknown);
+  }
   archive.field("first_year", first_year);
   archive.check(first_year >= 1 && first_year <= kMaxFirstYear);
   archive.field("is_time_of_day", is_time_of_day);
@@ -359,7 +415,8 @@ std::vector<std::string> DateColumn::describe_invalid(const std::string& name,
   std::vector<std::string> notes;
   // `other_type.value` is the first value of an unexpected type. If it is a time, such as one
   // without the expected zone, it was still used. Other types are among `invalid` below.
-  const bool has_times_of_other_type = parse_time(values.other_type.value, order).has_value();
+  const bool has_times_of_other_type = parse_time(values.other_type.value, order) ||
+                                       find_day_and_month(values.other_type.value, order);
   if (has_times_of_other_type) {
     notes.push_back(describe_values(
         name, values.other_type, stats.rows,

@@ -19,10 +19,14 @@ struct DateColumn {
   static constexpr ColumnTraits kTraits{.name = "date", .can_cross = true};
 
   NumberScale scale{};
+  /// The order of the training dates. It applies to a file whose own dates show no order.
   DateOrder order = DateOrder::kBySeparator;
   /// True if the order is only a guess, because all dates so far are valid both as day/month and as
   /// month/day.
   bool is_order_guessed = false;
+  /// True if training has shown no order of day and month, or both. A file must then show its own,
+  /// unless its dates have dots, which always suggest that the day comes first.
+  bool is_order_unknown = false;
   unsigned first_year = kDefaultFirstYear;  ///< The earliest year that a two-digit year can denote.
   bool is_time_of_day = false;
   /// The column's time zone. Unset if the values have no UTC offset.
@@ -45,8 +49,7 @@ struct DateColumn {
   [[nodiscard]] std::unique_ptr<ColumnEncoder> make_encoder(const EncoderSetup& setup) const;
   [[nodiscard]] bool is_scale_off(const NumberStats& numbers, bool has_intercept) const;
   void fit_scale(const NumberStats& numbers, bool has_intercept);
-  [[nodiscard]] bool is_contradicted_by(const ColumnStats& stats) const;
-  void record(const ColumnStats& stats) { calendar = stats.numbers.calendar; }
+  void record(const ColumnStats& stats);
   [[nodiscard]] std::optional<ObservedRange> find_range() const;
   void widen(const ObservedRange& seen) { calendar |= scale.range ? seen.calendar : 0; }
   void forget_local_state();

@@ -107,6 +107,8 @@ void EntrySorter::sort_by_digit(std::vector<FeatureEntry>& entries, unsigned shi
 
 void FeatureBlock::start_batch(std::span<double> labels) {
   labels_ = labels;
+  lane_size_ = labels.size();
+  scattered_.clear();
   sample_weights_.clear();
   exposures_.clear();
   groups_.clear();
@@ -120,7 +122,7 @@ void FeatureBlock::start_batch(std::span<double> labels) {
 
 std::span<FeatureEntry> FeatureBlock::allocate_lane() {
   std::vector<FeatureEntry>& lane = lane_pool_.add();
-  lane.assign(labels_.size(), {});
+  lane.assign(lane_size_, {});
   return lane;
 }
 
@@ -232,21 +234,86 @@ void FeatureBlock::finish_batch() {
     if (has_entries) feature_count_ = std::max(feature_count_, features[end - 1] + 1);
     starts_.push_back(end);
   }
+  if (!scattered_.empty()) merge_scattered_entries();
+}
+
+/// Inserts `scattered_` into the rows of the batch, which finish_batch() has just appended.
+void FeatureBlock::merge_scattered_entries() {
+  // Take the batch's entries out of the matrix again, and sort them together with the others.
+  const std::size_t first_row = starts_.size() - 1 - labels_.size();
+  for (std::uint32_t row = 0; row < labels_.size(); ++row) {
+    for (std::size_t i = starts_[first_row + row]; i < starts_[first_row + row + 1]; ++i) {
+      scattered_.push_back({row, {features_[i], values_[i]}});
+    }
+  }
+  starts_.resize(first_row + 1);
+  std::ranges::stable_sort(scattered_, {}, [](const ScatteredEntry& each) {
+    return std::pair(each.row, each.entry.feature);
+  });
+
+  std::size_t end = starts_.back();
+  reserve(end + scattered_.size());
+  auto next = scattered_.begin();
+  for (std::uint32_t row = 0; row < labels_.size(); ++row) {
+    for (; next != scattered_.end() && next->row == row; ++next) {
+      // The values of two columns may share a hash bucket.
+      const auto [feature, value] = next->entry;
+      if (end > starts_.back() && features_[end - 1] == feature) {
+        values_[end - 1] += value;
+        continue;
+      }
+      features_[end] = feature;
+      values_[end] = value;
+      ++end;
+      feature_count_ = std::max(feature_count_, feature + 1);
+    }
+    starts_.push_back(end);
+  }
+}
+
+/// Calls visit(entry) for each nonzero feature in `row` of the lanes that follow the `earlier`
+/// ones.
+void FeatureBlock::visit_entries_since(LaneCounts earlier, std::size_t row,
+                                       const auto& visit) const {
+  const auto visit_nonzero = [&visit](std::uint32_t offset, FeatureEntry entry) {
+    if (entry.value != 0.0F) visit(FeatureEntry{offset + entry.feature, entry.value});
+  };
+
+  for (const auto& [order, lane] : std::span(lanes_).subspan(earlier.lanes)) {
+    visit_nonzero(0, lane[row]);
+  }
+  for (const FeatureEntry* lane : std::span(hashed_lanes_).subspan(earlier.hashed_lanes)) {
+    visit_nonzero(first_hashed_, lane[row]);
+  }
+  for (const EntryLists* hashed : std::span(hashed_lists_).subspan(earlier.hashed_lists)) {
+    for (const FeatureEntry entry : hashed->row(row)) visit_nonzero(first_hashed_, entry);
+  }
+}
+
+void FeatureBlock::encode_some_rows(std::span<const std::uint32_t> rows,
+                                    const std::function<void()>& encode) {
+  const LaneCounts earlier{lanes_.size(), hashed_lanes_.size(), hashed_lists_.size()};
+  lane_size_ = rows.size();
+  encode();
+  lane_size_ = labels_.size();
+
+  for (std::size_t i = 0; i < rows.size(); ++i) {
+    visit_entries_since(earlier, i, [&](FeatureEntry entry) {
+      scattered_.push_back({rows[i], entry});
+    });
+  }
+
+  // Return the short lanes to their pools.
+  lanes_.resize(earlier.lanes);
+  hashed_lanes_.resize(earlier.hashed_lanes);
+  hashed_lists_.resize(earlier.hashed_lists);
+  lane_pool_.used = lanes_.size() + hashed_lanes_.size();
+  list_pool_.used = hashed_lists_.size();
 }
 
 void FeatureBlock::copy_new_entries(EntryLists& lists) {
-  const auto append = [&lists](std::uint32_t offset, FeatureEntry entry) {
-    if (entry.value != 0.0F) lists.entries.push_back({offset + entry.feature, entry.value});
-  };
-
   for (std::size_t row = 0; row < labels_.size(); ++row) {
-    for (const auto& [order, lane] : std::span(lanes_).subspan(copied_.lanes)) append(0, lane[row]);
-    for (const FeatureEntry* lane : std::span(hashed_lanes_).subspan(copied_.hashed_lanes)) {
-      append(first_hashed_, lane[row]);
-    }
-    for (const EntryLists* hashed : std::span(hashed_lists_).subspan(copied_.hashed_lists)) {
-      for (const FeatureEntry entry : hashed->row(row)) append(first_hashed_, entry);
-    }
+    visit_entries_since(copied_, row, [&](FeatureEntry entry) { lists.entries.push_back(entry); });
     lists.ends.push_back(static_cast<std::uint32_t>(lists.entries.size()));
   }
 

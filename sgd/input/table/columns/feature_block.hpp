@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <initializer_list>
 #include <limits>
 #include <span>
@@ -103,6 +104,11 @@ class FeatureBlock {
   /// previous call or since start_batch(), in no particular order.
   void copy_new_entries(EntryLists& lists);
 
+  /// Calls `encode`, during which new lanes and lists have one entry for each of the given `rows`
+  /// of the batch. The time does not depend on the other rows. `encode` may only add features, and
+  /// copy_new_entries() does not list them.
+  void encode_some_rows(std::span<const std::uint32_t> rows, const std::function<void()>& encode);
+
   /// Adds a lane for unhashed features. Lanes are sorted by `order`, and ties keep their insertion
   /// order. Each row's features must be ascending when its lanes are read in this order.
   [[nodiscard]] std::span<FeatureEntry> add_lane(std::uint32_t order);
@@ -165,13 +171,23 @@ class FeatureBlock {
     std::size_t hashed_lists = 0;
   };
 
+  /// A feature that encode_some_rows() has added to a row of the batch.
+  struct ScatteredEntry {
+    std::uint32_t row;
+    FeatureEntry entry;
+  };
+
   [[nodiscard]] std::span<FeatureEntry> allocate_lane();
+  void visit_entries_since(LaneCounts earlier, std::size_t row, const auto& visit) const;
+  void merge_scattered_entries();
   [[nodiscard]] std::span<const FeatureEntry> collect_hashed(std::size_t row);
 
   std::uint32_t first_hashed_;
   EntrySorter sorter_;
   // The current batch.
   std::span<double> labels_;
+  std::size_t lane_size_ = 0;
+  std::vector<ScatteredEntry> scattered_;
   std::vector<float> sample_weights_;
   std::vector<double> exposures_;
   std::vector<std::uint32_t> groups_;

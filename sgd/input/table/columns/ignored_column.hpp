@@ -31,6 +31,7 @@ struct IgnoredColumn {
   [[nodiscard]] bool is_undecided() const { return is_empty || !value_hashes.empty(); }
 
   [[nodiscard]] std::unique_ptr<ColumnEncoder> make_encoder(const EncoderSetup& setup) const;
+  [[nodiscard]] static bool ignores_empty_values() { return true; }
   [[nodiscard]] static bool is_contradicted_by(const ColumnStats& stats) {
     return stats.unexpected.invalid.count > 0;
   }

@@ -43,6 +43,7 @@ void NumberScale::archive(Archive& archive) {
   archive.check(deviation >= 0.0);
   archive.field("is_lenient", is_lenient);
   archive.field("has_mixed_types", has_mixed_types);
+  if (archive.is_reading() || is_sparse) archive.field("is_sparse", is_sparse);
   archive.field("range", range, archive_range);
 }
 
@@ -104,14 +105,15 @@ void NumberScale::encode(std::span<const double> numbers, const EncoderSetup& se
       crossed[row] = {levels ? levels->clamp(numbers[row]) : numbers[row], values[row].value};
     }
   }
-  if (irregular == 0) return;
+  if (irregular == 0 && !is_sparse) return;
 
   // Add the indicators of missing values, and report the huge numbers. If a model predicts whose
   // training had no missing value in this column, also count the missing values for a warning.
-  const bool is_missing_unseen = setup.is_unseen(setup.features.missing);
+  const bool is_missing_unseen = !is_sparse && setup.is_unseen(setup.features.missing);
+  const float lowering = is_sparse ? 1.0F : 0.0F;
   const std::span<FeatureEntry> missing = block.add_lane(setup.features.missing);
   for (std::size_t row = 0; row < numbers.size(); ++row) {
-    missing[row] = {setup.features.missing, std::isnan(numbers[row]) ? 1.0F : 0.0F};
+    missing[row] = {setup.features.missing, (std::isnan(numbers[row]) ? 1.0F : 0.0F) - lowering};
     if (is_missing_unseen && std::isnan(numbers[row])) {
       input.count(&UnexpectedValues::novel_missing, row);
     }

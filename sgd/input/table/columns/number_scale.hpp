@@ -27,6 +27,7 @@ struct NumberScale {
   /// The range of the training values. Updates widen it, and hash_recipe() ignores it. Unset if no
   /// process has seen all training rows.
   std::optional<NumberRange> range{};
+  bool is_sparse = false;  ///< See Column::is_sparse().
 
   /// Returns the divisor for standardization. For a constant column it is 1, because the column's
   /// values may vary in later training data.
@@ -37,9 +38,11 @@ struct NumberScale {
   /// column's first features.
   [[nodiscard]] ColumnPoint make_point(const ColumnFeatures& first,
                                        std::optional<double> number) const {
-    if (!number) return {.features = {{first.missing, 1.0}}};
+    if (!number) return {.features = {{first.missing, is_sparse ? 0.0 : 1.0}}};
     const double standardized = standardize(*number);
-    return {{{first.value, standardized}}, {*number, static_cast<float>(standardized)}};
+    ColumnPoint point{{{first.value, standardized}}, {*number, static_cast<float>(standardized)}};
+    if (is_sparse) point.features.push_back({first.missing, -1.0});
+    return point;
   }
   /// Returns the range to plot. This is the training range if it is known, and otherwise the mean ±
   /// two standard deviations.

@@ -173,7 +173,8 @@ void NumericColumn::archive(Archive& archive) {
   archive.field("knots", knots);
   if (knots.empty()) return;
   archive.check(knots.size() >= kMinKnots && knots.size() <= kMaxKnots &&
-                is_sorted_and_unique(knots) && std::isfinite(knots.back() - knots.front()));
+                is_sorted_and_unique(knots) && std::isfinite(knots.back() - knots.front()) &&
+                !scale.is_sparse);
 }
 
 FeatureCounts NumericColumn::count_features() const {

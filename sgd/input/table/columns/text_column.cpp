@@ -4,6 +4,7 @@
 #include <cmath>
 
 #include "sgd/input/table/values/tokenizer.hpp"
+#include "sgd/rows/dataset/spelling.hpp"
 #include "sgd/rows/io/archive.hpp"
 
 namespace hogwild::sgd {
@@ -25,6 +26,8 @@ class TermHasher {
 
   /// Calls visit(bucket, parts...) for each term of `text`. The parts make up its name.
   void for_each(std::string_view text, const auto& visit) {
+    if (setup_.folds_spellings) text = fold_spelling(text, folded_);
+
     const unsigned bits = setup_.hash_bits;
     words_.for_each(text, [&, bits, seed = seed_](std::string_view word) {
       visit(hash_to_bucket(word, bits, seed), word);
@@ -40,6 +43,7 @@ class TermHasher {
   /// Hash seed that separates this column's terms from other columns. It is 0 for an unnamed
   /// column.
   const std::uint32_t seed_ = murmur3(setup_.name);
+  std::string folded_;
   Tokenizer words_;
   CharacterTokenizer pieces_;
 };

@@ -71,6 +71,7 @@ struct TextColumn {
     mean_terms = sample.terms / static_cast<double>(documents);
   }
   void archive(Archive& archive);
+  [[nodiscard]] static bool ignores_empty_values() { return true; }
   [[nodiscard]] static std::optional<FeatureRole> find_hashed_role() { return FeatureRole::kWord; }
 
   friend bool operator==(const TextColumn&, const TextColumn&) = default;

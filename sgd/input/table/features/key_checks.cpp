@@ -29,8 +29,16 @@ std::expected<void, std::string> validate_keys(const Recipe& recipe, const JsonK
 }
 
 std::optional<std::string> describe_absent_keys(const Recipe& recipe, const JsonKeys& keys) {
+  // Most training rows lacked the sparse columns too.
+  std::set<std::string_view> sparse;
+  for (const Column& column : recipe.columns) {
+    if (column.is_sparse()) sparse.insert(column.name);
+  }
+
   std::vector<std::string> absent = list_input_keys(recipe);
-  std::erase_if(absent, [&](const std::string& name) { return keys.has_column(name); });
+  std::erase_if(absent, [&](const std::string& name) {
+    return keys.has_column(name) || sparse.contains(name);
+  });
   if (absent.empty()) return std::nullopt;
   return "these columns do not appear in any row, so they count as missing: " + format_keys(absent);
 }

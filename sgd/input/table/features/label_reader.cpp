@@ -37,7 +37,7 @@ struct LabelReader::Cache {
   boost::unordered_flat_map<std::string, KnownLabel, TextHash, std::equal_to<>> labels;
 };
 
-LabelReader::LabelReader(const Recipe& recipe, const ClassIndices& classes,
+LabelReader::LabelReader(const Recipe& recipe, const ClassIndex& classes,
                          const ConversionOptions& options, bool has_labels, TableStats& stats)
     : recipe_(recipe),
       classes_(classes),
@@ -123,7 +123,7 @@ LabelReader::KnownLabel LabelReader::look_up(std::string_view text, std::size_t 
                                              ColumnInput& input) {
   const std::vector<std::string>& names = recipe_.classes;
   KnownLabel known;
-  if (counts_all_labels()) known.occurrences = &stats_.labels[std::string(text)];
+  if (counts_all_labels()) known.occurrences = &find_counter(text);
 
   // A recipe without class names has numbers as its labels.
   if (names.empty()) {
@@ -133,19 +133,25 @@ LabelReader::KnownLabel LabelReader::look_up(std::string_view text, std::size_t 
   if (std::ranges::binary_search(recipe_.missing_labels, text)) return known;
 
   // Classes are numbered from 1, and an unknown class gets the number after the last.
-  const auto found = classes_.find(text);
-  const bool is_class = found != classes_.end();
-  known.label = static_cast<double>((is_class ? found->second : names.size()) + 1);
-  if (is_class || options_.use == TableUse::kFit) return known;
+  const bool may_fold = recipe_.folds_spellings || options_.use == TableUse::kPredict;
+  const auto index = may_fold ? classes_.find(text) : classes_.find_exactly(text);
+  known.label = static_cast<double>(index.value_or(names.size()) + 1);
+  if (index || options_.use == TableUse::kFit) return known;
 
   // A fitted recipe cannot gain a class, so the label is counted, and is an error in training.
-  known.occurrences = &stats_.labels[std::string(text)];
+  known.occurrences = &find_counter(text);
   if (!is_training(options_.use)) return known;
   input.fail(row, fmt::format("found the label {}; expected one of {} (the classes from the "
                               "recipe, the --init model or the --split sample). To allow more "
                               "classes, list all classes in --labels when you first train or fit",
                               quote_value(text), format_name_list(names)));
   return known;
+}
+
+/// Returns the counter of the label `text`, which is created if the label is new.
+Occurrences& LabelReader::find_counter(std::string_view text) {
+  const Occurrences none{.rank = stats_.labels.size()};
+  return stats_.labels.try_emplace(std::string(text), none).first->second;
 }
 
 /// Adds `targets`, the labels of the records `rows`, to the statistics. Remembers where the target

@@ -1,7 +1,6 @@
 #pragma once
 
 #include <cstdint>
-#include <map>
 #include <memory>
 #include <string_view>
 #include <vector>
@@ -35,16 +34,13 @@ struct ConversionOptions {
   std::size_t max_values = SIZE_MAX;
 };
 
-/// Maps each class name to its index in Recipe::classes.
-using ClassIndices = std::map<std::string_view, std::size_t, KeyLess>;
-
 /// Converts the label column of one chunk, and decides which records become rows.
 /// Thread safety: not thread-safe.
 class LabelReader {
  public:
   /// Creates a reader that accumulates its statistics in `stats`. All arguments must outlive the
   /// reader. `has_labels` is true if the file has a label column.
-  LabelReader(const Recipe& recipe, const ClassIndices& classes, const ConversionOptions& options,
+  LabelReader(const Recipe& recipe, const ClassIndex& classes, const ConversionOptions& options,
               bool has_labels, TableStats& stats);
   ~LabelReader();
 
@@ -65,6 +61,7 @@ class LabelReader {
   /// Returns the label of `row`, or nullopt if it has none.
   [[nodiscard]] std::optional<double> convert(std::size_t row, ColumnInput& input);
   [[nodiscard]] KnownLabel look_up(std::string_view text, std::size_t row, ColumnInput& input);
+  [[nodiscard]] Occurrences& find_counter(std::string_view text);
   [[nodiscard]] double read_numeric_label(std::string_view text, std::size_t row,
                                           ColumnInput& input) const;
   [[nodiscard]] std::optional<double> parse_number(std::string_view text, char separator) const;
@@ -72,7 +69,7 @@ class LabelReader {
                        const ColumnInput& input);
 
   const Recipe& recipe_;
-  const ClassIndices& classes_;
+  const ClassIndex& classes_;
   const ConversionOptions& options_;
   bool has_labels_;
   TableStats& stats_;

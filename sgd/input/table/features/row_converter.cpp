@@ -5,12 +5,14 @@
 
 #include <algorithm>
 #include <deque>
+#include <map>
 #include <utility>
 
 #include "sgd/base/decimal.hpp"
 #include "sgd/base/strings.hpp"
 #include "sgd/input/table/features/kept_values.hpp"
 #include "sgd/input/table/json/json_rows.hpp"
+#include "sgd/input/table/readers/json_table.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -37,15 +39,20 @@ std::string_view unwrap_printed_label(std::string_view text) {
   return is_one_string ? trim(element.substr(1, element.size() - 2)) : text;
 }
 
+/// The vote of each date column, by its index in Recipe::columns.
+using DateVotes = std::map<std::size_t, DateOrderVote>;
+
 }  // namespace
 
 /// Converts the records of one BatchReader on one thread.
 class RowConverter::Conversion {
  public:
   Conversion(const RowConverter& converter, BatchReader& reader, const FeatureNames* names,
-             bool keeps_terms, std::shared_ptr<KeptValues> kept = nullptr)
+             bool keeps_terms, DateOrderFinder find_order = {},
+             std::shared_ptr<KeptValues> kept = nullptr)
       : converter_(converter),
         reader_(reader),
+        find_order_(std::move(find_order)),
         names_(names != nullptr ? names->collect_in(out_.names) : NameProposals()),
         term_entries_(keeps_terms ? std::make_shared<std::vector<EntryLists>>(recipe_.term_count())
                                   : nullptr),
@@ -55,6 +62,7 @@ class RowConverter::Conversion {
   Result<ConvertedChunk> run(std::uint64_t first_line, std::size_t usual_entries) && {
     if (auto bound = bind_columns(); !bound) return std::unexpected(bound.error());
     if (auto bound = bind_kept_columns(); !bound) return std::unexpected(bound.error());
+    allow_compact_columns();
 
     // fields_[0] is the label's field in the file.
     const bool has_labels = is_text() ? file_.has_labeled_lines : fields_[0] != kNoField;
@@ -138,6 +146,22 @@ class RowConverter::Conversion {
     return {};
   }
 
+  /// Lets the reader leave out the records that lack a column, where encoding them has no effect.
+  void allow_compact_columns() {
+    if (term_entries_) return;  // These have an entry for each row and column anyway.
+
+    batch_.columns.resize(fields_.size());
+    for (std::size_t i = 0; i < columns_.size(); ++i) {
+      // Observing an empty number has no effect, and empty categories are counted afterwards.
+      const Column& column = recipe_.columns[columns_[i]];
+      const bool is_only_observed =
+          options_.is_sample && (column.scale() != nullptr || column.traits().lists_values);
+      batch_.columns[i + 1].may_be_compact =
+          is_only_observed ||
+          (column.ignores_empty_values() && !converter_.is_crossed_[columns_[i]]);
+    }
+  }
+
   [[nodiscard]] bool is_required(const ColumnTraits& traits) const {
     return is_fitting() ? traits.presence != ColumnTraits::Presence::kNever : traits.is_input();
   }
@@ -176,6 +200,8 @@ class RowConverter::Conversion {
   /// Returns the place in the file of the value in `row` of the current column.
   [[nodiscard]] Occurrences locate(std::size_t row) const {
     // The label column has all records, and the other columns only the records that give a row.
+    const ValueArray& values = batch_.columns[position_];
+    if (values.is_compact) row = values.records[row];
     const std::size_t record = position_ == 0 ? row : rows_[row];
     const std::size_t field = fields_[position_];
     return reader_.locate(record, field == kNoField ? 0 : field);
@@ -270,7 +296,7 @@ class RowConverter::Conversion {
   void unwrap_labels(ValueArray& labels) {
     if (labels.type == ValueArray::Type::kStrings && !file_.is_json && !file_.is_binary) {
       for (std::string_view& label : labels.strings) {
-        if (!label.starts_with('[') || converter_.classes_.contains(label)) continue;
+        if (!label.starts_with('[') || converter_.classes_.find_exactly(label)) continue;
         label = unwrap_printed_label(label);
       }
     }
@@ -333,16 +359,51 @@ class RowConverter::Conversion {
     const std::size_t index = columns_[position_ - 1];
     const auto* const text = std::get_if<TextColumn>(&recipe_.columns[index].reading);
     if (text != nullptr && text->reads_lists) join_lists(values, /*needs_single_value=*/false);
-    input_.select(index, values, block_.sample_weights());
+    input_.select(index, values, select_sample_weights(values));
     reject_nested_values(values, recipe_.columns[index]);
 
-    const ColumnEncoder& encoder = *converter_.encoders_[index];
-    if (options_.is_sample) {
-      encoder.observe(input_, block_, out_.values[index]);
-    } else {
-      encoder.encode(input_, block_, names_);
+    const auto encode = [this, index] {
+      if (options_.is_sample) {
+        converter_.encoders_[index]->observe(input_, block_, out_.values[index]);
+      } else {
+        converter_.encoders_[index]->encode(input_, block_, names_);
+      }
+    };
+    if (!values.is_compact) {
+      encode();
+    } else if (!values.records.empty()) {
+      block_.encode_some_rows(values.records, encode);
     }
+
+    if (options_.is_sample) complete_observation(values, index);
     finish_term(index);
+  }
+
+  /// Returns the sample weights of the rows of `values`, or an empty span if there are none.
+  std::span<const float> select_sample_weights(const ValueArray& values) {
+    const std::span<const float> all = block_.sample_weights();
+    if (!values.is_compact || all.empty()) return all;
+
+    selected_weights_.clear();
+    for (const std::uint32_t row : values.records) selected_weights_.push_back(all[row]);
+    return selected_weights_;
+  }
+
+  /// Adds to the sample of Recipe::columns[index] what its encoder cannot tell from `values`: the
+  /// rows of their texts, and the empty categories that a compact array leaves out.
+  void complete_observation(const ValueArray& values, std::size_t index) {
+    ColumnValues& observed = out_.values[index];
+    const auto first_row = static_cast<std::uint32_t>(out_.rows.label.size() - rows_.size());
+    for (std::uint32_t i = 0; observed.text_rows.size() < observed.term_ends.size(); ++i) {
+      observed.text_rows.push_back(first_row + (values.is_compact ? values.records[i] : i));
+    }
+    if (!values.is_compact || !recipe_.columns[index].traits().lists_values) return;
+
+    // Rows with the sample weight 0 do not count.
+    const auto weightless = std::ranges::count(block_.sample_weights(), 0.0F) -
+                            std::ranges::count(select_sample_weights(values), 0.0F);
+    const auto absent = std::ssize(rows_) - std::ssize(values.records) - weightless;
+    if (absent > 0) observed.categories.add("", static_cast<double>(absent));
   }
 
   /// Reports a list or an object among `values` as an error, unless `column` can read it.
@@ -380,6 +441,7 @@ class RowConverter::Conversion {
   const Recipe& recipe_ = converter_.recipe_;
   const ConversionOptions& options_ = converter_.options_;
   BatchReader& reader_;
+  const DateOrderFinder find_order_;
   const TableFile& file_ = reader_.file();
   // Fixed after bind_columns().
   std::vector<std::size_t> columns_;           ///< Indices of Recipe::columns.
@@ -395,24 +457,30 @@ class RowConverter::Conversion {
   RecordBatch batch_;
   std::deque<std::string> joined_lists_;  ///< Owns the strings of join_lists().
   std::vector<std::uint32_t> rows_;       ///< The records that give a row.
+  std::vector<float> selected_weights_;   ///< The result of select_sample_weights().
   std::size_t position_ = 0;              ///< The column of `input_`, as an index of `fields_`.
-  ColumnInput input_{options_.use, file_.decimal_separator,
-                     [this](std::size_t row) { return locate(row); }, out_.stats};
+  ColumnInput input_{options_.use,
+                     options_.is_sample || options_.lists_positions,
+                     file_.decimal_separator,
+                     [this](std::size_t row) { return locate(row); },
+                     find_order_,
+                     out_.stats};
 };
 
 RowConverter::RowConverter(const Recipe& recipe, const ConversionOptions& options)
     : recipe_(recipe),
       options_(options),
       layout_(recipe),
-      term_weights_(make_term_weights(recipe, options)) {
+      term_weights_(make_term_weights(recipe, options)),
+      is_crossed_(recipe.columns.size(), options.lists_positions),
+      classes_(recipe.classes) {
   // The crosses come first, because the encoder of a column must know if a cross reads its values.
   // The search for crosses (`lists_positions`) reads all columns in that way. Fitting a recipe on a
   // sample (`is_sample`) only collects statistics, and so encodes no crosses.
-  std::vector<bool> is_crossed(recipe.columns.size(), options.lists_positions);
   if (!options.is_sample) {
     for (std::size_t i = 0; i < recipe.crosses.size(); ++i) {
       const Cross& cross = recipe.crosses[i];
-      for (const Factor& factor : cross.factors) is_crossed[factor.column] = true;
+      for (const Factor& factor : cross.factors) is_crossed_[factor.column] = true;
       cross_encoders_.emplace_back(cross, recipe.columns, layout_.crosses[i], recipe.hash_bits);
     }
   }
@@ -427,31 +495,69 @@ RowConverter::RowConverter(const Recipe& recipe, const ConversionOptions& option
                                         .hash_bits = recipe.hash_bits,
                                         .ngrams = recipe.ngrams,
                                         .has_char_ngrams = recipe.has_char_ngrams,
+                                        .folds_spellings = recipe.folds_spellings,
                                         .decimal_separator = recipe.decimal_separator,
-                                        .is_crossed = is_crossed[i],
+                                        .is_crossed = is_crossed_[i],
                                         .collects_numbers = options_.number_uses[i].has_any(),
                                         .term_weights = term_weights_,
                                         .weighted_features = options.model_features,
                                         .unweighted_features = recipe.unweighted_features}));
   }
-
-  for (std::size_t i = 0; i < recipe.classes.size(); ++i) classes_.emplace(recipe.classes[i], i);
 }
 
 Result<ConvertedChunk> RowConverter::convert(const TableChunk& chunk, const FeatureNames* names,
-                                             bool keeps_terms) const {
+                                             bool keeps_terms, DateOrderFinder find_order) const {
   constexpr std::size_t kUsualBytesPerEntry = 4;
+  DateVotes votes;
+  if (!find_order) {
+    find_order = [&](std::size_t column, bool has_dots) {
+      const DateOrder usual = std::get<DateColumn>(recipe_.columns[column].reading).order;
+      const auto [vote, is_new] = votes.try_emplace(column, usual);
+      if (is_new) vote_on_dates(chunk, column, vote->second);
+      return vote->second.counts(has_dots).find_majority();
+    };
+  }
+
   const auto reader = make_batch_reader(chunk);
   const auto kept = options_.keeps_records
                         ? std::make_shared<KeptValues>(chunk.file, options_.kept_columns)
                         : nullptr;
-  return Conversion(*this, *reader, names, keeps_terms, kept)
+  return Conversion(*this, *reader, names, keeps_terms, std::move(find_order), kept)
       .run(chunk.first_line, chunk.text.size() / kUsualBytesPerEntry);
 }
 
-Result<ConvertedChunk> RowConverter::convert(BatchReader& reader, bool keeps_terms) const {
-  return Conversion(*this, reader, /*names=*/nullptr, keeps_terms)
+Result<ConvertedChunk> RowConverter::convert(JsonBatchReader& reader, bool keeps_terms) const {
+  // There is only one reader, so all votes come before the conversion.
+  DateVotes votes;
+  for (std::size_t i = 0; i < recipe_.columns.size(); ++i) {
+    const auto* const dates = std::get_if<DateColumn>(&recipe_.columns[i].reading);
+    if (dates == nullptr) continue;
+    vote_on_dates(reader, i, votes.try_emplace(i, dates->order).first->second);
+    reader.rewind();
+  }
+
+  const auto find_order = [&votes](std::size_t column, bool has_dots) {
+    return votes.at(column).counts(has_dots).find_majority();
+  };
+  return Conversion(*this, reader, /*names=*/nullptr, keeps_terms, find_order)
       .run(/*first_line=*/1, /*usual_entries=*/0);
+}
+
+void RowConverter::vote_on_dates(const TableChunk& chunk, std::size_t column,
+                                 DateOrderVote& vote) const {
+  if (!chunk.file->names.empty()) vote_on_dates(*make_batch_reader(chunk), column, vote);
+}
+
+// Malformed records end the vote. Their conversion reports them.
+void RowConverter::vote_on_dates(BatchReader& reader, std::size_t column,
+                                 DateOrderVote& vote) const {
+  const std::array fields{reader.file().find_field(recipe_.columns[column].name)};
+  RecordBatch batch;
+  while (reader.read(fields, batch)) {
+    const ValueArray& values = batch.columns[0];
+    if (values.type != ValueArray::Type::kStrings) return;  // The file stores times.
+    for (const std::string_view text : values.strings) vote.add(text);
+  }
 }
 
 Result<void> RowConverter::validate_columns(const TableChunk& chunk) const {

@@ -22,9 +22,12 @@
 #include "sgd/input/table/features/label_reader.hpp"
 #include "sgd/input/table/readers/batch_reader.hpp"
 #include "sgd/input/table/recipe/recipe.hpp"
+#include "sgd/input/table/values/date_order.hpp"
 #include "sgd/rows/dataset/row_batch.hpp"
 
 namespace hogwild::sgd {
+
+class JsonBatchReader;
 
 /// The rows converted from one TableChunk, and the statistics collected during the conversion.
 struct ConvertedChunk {
@@ -52,13 +55,17 @@ class RowConverter {
 
   /// Converts all records of `chunk` in O(bytes) time. If `names` is not null, also proposes names
   /// for the hashed features whose names are still undecided. If `keeps_terms` is true, also fills
-  /// in RowBatch::term_entries.
+  /// in RowBatch::term_entries. If `find_order` is empty, the chunk counts as a whole file.
   /// Errors: a malformed chunk; a missing column; an invalid number, date, weight or label.
   [[nodiscard]] Result<ConvertedChunk> convert(const TableChunk& chunk,
                                                const FeatureNames* names = nullptr,
-                                               bool keeps_terms = false) const;
+                                               bool keeps_terms = false,
+                                               DateOrderFinder find_order = {}) const;
   /// Like the overload above, but converts all records of `reader`. Line numbers start at 1.
-  [[nodiscard]] Result<ConvertedChunk> convert(BatchReader& reader, bool keeps_terms = false) const;
+  [[nodiscard]] Result<ConvertedChunk> convert(JsonBatchReader& reader,
+                                               bool keeps_terms = false) const;
+  /// Adds the values that `chunk` has in the date column Recipe::columns[column] to `vote`.
+  void vote_on_dates(const TableChunk& chunk, std::size_t column, DateOrderVote& vote) const;
   /// Checks that the file of `chunk` has all required columns. If not, returns the same error as
   /// convert().
   [[nodiscard]] Result<void> validate_columns(const TableChunk& chunk) const;
@@ -70,6 +77,8 @@ class RowConverter {
  private:
   class Conversion;
 
+  void vote_on_dates(BatchReader& reader, std::size_t column, DateOrderVote& vote) const;
+
   const Recipe& recipe_;
   ConversionOptions options_;
   FeatureLayout layout_;
@@ -77,7 +86,8 @@ class RowConverter {
   /// The encoder for each column, or null if the column is not read.
   std::vector<std::unique_ptr<ColumnEncoder>> encoders_;
   std::vector<CrossEncoder> cross_encoders_;
-  ClassIndices classes_;
+  std::vector<bool> is_crossed_;  ///< For each column, true if a cross or their search reads it.
+  ClassIndex classes_;
 };
 
 }  // namespace hogwild::sgd

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cmath>
+#include <map>
 #include <unordered_set>
 
 #include "sgd/base/block_hash.hpp"
@@ -170,13 +171,25 @@ std::optional<unsigned> find_short_year(std::string_view text, DateOrder order) 
   return static_cast<unsigned>(static_cast<int>(to_calendar_date(*days).year()) % 100);
 }
 
-/// Parses `values` as dates with the given `order` of day, month and year, and describes the
+/// The vote of each chunk on its order of day and month, by SampledValue::chunk.
+using ChunkVotes = std::map<const void*, DateOrderVote>;
+
+/// Returns the order that the chunk of `value` shows, or else the `assumed` order.
+DateOrder choose_value_order(const SampledValue& value, const ChunkVotes& votes,
+                             DateOrder assumed) {
+  const std::optional<DayAndMonth> date = find_day_and_month(value.text, assumed);
+  if (!date) return assumed;
+  return votes.at(value.chunk).counts(date->has_dots).find_majority().value_or(assumed);
+}
+
+/// Parses `values` as dates with the `assumed` order of day, month and year, and describes the
 /// result.
-DateProfile profile_dates(SampledValues values, DateOrder order) {
+DateProfile profile_dates(SampledValues values, const ChunkVotes& votes, DateOrder assumed) {
   DateProfile dates;
 
   // The callback says whether a value is valid, and also adds each valid value to `dates`.
   dates.valid = count_valid(values, &dates.first_invalid, [&](const SampledValue& value) {
+    const DateOrder order = choose_value_order(value, votes, assumed);
     const auto time = parse_time(value.text, order);
     if (!time) return false;
 
@@ -208,13 +221,24 @@ void add_date_profiles(SampledValues values, std::optional<DateOrder> declared_o
                        ColumnProfile& profile) {
   using enum DateOrder;
   if (std::ranges::all_of(values, starts_with_long_year, &SampledValue::text)) {
-    profile.dates.fill(profile_dates(values, kBySeparator));  // All orders give the same dates.
+    // All orders give the same dates.
+    profile.dates.fill(profile_dates(values, /*votes=*/{}, kBySeparator));
     return;
   }
 
-  for (const DateOrder order : {kMonthFirst, kDayFirst, kYearFirst, kBySeparator}) {
+  ChunkVotes votes;
+  for (const SampledValue& value : values) {
+    votes.try_emplace(value.chunk, kBySeparator, values.size()).first->second.add(value.text);
+  }
+  for (const auto& [chunk, vote] : votes) {
+    profile.dotted_orders.merge(vote.counts(/*has_dots=*/true));
+    profile.other_orders.merge(vote.counts(/*has_dots=*/false));
+  }
+
+  profile.dates.fill(profile_dates(values, votes, kBySeparator));
+  for (const DateOrder order : {kMonthFirst, kDayFirst, kYearFirst}) {
     if (order != kMonthFirst || declared_order == order) {
-      profile.dates[static_cast<std::size_t>(order)] = profile_dates(values, order);
+      profile.dates[static_cast<std::size_t>(order)] = profile_dates(values, votes, order);
     }
   }
   if (profile.date(kBySeparator).valid + profile.date(kDayFirst).valid == 0) return;
@@ -412,6 +436,8 @@ void ColumnProfile::merge(const ColumnProfile& other) {
 
   merge_numbers(other.numbers, numbers);
   for (std::size_t i = 0; i < dates.size(); ++i) merge_dates(other.dates[i], dates[i]);
+  dotted_orders.merge(other.dotted_orders);
+  other_orders.merge(other.other_orders);
   do_orders_differ |= other.do_orders_differ;
   rows_hinting_day_first += other.rows_hinting_day_first;
 
@@ -460,6 +486,9 @@ void code(Codec& codec, ColumnProfile& profile) {
   code(codec, profile.distinct);
   code_numbers(codec, profile.numbers);
   for (DateProfile& dates : profile.dates) code_dates(codec, dates);
+  for (DateOrderCounts* const orders : {&profile.dotted_orders, &profile.other_orders}) {
+    codec.counter(orders->day_first, orders->month_first);
+  }
   codec.flags(profile.do_orders_differ);
   code(codec, profile.words.distinct_terms);
 }

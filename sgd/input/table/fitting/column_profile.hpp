@@ -10,6 +10,7 @@
 #include "sgd/input/table/fitting/distinct_values.hpp"
 #include "sgd/input/table/fitting/nested_values.hpp"
 #include "sgd/input/table/stats/table_stats.hpp"
+#include "sgd/input/table/values/date_order.hpp"
 #include "sgd/input/table/values/parse_values.hpp"
 #include "sgd/input/table/values/record_batch.hpp"
 
@@ -20,6 +21,8 @@ struct SampledValue {
   std::string_view text{};
   char decimal_separator = '.';  ///< The decimal separator of the value's file.
   std::uint64_t line = 0;        ///< The line number, or 0 if it is unknown.
+  /// Identifies the value's chunk. The dates of one chunk have one order of day and month.
+  const void* chunk = nullptr;
 };
 
 /// An example value to show in a message. It is never sent to other nodes.
@@ -107,8 +110,11 @@ struct ColumnProfile {
   MissingSpellings missing{};
   DistinctValues distinct{};
   NumberProfile numbers{};
-  /// The date statistics for each DateOrder. kMonthFirst is only tried on request.
+  /// The date statistics for each DateOrder. The dates of a chunk that shows its own order of day
+  /// and month are read in that order. kMonthFirst is a copy of kBySeparator, except on request.
   std::array<DateProfile, 4> dates{};
+  DateOrderCounts dotted_orders{};  ///< The orders of the dates such as 21.8.2026.
+  DateOrderCounts other_orders{};   ///< The orders of the dates such as 8/21/2026.
   /// True if at least one date has a different meaning when it is read day-first.
   bool do_orders_differ = false;
   /// The total number of rows in parts whose dates are probably day-first, because the dates are

@@ -71,27 +71,42 @@ bool is_year_first(const DateProfile& year_first, const DateProfile& year_last) 
   return measure_extent(year_last) > std::max(kSuspectExtentDays, measure_extent(year_first));
 }
 
-/// Returns true if dates such as 3/4/2026 more likely start with the day than with the month.
-bool is_day_before_month(const ColumnProfile& profile) {
-  const DateProfile& month_first = profile.date(DateOrder::kBySeparator);
-  const DateProfile& day_first = profile.date(DateOrder::kDayFirst);
-  if (day_first.valid != month_first.valid) return day_first.valid > month_first.valid;
+/// Returns the order of dates such as 3/4/2026, or nullopt if nothing in `profile` suggests one.
+std::optional<DateOrder> infer_day_and_month(const ColumnProfile& profile) {
+  using enum DateOrder;
+  if (profile.dotted_orders.find_majority() == kMonthFirst) return kMonthFirst;
+  if (const auto shown = profile.other_orders.find_majority()) {
+    return shown == kDayFirst ? kDayFirst : kBySeparator;
+  }
 
   // A field that is always 1 is the day. Otherwise dots, or a decimal comma, select day/month.
-  if (is_monthly(day_first) != is_monthly(month_first)) return is_monthly(day_first);
-  return 2 * profile.rows_hinting_day_first > profile.filled_rows;
+  const bool is_day_constant = is_monthly(profile.date(kDayFirst));
+  if (is_day_constant != is_monthly(profile.date(kBySeparator))) {
+    return is_day_constant ? kDayFirst : kBySeparator;
+  }
+  if (2 * profile.rows_hinting_day_first > profile.filled_rows) return kDayFirst;
+  return std::nullopt;
+}
+
+/// Returns true if each order has too many dates for them to be typos, as when the files come from
+/// several countries.
+bool has_both_orders(const DateOrderCounts& counts) {
+  const auto [fewer, more] = std::minmax(counts.day_first, counts.month_first);
+  return fewer > more / 10;
 }
 
 /// Returns a date column with the order that fits `profile` best.
 DateColumn choose_date_order(const ColumnProfile& profile) {
   using enum DateOrder;
-  const DateOrder year_last = is_day_before_month(profile) ? kDayFirst : kBySeparator;
+  const std::optional<DateOrder> inferred = infer_day_and_month(profile);
+  const DateOrder year_last = inferred.value_or(kBySeparator);
   if (is_year_first(profile.date(kYearFirst), profile.date(year_last))) {
-    return {.order = kYearFirst};
+    return {.order = kYearFirst, .is_order_unknown = true};
   }
 
-  const bool is_tie = profile.date(kDayFirst).valid == profile.date(kBySeparator).valid;
-  return {.order = year_last, .is_order_guessed = is_tie && profile.do_orders_differ};
+  return {.order = year_last,
+          .is_order_guessed = !profile.other_orders.find_majority() && profile.do_orders_differ,
+          .is_order_unknown = !inferred || has_both_orders(profile.other_orders)};
 }
 
 /// Returns true if the last word of `name` is "id", as in user_id, userId or "User ID".
@@ -437,6 +452,7 @@ class ColumnFitter {
   /// `declared`.
   [[nodiscard]] FittedColumn fit_dates(const DeclaredColumn& declared) const {
     DateColumn column = declared.date_order ? DateColumn{.order = *declared.date_order} : order_;
+    column.is_order_unknown |= column.order == DateOrder::kYearFirst;
     const DateProfile& dates = profile_.date(column.order);
     column.first_year = declared.first_year.value_or(infer_first_year(dates));
     // The column holds times of day, such as 14:30, if fewer than half of its values have a date.
@@ -467,7 +483,7 @@ class ColumnFitter {
   [[nodiscard]] std::string describe_date_guess(const DateColumn& column,
                                                 const DateProfile& dates) const {
     const bool has_short_year = !dates.first_short_year.text.empty();
-    if (!has_short_year && !column.is_order_guessed) return {};
+    if (!has_short_year && (!column.is_order_guessed || column.is_order_unknown)) return {};
 
     const std::string& example =
         (has_short_year ? dates.first_short_year : profile_.first_ambiguous_date).text;

@@ -187,6 +187,7 @@ Result<void> RecipeFitter::decide_columns() {
              .has_splines = options_.has_splines && options_.format == InputFormat::kTable,
              .has_char_ngrams = options_.has_char_ngrams,
              .has_auto_features = options_.has_auto_features,
+             .folds_spellings = !is_shard_,  // See make_column().
              .delimiter = profile_.delimiter,
              .decimal_separator = profile_.decimal_separator,
              .has_header = profile_.has_header,
@@ -217,9 +218,22 @@ Result<void> RecipeFitter::decide_columns() {
     const std::string& name = profile_.names[i];
     auto fitted = fit_column(name, profile_.columns[i], options_.find_declaration(name));
     if (!fitted) return file_error(name_, fitted.error());
-    recipe_.columns.push_back(decisions_.emplace_back(std::move(*fitted)).column);
+    decisions_.push_back(std::move(*fitted));
+    recipe_.columns.push_back(make_column(i));
   }
   return find_crosses();
+}
+
+/// Returns the recipe's column for decisions_[index].
+///
+/// Stored checkpoints identify a shard by the hash of its own recipe, and by the rows that this
+/// recipe gives. So a shard's own recipe does not fold spellings, has no sparse columns, and never
+/// calls a date order unknown, which other shards may still show. The common recipe does all that.
+Column RecipeFitter::make_column(std::size_t index) const {
+  Column column = decisions_[index].column;
+  auto* const dates = std::get_if<DateColumn>(&column.reading);
+  if (is_shard_ && dates != nullptr) dates->is_order_unknown = false;
+  return column;
 }
 
 /// Reconsiders each column in which stats_ has unexpected values. Returns true if the kind or the
@@ -271,7 +285,7 @@ Result<bool> RecipeFitter::revise_column(std::size_t index) {
   std::ranges::copy(examples, std::back_inserter(misfit_values_[column.name]));
   profile_.columns[index] = std::move(profile);
   decisions_[index] = std::move(*fitted);
-  recipe_.columns[index] = decisions_[index].column;
+  recipe_.columns[index] = make_column(index);
   return true;
 }
 
@@ -396,7 +410,8 @@ void RecipeFitter::add_misfit_categories(const Recipe& recipe, SampleSummary& su
     for (const std::string& text : found->second) {
       more.categories.push_back({std::string(to_key(text, recipe.decimal_separator)), 1.0});
     }
-    summary.columns[i] = ColumnSample::merge({{&summary.columns[i], &more}});
+    summary.columns[i] =
+        ColumnSample::merge({{&summary.columns[i], &more}}, recipe.folds_spellings);
   }
 }
 
@@ -410,6 +425,7 @@ void RecipeFitter::fit_parameters(const SampleSummary& summary) {
   for (Cross& cross : recipe_.crosses) {
     for (Factor& factor : cross.factors) factor.fit(summary.columns[factor.column]);
   }
+  if (!is_shard_) choose_sparse_columns(summary, recipe_.columns);
   if (options_.has_auto_features) column_summaries_ = summary.columns;
 }
 

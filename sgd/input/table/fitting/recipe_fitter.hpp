@@ -89,6 +89,7 @@ class RecipeFitter {
  private:
   [[nodiscard]] std::size_t find_column(const std::string& name) const;
   [[nodiscard]] Result<void> decide_columns();
+  [[nodiscard]] Column make_column(std::size_t index) const;
   [[nodiscard]] Result<bool> revise_columns();
   [[nodiscard]] Result<bool> revise_column(std::size_t index);
   [[nodiscard]] Result<void> find_crosses();

@@ -22,6 +22,7 @@
 #include "sgd/input/table/features/table_notes.hpp"
 #include "sgd/input/table/fitting/recipe_fitter.hpp"
 #include "sgd/rows/dataset/labels.hpp"
+#include "sgd/rows/dataset/spelling.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -47,6 +48,24 @@ std::vector<float> list_label_values(std::span<const std::string> names, char de
     }
   }
   return values;
+}
+
+/// Returns the first spelling of each class among `names`, which are keys of `labels`.
+std::vector<std::string> keep_first_spellings(std::vector<std::string> names,
+                                              const LabelOccurrences& labels) {
+  std::string buffer;
+  const auto is_folded = [&](const std::string& name) { return fold_value(name, buffer) == name; };
+  if (std::ranges::all_of(names, is_folded)) return names;
+
+  std::ranges::stable_sort(names, {},
+                           [&](const std::string& name) { return labels.at(name).rank; });
+  std::set<std::string> classes;
+  std::vector<std::string> first_spellings;
+  for (std::string& name : names) {
+    const bool is_new = classes.emplace(fold_value(to_key(name), buffer)).second;
+    if (is_new) first_spellings.push_back(std::move(name));
+  }
+  return first_spellings;
 }
 
 }  // namespace
@@ -97,19 +116,19 @@ std::vector<std::string> RecipeFitter::list_missing_labels() const {
   return {spellings.begin(), spellings.end()};
 }
 
-/// Returns the sorted labels in stats_, excluding those in `missing`. Fails if --labels is given
+/// Returns the sorted classes in stats_, excluding those in `missing`. Fails if --labels is given
 /// and does not include all of them.
 Result<std::vector<std::string>> RecipeFitter::list_class_labels(
     const std::vector<std::string>& missing) const {
   const std::vector<std::string>& allowed = options_.classes;
-  const std::set<std::string_view, KeyLess> allowed_keys(allowed.begin(), allowed.end());
+  const ClassIndex allowed_index(allowed);
   std::vector<std::string> names;
   for (const auto& [label, occurrences] : stats_.labels) {
     if (std::ranges::binary_search(missing, label)) continue;
 
     // Other shards may yet show that a label such as "NA" means a missing value.
     const bool is_allowed =
-        allowed.empty() || allowed_keys.contains(label) || (is_shard_ && is_missing(label));
+        allowed.empty() || allowed_index.find(label) || (is_shard_ && is_missing(label));
     if (!is_allowed) {
       const std::string reason = fmt::format("found the label {}; expected one of --labels: {}",
                                              quote_value(label), format_name_list(allowed));
@@ -118,6 +137,7 @@ Result<std::vector<std::string>> RecipeFitter::list_class_labels(
     names.push_back(label);
   }
 
+  if (recipe_.folds_spellings) names = keep_first_spellings(std::move(names), stats_.labels);
   std::ranges::sort(names);
   return names;
 }

@@ -14,13 +14,14 @@ class DocumentCounter {
  public:
   explicit DocumentCounter(unsigned hash_bits) : hash_bits_(hash_bits) {}
 
-  /// Adds the text in `row` of `values`. Returns the number of its distinct buckets.
-  std::uint32_t add(const ColumnValues& values, std::size_t row) {
+  /// Adds the text with this `index` in `values`. Returns the number of its distinct buckets.
+  std::uint32_t add(const ColumnValues& values, std::size_t index) {
     if (buckets_.empty()) buckets_.resize(std::size_t{1} << hash_bits_);
     ++text_;
 
     std::uint32_t distinct = 0;
-    for (std::size_t i = row == 0 ? 0 : values.term_ends[row - 1]; i < values.term_ends[row]; ++i) {
+    const std::size_t first = index == 0 ? 0 : values.term_ends[index - 1];
+    for (std::size_t i = first; i < values.term_ends[index]; ++i) {
       Bucket& bucket = buckets_[values.terms[i]];
       const std::uint32_t is_new = bucket.last_text != text_ ? 1 : 0;
       bucket = {bucket.texts + is_new, text_};
@@ -106,26 +107,29 @@ class SampleSummarizer {
       : summary_{.is_complete = is_complete},
         counter_(recipe.hash_bits),
         terms_(recipe.columns.size()),
+        folds_spellings_(recipe.folds_spellings),
         has_holdout_(holdout.has_value()),
         held_out_(holdout.value_or(0.0)) {}
 
   /// Adds the next `chunk`, in input order.
   void add(ConvertedChunk&& chunk) {
     std::vector<ColumnValues>& values = chunks_.emplace_back(std::move(chunk.values));
-    std::vector<std::size_t> text_columns;
-    for (std::size_t i = 0; i < values.size(); ++i) {
-      if (!values[i].term_ends.empty()) text_columns.push_back(i);
-    }
 
     // Count the terms of the rows that are not held out. After a gap in the sample, the true row
     // numbers are unknown, so the skipped rows may differ from the real test rows.
+    std::vector<bool> is_counted(chunk.stats.rows);
     for (std::size_t row = 0; row < chunk.stats.rows; ++row) {
-      if (has_holdout_ && held_out_.select_next(chunk.rows.row_group(row))) continue;
-      ++summary_.documents;
-      for (const std::size_t i : text_columns) terms_[i] += counter_.add(values[i], row);
+      is_counted[row] = !has_holdout_ || !held_out_.select_next(chunk.rows.row_group(row));
+      summary_.documents += is_counted[row] ? 1U : 0U;
+    }
+    for (std::size_t i = 0; i < values.size(); ++i) {
+      const std::vector<std::uint32_t>& rows = values[i].text_rows;
+      for (std::size_t text = 0; text < rows.size(); ++text) {
+        if (is_counted[rows[text]]) terms_[i] += counter_.add(values[i], text);
+      }
+      if (!rows.empty()) values[i] = {};  // Frees the counted terms.
     }
 
-    for (const std::size_t i : text_columns) values[i] = {};  // Frees the counted terms.
     summary_.stats.merge(std::move(chunk.stats));
 
     // finish() merges the chunks in parallel, but keeping them apart takes memory for each column
@@ -145,7 +149,7 @@ class SampleSummarizer {
     parallel_for(columns, threads, [&](std::size_t i) {
       std::vector<const ColumnValues*> parts;
       for (const std::vector<ColumnValues>& chunk : chunks_) parts.push_back(&chunk[i]);
-      summary_.columns[i] = ColumnSample::from_values(parts, number_uses[i]);
+      summary_.columns[i] = ColumnSample::from_values(parts, number_uses[i], folds_spellings_);
       summary_.columns[i].terms = terms_[i];
     });
     return std::move(summary_);
@@ -163,6 +167,7 @@ class SampleSummarizer {
   SampleSummary summary_;
   DocumentCounter counter_;
   std::vector<double> terms_;  ///< ColumnSample::terms of each column.
+  bool folds_spellings_;
   bool has_holdout_;
   HoldoutSelector held_out_;
   std::vector<std::vector<ColumnValues>> chunks_;  ///< (chunks, columns)
@@ -195,6 +200,21 @@ Result<SampleSummary> summarize_sample(const TableSample& sample, const Recipe& 
   return std::move(summarizer).finish(options.number_uses, threads);
 }
 
+void choose_sparse_columns(const SampleSummary& summary, std::span<Column> columns) {
+  // Fewer indicators add little to a row, and are easier to understand if they are not lowered.
+  constexpr std::size_t kMinSparseColumns = 16;
+  std::vector<std::size_t> chosen;
+  for (std::size_t i = 0; i < columns.size(); ++i) {
+    columns[i].set_sparse(false);
+    if (columns[i].is_mostly_empty(summary.columns[i], summary.stats.column(i))) {
+      chosen.push_back(i);
+    }
+  }
+
+  if (chosen.size() < kMinSparseColumns) return;
+  for (const std::size_t i : chosen) columns[i].set_sparse(true);
+}
+
 std::expected<SampleSummary, std::string> merge_samples(
     std::span<const SampleSummary* const> parts) {
   const std::size_t width = parts.front()->columns.size();
@@ -210,7 +230,7 @@ std::expected<SampleSummary, std::string> merge_samples(
   for (std::size_t i = 0; i < width; ++i) {
     std::vector<const ColumnSample*> columns;
     for (const SampleSummary* part : parts) columns.push_back(&part->columns[i]);
-    all.columns.push_back(ColumnSample::merge(columns));
+    all.columns.push_back(ColumnSample::merge(columns, /*folds_spellings=*/true));
   }
   return all;
 }

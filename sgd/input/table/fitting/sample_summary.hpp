@@ -32,6 +32,10 @@ struct SampleSummary {
                                                      const std::optional<Holdout>& holdout,
                                                      unsigned threads);
 
+/// Makes those of the fitted `columns` sparse that are empty in most rows of `summary`, if there
+/// are many of them; see Column::is_sparse().
+void choose_sparse_columns(const SampleSummary& summary, std::span<Column> columns);
+
 /// Merges the summaries in `parts`. Returns an error message if they have different columns.
 /// REQUIRES: `parts` is not empty.
 [[nodiscard]] std::expected<SampleSummary, std::string> merge_samples(

@@ -61,7 +61,7 @@ class ChunkSample {
     columns.resize(names.size());
 
     std::uint64_t first_record = lines_before;
-    RecordBatch batch;
+    RecordBatch batch{.columns = std::vector(fields.size(), ValueArray{.may_be_compact = true})};
     while (reader->read(fields, batch)) {
       const std::vector<std::size_t> picked = pick_rows(batch, first_record, rate);
       first_record += batch.row_count();
@@ -130,11 +130,18 @@ class ChunkSample {
       const bool is_string = array.type == ValueArray::Type::kStrings;
       if (is_string ? array.strings[row].empty() : std::isnan(array.numbers[row])) return;
       if (std::ranges::binary_search(array.list_rows, row)) return;
+      const std::size_t record = array.is_compact ? array.records[row] : row;
       std::string formatted;
       if (!is_string) array.append_text(row, separator, formatted);
       values.push_back({store(is_string ? array.strings[row] : formatted), separator,
-                        chunk.has_true_lines ? batch.lines[row] : 0});
+                        chunk.has_true_lines ? batch.lines[record] : 0, &chunk});
     };
+    if (array.is_compact) {
+      for (std::size_t i = 0; i < array.size(); ++i) {
+        if (std::ranges::binary_search(picked, array.records[i])) add(i);
+      }
+      return;
+    }
 
     // The stored types from kNumber on (numbers, durations, times) settle the kind. So does a
     // stored number such as 2.5, which cannot be an id. The sample must then include its row.
@@ -495,24 +502,30 @@ void code(Codec& codec, TableProfile& profile) {
   codec.bounded(profile.label_position, profile.names.size());
   codec.list(profile.columns, profile.names.size());
 
-  // The map of labels travels as two parallel arrays.
+  // The map of labels travels as parallel arrays.
   std::vector<std::string> labels;
   std::vector<std::uint64_t> counts;
+  std::vector<std::uint64_t> ranks;
   for (const auto& [label, occurrences] : profile.labels) {
     labels.push_back(label);
     counts.push_back(occurrences.count);
+    ranks.push_back(occurrences.rank);
   }
   constexpr std::size_t kMaxCountedLabels = 2 * kMaxOutputs + 1;  // merge_labels() keeps no more.
   codec.strings(labels, kMaxCountedLabels, Codec::kAnySize);
   codec.list(counts, labels.size());
+  codec.list(ranks, labels.size());
   codec.counter(profile.rows);
 
   codec.check([&] {
     return profile.columns.size() == profile.names.size() && counts.size() == labels.size() &&
+           ranks.size() == labels.size() &&
            std::set(profile.names.begin(), profile.names.end()).size() == profile.names.size();
   });
   if (!codec.is_reading() || !codec.ok()) return;
-  for (std::size_t i = 0; i < labels.size(); ++i) profile.labels[labels[i]].count = counts[i];
+  for (std::size_t i = 0; i < labels.size(); ++i) {
+    profile.labels[labels[i]] = {.count = counts[i], .rank = ranks[i]};
+  }
 }
 
 }  // namespace hogwild::sgd

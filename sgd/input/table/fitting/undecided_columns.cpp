@@ -80,10 +80,14 @@ Result<void> fit_newly_used_columns(const std::vector<std::size_t>& newly_used,
   if (!summary) return std::unexpected(summary.error());
 
   for (std::size_t i = 0; i < newly_used.size(); ++i) {
-    Column& column = recipe.columns[newly_used[i]];
+    Column& column = part.columns[i];
     column.fit(summary->columns[i], std::max<std::uint64_t>(1, summary->documents));
     column.fit_scale(summary->stats.numbers[i], options.has_intercept);
     column.record(summary->stats.column(i), /*is_complete=*/false);
+  }
+  choose_sparse_columns(*summary, part.columns);
+  for (std::size_t i = 0; i < newly_used.size(); ++i) {
+    recipe.columns[newly_used[i]] = std::move(part.columns[i]);
   }
   return {};
 }

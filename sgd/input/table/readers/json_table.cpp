@@ -66,21 +66,32 @@ void JsonBatchReader::map_keys_to_fields() {
 }
 
 bool JsonBatchReader::read(std::span<const std::size_t> fields, RecordBatch& batch) {
+  // A compact column has only the rows with its key, and so does not limit the size of a batch.
+  batch.columns.resize(fields.size());
+  const bool has_compact_columns = is_sparse(fields.size());
+  const auto compact_count =
+      has_compact_columns ? std::ranges::count(batch.columns, true, &ValueArray::may_be_compact)
+                          : 0;
+  const std::size_t row_limit =
+      RecordBatch::choose_row_limit(fields.size() - static_cast<std::size_t>(compact_count));
+
   first_ = end_;
-  end_ = std::min(rows_.rows.size(), first_ + RecordBatch::choose_row_limit(fields.size()));
+  end_ = std::min(rows_.rows.size(), first_ + row_limit);
   const std::span<const JsonRow> rows = std::span(rows_.rows).subspan(first_, end_ - first_);
 
   // Note which columns take each field. They start as missing, or with the value in the path.
   columns_of_field_.resize(file_.names.size());
   for (std::vector<ValueArray*>& columns : columns_of_field_) columns.clear();
-  batch.columns.resize(fields.size());
   for (std::size_t i = 0; i < fields.size(); ++i) {
-    ValueArray& column = batch.columns[i];
-    column.assign_missing(rows.size());
-    if (fields[i] == kNoField) continue;
+    const bool may_be_in_path = fields[i] != kNoField && !path_.names.empty();
+    const std::size_t partition =
+        may_be_in_path ? path_.find_field(file_.names[fields[i]]) : kNoField;
 
-    columns_of_field_[fields[i]].push_back(&column);
-    const std::size_t partition = path_.find_field(file_.names[fields[i]]);
+    ValueArray& column = batch.columns[i];
+    const bool is_compact = has_compact_columns && column.may_be_compact && partition == kNoField;
+    column.assign_missing(is_compact ? 0 : rows.size());
+    column.is_compact = is_compact;
+    if (fields[i] != kNoField) columns_of_field_[fields[i]].push_back(&column);
     if (partition != kNoField) {
       column.strings.assign(rows.size(), path_.partition_values[partition]);
     }
@@ -100,8 +111,20 @@ bool JsonBatchReader::read(std::span<const std::size_t> fields, RecordBatch& bat
   return !rows.empty();
 }
 
-/// Makes `value` the value of `column` in `row`.
+/// Returns true if the rows have so few of `column_count` keys that compact columns are faster.
+bool JsonBatchReader::is_sparse(std::size_t column_count) const {
+  constexpr std::size_t kMinColumnsPerField = 8;
+  return kMinColumnsPerField * rows_.fields.size() < column_count * rows_.rows.size();
+}
+
+/// Makes `value` the value of `column` in `row` of the batch.
 void JsonBatchReader::store(const JsonField& value, std::uint32_t row, ValueArray& column) {
+  if (column.is_compact) {
+    if (column.records.empty() || column.records.back() != row) column.records.push_back(row);
+    column.strings.resize(column.records.size());
+    row = static_cast<std::uint32_t>(column.records.size() - 1);
+  }
+
   // The row may have had this key already.
   for (std::vector<std::uint32_t>* nested : {&column.list_rows, &column.object_rows}) {
     if (!nested->empty() && nested->back() == row) nested->pop_back();

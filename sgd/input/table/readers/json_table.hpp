@@ -63,12 +63,15 @@ class JsonBatchReader final : public BatchReader {
 
   [[nodiscard]] const TableFile& file() const override { return file_; }
   [[nodiscard]] bool read(std::span<const std::size_t> fields, RecordBatch& batch) override;
+  /// Makes read() start at the first row again.
+  void rewind() { end_ = 0; }
   [[nodiscard]] Result<void> status() const override { return status_; }
   [[nodiscard]] Occurrences locate(std::size_t row, std::size_t field) const override;
   [[nodiscard]] std::span<const JsonKey> json_keys() const override { return rows_.keys; }
 
  private:
   void map_keys_to_fields();
+  [[nodiscard]] bool is_sparse(std::size_t column_count) const;
   void store(const JsonField& value, std::uint32_t row, ValueArray& column);
 
   JsonRows rows_;

@@ -90,6 +90,9 @@ void archive_classes(Archive& archive, const char* field, std::vector<std::strin
 
 void archive_recipe_fields(Archive& archive, Recipe& recipe) {
   archive.field("format", recipe.format, kInputFormatNames);
+  if (archive.is_reading() || recipe.folds_spellings) {
+    archive.field("folds_spellings", recipe.folds_spellings);
+  }
   archive_classes(archive, "classes", recipe.classes);
   archive_classes(archive, "missing_labels", recipe.missing_labels);
   archive_table(archive, recipe);
@@ -282,6 +285,18 @@ std::vector<const Column*> list_number_columns(const SharedRecipe& recipe) {
     if (column.scale() != nullptr) columns.push_back(&column);
   }
   return columns;
+}
+
+std::vector<std::uint32_t> list_presence_features(const Recipe& recipe) {
+  const FeatureLayout layout(recipe);
+  std::vector<std::uint32_t> features;
+  for (std::size_t i = 0; i < recipe.columns.size(); ++i) {
+    if (!recipe.columns[i].is_sparse()) continue;
+    const ColumnFeatures& first = layout.columns[i];
+    features.push_back(recipe.columns[i].scale() != nullptr ? first.missing : first.listed);
+  }
+  std::ranges::sort(features);
+  return features;
 }
 
 std::vector<std::string> list_class_names(const SharedRecipe& recipe) {

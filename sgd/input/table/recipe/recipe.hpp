@@ -105,6 +105,9 @@ struct Recipe {
   /// True if texts are also split into character n-grams; see CharacterTokenizer.
   bool has_char_ngrams = false;
   bool has_auto_features = false;  ///< True if the cross search was used to extend `crosses`.
+  /// True if words are compared by fold_spelling(), and categories and classes by fold_value().
+  /// Otherwise words are only put into lower case, and only prediction folds the unknown values.
+  bool folds_spellings = false;
   // The syntax of the training data. It is the default for later files whose syntax is ambiguous.
   char delimiter = ',';
   char decimal_separator = '.';
@@ -198,6 +201,9 @@ void widen_ranges(const TableStats& stats, Recipe& recipe);
 /// Returns the columns of `recipe` that have a NumberScale. These columns produce the first
 /// features. The result is empty if `recipe` is null.
 [[nodiscard]] std::vector<const Column*> list_number_columns(const SharedRecipe& recipe);
+/// Returns the ascending features that are −1 if a sparse column has a value; see
+/// Column::is_sparse().
+[[nodiscard]] std::vector<std::uint32_t> list_presence_features(const Recipe& recipe);
 /// Returns the class names, where element i is the name of label i + 1. The result is empty if
 /// `recipe` is null or the labels are numeric.
 [[nodiscard]] std::vector<std::string> list_class_names(const SharedRecipe& recipe);

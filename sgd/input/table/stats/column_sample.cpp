@@ -6,10 +6,12 @@
 #include <boost/unordered/unordered_flat_map.hpp>
 #include <cmath>
 #include <tuple>
+#include <utility>
 
 #include "sgd/base/block_hash.hpp"
 #include "sgd/base/codec.hpp"
 #include "sgd/base/spline.hpp"
+#include "sgd/rows/dataset/spelling.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -150,6 +152,26 @@ void CategoryCounter::add(std::string_view key, double rows) {
   counts_[index].rows += rows;
 }
 
+void CategoryCounter::merge_spellings() {
+  std::string buffer;
+  const auto is_folded = [&](const std::string& key) { return fold_value(key, buffer) == key; };
+  if (std::ranges::all_of(counts_, is_folded, &CategoryCount::key)) return;
+
+  CategoryCounter folded;
+  std::vector<std::string_view> first_spellings;
+  for (const auto& [key, rows] : counts_) {
+    folded.add(fold_value(key, buffer), rows);
+    if (folded.counts_.size() > first_spellings.size()) first_spellings.emplace_back(key);
+  }
+  if (first_spellings.size() == counts_.size()) return;
+
+  CategoryCounter merged;
+  for (std::size_t i = 0; i < first_spellings.size(); ++i) {
+    merged.add(first_spellings[i], folded.counts_[i].rows);
+  }
+  *this = std::move(merged);
+}
+
 // The quantiles become the knots (corners) of a column's piecewise-linear curve. In both the
 // argument and the result, the `weight` of a value is the number of rows that it stands for.
 ValueSketch choose_quantiles(ValueSketch values) {
@@ -187,12 +209,13 @@ ValueSketch choose_quantiles(ValueSketch values) {
   return quantiles;
 }
 
-ColumnSample ColumnSample::from_values(std::span<const ColumnValues* const> chunks,
-                                       NumberUses uses) {
+ColumnSample ColumnSample::from_values(std::span<const ColumnValues* const> chunks, NumberUses uses,
+                                       bool folds_spellings) {
   CategoryCounter categories;
   for (const ColumnValues* chunk : chunks) {
     for (const auto& [key, rows] : chunk->categories.counts()) categories.add(key, rows);
   }
+  if (folds_spellings) categories.merge_spellings();
   ColumnSample sample{.categories = choose_categories(categories)};
   for (const ColumnValues* chunk : chunks) merge_each(chunk->dimensions, sample.dimensions);
 
@@ -203,7 +226,7 @@ ColumnSample ColumnSample::from_values(std::span<const ColumnValues* const> chun
   return sample;
 }
 
-ColumnSample ColumnSample::merge(std::span<const ColumnSample* const> parts) {
+ColumnSample ColumnSample::merge(std::span<const ColumnSample* const> parts, bool folds_spellings) {
   ColumnSample all;
   CategoryCounter categories;
   for (const ColumnSample* part : parts) {
@@ -220,6 +243,7 @@ ColumnSample ColumnSample::merge(std::span<const ColumnSample* const> parts) {
   all.histogram = make_histogram(all.histogram);
   all.frequent_values = choose_frequent_values(all.frequent_values);
   if (all.quantiles.size() > kMaxKnots) all.quantiles = choose_quantiles(std::move(all.quantiles));
+  if (folds_spellings) categories.merge_spellings();
   all.categories = choose_categories(categories);
   return all;
 }

@@ -44,6 +44,8 @@ class CategoryCounter {
  public:
   /// Adds `rows` to the count of the category `key`.
   void add(std::string_view key, double rows = 1.0);
+  /// Merges the categories that have the same fold_value(), under the first of their spellings.
+  void merge_spellings();
   /// Returns the categories in order of first occurrence.
   [[nodiscard]] std::span<const CategoryCount> counts() const { return counts_; }
 
@@ -61,7 +63,8 @@ struct ColumnValues {
   std::vector<double> numbers{};
   CategoryCounter categories{};
   std::vector<std::uint32_t> terms{};      ///< The hash buckets of all texts, with repeats.
-  std::vector<std::uint32_t> term_ends{};  ///< The end offset of each row in `terms`.
+  std::vector<std::uint32_t> term_ends{};  ///< The end offset of each text in `terms`.
+  std::vector<std::uint32_t> text_rows{};  ///< The row of each text within the chunk.
   std::vector<NumberStats> dimensions{};   ///< Statistics for each dimension of an embedding.
 };
 
@@ -80,11 +83,13 @@ struct ColumnSample {
   ValueSketch frequent_values{};  ///< Up to kMaxCategories sorted numbers, with their row counts.
   std::vector<NumberStats> dimensions{};  ///< Statistics for each dimension of an embedding.
 
-  /// Computes the statistics of one column from its `chunks`. The terms are not counted.
+  /// Computes the statistics of one column from its `chunks`. The terms are not counted. If
+  /// `folds_spellings` is true, categories with the same fold_value() get their first spelling.
   [[nodiscard]] static ColumnSample from_values(std::span<const ColumnValues* const> chunks,
-                                                NumberUses uses);
-  /// Merges the statistics in `parts`.
-  [[nodiscard]] static ColumnSample merge(std::span<const ColumnSample* const> parts);
+                                                NumberUses uses, bool folds_spellings);
+  /// Merges the statistics in `parts`. See from_values() for `folds_spellings`.
+  [[nodiscard]] static ColumnSample merge(std::span<const ColumnSample* const> parts,
+                                          bool folds_spellings);
   /// Multiplies all row counts by `factor`. `terms` is not scaled.
   void scale(double factor);
 };

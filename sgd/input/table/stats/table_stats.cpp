@@ -3,11 +3,23 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include <optional>
+
 #include "sgd/base/codec.hpp"
 #include "sgd/base/text_buffer.hpp"
 #include "sgd/input/table/values/parse_values.hpp"
 
 namespace hogwild::sgd {
+namespace {
+
+/// Returns a rank that follows those of all `labels`.
+std::uint64_t find_next_rank(const LabelOccurrences& labels) {
+  std::uint64_t next = 0;
+  for (const auto& [label, occurrences] : labels) next = std::max(next, occurrences.rank + 1);
+  return next;
+}
+
+}  // namespace
 
 void Occurrences::merge(const Occurrences& later) {
   const std::uint64_t total = count + later.count;
@@ -98,6 +110,8 @@ void UnexpectedValues::merge(UnexpectedValues later) {
   clamped_outliers.merge(later.clamped_outliers);
   novel_missing.merge(later.novel_missing);
   other_offset.merge(later.other_offset);
+  has_day_first |= later.has_day_first;
+  has_month_first |= later.has_month_first;
 }
 
 ColumnStats TableStats::column(std::size_t index) const {
@@ -128,10 +142,19 @@ void TableStats::merge(TableStats later) {
 }
 
 void merge_labels(const LabelOccurrences& later, LabelOccurrences& labels) {
+  std::optional<std::uint64_t> first_new_rank;  // Few parts have a new label, and so need this.
   for (const auto& [label, occurrences] : later) {
+    if (const auto known = labels.find(label); known != labels.end()) {
+      known->second.merge(occurrences);
+      continue;
+    }
+
     // A single name among the labels makes all of them classes, so names get extra room.
     const std::size_t limit = parse_formatted_number(label) ? kMaxOutputs : 2 * kMaxOutputs;
-    if (labels.size() <= limit || labels.contains(label)) labels[label].merge(occurrences);
+    if (labels.size() > limit) continue;
+
+    if (!first_new_rank) first_new_rank = find_next_rank(labels);
+    labels.emplace(label, occurrences).first->second.rank += *first_new_rank;
   }
 }
 

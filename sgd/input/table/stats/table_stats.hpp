@@ -36,6 +36,8 @@ struct Occurrences {
   bool has_true_line = false;
   /// True if messages should include the file name, because the input consists of several files.
   bool is_file_named = false;
+  /// Orders the elements of LabelOccurrences by their first occurrence. Otherwise unused.
+  std::uint64_t rank = 0;
 
   /// Adds the occurrences of a later part of the input.
   void merge(const Occurrences& later);
@@ -136,6 +138,9 @@ struct UnexpectedValues {
   /// Local times whose UTC offset differs from the column's fixed offset. Only counted if the
   /// column has no named time zone.
   Occurrences other_offset{};
+  /// True if a file's dates have shown that order of day and month. Only set while fitting.
+  bool has_day_first = false;
+  bool has_month_first = false;
 
   /// Returns the values that are novel or clamped.
   [[nodiscard]] const Occurrences& out_of_reach() const {

@@ -201,12 +201,27 @@ void ValueArray::append_text(std::size_t row, char decimal_separator, std::strin
 void ValueArray::assign_missing(std::size_t rows) {
   type = Type::kStrings;
   writer_type = WriterType::kUntyped;
+  is_compact = false;
+  records.clear();
   strings.assign(rows, {});
   list_rows.clear();
   object_rows.clear();
 }
 
 void ValueArray::keep_rows(std::span<const std::uint32_t> rows) {
+  // A compact array has other rows than its batch.
+  std::vector<std::uint32_t> own_rows;
+  if (is_compact) {
+    for (std::uint32_t i = 0; i < records.size(); ++i) {
+      const auto found = std::ranges::equal_range(rows, records[i]);
+      if (found.empty()) continue;
+      records[own_rows.size()] = static_cast<std::uint32_t>(found.begin() - rows.begin());
+      own_rows.push_back(i);
+    }
+    records.resize(own_rows.size());
+    rows = own_rows;
+  }
+
   if (type == Type::kStrings || has_lists()) gather_rows(rows, strings);
   if (type != Type::kStrings) gather_rows(rows, numbers);
   if (type == Type::kIntegers) gather_rows(rows, integers);

@@ -72,6 +72,12 @@ struct ValueArray {
   /// Set this before reading if the values will be copied to the output. Strings are then not
   /// trimmed.
   bool is_verbatim = false;
+  /// Set this before reading if the reader may leave out the records that have no value.
+  bool may_be_compact = false;
+  /// True if the reader has done so. The type is then kStrings, and the rows of this array are the
+  /// ascending `records` of the batch.
+  bool is_compact = false;
+  std::vector<std::uint32_t> records{};
 
   [[nodiscard]] std::size_t size() const {
     return type == Type::kStrings ? strings.size() : numbers.size();
@@ -90,7 +96,7 @@ struct ValueArray {
   void append_text(std::size_t row, char decimal_separator, std::string& out) const;
   /// Resets this array to `rows` untyped missing values.
   void assign_missing(std::size_t rows);
-  /// Keeps only the given `rows`, which must be sorted.
+  /// Keeps only the given `rows` of the batch, which must be sorted, and renumbers them from 0.
   void keep_rows(std::span<const std::uint32_t> rows);
 };
 

@@ -87,14 +87,13 @@ BOOST_AUTO_TEST_CASE(a_few_long_values_are_categories_but_texts_with_duplicates_
   BOOST_TEST(infer_kind([&](int i) { return phrase(i < 190 ? 0 : i); }) == "text");
 }
 
-BOOST_AUTO_TEST_CASE(ambiguous_dates_are_month_first_with_a_note) {
-  const FittedColumn ambiguous = infer([](int) { return "3/4/2026"; });
-  BOOST_TEST((ambiguous.column == Column{"c", DateColumn{.is_order_guessed = true}}));
-  BOOST_TEST(ambiguous.note ==
-             "column \"c\" has dates such as \"3/4/2026\", read as 2026-03-04; use --columns "
-             "'c=date:ORDER' to set the order (mdy, dmy or ymd)");
+BOOST_AUTO_TEST_CASE(the_date_order_is_known_only_if_a_date_shows_it) {
+  for (const std::string_view text : {"3/4/2026", "2026-04-13", "13 Apr 2026"}) {
+    const FittedColumn unclear = infer([text](int) { return std::string(text); });
+    BOOST_TEST(std::get<DateColumn>(unclear.column.reading).is_order_unknown, text);
+  }
   const FittedColumn clear = infer([](int i) { return i == 199 ? "13/4/2026" : "3/4/2026"; });
-  BOOST_TEST((std::get<DateColumn>(clear.column.reading).order == DateOrder::kDayFirst));
+  BOOST_TEST((clear.column == Column{"c", DateColumn{.order = DateOrder::kDayFirst}}));
   BOOST_TEST(clear.note == "");
 }
 

@@ -146,7 +146,7 @@ BOOST_AUTO_TEST_CASE(dates_become_day_numbers_in_the_inferred_order) {
   BOOST_TEST(
       (name_entries(table, dataset, 1) ==
        NamedRow{{"since", 4.5F / 6.5F}, {"since=Wednesday", 1}, {"since=April", 1}, {"due=", 1}}));
-  BOOST_TEST(load_error(recipe, "due,since\n,4/21/2026\n") ==
+  BOOST_TEST(load_error(recipe, "due,since\n,4/21/2026\n,21/4/2026\n,22/4/2026\n") ==
              "f:2:2: found \"4/21/2026\" in the date column \"since\"; expected a date such as "
              "2026-08-21, or an empty field");
 }
