@@ -67,10 +67,18 @@ void shift_for_unseen_values(const LinearModel& model, WeightShifts& shifts) {
     // A new category scores like the average one. With that average moved from the known
     // categories to the intercept, the weight 0 gives this score.
     if (averages_unseen_categories(column)) {
-      add_mean(layout.first_slot(i), 1.0, shifts.intercept);
+      if (!column.is_sparse()) add_mean(layout.first_slot(i), 1.0, shifts.intercept);
       const std::uint32_t end = first.listed + column.count_features().listed;
       for (std::uint32_t id = first.listed; id < end; ++id) {
-        if (terms.is_known(id)) add_mean(layout.first_slot(i), -1.0, shifts.features[id]);
+        if (!terms.is_known(id)) continue;
+        std::vector<double>& amounts = shifts.features[id];
+        add_mean(layout.first_slot(i), -1.0, amounts);
+
+        // In a sparse column, the lowered indicator takes the place of the intercept. Its own score
+        // is no part of the average.
+        for (std::size_t c = 0; column.is_sparse() && c < amounts.size(); ++c) {
+          amounts[c] -= terms.find_weight(first.listed, c);
+        }
       }
     }
 

@@ -8,7 +8,7 @@ import re
 
 import pytest
 
-from support import hogwild, trained
+from support import hogwild, needs_tool, shell, trained
 from support.model_file import read_model
 
 COLOURS = {"red": 1.0, "green": 0.0, "blue": -2.0}
@@ -165,3 +165,17 @@ def test_updates_and_clusters_learn_sparse_columns(swarm, route):
     rows = make_rows(200, seed=3)
     assert sum(column.get("is_sparse", False) for column in read_model(model)["recipe"]["columns"]) == len(KEYS)
     assert predict(model, write_lines(swarm, "new.jsonl", rows)) == pytest.approx([r["label"] for r in rows], abs=0.5)
+
+
+@needs_tool("liblinear-predict")
+def test_the_liblinear_export_predicts_unseen_categories_alike(swarm, monkeypatch):
+    monkeypatch.chdir(swarm.directory)
+    rows = [row | {"label": int(row["label"] > 5)} for row in make_rows(3000)]
+    hogwild("train", write_lines(swarm, "train.jsonl", rows), "--threads", 1, "--model", "m")
+    hogwild("export", "m", "m.liblinear")
+
+    new = write_lines(
+        swarm, "new.jsonl", [row | {f"colour{i % 40 // 2}": "pink"} if i % 2 else row for i, row in enumerate(rows)]
+    )
+    hogwild("data", "convert", new, "new.svm", "--recipe", "m")
+    assert shell("liblinear-predict -q new.svm m.liblinear /dev/stdout") == hogwild("predict", "m", new).stdout
