@@ -33,12 +33,6 @@ int reopen_stderr_nonblocking() {
   return reopened >= 0 ? reopened : STDERR_FILENO;
 }
 
-/// Returns the number of UTF-8 characters in `text`: all bytes but continuation bytes (10xxxxxx).
-std::size_t count_columns(std::string_view text) {
-  return static_cast<std::size_t>(
-      std::ranges::count_if(text, [](char c) { return (c & 0xc0) != 0x80; }));
-}
-
 /// Appends `line` to `wrapped`, broken between words to fit into `columns`. Continuation lines
 /// begin with `indent` spaces. Adds no final newline.
 void append_wrapped_line(std::string_view line, std::size_t columns, std::size_t indent,
@@ -53,7 +47,7 @@ void append_wrapped_line(std::string_view line, std::size_t columns, std::size_t
     line.remove_prefix(gap + word.size());
 
     // Break the line if the word does not fit, unless a new line would have no more room.
-    const std::size_t width = count_columns(word);
+    const std::size_t width = http::count_columns(word);
     if (column > indent && column + gap + width > columns) {
       wrapped.append("\n").append(indent, ' ').append(word);
       column = indent + width;

@@ -2,45 +2,51 @@
 
 #include <absl/strings/ascii.h>
 #include <absl/strings/match.h>
-
-#include <boost/locale/utf.hpp>
+#include <utf8proc.h>
 
 namespace hogwild::http {
 namespace {
 
-/// Returns true for the ASCII controls, DEL, and the C1 controls U+0080 to U+009F.
-constexpr bool is_control_code_point(boost::locale::utf::code_point code_point) {
-  return code_point < 0x20 || (code_point >= 0x7f && code_point < 0xa0);
+/// One character of a text, or one byte that is not UTF-8.
+struct DecodedCharacter {
+  std::string_view bytes;
+  utf8proc_int32_t code = -1;  ///< The code point, or −1 for an invalid byte.
+
+  /// Returns the number of columns that the character takes on a terminal.
+  [[nodiscard]] std::size_t width() const {
+    return code < 0 ? 1 : static_cast<std::size_t>(utf8proc_charwidth(code));
+  }
+};
+
+/// Removes the first character from `text`, which must not be empty, and returns it.
+DecodedCharacter take_character(std::string_view& text) {
+  DecodedCharacter character;
+  const utf8proc_ssize_t length =
+      utf8proc_iterate(reinterpret_cast<const utf8proc_uint8_t*>(text.data()),
+                       static_cast<utf8proc_ssize_t>(text.size()), &character.code);
+  character.bytes = text.substr(0, length > 0 ? static_cast<std::size_t>(length) : 1);
+  text.remove_prefix(character.bytes.size());
+  return character;
 }
 
 /// Replaces each byte of invalid UTF-8 by U+FFFD. With `replace_controls`, also replaces control
 /// characters by "?", except for the characters in `kept`.
 std::string sanitize(std::string_view text, bool replace_controls, std::string_view kept = {}) {
-  namespace utf = boost::locale::utf;
   std::string out;
   out.reserve(text.size());
 
-  for (auto next = text.begin(); next != text.end();) {
-    const auto first = next;
-    // decode() advances `next` past the bytes that it reads.
-    const utf::code_point code_point = utf::utf_traits<char>::decode(next, text.end());
-    if (code_point == utf::illegal || code_point == utf::incomplete) {
-      out += "\xef\xbf\xbd";  // U+FFFD, the replacement character.
-      next = first + 1;
-    } else if (replace_controls && !kept.contains(*first) && is_control_code_point(code_point)) {
+  while (!text.empty()) {
+    const auto [bytes, code] = take_character(text);
+    if (code < 0) {
+      out += "\ufffd";
+    } else if (replace_controls && utf8proc_category(code) == UTF8PROC_CATEGORY_CC &&
+               !kept.contains(bytes)) {
       out += '?';
     } else {
-      out.append(first, next);
+      out += bytes;
     }
   }
   return out;
-}
-
-/// Returns true unless `byte` is a UTF-8 continuation byte.
-bool is_character_start(char byte) { return (static_cast<unsigned char>(byte) & 0xc0) != 0x80; }
-
-std::size_t count_characters(std::string_view text) {
-  return static_cast<std::size_t>(std::ranges::count_if(text, is_character_start));
 }
 
 /// Returns true if a table cell looks like a number or is "-". Versions and IP addresses do not
@@ -76,14 +82,21 @@ std::string to_printable_lines(std::string_view text) {
   return sanitize(text, /*replace_controls=*/true, /*kept=*/"\n\t");
 }
 
+std::size_t count_columns(std::string_view text) {
+  std::size_t columns = 0;
+  while (!text.empty()) columns += take_character(text).width();
+  return columns;
+}
+
 std::string clip_to_screen(std::string_view text, std::size_t width, std::size_t height) {
   std::string out;
   for (std::size_t rows = 0; rows < height && !text.empty(); ++rows) {
     std::size_t columns = 0;
-    for (const char c : take_until(text, '\n')) {
-      if (is_character_start(c)) ++columns;
+    for (std::string_view line = take_until(text, '\n'); !line.empty();) {
+      const DecodedCharacter character = take_character(line);
+      columns += character.width();
       if (columns > width) break;
-      out += c;
+      out += character.bytes;
     }
     out += '\n';
   }
@@ -116,7 +129,7 @@ std::string format_table(const TableRow& header, std::vector<TableRow> rows) {
     columns.resize(std::max(columns.size(), row.size()));
     for (std::size_t i = 0; i < row.size(); ++i) {
       row[i] = row[i].empty() ? "-" : to_printable(row[i]);
-      columns[i].width = std::max(columns[i].width, count_characters(row[i]));
+      columns[i].width = std::max(columns[i].width, count_columns(row[i]));
       columns[i].is_numeric &= is_header || is_number(row[i]);
     }
   }
@@ -126,7 +139,7 @@ std::string format_table(const TableRow& header, std::vector<TableRow> rows) {
   for (const TableRow& row : rows) {
     std::string line;
     for (std::size_t i = 0; i < row.size(); ++i) {
-      const std::string padding(columns[i].width - count_characters(row[i]), ' ');
+      const std::string padding(columns[i].width - count_columns(row[i]), ' ');
       line += (columns[i].is_numeric ? padding + row[i] : row[i] + padding) + "  ";
     }
     line.erase(line.find_last_not_of(' ') + 1);  // Remove trailing spaces.

@@ -54,8 +54,10 @@ namespace hogwild::http {
 [[nodiscard]] std::string to_printable(std::string_view text);
 /// Returns `text` as to_printable() does, but keeps its newlines and tabs.
 [[nodiscard]] std::string to_printable_lines(std::string_view text);
-/// Returns the first `height` lines of `text`, each cut to `width` UTF-8 characters and ending with
-/// a newline.
+/// Returns the number of columns that `text` takes on a terminal, such as 4 for 東京.
+[[nodiscard]] std::size_t count_columns(std::string_view text);
+/// Returns the first `height` lines of `text`, each cut to `width` columns and ending with a
+/// newline.
 [[nodiscard]] std::string clip_to_screen(std::string_view text, std::size_t width,
                                          std::size_t height);
 

@@ -114,12 +114,14 @@ BOOST_AUTO_TEST_CASE(tables_count_characters_and_right_align_numbers) {
              "a               5\n"
              "b               -\n"
              "node-10  12345678\n");
+  BOOST_TEST(format_table({}, {{"東京", "x"}, {"abc", "y"}}) == "東京  x\nabc   y\n");
   BOOST_TEST(format_table({}, {{"éé", "x"}, {"abc", ""}, {"c"}}) == "éé   x\nabc  -\nc\n");
 }
 
 BOOST_AUTO_TEST_CASE(text_is_clipped_by_characters_not_bytes) {
   BOOST_TEST(clip_to_screen("abcdef\nab\nx\n", 3, 2) == "abc\nab\n");
   BOOST_TEST(clip_to_screen("äöü…\n", 3, 9) == "äöü\n");
+  BOOST_TEST(clip_to_screen("東京\n", 3, 9) == "東\n");
   BOOST_TEST(clip_to_screen("no end", 80, 1) == "no end\n");
   BOOST_TEST(clip_to_screen("a\n\nb", 1, 9) == "a\n\nb\n");
 }
