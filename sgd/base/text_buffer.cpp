@@ -1,14 +1,22 @@
 #include "sgd/base/text_buffer.hpp"
 
 #include <fmt/format.h>
-#include <utf8proc.h>
 
 #include <cstdint>
 #include <cstring>
 #include <new>
 #include <span>
 
+#include "sgd/base/unicode.hpp"
+
 namespace hogwild::sgd {
+
+std::string describe_excess_fields() {
+  return fmt::format(
+      "the row has more fields than the limit of {}; store so many features as svmlight text or as "
+      "a NumPy array",
+      kMaxFieldsPerRow);
+}
 
 TextBuffer TextBuffer::copy_of(std::string_view bytes) {
   TextBuffer text;
@@ -46,31 +54,11 @@ void TextBuffer::append(std::string_view bytes) {
   bytes.copy(data() + size_ - bytes.size(), bytes.size());
 }
 
-std::string quote_value(std::string_view text, bool escape_non_ascii, std::size_t max_length) {
-  std::string quoted = "\"";
-  std::size_t at = 0;
-  while (at < text.size()) {
-    // Decode one character. The codes below ' ' and from 0x7f to 0x9f are control characters.
-    utf8proc_int32_t code = 0;
-    const auto decoded_bytes =
-        utf8proc_iterate(reinterpret_cast<const utf8proc_uint8_t*>(text.data() + at),
-                         static_cast<utf8proc_ssize_t>(text.size() - at), &code);
-    const bool is_printable =
-        decoded_bytes > 0 && code >= ' ' && (code < 0x7f || (code >= 0xa0 && !escape_non_ascii));
-
-    // Copy the whole character, or escape a single byte.
-    const std::size_t length = is_printable ? static_cast<std::size_t>(decoded_bytes) : 1;
-    if (at + length > max_length) break;
-    if (is_printable) {
-      quoted += text.substr(at, length);
-    } else {
-      quoted += fmt::format("\\x{:02x}", static_cast<unsigned char>(text[at]));
-    }
-    at += length;
-  }
-
-  const bool is_truncated = at < text.size();
-  return quoted + (is_truncated ? "…\"" : "\"");
+std::string quote_value(std::string_view text, std::size_t max_length) {
+  const std::string_view shown = truncate_utf8(text, max_length);
+  std::string quoted = fmt::format("{:?}", shown);
+  if (shown.size() < text.size()) quoted.insert(quoted.size() - 1, "…");
+  return quoted;
 }
 
 std::uint64_t count_newlines(std::string_view text) {

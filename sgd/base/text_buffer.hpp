@@ -17,6 +17,12 @@ inline constexpr std::size_t kTextPadding = 64;
 /// The UTF-8 byte order mark, which some programs write at the start of a text file.
 inline constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
 
+/// The maximum number of fields in a record of CSV or JSON. A field takes far more memory than
+/// text.
+inline constexpr std::size_t kMaxFieldsPerRow = 1'000'000;
+/// Returns the reason to give for a record that exceeds kMaxFieldsPerRow.
+[[nodiscard]] std::string describe_excess_fields();
+
 /// A growable, move-only text buffer whose contents are followed by kTextPadding zero bytes.
 ///
 /// It grows with realloc(), which remaps large buffers instead of copying them. Growing throws
@@ -63,10 +69,9 @@ class TextBuffer {
 [[nodiscard]] std::uint64_t count_newlines(std::string_view text);
 
 /// Returns `text` in double quotes, for use in an error message. The text is truncated at a
-/// character boundary to at most `max_length` bytes. Control characters and invalid UTF-8 are
-/// escaped as \xNN. If `escape_non_ascii` is true, all bytes above 127 are escaped too.
-[[nodiscard]] std::string quote_value(std::string_view text, bool escape_non_ascii = false,
-                                      std::size_t max_length = 32);
+/// character boundary to at most `max_length` bytes. Quotes, backslashes, invisible characters and
+/// invalid UTF-8 are escaped as in C++.
+[[nodiscard]] std::string quote_value(std::string_view text, std::size_t max_length = 32);
 
 /// Returns the line and column just past the end of `before`, assuming that `before` starts at the
 /// beginning of line `first_line`.

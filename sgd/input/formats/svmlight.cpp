@@ -340,7 +340,7 @@ class SvmlightParser {
     if (at == end_) return "the end of the file";
     if (*at != '#' && skip_line_end(at) != nullptr) return "the end of the line";
     if (*at == ' ' || *at == '\t') return "a blank";
-    return quote_value({at, std::find_if(at + 1, end_, ends_token)}, /*escape_non_ascii=*/true,
+    return quote_value({at, std::find_if(at + 1, end_, ends_token)},
                        /*max_length=*/24);
   }
 

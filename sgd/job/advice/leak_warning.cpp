@@ -81,8 +81,7 @@ std::string name_sources(std::span<const ColumnShare> columns,
   double sum = 0.0;
   for (const ColumnShare& column : columns | std::views::take(kMaxNames)) {
     // The user needs the whole name for --columns.
-    const std::string name =
-        quote_value(column.name, /*escape_non_ascii=*/false, column.name.size());
+    const std::string name = quote_value(column.name, column.name.size());
     if (sum < kLeadingShare && column.share > kMinShare) names.push_back(name);
     sum += column.share;
   }

@@ -60,8 +60,7 @@ void NumberScale::check_other_type(ColumnInput& input, std::size_t row, const st
   const bool may_mix = has_mixed_types || input.use() == TableUse::kTrainShare || is_constant;
   if (input.use() == TableUse::kFit || (is_lenient && may_mix)) return;
 
-  const std::string text =
-      quote_value(input.format_text(row), /*escape_non_ascii=*/false, /*max_length=*/80);
+  const std::string text = quote_value(input.format_text(row), /*max_length=*/80);
   input.fail(row,
              fmt::format(R"(found {} in the column "{}", which is {}; expected {}, as in training)",
                          text, expected.column, found, expected.type));

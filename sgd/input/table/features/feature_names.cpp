@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "sgd/base/text_buffer.hpp"
+#include "sgd/base/unicode.hpp"
 #include "sgd/rows/training/feature_index.hpp"
 
 namespace hogwild::sgd {
@@ -17,14 +18,6 @@ constexpr std::size_t kMaxNameBytes = 100;
 /// table lookup.
 constexpr std::uint8_t kWinningLead = 3;
 constexpr std::uint8_t kMaxVotes = 7;
-
-/// Truncates `name` at a UTF-8 character boundary.
-std::string_view truncate_name(std::string_view name) {
-  if (name.size() <= kMaxNameBytes) return name;
-  std::size_t end = kMaxNameBytes;
-  while (end > 0 && (static_cast<unsigned char>(name[end]) & 0xc0U) == 0x80U) --end;
-  return name.substr(0, end);
-}
 
 /// Returns the index of the cross that has the listed cell `feature`.
 std::size_t find_cross(const FeatureLayout& layout, std::uint32_t feature) {
@@ -218,8 +211,8 @@ void FeatureNames::add(const NameVotes& votes) {
     if (is_decided_[bucket].load(std::memory_order_relaxed)) continue;
 
     const std::size_t start = open[i] == 0 ? 0 : votes.votes[open[i] - 1].end;
-    const bool is_over =
-        count_vote(bucket, term, truncate_name({votes.text.data() + start, end - start}));
+    const std::string_view name(votes.text.data() + start, end - start);
+    const bool is_over = count_vote(bucket, term, truncate_utf8(name, kMaxNameBytes));
     if (is_over) is_decided_[bucket].store(true, std::memory_order_relaxed);
   }
 }

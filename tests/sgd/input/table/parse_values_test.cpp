@@ -86,11 +86,11 @@ BOOST_AUTO_TEST_CASE(quoted_values_escape_control_characters) {
 }
 
 BOOST_AUTO_TEST_CASE(quoted_values_are_valid_utf8) {
-  BOOST_TEST(quote_value("a€b", false, 3) == "\"a…\"");
-  BOOST_TEST(quote_value("a€b", false, 4) == "\"a€…\"");
+  BOOST_TEST(quote_value("a€b", 3) == "\"a…\"");
+  BOOST_TEST(quote_value("a€b", 4) == "\"a€…\"");
   BOOST_TEST(quote_value("f\xfcr \xe2\x82") == R"("f\xfcr \xe2\x82")");
   BOOST_TEST(quote_value("\xed\xa0\x80\xc0\x80") == R"("\xed\xa0\x80\xc0\x80")");
-  BOOST_TEST(quote_value("€", /*escape_non_ascii=*/true) == R"("\xe2\x82\xac")");
+  BOOST_TEST(quote_value("€\u200b") == R"("€\u200b")");
 }
 
 constexpr double k21August2024 = 19956;  // `date -ud 2024-08-21 +%s` divided by 86,400
