@@ -114,12 +114,11 @@ class SvmlightSource final : public Source {
 
     // One thread at a time reads a chunk, and assigns its line numbers and sample weights.
     LineReader reader(segment, LineReader::kChunkBytes, options.progress);
-    std::uint64_t lines = 0;
     const auto read_chunk = [&]() -> std::optional<Chunk> {
+      const std::uint64_t lines = reader.newline_count();
       std::optional<TextBuffer> text = reader.next();
       if (!text) return std::nullopt;
       Chunk chunk{.text = std::move(*text), .lines_before = lines, .sample_weights = {}};
-      lines += count_newlines(chunk.text.view());
       if (has_sample_weights) {
         chunk.sample_weights = cursor->take(count_svmlight_rows(chunk.text.view()));
       }

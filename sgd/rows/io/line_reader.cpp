@@ -258,8 +258,13 @@ std::vector<TextSegment> list_text_segments(const std::vector<std::string>& file
   return segments;
 }
 
-LineReader::LineReader(const TextSegment& segment, std::size_t chunk_bytes, ProgressMeter* progress)
-    : input_(segment.file, progress), chunk_bytes_(chunk_bytes), starts_file_(segment.first == 0) {
+LineReader::LineReader(const TextSegment& segment, std::size_t chunk_bytes, ProgressMeter* progress,
+                       std::size_t max_line_bytes)
+    : segment_(segment),
+      input_(segment.file, progress),
+      chunk_bytes_(chunk_bytes),
+      max_line_bytes_(max_line_bytes),
+      starts_file_(segment.first == 0) {
   if (!segment.is_whole) input_.restrict_to_lines(segment.first, segment.first + segment.bytes);
 }
 
@@ -274,10 +279,11 @@ std::optional<TextBuffer> LineReader::next() {
   if (is_first_chunk) {
     // Reject binary formats. The copy drops a byte order mark, and converts CR line endings.
     if (const auto valid = validate_text_prefix(text.view()); !valid) input_.fail(valid.error());
-    text = TextBuffer::copy_of(text.view());
+    if (status()) text = TextBuffer::copy_of(text.view());
   }
 
   if (!status() || text.size() == 0) return std::nullopt;
+  newline_count_ += count_newlines(text.view());
   return text;
 }
 
@@ -297,9 +303,17 @@ TextBuffer LineReader::read_whole_lines() {
   partial_line_.shrink_to_fit();
 
   while (true) {
+    // The text has no LF so far, but it may consist of lines that end in CR. npos + 1 is 0.
+    const std::size_t line_bytes = text.size() - (text.view().rfind('\r') + 1);
+    if (line_bytes > max_line_bytes_) {
+      reject_long_line(text.view());
+      return text;
+    }
+
     // A line longer than a chunk doubles the buffer, so that it is copied only a few times.
     const bool is_chunk_full = text.size() >= chunk_bytes_;
-    fill(text, is_chunk_full ? text.size() : chunk_bytes_ - text.size());
+    const std::size_t wanted = is_chunk_full ? text.size() : chunk_bytes_ - text.size();
+    fill(text, std::min(wanted - 1, max_line_bytes_ - line_bytes) + 1);
     if (at_end_) return text;
 
     const std::size_t last_newline = text.view().rfind('\n');
@@ -309,6 +323,22 @@ TextBuffer LineReader::read_whole_lines() {
       return text;
     }
   }
+}
+
+void LineReader::reject_long_line(std::string_view text) {
+  constexpr std::size_t kInspectedBytes = 4096;
+  const bool is_json_array = starts_like_json_array(text.substr(0, kInspectedBytes));
+  const std::string advice = is_json_array ? describe_foreign_format(text).value_or("")
+                                           : "put each row on its own line, and split long texts";
+
+  const auto carriage_returns = static_cast<std::uint64_t>(std::ranges::count(text, '\r'));
+  const DataError error{.file = segment_.file,
+                        .line = newline_count_ + carriage_returns + 1,
+                        .column = 1,
+                        .reason = fmt::format("the line is longer than the limit of {} MiB; {}",
+                                              max_line_bytes_ >> 20U, advice)};
+  line_status_ = std::unexpected(locate_error(segment_, error));
+  at_end_ = true;
 }
 
 Result<void> LineReader::finish(Result<void> parsed) {
@@ -395,7 +425,8 @@ void LineReader::fail(const std::string& what) {
 
 Result<TextBuffer> read_decompressed(const std::string& path) {
   TextBuffer text;
-  LineReader reader({.file = path, .is_whole = true});
+  LineReader reader({.file = path, .is_whole = true}, LineReader::kChunkBytes, /*progress=*/nullptr,
+                    /*max_line_bytes=*/SIZE_MAX);
   while (const auto chunk = reader.next()) text.append(chunk->view());
   if (!reader.status()) return std::unexpected(reader.status().error());
   return text;
@@ -417,7 +448,9 @@ Result<TextBuffer> read_model_file(const std::string& path) {
 DataError locate_error(const TextSegment& segment, DataError error) {
   if (segment.first == 0 || error.line == 0) return error;
   LineReader before({.file = segment.file, .bytes = segment.first});
-  while (const auto text = before.next()) error.line += count_newlines(text->view());
+  while (before.next()) continue;
+  if (!before.status()) return before.status().error();
+  error.line += before.newline_count();
   return error;
 }
 

@@ -58,11 +58,14 @@ class LineReader {
   /// The target chunk size. A chunk that contains a very long line may be larger, and the last
   /// chunk may be much smaller.
   static constexpr std::size_t kChunkBytes = std::size_t{1} << 20U;
+  /// The maximum length of a line of data. Converting a line takes many times its length in memory.
+  static constexpr std::size_t kMaxLineBytes = std::size_t{64} << 20U;
 
   /// Opens `segment` for reading in chunks of about `chunk_bytes`. The file name "-" means standard
   /// input. If `progress` is not null, it is advanced by the number of bytes read.
   explicit LineReader(const TextSegment& segment, std::size_t chunk_bytes = kChunkBytes,
-                      ProgressMeter* progress = nullptr);
+                      ProgressMeter* progress = nullptr,
+                      std::size_t max_line_bytes = kMaxLineBytes);
 
   /// Returns the next chunk, or nullopt at the end of the input or after an error. Every chunk but
   /// the last ends in a newline.
@@ -71,8 +74,13 @@ class LineReader {
   /// `magic`, reads and returns only its first bytes.
   [[nodiscard]] TextBuffer read_all_if(std::string_view magic);
   /// Returns the first error: the file is unreadable; the compressed data is corrupt, truncated or
-  /// followed by garbage; or the decompressed data is in a binary or unsupported format.
-  [[nodiscard]] const Result<void>& status() const { return input_.status(); }
+  /// followed by garbage; or the decompressed data is in a binary or unsupported format; or a line
+  /// is too long. The number of that line counts from the start of the file.
+  [[nodiscard]] const Result<void>& status() const {
+    return input_.status() ? line_status_ : input_.status();
+  }
+  /// Returns the number of newlines in the chunks so far.
+  [[nodiscard]] std::uint64_t newline_count() const { return newline_count_; }
 
   /// Combines `parsed`, the result of parsing the chunks so far, with status().
   ///
@@ -109,6 +117,8 @@ class LineReader {
  private:
   /// Reads about one chunk, and keeps an incomplete last line in partial_line_ for the next call.
   [[nodiscard]] TextBuffer read_whole_lines();
+  /// Records that the last line of `text`, which is the next chunk, is too long.
+  void reject_long_line(std::string_view text);
   /// Reads `count` bytes and appends them to `text`. Appends fewer if the input ends first.
   void fill(TextBuffer& text, std::size_t count);
   std::size_t decompress_into(std::span<char> buffer);
@@ -117,8 +127,12 @@ class LineReader {
   /// Records an error in the compressed data. `what` is a phrase such as "is truncated".
   void fail(const std::string& what);
 
+  TextSegment segment_;
   InputFile input_;
   std::size_t chunk_bytes_ = kChunkBytes;
+  std::size_t max_line_bytes_ = kMaxLineBytes;
+  std::uint64_t newline_count_ = 0;
+  Result<void> line_status_;
   const Compression* compression_ = nullptr;  ///< The compression format, or null for plain text.
   /// The decompressor for the current member (a gzip member, a stream or a frame). Empty between
   /// members.
@@ -131,7 +145,8 @@ class LineReader {
 };
 
 /// Reads a whole file, or standard input for "-", into memory, and decompresses it if necessary.
-/// Fails if the file is unreadable or its compressed data is corrupt.
+/// Its lines may have any length. Fails if the file is unreadable or its compressed data is
+/// corrupt.
 [[nodiscard]] Result<TextBuffer> read_decompressed(const std::string& path);
 
 /// Reads a model file like read_decompressed(). Of any other file, returns only the first bytes,

@@ -81,6 +81,13 @@ BOOST_AUTO_TEST_CASE(chunks_are_whole_lines_and_concatenate_to_the_text) {
   }
 }
 
+BOOST_AUTO_TEST_CASE(the_limit_applies_to_each_line_and_not_to_a_file_of_carriage_returns) {
+  const std::string longest(LineReader::kMaxLineBytes, 'x');
+  BOOST_TEST(read_text("a\n" + longest + "\nb\n").has_value());
+  BOOST_TEST(read_text("a\r" + longest.substr(1) + "\rb\r").has_value());
+  BOOST_TEST(read_text("a\n" + longest + "x\nb\n").error().reason.contains("limit of 64 MiB"));
+}
+
 BOOST_AUTO_TEST_CASE(only_a_leading_byte_order_mark_is_dropped) {
   const std::string mark = "\xef\xbb\xbf";
   for (const std::size_t chunk_bytes : {1U, 4U, 1000U}) {
