@@ -16,6 +16,7 @@
 #include "sgd/input/formats/svmlight.hpp"
 #include "sgd/input/table/features/key_checks.hpp"
 #include "sgd/input/table/features/table_notes.hpp"
+#include "sgd/input/table/readers/column_names.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -202,6 +203,7 @@ std::expected<JsonInput, std::string> convert_json_records(sgd::JsonRows rows,
       return row_error(row.line - 1, "expected an object with the keys " + format_keys(inputs));
     }
   }
+  sgd::respell_keys(converter.column_names(), rows);
   auto warnings = audit_keys(rows.keys, inputs, recipe);
   if (!warnings) return std::unexpected(std::move(warnings.error()));
 

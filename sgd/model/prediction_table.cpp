@@ -108,7 +108,8 @@ class TableJoiner {
     const bool has_same_columns = kept.names() == first_->names();
     std::vector<std::size_t> columns;
     for (const std::string& name : first_->names()) {
-      columns.push_back(has_same_columns ? columns.size() : kept.file().find_field(name));
+      columns.push_back(has_same_columns ? columns.size()
+                                         : kept.file().match_field(name, first_->file().fields));
     }
 
     std::size_t row = 0;

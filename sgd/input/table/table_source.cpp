@@ -18,6 +18,7 @@
 #include "sgd/input/table/fitting/recipe_fitter.hpp"
 #include "sgd/input/table/fitting/undecided_columns.hpp"
 #include "sgd/input/table/parquet/parquet_table.hpp"
+#include "sgd/input/table/readers/column_names.hpp"
 #include "sgd/input/table/readers/frame_file.hpp"
 #include "sgd/input/table/readers/text_table.hpp"
 #include "sgd/input/table/recipe/input_schema.hpp"
@@ -49,7 +50,8 @@ Result<std::unique_ptr<TableReader>> make_table_reader(TableInput& input,
     return make_parquet_reader(input);
   }
 
-  const TableHints hints{options.fitting.format, options.fitting.csv};
+  const TableHints hints{options.fitting.format, options.fitting.csv, options.recipe.get(),
+                         options.fitting.label_column};
   if (read_file_prefix(input.name, kFrameFileMagic.size()) == kFrameFileMagic) {
     return make_frame_reader(input.name, hints);
   }
@@ -59,8 +61,7 @@ Result<std::unique_ptr<TableReader>> make_table_reader(TableInput& input,
     const auto copied = input.make_seekable(options.storage, options.progress);
     if (!copied) return std::unexpected(copied.error());
   }
-  return make_text_reader(input, {hints.format, hints.csv, options.recipe.get()},
-                          options.is_divided, options.threads);
+  return make_text_reader(input, hints, options.is_divided, options.threads);
 }
 
 /// The Source of a table or of text. It obtains a recipe, and applies it to the chunks of a reader.
@@ -98,7 +99,7 @@ class TableSource final : public Source {
       const bool needs_label_column = options_.fitting.needs_labels &&
                                       file.format == InputFormat::kTable && !file.is_json &&
                                       input_.files.size() == 1;
-      if (needs_label_column && file.find_field(recipe_->label_column) == kNoField) {
+      if (needs_label_column && !has_column(file, recipe_->label_column)) {
         return std::unexpected(no_labels_error(input_.name));
       }
       return {};
@@ -193,6 +194,15 @@ class TableSource final : public Source {
         name, fmt::format(R"({}values in the column "{}")", reason, recipe_->label_column));
   }
 
+  /// Returns true if `file` has the column `name` of the recipe or of --keep, in any spelling.
+  [[nodiscard]] bool has_column(const TableFile& file, const std::string& name) const {
+    return file.match_field(name, converter_->column_names()) != kNoField;
+  }
+  /// Works like the overload above, but for the `keys` that the converter has found.
+  [[nodiscard]] bool has_column(const JsonKeys& keys, const std::string& name) const {
+    return keys.has_column(name) || keys.has_column(converter_->column_names().respell(name));
+  }
+
   /// Creates the reader for the format of the input, and registers its segments.
   Result<void> open_reader() {
     const bool will_sample = !options_.recipe || may_extend_recipe();
@@ -280,6 +290,7 @@ class TableSource final : public Source {
     const auto sample = reader_->sample(options_.fitting);
     if (!sample) return std::unexpected(sample.error());
 
+    options_.fitting = respell_columns(options_.fitting, sample->chunks.front().file->names);
     fitter_.emplace(options_.fitting, input_.name, is_preliminary());
     if (auto fitted = fitter_->fit(*sample, options_.threads); !fitted) return fitted;
     if (auto chosen = choose_auto_features(*sample); !chosen) return chosen;
@@ -307,6 +318,7 @@ class TableSource final : public Source {
 
   /// Uses the given recipe, extended by the ignored columns that the new rows make usable.
   Result<void> extend_recipe() {
+    options_.fitting = respell_columns(options_.fitting, list_column_names(*options_.recipe));
     const auto sample = reader_->sample(options_.fitting);
     if (!sample) return std::unexpected(sample.error());
 
@@ -440,7 +452,7 @@ class TableSource final : public Source {
     const std::lock_guard lock(mutex_);
     for (const auto& names : {list_input_keys(*recipe_), options_.kept_columns}) {
       for (const std::string& name : names) {
-        if (!keys.has_column(name)) files_without_key_[name].insert(origin.file);
+        if (!has_column(keys, name)) files_without_key_[name].insert(origin.file);
       }
     }
     return {};
@@ -454,7 +466,7 @@ class TableSource final : public Source {
     }
 
     for (const std::string& name : options_.kept_columns) {
-      if (keys_.list().empty() || keys_.has_column(name)) continue;
+      if (keys_.list().empty() || has_column(keys_, name)) continue;
       return file_error(
           input_.name,
           fmt::format(
@@ -481,7 +493,7 @@ class TableSource final : public Source {
     }
 
     for (const auto& [name, files] : files_without_key_) {
-      if (!keys_.has_column(name)) continue;  // That was reported above.
+      if (!has_column(keys_, name)) continue;  // That was reported above.
       add_warnings("", {fmt::format("column \"{}\" is absent from {} of {} files (for example, "
                                     "{}); its values are treated as missing in those files",
                                     name, files.size(), input_.files.size(), *files.begin())});
@@ -490,7 +502,7 @@ class TableSource final : public Source {
     if (!options_.keeps_records || !options_.kept_columns.empty()) return;
     std::vector<std::string> uncopied = keys_.list_columns();
     std::erase_if(uncopied,
-                  [&](const std::string& name) { return first_file_->fields.contains(name); });
+                  [&](const std::string& name) { return has_column(*first_file_, name); });
     if (uncopied.empty()) return;
     add_warnings(prefix, {fmt::format("these keys are omitted from the output, because the first "
                                       "rows do not have them: {}; use --keep to choose the columns",

@@ -8,6 +8,7 @@
 #include "sgd/base/ids.hpp"
 #include "sgd/base/mix64.hpp"
 #include "sgd/input/table/recipe/recipe.hpp"
+#include "sgd/input/table/values/name_index.hpp"
 #include "sgd/job/options/setting_values.hpp"
 
 namespace hogwild::sgd {
@@ -99,11 +100,17 @@ const char* find_contradicting_option(const TableOptions& table, const SharedRec
   const auto differs = [](const auto& given, const auto& value) { return given && given != value; };
   const bool names_label_as_last =
       table.label == "last" && recipe->label_position == recipe->columns.size();
-  if (differs(table.label, recipe->label_column) && !names_label_as_last) return "--label";
+  std::vector<std::string> names;
+  for (const Column& column : recipe->columns) names.push_back(column.name);
+  NameIndex columns(names);
+  columns.emplace(recipe->label_column, names.size());
+  const bool is_other_label = table.label && columns.respell(*table.label) != recipe->label_column;
+  if (is_other_label && !names_label_as_last) return "--label";
 
   for (const std::string& cross : table.crosses) {
+    const auto parsed = Cross::parse(cross, names);
     const auto is_same_cross = [&](const Cross& each) {
-      return each.format(recipe->columns) == cross;
+      return parsed && each.format(recipe->columns) == parsed->format(recipe->columns);
     };
     if (std::ranges::none_of(recipe->crosses, is_same_cross)) return "--cross";
   }
@@ -115,8 +122,10 @@ const char* find_contradicting_option(const TableOptions& table, const SharedRec
   if (differs(table.ngrams, recipe->ngrams)) return "--ngrams";
 
   for (const DeclaredColumn& declared : table.columns) {
-    const auto column = std::ranges::find(recipe->columns, declared.name, &Column::name);
-    if (!declared.matches(column != recipe->columns.end() ? *column : Column())) return "--columns";
+    const std::size_t index = columns.find(columns.respell(declared.name));
+    if (!declared.matches(index < names.size() ? recipe->columns[index] : Column())) {
+      return "--columns";
+    }
   }
   return nullptr;
 }

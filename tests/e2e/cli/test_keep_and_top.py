@@ -62,8 +62,8 @@ def test_ids_stay_with_their_rows_across_chunks_and_files(swarm, model):
     assert parse_csv(gzip.decompress(output.read_bytes()).decode())[1:] == expected
 
     output.unlink()
-    swarm.write("new-3.csv", "colour,ID\nblue,1\n")
-    assert 'no column "id", which is listed in --keep; the columns are ID, colour' in hogwild(*command, code=3).stderr
+    swarm.write("new-3.csv", "colour,ids\nblue,1\n")
+    assert 'no column "id", which is listed in --keep; the columns are ids, colour' in hogwild(*command, code=3).stderr
     assert not output.exists()
 
 

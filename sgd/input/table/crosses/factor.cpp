@@ -7,6 +7,7 @@
 
 #include "sgd/base/decimal.hpp"
 #include "sgd/base/spline.hpp"
+#include "sgd/input/table/values/name_index.hpp"
 #include "sgd/rows/io/archive.hpp"
 
 namespace hogwild::sgd {
@@ -99,12 +100,16 @@ std::optional<Factor> Factor::parse(std::string_view text, std::span<const std::
   const auto find = [](const auto& all, std::string_view name) {
     return static_cast<std::size_t>(std::ranges::find(all, name) - all.begin());
   };
-  if (const std::size_t whole = find(names, text); whole < names.size()) return Factor{whole};
+  const NameIndex columns(names);
+  const auto find_column = [&](std::string_view name) {
+    return columns.find(columns.respell(std::string(name)));
+  };
+  if (const std::size_t whole = find_column(text); whole != kNoField) return Factor{whole};
 
   // Without an '@', this looks up the whole text again, and so fails.
   const std::size_t at = text.rfind('@');
-  const std::size_t index = find(names, text.substr(0, at));
-  if (index == names.size()) return std::nullopt;
+  const std::size_t index = find_column(text.substr(0, at));
+  if (index == kNoField) return std::nullopt;
 
   // The suffix is a number of bins, or names a FactorView from kValues on. The two earlier
   // enumerators, "whole" and "bins", are never written as a suffix.

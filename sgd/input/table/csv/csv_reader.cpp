@@ -93,7 +93,7 @@ DelimiterTrial try_delimiter(std::string_view head, CsvDialect dialect) {
   bool has_quotes = false;
   bool is_regular = true;
   for (std::size_t i = 0; i < kComparedRecords && reader.next(); ++i) {
-    const bool is_blank = reader.record().empty();
+    const bool is_blank = reader.is_blank();
     if (trial.width == 0 && !is_blank) trial.width = reader.fields().size();
 
     const bool has_equal_width = reader.fields().size() == trial.width;
@@ -102,6 +102,7 @@ DelimiterTrial try_delimiter(std::string_view head, CsvDialect dialect) {
     is_regular &= is_blank || (has_equal_width && !reader.has_bare_quote());
   }
 
+  if (trial.width == 0 && reader.fields().size() > kMaxFieldsPerRow) trial.width = kMaxFieldsPerRow;
   trial.is_valid = reader.status().has_value();
   trial.explains_quotes = has_quotes && is_regular && trial.is_valid;
   return trial;
@@ -132,7 +133,7 @@ QuotingTrial try_quoting(std::string_view head, CsvDialect dialect, bool is_whol
   };
 
   while (reader.next()) {
-    if (reader.record().empty()) continue;
+    if (reader.is_blank()) continue;
     if (trial.records == 0) width = reader.fields().size();
     ++trial.records;
 
@@ -155,6 +156,12 @@ QuotingTrial try_quoting(std::string_view head, CsvDialect dialect, bool is_whol
   return trial;
 }
 
+/// Returns true if a text reads better with backslashes as escapes than with standard quoting.
+bool needs_backslashes(const QuotingTrial& standard, const QuotingTrial& backslash) {
+  const bool repairs_widths = backslash.has_equal_widths && !standard.has_equal_widths;
+  return backslash.is_valid && (!standard.is_valid || repairs_widths);
+}
+
 }  // namespace
 
 bool CsvReader::next() {
@@ -165,7 +172,7 @@ bool CsvReader::next() {
   has_quoted_field_ = false;
   line_ = next_line_++;
 
-  const std::size_t first = at_;
+  record_start_ = at_;
   while (true) {
     // The fast path stops at a field that needs more care, at the latest at the record's last
     // field.
@@ -180,11 +187,17 @@ bool CsvReader::next() {
       read_unquoted(content, starts_with_quote);
     }
 
+    if (fields_.size() > kMaxFieldsPerRow) {
+      status_ = error_at({}, {.line = line_}, describe_excess_fields());
+      return false;
+    }
+
     const bool is_last_field = at_ == text_.size() || text_[at_] != dialect_.delimiter;
     if (is_last_field) break;
     ++at_;
   }
-  record_ = text_.substr(first, at_ - first);
+  record_ = text_.substr(record_start_, at_ - record_start_);
+  if (dialect_.delimiter == ' ' && fields_.size() != dialect_.width) drop_padding();
 
   // Skip the line ending.
   if (at_ < text_.size()) at_ += text_.substr(at_).starts_with("\r\n") ? 2U : 1U;
@@ -214,7 +227,9 @@ inline void CsvReader::read_plain_fields() {
   std::size_t start = at_;
   if (start < text_.size() && text[start] == '"') return;
 
-  for (std::size_t block = start; block + kBlockBytes <= text_.size(); block += kBlockBytes) {
+  // Each field takes at least a byte, so stopping here lets next() enforce the limit on fields.
+  const std::size_t stop = std::min(text_.size(), start + kMaxFieldsPerRow);
+  for (std::size_t block = start; block + kBlockBytes <= stop; block += kBlockBytes) {
     // Visit the set bits, lowest first. Each marks the end of a field.
     for (std::uint64_t ends = find_field_ends(text + block, delimiter); ends != 0;
          ends &= ends - 1) {
@@ -234,6 +249,19 @@ inline void CsvReader::read_plain_fields() {
     }
   }
   at_ = start;
+}
+
+/// Removes the empty fields between the spaces that align a record. A quoted empty field stays.
+void CsvReader::drop_padding() {
+  std::size_t count = 0;
+  for (std::size_t i = 0; i < fields_.size(); ++i) {
+    if (fields_[i].empty() && !text_.substr(starts_[i]).starts_with('"')) continue;
+    fields_[count] = fields_[i];
+    starts_[count] = starts_[i];
+    ++count;
+  }
+  fields_.resize(std::max<std::size_t>(count, 1));
+  starts_.resize(fields_.size());
 }
 
 inline std::size_t CsvReader::skip_spaces(std::size_t from) const {
@@ -293,7 +321,7 @@ TextPosition CsvReader::position(std::size_t index) const {
 }
 
 TextPosition CsvReader::position_at(std::size_t offset) const {
-  return find_position(text_.substr(starts_.front(), offset - starts_.front()), line_);
+  return find_position(text_.substr(record_start_, offset - record_start_), line_);
 }
 
 bool CsvReader::has_bare_quote() const {
@@ -373,6 +401,9 @@ CsvDialect detect_quoting(std::string_view head, char delimiter, bool is_whole) 
   };
 
   const QuotingTrial standard = trial(Quoting::kStandard);
+  if (head.contains("\\\"") && needs_backslashes(standard, trial(Quoting::kBackslash))) {
+    return {delimiter, Quoting::kBackslash};
+  }
   if (standard.is_valid) {
     // Most files with tabs have no quoting at all, whereas writers of CSV quote where they must.
     if (delimiter == '\t' && standard.quoted_records == 0) {
@@ -382,16 +413,25 @@ CsvDialect detect_quoting(std::string_view head, char delimiter, bool is_whole) 
     return {.delimiter = delimiter,
             .quoting = Quoting::kStandard,
             .is_quoting_uncertain = has_few_quotes,
-            .is_also_valid_unquoted = trial(Quoting::kNone).has_equal_widths};
+            .is_also_valid_unquoted = trial(Quoting::kNone).has_equal_widths,
+            .may_have_backslashes = true};
   }
 
-  if (head.contains("\\\"") && trial(Quoting::kBackslash).is_valid) {
-    return {delimiter, Quoting::kBackslash};
-  }
   if (trial(Quoting::kNone).has_equal_widths) return {delimiter, Quoting::kNone};
 
   // No quoting fits. Reading the records will report what is wrong.
   return {.delimiter = delimiter, .quoting = Quoting::kStandard, .is_quoting_uncertain = true};
+}
+
+CsvDialect detect_late_backslashes(std::string_view text, CsvDialect dialect, bool is_whole) {
+  if (!text.contains("\\\"")) return dialect;
+
+  const CsvDialect escaped{
+      .delimiter = dialect.delimiter, .quoting = Quoting::kBackslash, .width = dialect.width};
+  const QuotingTrial backslash = try_quoting(text, escaped, is_whole);
+  if (needs_backslashes(try_quoting(text, dialect, is_whole), backslash)) return escaped;
+  dialect.may_have_backslashes = backslash.is_valid;
+  return dialect;
 }
 
 std::string escape_formula(std::string_view name) {

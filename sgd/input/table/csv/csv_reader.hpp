@@ -39,6 +39,11 @@ struct CsvDialect {
   bool is_quoting_uncertain = false;
   /// True if `quoting` was guessed, and Quoting::kNone would also yield consistent field counts.
   bool is_also_valid_unquoted = false;
+  /// True if Quoting::kStandard was guessed, and later records may still call for kBackslash.
+  bool may_have_backslashes = false;
+  /// The number of columns, if it is known. It only matters if the delimiter is a space. A run of
+  /// spaces then counts as one, except in a record that has this many fields with its empty ones.
+  std::size_t width = 0;
 };
 
 /// Splits CSV text into records and fields, without copying it.
@@ -53,7 +58,8 @@ class CsvReader {
   CsvReader(std::string_view text, CsvDialect dialect, std::uint64_t first_line = 1)
       : text_(text), dialect_(dialect), next_line_(first_line) {}
 
-  /// Advances to the next record. Returns false at the end or on a syntax error; see status().
+  /// Advances to the next record. Returns false at the end, on a syntax error, and for more than
+  /// kMaxFieldsPerRow fields; see status().
   [[nodiscard]] bool next();
   /// Returns the syntax error that stopped the reader, if any. The error does not include a file
   /// name.
@@ -66,6 +72,10 @@ class CsvReader {
   [[nodiscard]] std::string_view read_untrimmed(std::size_t index);
   /// Returns the raw text of the current record, without its line ending.
   [[nodiscard]] std::string_view record() const { return record_; }
+  /// Returns true if the current record is an empty line, or has only white space and no delimiter.
+  [[nodiscard]] bool is_blank() const {
+    return fields_.size() == 1 && fields_.front().empty() && !record_.contains('"');
+  }
   /// Returns the line on which the current record starts.
   [[nodiscard]] std::uint64_t line() const { return line_; }
   /// Returns the start position of field `index` in the current record, or of the last field if
@@ -80,6 +90,7 @@ class CsvReader {
 
  private:
   void read_plain_fields();
+  void drop_padding();
   [[nodiscard]] std::size_t skip_spaces(std::size_t from) const;
   void read_unquoted(std::size_t start, bool starts_with_quote);
   [[nodiscard]] bool read_quoted(std::size_t opening);
@@ -93,6 +104,7 @@ class CsvReader {
   Result<void> status_;
   // The current record.
   std::string_view record_;
+  std::size_t record_start_ = 0;
   std::uint64_t line_ = 0;
   bool has_quoted_field_ = false;
   std::vector<std::string_view> fields_;
@@ -121,6 +133,12 @@ class CsvReader {
 /// chosen only if it parses the text, and standard quoting either fails or encounters obviously
 /// stray quotes.
 [[nodiscard]] CsvDialect detect_quoting(std::string_view head, char delimiter, bool is_whole);
+
+/// Returns the dialect for `text`, which holds later records of a file, and for all that follow.
+/// Spark writes a quote as \", and the first of these may come anywhere.
+/// REQUIRES: `dialect.may_have_backslashes`.
+[[nodiscard]] CsvDialect detect_late_backslashes(std::string_view text, CsvDialect dialect,
+                                                 bool is_whole);
 
 /// Appends `field` to `out` as CSV. The field is quoted if it contains a quote, a line break,
 /// `delimiter`, or any common delimiter (comma, semicolon, tab or pipe).

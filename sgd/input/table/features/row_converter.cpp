@@ -11,7 +11,9 @@
 #include "sgd/base/decimal.hpp"
 #include "sgd/base/strings.hpp"
 #include "sgd/input/table/features/kept_values.hpp"
+#include "sgd/input/table/features/key_checks.hpp"
 #include "sgd/input/table/json/json_rows.hpp"
+#include "sgd/input/table/readers/column_names.hpp"
 #include "sgd/input/table/readers/json_table.hpp"
 
 namespace hogwild::sgd {
@@ -93,6 +95,9 @@ class RowConverter::Conversion {
  private:
   [[nodiscard]] bool is_text() const { return file_.format == InputFormat::kText; }
   [[nodiscard]] bool is_fitting() const { return options_.use == TableUse::kFit; }
+  [[nodiscard]] std::size_t match_field(const std::string& name) const {
+    return file_.match_field(name, converter_.column_names_);
+  }
 
   /// Looks up the file's field index for the label and for each column that has an encoder. Fails
   /// if a required column is absent. In a line of text, field 0 is the label and field 1 is the
@@ -105,7 +110,7 @@ class RowConverter::Conversion {
         const Column& column = recipe_.columns[i];
         if (column.traits().is_weight != is_weight || !converter_.encoders_[i]) continue;
 
-        const std::size_t field = is_text() ? 1 : file_.find_field(column.name);
+        const std::size_t field = is_text() ? 1 : match_field(column.name);
         if (field != kNoField || (file_.is_json && is_required(column.traits()))) {
           columns_.push_back(i);
           fields_.push_back(field);
@@ -116,7 +121,7 @@ class RowConverter::Conversion {
     }
 
     // The first element was reserved for the label, so columns_[i] has the field fields_[i + 1].
-    fields_[0] = is_text() ? 0 : file_.find_field(recipe_.label_column);
+    fields_[0] = is_text() ? 0 : match_field(recipe_.label_column);
     if (is_fitting() && !recipe_.label_column.empty() && fields_[0] == kNoField && !file_.is_json) {
       return missing_column_error(recipe_.label_column, {});
     }
@@ -135,7 +140,7 @@ class RowConverter::Conversion {
     batch_.columns.resize(fields_.size());
     for (std::size_t i = 0; i < names.size(); ++i) {
       // Only a whole table has columns without a name.
-      const std::size_t field = names[i].empty() && !file_.is_json ? i : file_.find_field(names[i]);
+      const std::size_t field = names[i].empty() && !file_.is_json ? i : match_field(names[i]);
       if (field == kNoField && kept_->is_selection() && !file_.is_json) {
         return missing_column_error(names[i], "which is listed in --keep; the columns are " +
                                                   format_column_names(file_.names, names[i]));
@@ -181,7 +186,7 @@ class RowConverter::Conversion {
 
     // A first line without any known name is probably a row of values.
     const auto is_present = [&](const std::string& each) {
-      return !each.empty() && file_.find_field(each) != kNoField;
+      return !each.empty() && match_field(each) != kNoField;
     };
     const bool has_known_name = is_present(recipe_.label_column) ||
                                 std::ranges::any_of(recipe_.columns, is_present, &Column::name);
@@ -470,10 +475,16 @@ class RowConverter::Conversion {
 RowConverter::RowConverter(const Recipe& recipe, const ConversionOptions& options)
     : recipe_(recipe),
       options_(options),
+      column_names_(list_column_names(recipe)),
       layout_(recipe),
       term_weights_(make_term_weights(recipe, options)),
       is_crossed_(recipe.columns.size(), options.lists_positions),
       classes_(recipe.classes) {
+  if (recipe.format == InputFormat::kText) column_names_.emplace(std::string(kTextKey), 0);
+  for (const std::string& name : options.kept_columns) {
+    if (column_names_.respell(name).empty()) column_names_.emplace(name, kNoField);
+  }
+
   // The crosses come first, because the encoder of a column must know if a cross reads its values.
   // The search for crosses (`lists_positions`) reads all columns in that way. Fitting a recipe on a
   // sample (`is_sample`) only collects statistics, and so encodes no crosses.
@@ -518,7 +529,7 @@ Result<ConvertedChunk> RowConverter::convert(const TableChunk& chunk, const Feat
     };
   }
 
-  const auto reader = make_batch_reader(chunk);
+  const auto reader = make_batch_reader(chunk, column_names_);
   const auto kept = options_.keeps_records
                         ? std::make_shared<KeptValues>(chunk.file, options_.kept_columns)
                         : nullptr;
@@ -545,13 +556,14 @@ Result<ConvertedChunk> RowConverter::convert(JsonBatchReader& reader, bool keeps
 
 void RowConverter::vote_on_dates(const TableChunk& chunk, std::size_t column,
                                  DateOrderVote& vote) const {
-  if (!chunk.file->names.empty()) vote_on_dates(*make_batch_reader(chunk), column, vote);
+  if (chunk.file->names.empty()) return;
+  vote_on_dates(*make_batch_reader(chunk, column_names_), column, vote);
 }
 
 // Malformed records end the vote. Their conversion reports them.
 void RowConverter::vote_on_dates(BatchReader& reader, std::size_t column,
                                  DateOrderVote& vote) const {
-  const std::array fields{reader.file().find_field(recipe_.columns[column].name)};
+  const std::array fields{reader.file().match_field(recipe_.columns[column].name, column_names_)};
   RecordBatch batch;
   while (reader.read(fields, batch)) {
     const ValueArray& values = batch.columns[0];
@@ -561,7 +573,7 @@ void RowConverter::vote_on_dates(BatchReader& reader, std::size_t column,
 }
 
 Result<void> RowConverter::validate_columns(const TableChunk& chunk) const {
-  const auto reader = make_batch_reader(chunk);
+  const auto reader = make_batch_reader(chunk, column_names_);
   return Conversion(*this, *reader, /*names=*/nullptr, /*keeps_terms=*/false).validate_columns();
 }
 

@@ -71,6 +71,8 @@ class RowConverter {
   [[nodiscard]] Result<void> validate_columns(const TableChunk& chunk) const;
 
   [[nodiscard]] const Recipe& recipe() const { return recipe_; }
+  /// Returns the names of the recipe's columns, of its label, and of other kept columns.
+  [[nodiscard]] const NameIndex& column_names() const { return column_names_; }
   /// Returns the names of the columns that the conversion reads, including the label.
   [[nodiscard]] std::set<std::string> list_needed_columns() const;
 
@@ -81,6 +83,7 @@ class RowConverter {
 
   const Recipe& recipe_;
   ConversionOptions options_;
+  NameIndex column_names_;
   FeatureLayout layout_;
   TermWeights term_weights_;
   /// The encoder for each column, or null if the column is not read.

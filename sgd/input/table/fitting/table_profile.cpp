@@ -51,14 +51,16 @@ class ChunkSample {
     }
   };
 
-  /// Samples the columns `names` from `chunk`, and copies their text. The earlier chunks of the
+  /// Samples the columns of `file` from `chunk`, and copies their text. The earlier chunks of the
   /// sample have `lines_before` lines. About `rate` records are picked per line.
-  void read(const TableChunk& chunk, std::span<const std::string> names, std::uint64_t lines_before,
+  void read(const TableChunk& chunk, const TableFile& file, std::uint64_t lines_before,
             double rate) {
-    const auto reader = make_batch_reader(chunk);
+    const auto reader = make_batch_reader(chunk, file.fields);
     std::vector<std::size_t> fields;
-    for (const std::string& name : names) fields.push_back(reader->file().find_field(name));
-    columns.resize(names.size());
+    for (const std::string& name : file.names) {
+      fields.push_back(reader->file().match_field(name, file.fields));
+    }
+    columns.resize(fields.size());
 
     std::uint64_t first_record = lines_before;
     RecordBatch batch{.columns = std::vector(fields.size(), ValueArray{.may_be_compact = true})};
@@ -198,7 +200,7 @@ class SampledTable {
     // Merge each chunk immediately, because in a wide table its columns are far larger than its
     // text.
     const auto read = [&](std::size_t i, std::size_t /*last*/, OrderedTicket& ticket) {
-      chunks_[i].read(sample.chunks[i], file_.names, lines[i], rate);
+      chunks_[i].read(sample.chunks[i], file_, lines[i], rate);
       const std::vector<ChunkSample::Column> parts = std::exchange(chunks_[i].columns, {});
       if (ticket.wait()) {
         for (std::size_t j = 0; j < parts.size(); ++j) columns_[j].merge(parts[j]);
@@ -386,9 +388,10 @@ Result<std::vector<ColumnProfile>> profile_columns(const TableSample& sample,
   const SampledTable table(sample, *sample.chunks.front().file, threads);
   if (const auto read = table.status(); !read) return std::unexpected(read.error());
 
+  const NameIndex wanted(names);
   std::vector<ColumnProfile> profiles(names.size());
   parallel_for(names.size(), threads, [&](std::size_t i) {
-    const std::size_t field = sample.chunks.front().file->find_field(names[i]);
+    const std::size_t field = sample.chunks.front().file->match_field(names[i], wanted);
     if (field != kNoField) profiles[i] = table.profile(field, options.find_declaration(names[i]));
   });
   return profiles;

@@ -14,6 +14,7 @@
 
 #include "sgd/base/strings.hpp"
 #include "sgd/base/text_buffer.hpp"
+#include "sgd/base/unicode.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -75,7 +76,12 @@ class JsonFlattener {
     pending_.append(part.data(), part.size());
     return true;
   }
-  bool on_key(Text rest, std::size_t, Error&) {
+  bool on_key(Text rest, std::size_t, Error& error) {
+    if (out_.rows.back().end - out_.rows.back().begin >= kMaxFieldsPerRow) {
+      error = boost::json::error::object_too_large;
+      return false;
+    }
+
     pending_.append(rest.data(), rest.size());
     if (is_in_list()) {
       out_.texts += boost::json::serialize(Text(pending_)) + ':';
@@ -272,7 +278,6 @@ std::string repair_json(std::string_view json) {
 boost::json::parse_options make_json_options() {
   boost::json::parse_options options;
   options.max_depth = 128;  // The parser is recursive, so this bounds its stack.
-  options.allow_invalid_utf8 = true;
   return options;
 }
 
@@ -291,6 +296,7 @@ std::string unquote_json(std::string_view quoted) {
 struct JsonSyntaxError {
   std::size_t offset;
   std::string reason;
+  bool has_excess_fields;
 };
 
 /// Appends JSON documents to JsonRows.
@@ -310,7 +316,8 @@ class JsonDocumentParser {
     if (!error) return used;
 
     out_.rows.resize(rows_before);
-    return std::unexpected(JsonSyntaxError{used, error.message()});
+    return std::unexpected(
+        JsonSyntaxError{used, error.message(), error == boost::json::error::object_too_large});
   }
 
  private:
@@ -338,19 +345,24 @@ Result<void> parse_json_lines(std::string_view text, const std::string& file,
     if (line.starts_with(kByteOrderMark)) line.remove_prefix(kByteOrderMark.size());
     if (line.find_first_not_of(kJsonWhiteSpace) == std::string_view::npos) continue;
 
+    // The parser reports text that is not UTF-8 as a syntax error.
+    const auto line_error = [&](std::size_t offset, std::string reason) -> Result<void> {
+      if (auto valid = validate_utf8(line, file, number); !valid) return valid;
+      return error_at(file, {number, offset + 1}, std::move(reason));
+    };
     const auto stray_text_error = [&](std::size_t offset) {
-      return error_at(file, {number, offset + 1},
-                      fmt::format("found {}; expected one JSON object on each line",
-                                  quote_value(line.substr(offset))));
+      return line_error(offset, fmt::format("found {}; expected one JSON object on each line",
+                                            quote_value(line.substr(offset))));
     };
     if (!starts_with_brace(line)) return stray_text_error(0);
 
     auto used = parser.parse(line, line);
-    if (!used) used = parser.parse(repair_json(line), line);
+    if (!used && !used.error().has_excess_fields) used = parser.parse(repair_json(line), line);
     if (!used) {
-      const auto& [offset, reason] = used.error();
-      return error_at(
-          file, {number, offset + 1},
+      const auto& [offset, reason, has_excess_fields] = used.error();
+      if (has_excess_fields) return line_error(offset, describe_excess_fields());
+      return line_error(
+          offset,
           fmt::format("the line is not valid JSON: {}; expected one object on each line", reason));
     }
     if (*used < line.size()) {
@@ -364,6 +376,9 @@ Result<void> parse_json_lines(std::string_view text, const std::string& file,
 
 std::expected<JsonRows, std::string> parse_json_request(std::string_view body) {
   if (body.starts_with(kByteOrderMark)) body.remove_prefix(kByteOrderMark.size());
+  if (const auto valid = validate_utf8(body, "body"); !valid) {
+    return std::unexpected(valid.error().message());
+  }
   const std::string repaired = repair_json(body);
   const bool has_objects = starts_with_brace(body);
 
@@ -373,7 +388,8 @@ std::expected<JsonRows, std::string> parse_json_request(std::string_view body) {
   do {
     const auto used = parser.parse(std::string_view(repaired).substr(done), body.substr(done));
     if (!used) {
-      const auto& [offset, reason] = used.error();
+      const auto& [offset, reason, has_excess_fields] = used.error();
+      if (has_excess_fields) return std::unexpected(describe_excess_fields());
       return std::unexpected(
           fmt::format("the body is not valid JSON: {} after {} bytes", reason, done + offset));
     }

@@ -13,7 +13,7 @@
 //
 // Boost.JSON checks the syntax and decodes the strings. Numbers are kept as text, so that they are
 // rounded exactly as in a CSV file, and so that a 64-bit id or a code such as 1.10 keeps all its
-// digits. Web text is often malformed, so invalid UTF-8 is passed through, and a lone surrogate
+// digits. Web text is often cut inside an emoji, so a lone surrogate
 // becomes U+FFFD. Python's NaN is read as null. Infinity is kept as text, and is only invalid where
 // a number is expected.
 

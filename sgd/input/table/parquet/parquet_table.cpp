@@ -9,6 +9,7 @@
 
 #include "sgd/base/decimal.hpp"
 #include "sgd/input/table/parquet/python_process.hpp"
+#include "sgd/input/table/readers/column_names.hpp"
 #include "sgd/input/table/values/arrow_batch.hpp"
 
 namespace hogwild::sgd {
@@ -165,7 +166,8 @@ Result<InputVersion> ParquetTable::fetch_version() const {
   return take_version_fields(fields);
 }
 
-Result<TableSample> ParquetTable::sample(const RecipeOptions& options) {
+Result<TableSample> ParquetTable::sample(const RecipeOptions& given) {
+  const RecipeOptions options = respell_columns(given, columns_.names);
   const auto is_needed = [&](const std::string& name) {
     if (columns_.nested_names.contains(name) && !options.names_column(name)) return false;
     const DeclaredColumn* const declared = options.find_declaration(name);
@@ -185,8 +187,12 @@ Result<TableSample> ParquetTable::sample(const RecipeOptions& options) {
 
 Result<void> ParquetTable::read(std::size_t segment, const Request& request,
                                 const Consumer& consume) {
+  NameIndex wanted;
+  if (request.columns != nullptr) {
+    for (const std::string& name : *request.columns) wanted.emplace(name, 0);
+  }
   const auto is_needed = [&](const std::string& name) {
-    return request.columns == nullptr || request.columns->contains(name);
+    return request.columns == nullptr || !wanted.respell(name).empty();
   };
   PythonProcess::Response rows =
       send(fmt::format("read{}{}{}", '\0', segment, select_columns(is_needed)));

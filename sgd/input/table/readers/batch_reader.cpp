@@ -4,6 +4,7 @@
 #include <numeric>
 #include <utility>
 
+#include "sgd/base/unicode.hpp"
 #include "sgd/input/table/readers/json_table.hpp"
 #include "sgd/input/table/readers/record_cursor.hpp"
 #include "sgd/input/table/values/arrow_batch.hpp"
@@ -21,12 +22,16 @@ Occurrences make_place(const TableChunk& chunk, TextPosition position) {
 /// Arranges the records of CSV or text by column.
 class TextBatchReader final : public BatchReader {
  public:
-  explicit TextBatchReader(const TableChunk& chunk) : chunk_(chunk) {}
+  explicit TextBatchReader(const TableChunk& chunk)
+      : chunk_(chunk),
+        encoding_(validate_utf8(chunk.text.view(), chunk.file->name, chunk.first_line)) {}
 
   const TableFile& file() const override { return *chunk_.file; }
-  Result<void> status() const override { return records_.status(); }
+  Result<void> status() const override { return encoding_ ? records_.status() : encoding_; }
 
   bool read(std::span<const std::size_t> fields, RecordBatch& batch) override {
+    if (!encoding_) return false;
+
     // Make room in each column, and note which field goes into which column.
     const std::size_t limit =
         std::min(RecordBatch::choose_row_limit(fields.size()), chunk_.line_count + 1);
@@ -73,6 +78,7 @@ class TextBatchReader final : public BatchReader {
 
  private:
   const TableChunk& chunk_;
+  Result<void> encoding_;  ///< An error if the chunk is not UTF-8.
   RecordCursor records_{chunk_};
   std::vector<std::pair<std::size_t, std::string_view*>> targets_;  ///< Fields and their columns.
   std::vector<std::pair<std::size_t, std::string_view*>> verbatim_targets_;
@@ -142,9 +148,9 @@ class ArrowBatchReader final : public BatchReader {
 
 }  // namespace
 
-std::unique_ptr<BatchReader> make_batch_reader(const TableChunk& chunk) {
+std::unique_ptr<BatchReader> make_batch_reader(const TableChunk& chunk, const NameIndex& wanted) {
   if (chunk.file->is_binary) return std::make_unique<ArrowBatchReader>(chunk);
-  if (chunk.file->is_json) return std::make_unique<JsonBatchReader>(chunk);
+  if (chunk.file->is_json) return std::make_unique<JsonBatchReader>(chunk, wanted);
   return std::make_unique<TextBatchReader>(chunk);
 }
 

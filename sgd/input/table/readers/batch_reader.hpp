@@ -32,7 +32,9 @@ class BatchReader {
   [[nodiscard]] virtual std::span<const JsonKey> json_keys() const { return {}; }
 };
 
-/// Returns a reader for `chunk`, which must outlive it.
-[[nodiscard]] std::unique_ptr<BatchReader> make_batch_reader(const TableChunk& chunk);
+/// Returns a reader for `chunk`, which must outlive it. The keys of JSON take the spellings of the
+/// `wanted` columns; see respell_keys().
+[[nodiscard]] std::unique_ptr<BatchReader> make_batch_reader(const TableChunk& chunk,
+                                                             const NameIndex& wanted = {});
 
 }  // namespace hogwild::sgd

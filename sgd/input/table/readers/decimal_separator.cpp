@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "sgd/input/table/readers/column_names.hpp"
 #include "sgd/input/table/readers/record_cursor.hpp"
 #include "sgd/input/table/values/parse_values.hpp"
 
@@ -75,11 +76,13 @@ std::vector<PossibleNumberField> list_possible_number_fields(const Recipe* recip
     return fields;
   }
 
+  const NameIndex wanted(list_column_names(*recipe));
   for (const Column& column : recipe->columns) {
     if (!column.traits().has_numbers) continue;
-    fields.push_back({file.find_field(column.name), std::get_if<NumericColumn>(&column.reading)});
+    fields.push_back(
+        {file.match_field(column.name, wanted), std::get_if<NumericColumn>(&column.reading)});
   }
-  if (recipe->classes.empty()) fields.push_back({file.find_field(recipe->label_column)});
+  if (recipe->classes.empty()) fields.push_back({file.match_field(recipe->label_column, wanted)});
   std::erase_if(fields, [](const PossibleNumberField& each) { return each.field == kNoField; });
   return fields;
 }

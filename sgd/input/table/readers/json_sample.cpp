@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "sgd/input/table/readers/column_names.hpp"
 #include "sgd/input/table/readers/json_table.hpp"
 
 namespace hogwild::sgd {
@@ -79,14 +80,24 @@ Result<std::vector<TableChunk>> find_lines_with_keys(const TableInput& input,
 
 Result<void> complete_json_sample(const TableInput& input, const TableHints& hints,
                                   const RecipeOptions& options, TableSample& sample) {
-  const std::set<std::string> wanted = list_wanted_keys(options);
-  JsonKeys keys(wanted);
+  JsonKeys keys(list_wanted_keys(options));
+  NameIndex earlier_keys;  // A later file may spell these differently.
+  const TableFile* previous_file = sample.chunks.front().file.get();
+  std::size_t indexed_keys = 0;
   for (const TableChunk& chunk : sample.chunks) {
-    const auto reader = make_batch_reader(chunk);
+    const bool starts_file = chunk.file->name != previous_file->name;
+    previous_file = chunk.file.get();
+    for (; starts_file && indexed_keys < keys.list().size(); ++indexed_keys) {
+      earlier_keys.emplace(keys.list()[indexed_keys].name, indexed_keys);
+    }
+
+    const auto reader = make_batch_reader(chunk, earlier_keys);
     if (chunk.has_true_lines && !reader->status()) return reader->status();
     keys.add(reader->json_keys());
   }
 
+  const std::set<std::string> wanted =
+      list_wanted_keys(respell_columns(options, keys.list_columns()));
   std::set<std::string> sought = wanted;
   for (const JsonKey& key : keys.list()) {
     if (key.has_value || key.has_object) sought.erase(key.name);

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "sgd/base/strings.hpp"
+#include "sgd/input/table/readers/column_names.hpp"
 #include "sgd/rows/io/file_type.hpp"
 
 namespace hogwild::sgd {
@@ -43,8 +44,10 @@ std::vector<std::string> JsonKeys::list_columns() const {
   return names;
 }
 
-JsonBatchReader::JsonBatchReader(const TableChunk& chunk) : has_true_lines_(chunk.has_true_lines) {
+JsonBatchReader::JsonBatchReader(const TableChunk& chunk, const NameIndex& wanted)
+    : has_true_lines_(chunk.has_true_lines) {
   status_ = parse_json_lines(chunk.text.view(), chunk.file->name, chunk.first_line, rows_);
+  respell_keys(wanted, rows_);
   file_ = describe_json_columns(*chunk.file, rows_.keys);
   map_keys_to_fields();
 

@@ -57,7 +57,7 @@ class JsonKeys {
 class JsonBatchReader final : public BatchReader {
  public:
   /// Parses the JSON Lines in `chunk`. file() has a field for each key of the chunk.
-  explicit JsonBatchReader(const TableChunk& chunk);
+  explicit JsonBatchReader(const TableChunk& chunk, const NameIndex& wanted = {});
   /// Reads the `rows` of a request into the fields of `file`, and ignores all other keys.
   JsonBatchReader(JsonRows rows, TableFile file);
 

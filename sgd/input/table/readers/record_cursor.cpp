@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "sgd/base/strings.hpp"
+#include "sgd/input/table/readers/table_header.hpp"
 #include "sgd/input/table/values/parse_values.hpp"
 
 namespace hogwild::sgd {
@@ -53,14 +54,15 @@ bool RecordCursor::next() {
 
 /// Advances to the next line of plain text, which is `LABEL<TAB>TEXT` or only `TEXT`.
 bool RecordCursor::next_line() {
-  if (rest_.empty()) return false;
-  record_ = take_line(rest_);
-  std::string_view line = record_;
-  ++line_;
-  line_fields_[0] = line.contains('\t') ? take_until(line, '\t') : line.substr(0, 0);
-  line_fields_[1] = line;
-  fields_ = line_fields_;
-  return true;
+  while (!rest_.empty()) {
+    record_ = take_line(rest_);
+    ++line_;
+    line_fields_ = split_labeled_line(record_);
+    fields_ = line_fields_;
+    // Concatenated files repeat their header.
+    if (!std::ranges::equal(line_fields_, file_.header)) return true;
+  }
+  return false;
 }
 
 /// Advances to the next CSV record that is a row. Returns false at the end, or after setting
@@ -68,7 +70,7 @@ bool RecordCursor::next_line() {
 bool RecordCursor::next_csv_record() {
   while (reader_.next()) {
     // In a table of one column, an empty line is a missing value.
-    const bool is_blank = reader_.record().empty() && file_.width() != 1;
+    const bool is_blank = reader_.is_blank() && file_.width() != 1;
     if (is_blank || is_repeated_header()) continue;
     line_ = reader_.line();
 

@@ -5,56 +5,27 @@
 
 #include <algorithm>
 #include <set>
+#include <unordered_map>
 #include <utility>
 
 #include "sgd/base/strings.hpp"
+#include "sgd/base/unicode.hpp"
 #include "sgd/input/table/readers/decimal_separator.hpp"
+#include "sgd/input/table/readers/table_header.hpp"
 #include "sgd/input/table/values/arrow_batch.hpp"
 
 namespace hogwild::sgd {
 namespace {
 
-/// Returns true if `text` has non-ASCII bytes, but none of them starts a UTF-8 sequence, as in
-/// Windows-1252. UTF-8 text with a few corrupt characters gives false.
-bool looks_like_single_byte_encoding(std::string_view text) {
-  bool has_non_ascii = false;
-  for (std::size_t i = 0; i < text.size(); ++i) {
-    const auto byte = static_cast<unsigned char>(text[i]);
-    if (byte < 0x80) continue;
-    // UTF-8 has a lead byte from C2 to F4, followed by a byte of the form 10xxxxxx.
-    const bool is_utf8 = byte >= 0xc2 && byte <= 0xf4 && i + 1 < text.size() &&
-                         (static_cast<unsigned char>(text[i + 1]) & 0xc0U) == 0x80U;
-    if (is_utf8) return false;
-    has_non_ascii = true;
-  }
-  return has_non_ascii;
-}
-
-/// Consumes a first line such as `sep=;`, which Excel understands, and returns its delimiter.
-/// Returns '\0' if `head` starts otherwise.
-char take_separator_line(std::string_view& head) {
-  std::string_view rest = head;
-  std::string_view line = take_line(rest);
-  if (line.size() == 7 && line.starts_with('"') && line.ends_with('"')) line = line.substr(1, 5);
-  if (line.size() != 5 || !line.starts_with("sep=") || rest.empty()) return '\0';
-
-  const char delimiter = line.back();
-  const bool is_control_or_non_ascii = static_cast<signed char>(delimiter) < ' ';
-  if (delimiter == '"' || (is_control_or_non_ascii && delimiter != '\t')) return '\0';
-
-  head = rest;
-  return delimiter;
-}
-
 /// Returns true if `record` has a column name of `first` in the same place, or two in any places.
 bool shares_column_names(std::span<const std::string_view> record, const TableFile& first) {
   std::vector<std::string> names;
-  for (const std::string& name : first.header) names.push_back(to_lower(name));
+  for (const std::string& name : first.header) names.push_back(fold_text(name));
   const std::set<std::string> known(names.begin(), names.end());
 
   std::size_t shared = 0;
   for (std::size_t i = 0; i < std::min(record.size(), names.size()); ++i) {
-    const std::string field = to_lower(record[i]);
+    const std::string field = fold_text(record[i]);
     if (field.empty() || parse_formatted_number(field)) continue;
     if (field == names[i]) return true;
     shared += known.count(field);
@@ -104,7 +75,7 @@ void index_names(TableFile& file) {
   std::vector<std::size_t> repeated;
   for (std::size_t i = 0; i < file.names.size(); ++i) {
     if (file.names[i].empty()) continue;
-    if (!file.fields.emplace(file.names[i], i).second) repeated.push_back(i);
+    if (!file.fields.emplace(file.names[i], i)) repeated.push_back(i);
   }
 
   std::unordered_map<std::string, std::size_t> suffixes;
@@ -112,7 +83,7 @@ void index_names(TableFile& file) {
     const std::string name = file.names[i];
     do {
       file.names[i] = fmt::format("{}.{}", name, ++suffixes[name]);
-    } while (!file.fields.emplace(file.names[i], i).second);
+    } while (!file.fields.emplace(file.names[i], i));
   }
 
   if (repeated.empty()) return;
@@ -120,55 +91,57 @@ void index_names(TableFile& file) {
                                    repeated.front() + 1, file.names[repeated.front()]));
 }
 
-/// Returns the delimiter of the file that starts with `table`. `first` is the first file of the
-/// same input, or null.
-char choose_file_delimiter(std::string_view table, const TableHints& hints,
-                           const TableFile* first) {
-  const char given = hints.csv.delimiter;
-  if (given != '\0') {
-    // The option describes the training data. A test file or a later file may differ.
-    const std::string_view first_line = table.substr(0, table.find('\n'));
-    if (hints.recipe == nullptr || first_line.contains(given)) return given;
-    return detect_delimiter(table, given);
-  }
-
-  if (first != nullptr) return detect_delimiter(table, first->dialect.delimiter);
-  if (hints.recipe != nullptr) return detect_delimiter(table, hints.recipe->delimiter);
-  return detect_delimiter(table);
+/// Sets the quoting of `file` to that of `detected`, and adds a note if it is unusual.
+void adopt_quoting(CsvDialect detected, TableFile& file) {
+  detected.width = file.dialect.width;
+  file.dialect = detected;
+  file.is_quoting_pending = false;
+  if (file.dialect.quoting == Quoting::kStandard || file.dialect.is_quoting_uncertain) return;
+  file.notes.push_back(
+      fmt::format("{}; use --quoting standard to override this",
+                  file.dialect.quoting == Quoting::kNone
+                      ? "quotes are read as text, because they do not enclose fields"
+                      : "a backslash is read as an escape for quotes"));
 }
 
-/// Detects the delimiter and quoting of `file` from `head`, and returns `head` without any `sep=`
-/// line. The other arguments are the same as for inspect_table().
+/// Detects the delimiter and quoting of `file` from `head`, and returns `head` from the table's
+/// first record on. The other arguments are the same as for inspect_table().
 std::string_view detect_file_dialect(std::string_view head, bool is_whole, const TableHints& hints,
                                      const TableFile* first, TableFile& file) {
-  std::string_view table = head;
-  char delimiter = take_separator_line(table);
-  if (delimiter == '\0') delimiter = choose_file_delimiter(table, hints, first);
+  const TableStart start = find_table_start(head, hints, first);
+  const std::string_view table = head.substr(start.offset);
+  if (start.has_title) {
+    file.notes.push_back(
+        fmt::format("the column names are in line {}, so the lines above are skipped",
+                    count_newlines(head.substr(0, start.offset)) + 1));
+  }
 
   std::optional<Quoting> quoting = hints.csv.quoting;
   if (!quoting && hints.recipe != nullptr) quoting = hints.recipe->quoting;
-  file.dialect = {delimiter, quoting.value_or(Quoting::kStandard)};
+  file.dialect = {.delimiter = start.delimiter,
+                  .quoting = quoting.value_or(Quoting::kStandard),
+                  .width = first != nullptr ? first->width() : 0};
   file.is_quoting_pending = !quoting;
-  if (file.is_quoting_pending && table.contains('"')) settle_quoting(table, is_whole, file);
+  if (file.is_quoting_pending && table.contains('"')) {
+    adopt_quoting(detect_quoting(table, start.delimiter, is_whole), file);
+  }
   return table;
 }
 
-/// Sets the column names of `file`. `reader` is at its first record, which may be a header or a
-/// row. `first` is the first file of the same input, or null.
-Result<void> name_file_columns(CsvReader& reader, const TableHints& hints, const TableFile* first,
-                               TableFile& file) {
-  const Recipe* const recipe = hints.recipe;
-  const std::vector<std::string_view>& record = reader.fields();
-  const bool expects_header =
-      hints.csv.has_header.value_or(recipe == nullptr || recipe->has_header);
-  if (!expects_header) {
-    auto names = name_by_position(record.size(), recipe, file.name);
+/// Sets the column names of `file`. `reader` is at the first record of `table`, which may be a
+/// header or a row. `first` is the first file of the same input, or null.
+Result<void> name_file_columns(std::string_view table, CsvReader& reader, const TableHints& hints,
+                               const TableFile* first, TableFile& file) {
+  if (!expects_header(hints)) {
+    auto names =
+        name_by_position(count_unnamed_columns(table, file.dialect), hints.recipe, file.name);
     if (!names) return std::unexpected(names.error());
     file.names = std::move(*names);
     return {};
   }
 
   // The Unix tool `split` leaves the header in the first file only.
+  const std::vector<std::string_view>& record = reader.fields();
   const bool continues_first_file =
       first != nullptr && record.size() == first->width() && !shares_column_names(record, *first);
   if (continues_first_file) {
@@ -182,8 +155,24 @@ Result<void> name_file_columns(CsvReader& reader, const TableHints& hints, const
 
   file.has_header = true;
   file.header_bytes += reader.offset();
-  file.names = file.header = {record.begin(), record.end()};
+  file.names = file.header = read_column_names(table, file.dialect);
   return {};
+}
+
+/// Describes `file` as plain text that starts with `head`.
+void describe_text(std::string_view head, const TableHints& hints, TableFile& file) {
+  file.dialect = {'\t', Quoting::kNone};
+  file.names.resize(2);  // The label and the text.
+  file.has_labeled_lines = head.contains('\t');
+  const std::optional<std::size_t> offset = find_text_header(head, hints);
+  if (!offset) return;
+
+  std::string_view rows = head.substr(*offset);
+  const auto [label, text] = split_labeled_line(take_line(rows));
+  file.header = {std::string(label), std::string(text)};
+  file.header_bytes = head.size() - rows.size();
+  file.notes.push_back(fmt::format("line {} is a header, so the rows start below it",
+                                   count_newlines(head.substr(0, *offset)) + 1));
 }
 
 }  // namespace
@@ -207,55 +196,58 @@ void add_partition_columns(TableFile& file) {
     std::string_view directory = take_until(path, '/');
     if (!directory.contains('=')) continue;
     const std::string name = unescape_partition(take_until(directory, '='));
-    if (name.empty() || !file.fields.emplace(name, file.names.size()).second) continue;
+    if (name.empty() || !file.fields.emplace(name, file.names.size())) continue;
     file.names.push_back(name);
     file.partition_values.push_back(unescape_partition(directory));
   }
 }
 
-void settle_quoting(std::string_view text, bool is_whole, TableFile& file) {
-  file.dialect = detect_quoting(text, file.dialect.delimiter, is_whole);
-  file.is_quoting_pending = false;
-  if (file.dialect.quoting == Quoting::kStandard || file.dialect.is_quoting_uncertain) return;
-  file.notes.push_back(
-      fmt::format("{}; use --quoting standard to override this",
-                  file.dialect.quoting == Quoting::kNone
-                      ? "quotes are read as text, because they do not enclose fields"
-                      : "a backslash is read as an escape for quotes"));
+std::shared_ptr<const TableFile> revise_quoting(const TableFile& file, std::string_view text,
+                                                bool is_whole) {
+  CsvDialect dialect = file.dialect;
+  if (file.is_quoting_pending && text.contains('"')) {
+    dialect = detect_quoting(text, dialect.delimiter, is_whole);
+  } else if (dialect.may_have_backslashes) {
+    dialect = detect_late_backslashes(text, dialect, is_whole);
+    if (dialect.may_have_backslashes) return nullptr;
+  } else {
+    return nullptr;
+  }
+
+  const auto revised = std::make_shared<TableFile>(file);
+  adopt_quoting(dialect, *revised);
+  return revised;
 }
 
 Result<TableFile> inspect_table(std::string name, std::string_view head, bool is_whole,
                                 const TableHints& hints, const TableFile* first) {
   TableFile file{.name = std::move(name), .format = hints.format};
   if (file.format == InputFormat::kText) {
-    file.dialect = {'\t', Quoting::kNone};
-    file.names.resize(2);  // The label and the text.
-    file.has_labeled_lines = head.contains('\t');
+    describe_text(head, hints, file);
     return file;
-  }
-
-  if (looks_like_single_byte_encoding(head)) {
-    return file_error(file.name,
-                      "the text is not UTF-8 (it is probably Windows-1252); save it as \"CSV "
-                      "UTF-8\", or convert it: iconv -f WINDOWS-1252 -t UTF-8 OLD.csv >NEW.csv");
   }
 
   const std::string_view table = detect_file_dialect(head, is_whole, hints, first, file);
   file.header_bytes = head.size() - table.size();
 
-  // Find the first record that is not blank. It is on line 2 or later if a `sep=` line was skipped.
-  CsvReader reader(table, file.dialect, /*first_line=*/file.header_bytes > 0 ? 2 : 1);
+  // Find the first record that is not blank.
+  CsvReader reader(table, file.dialect, count_newlines(head.substr(0, file.header_bytes)) + 1);
   bool has_record = false;
-  while (!has_record && reader.next()) has_record = !reader.record().empty();
+  while (!has_record && reader.next()) has_record = !reader.is_blank();
+  const std::string_view inspected = head.substr(0, file.header_bytes + reader.offset());
+  if (auto valid = validate_utf8(inspected, file.name); !valid) {
+    return std::unexpected(valid.error());
+  }
   if (!reader.status()) {
     const DataError& error = reader.status().error();
     return error_at(file.name, {error.line, error.column}, error.reason);
   }
   if (!has_record) return file;
 
-  if (auto named = name_file_columns(reader, hints, first, file); !named) {
+  if (auto named = name_file_columns(table, reader, hints, first, file); !named) {
     return std::unexpected(named.error());
   }
+  file.dialect.width = file.names.size();
   index_names(file);
   add_partition_columns(file);
 

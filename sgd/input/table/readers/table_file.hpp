@@ -8,20 +8,17 @@
 #include <span>
 #include <string>
 #include <string_view>
-#include <unordered_map>
 #include <vector>
 
 #include "sgd/base/error.hpp"
 #include "sgd/base/text_buffer.hpp"
 #include "sgd/input/table/csv/csv_reader.hpp"
 #include "sgd/input/table/recipe/recipe.hpp"
+#include "sgd/input/table/values/name_index.hpp"
 
 namespace hogwild::sgd {
 
 class ArrowBatch;
-
-/// The field index that means "no such column".
-inline constexpr std::size_t kNoField = static_cast<std::size_t>(-1);
 
 /// The syntax and column names of one table file or plain text file. A line of plain text is
 /// treated as a record with two unnamed fields: the label, which may be empty, and the text.
@@ -41,7 +38,7 @@ struct TableFile {
   /// The unique name of each column, or an empty string for an unnamed column.
   std::vector<std::string> names{};
   /// Maps each name to its index in `names`.
-  std::unordered_map<std::string, std::size_t> fields{};
+  NameIndex fields{};
   /// The subset of `names` that refers to fields of nested objects, such as a.b.
   std::set<std::string> nested_names{};
   bool has_bare_quotes = false;      ///< True if unquoted fields contain quotes, as in `5" pipe`.
@@ -54,8 +51,12 @@ struct TableFile {
   [[nodiscard]] std::size_t width() const { return names.size() - partition_values.size(); }
   /// Returns the index of the field that holds the column `column_name`, or kNoField.
   [[nodiscard]] std::size_t find_field(const std::string& column_name) const {
-    const auto found = fields.find(column_name);
-    return found == fields.end() ? kNoField : found->second;
+    return fields.find(column_name);
+  }
+  /// Works like find_field(), but accepts another spelling; see NameIndex::match().
+  [[nodiscard]] std::size_t match_field(const std::string& column_name,
+                                        const NameIndex& wanted) const {
+    return fields.match(column_name, wanted);
   }
 };
 
@@ -64,13 +65,14 @@ struct TableHints {
   InputFormat format = InputFormat::kTable;
   CsvOptions csv{};
   const Recipe* recipe = nullptr;  ///< The recipe, or null while it is being fitted.
+  std::string label_column{};      ///< The label column that the user has named, if any.
 };
 
 /// Detects the syntax and the column names of the file `name` from `head`, its first lines.
 ///
 /// `is_whole` is true if `head` is the entire file. `first` is the first file of the same input, or
-/// null. A later file without a header inherits the columns of `first`. Fails if the text is not
-/// UTF-8, if the header is malformed, or if a file without a header has a different number of
+/// null. A later file without a header inherits the columns of `first`. Fails if the header is
+/// malformed or not UTF-8, or if a file without a header has a different number of
 /// columns than the recipe.
 [[nodiscard]] Result<TableFile> inspect_table(std::string name, std::string_view head,
                                               bool is_whole, const TableHints& hints,
@@ -86,9 +88,10 @@ struct TableHints {
 /// name.
 void add_partition_columns(TableFile& file);
 
-/// Detects the quoting style of `file` from `text`, which holds the first records that contain a
-/// quote. `is_whole` is true if `text` extends to the end of the file.
-void settle_quoting(std::string_view text, bool is_whole, TableFile& file);
+/// Returns a copy of `file` with the quoting that `text`, its next records, shows. Returns null if
+/// `text` adds nothing to the earlier records. `is_whole` is true if the file ends with `text`.
+[[nodiscard]] std::shared_ptr<const TableFile> revise_quoting(const TableFile& file,
+                                                              std::string_view text, bool is_whole);
 
 /// A sequence of complete records from one file, which is the unit of work for a thread.
 struct TableChunk {

@@ -66,7 +66,7 @@ std::optional<bool> starts_records(std::string_view text, bool is_last, const Ta
       if (needs_more_text) return std::nullopt;
       return reader.status().has_value();
     }
-    if (reader.record().empty()) continue;
+    if (reader.is_blank()) continue;
 
     // The last line of a quoted field can have the right width, but then it has a bare quote.
     if (reader.fields().size() != file.width()) return false;
@@ -121,7 +121,18 @@ Result<std::uint64_t> find_record_start(const std::string& path, std::uint64_t o
   // Search the window from `offset` to `end`, and extend it for as long as it is inconclusive.
   std::uint64_t end = offset;
   while (true) {
-    end = find_line(end + std::max(kLookaheadBytes, end - offset));
+    const std::uint64_t wanted_end = end + std::max(kLookaheadBytes, end - offset);
+    end = find_line(wanted_end);
+    if (end > wanted_end + LineReader::kMaxLineBytes) {
+      // Let a LineReader report the long line, instead of loading it. Its lines may also end in CR.
+      LineReader lines({.file = path, .first = offset, .bytes = end - offset});
+      while (lines.next()) continue;
+      if (Result<void> read = lines.status(); !read) {
+        read.error().file = file.name;
+        return std::unexpected(read.error());
+      }
+    }
+
     std::string window(end - offset, '\0');
     if (const auto done = input.read_at(offset, std::as_writable_bytes(std::span(window))); !done) {
       return std::unexpected(done.error());
@@ -194,8 +205,9 @@ class SyntaxSharer {
     const auto syntax = [](const TableFile& file) {
       return std::tie(file.dialect.delimiter, file.dialect.quoting,
                       file.dialect.is_quoting_uncertain, file.dialect.is_also_valid_unquoted,
-                      file.decimal_separator, file.has_header, file.header, file.names,
-                      file.has_bare_quotes, file.has_labeled_lines, file.partition_values);
+                      file.dialect.width, file.decimal_separator, file.has_header, file.header,
+                      file.names, file.has_bare_quotes, file.has_labeled_lines,
+                      file.partition_values);
     };
     return syntax(a) == syntax(b);
   }
@@ -497,8 +509,8 @@ TableFileReader::TableFileReader(const TableInput::File& file, const TableHints&
   table->is_one_of_several = is_one_of_several;
 
   // `first`, the first file of the input, defines the columns. It is null if this is that file.
-  const auto extra = std::ranges::find_if(table->names, [first](const std::string& name) {
-    return first != nullptr && !name.empty() && first->find_field(name) == kNoField;
+  const auto extra = std::ranges::find_if(table->names, [&](const std::string& name) {
+    return first != nullptr && !name.empty() && first->match_field(name, table->fields) == kNoField;
   });
   if (extra != table->names.end()) {
     table->notes.push_back(
@@ -551,19 +563,16 @@ std::size_t TableFileReader::buffer_whole_records(std::size_t header_bytes) {
   while (true) {
     // If a quote is never closed, pass on all text. Parsing it reports where the quote was opened.
     if (needs_text && !read_more()) return pending_.size();
-    if (pending_.size() > kMaxQuotedBytes) return pending_.size();
-
-    // The first quote of a file decides its quoting. Earlier chunks share file_, so change a copy.
-    if (file_->is_quoting_pending && pending_.view().contains('"')) {
-      const auto settled = std::make_shared<TableFile>(*file_);
-      settle_quoting(pending_.view(), lines_.is_at_end(), *settled);
-      file_ = settled;
-    }
 
     if (pending_.size() >= header_bytes) {
-      const std::size_t length = find_whole_records(pending_.view(), file_->dialect);
+      // Later records can change the quoting. Earlier chunks share file_, so they keep theirs.
+      const std::string_view records = pending_.view().substr(header_bytes);
+      if (auto revised = revise_quoting(*file_, records, lines_.is_at_end())) file_ = revised;
+
+      const std::size_t length = header_bytes + find_whole_records(records, file_->dialect);
       if (length > 0) return length;
     }
+    if (pending_.size() > kMaxQuotedBytes) return pending_.size();
     needs_text = true;
   }
 }
@@ -583,8 +592,8 @@ std::optional<TableChunk> TableFileReader::read_chunk() {
   pending_.append(chunk.text.view().substr(length));
   chunk.text.resize(length);
 
-  const std::string_view text = chunk.text.view();
-  chunk.line_count = count_newlines(text) + (text.ends_with('\n') ? 0 : 1);
+  const std::uint64_t newlines = lines_.newline_count() - count_newlines(pending_.view());
+  chunk.line_count = newlines - line_count_ + (chunk.text.view().ends_with('\n') ? 0 : 1);
   line_count_ += chunk.line_count;
   return chunk;
 }

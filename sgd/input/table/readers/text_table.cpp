@@ -99,7 +99,7 @@ class TextTable final : public TableReader {
   [[nodiscard]] TableFileReader open_file(std::size_t file, const Recipe& recipe,
                                           const TableFile* first, ProgressMeter* progress) const {
     return {input_.files[file],
-            {hints_.format, hints_.csv, &recipe},
+            {hints_.format, hints_.csv, &recipe, hints_.label_column},
             first,
             input_.files.size() > 1,
             progress};
