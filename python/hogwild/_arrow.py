@@ -319,6 +319,10 @@ class Field(NamedTuple):
         flag = _NESTED_FLAG if is_nested(field) else 0
         return cls(_prefix_length(field.name.encode()), field.type, _find_format(field.type), writer_type + flag)
 
+    def with_name(self, name: str) -> "Field":
+        """Return this field under another name."""
+        return self._replace(name=_prefix_length(name.encode()))
+
     def encode(self, array: pa.Array | None) -> Parts:
         """Return the parts of this column in a batch. None stands for a column without values."""
         format_ = "n" if array is None else self.format

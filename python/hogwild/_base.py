@@ -294,6 +294,11 @@ class LinearModel(BaseEstimator):
             return [column.name for column in recipe.input_columns if column.kind != "ignored"]
         return None
 
+    def _list_known_columns(self) -> list[str]:
+        """Return the names of all columns of the training table, including the label and the ignored ones."""
+        recipe = self._model.recipe
+        return [*(column.name for column in recipe.columns), recipe.label or ""] if recipe else []
+
     def _compute_scores(self, X: Features) -> np.ndarray:
         """Return the scores or expected counts of X, with shape (n_samples, n_outputs), in the order of `coef_`."""
         check_is_fitted(self)

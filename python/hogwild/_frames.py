@@ -14,6 +14,7 @@ import numpy as np
 from scipy import sparse
 
 from ._extras import import_optional
+from ._spelling import find_spellings
 
 Frame: TypeAlias = Any
 
@@ -64,6 +65,16 @@ def get_names(frame: Frame) -> list[str]:
     if repeated := [name for name, count in Counter(names).items() if count > 1]:
         raise ValueError(f"X has several columns named {repeated[0]!r}; give each column its own name")
     return names
+
+
+def respell_columns(frame: Frame, known: Iterable[str]) -> Frame:
+    """Return `frame` with its columns spelled like the `known` names; see find_spellings()."""
+    names = get_names(frame)
+    spellings = find_spellings(names, known)
+    if not spellings:
+        return frame
+    respelled = [spellings.get(name, name) for name in names]
+    return frame.set_axis(respelled, axis=1) if _is_pandas(frame) else frame.rename_columns(respelled)
 
 
 def make_unique_name(name: str, taken: Sequence[str]) -> str:

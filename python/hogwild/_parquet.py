@@ -1,4 +1,4 @@
-"""Reads Parquet files for the program, which contains this module and _arrow.py, and runs them in a child process.
+"""Reads Parquet files for the program, which contains this module and its imports, and runs them in a child process.
 
 sgd/input/table/parquet/python_process.hpp describes the transport. Requests and frames consist of fields between zero bytes:
 
@@ -17,14 +17,16 @@ import hashlib
 import json
 import math
 import os
+import posixpath
 import re
 import socket
 import struct
 import threading
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from fnmatch import fnmatchcase
+from functools import partial
 from pathlib import PurePosixPath
 from typing import NamedTuple
 
@@ -33,6 +35,7 @@ import pyarrow.parquet as pq
 from pyarrow import fs
 
 from ._arrow import Field, WriterType, encode_batch, find_writer_type, flatten_arrays, flatten_schema, is_nested
+from ._spelling import find_spellings
 
 # The types of the frames of a response. The last three report errors; see _classify().
 _DATA, _END, _INVALID, _UNREADABLE, _INACCESSIBLE = range(5)
@@ -40,6 +43,7 @@ _DATA, _END, _INVALID, _UNREADABLE, _INACCESSIBLE = range(5)
 _MIB = 1 << 20
 _CONCURRENT_FILES = 8  # hides the latency of a bucket
 _HASHED_BYTES = 16_384
+_TAIL_BYTES = 65_536  # holds the footer of most files
 _INT96_UNIT = "us"  # nanoseconds overflow after the year 2262
 _MAX_SEGMENTS = 16_384
 _CHUNK_BYTES = 2 * _MIB
@@ -51,6 +55,9 @@ _SAMPLE_PLACES = 64
 _MAX_SCANNED_BYTES = _SAMPLE_PLACES * _CHUNK_BYTES
 
 _DOCUMENTATION = re.compile(r"(?i)/(readme|licen[sc]e)(\.md|\.rst|\.txt)?$")
+
+# The names under which pandas and Dask store an index that has no name.
+_INDEX_PREFIXES = ("__index_level_", "__null_dask_index__")
 
 # These formats list their current files in a log, which is in the directory of this name.
 _TABLE_LOGS = {"_delta_log": "Delta Lake", ".hoodie": "Hudi"}
@@ -186,26 +193,58 @@ def _flatten(batch: pa.RecordBatch) -> pa.RecordBatch:
     return pa.record_batch(list(flatten_arrays(batch.columns)), flatten_schema(batch.schema).names)
 
 
-class File:
-    """One Parquet file, as it was when it was opened. `name` is its path or its URL."""
+def _validate_strings(batch: pa.RecordBatch) -> None:
+    """Raise ValueError if a column of strings is not UTF-8, which Parquet's writers need not check."""
+    for name, column in zip(batch.schema.names, batch.columns, strict=True):
+        try:
+            if "string" in str(column.type):  # also in dictionaries and lists
+                column.validate(full=True)
+        except pa.ArrowInvalid as error:
+            advice = "decode it, and write the file again"
+            raise ValueError(f'column "{name}" has text that is not UTF-8; {advice} ({error})') from error
 
-    def __init__(self, filesystem: fs.FileSystem, name: str) -> None:
-        self.name, self._filesystem, self._path = name, filesystem, name.split("://", 1)[-1]
+
+def _list_infos(filesystem: fs.FileSystem, names: Sequence[str]) -> list[fs.FileInfo | None]:
+    """Return the sizes and times of several files in a bucket, which takes one request per 1,000 files.
+
+    Return None for each file that must be looked at by itself.
+    """
+    if len(names) == 1 or "://" not in names[0]:
+        return [None] * len(names)
+
+    paths = [name.split("://", 1)[1] for name in names]
+    entries = filesystem.get_file_info(
+        fs.FileSelector(posixpath.commonpath(paths), allow_not_found=True, recursive=True)
+    )
+    return list(map({entry.path: entry for entry in entries}.get, paths))
+
+
+class File:
+    """One Parquet file, as it was when it was opened. `name` is its path or its URL, and `info` is from a listing."""
+
+    def __init__(self, filesystem: fs.FileSystem, name: str, info: fs.FileInfo | None) -> None:
+        self.name, self.filesystem, self._path = name, filesystem, name.split("://", 1)[-1]
+        self._stored_names: dict[str, str] = {}  # of the columns that respell() has renamed
         with _blame(name):
-            self.size, self.changed_ns = self._stat()
+            self.size, self.changed_ns = self._stat(info)
             with self._open(pq.ParquetFile) as source:
-                parquet = pq.ParquetFile(source, coerce_int96_timestamp_unit=_INT96_UNIT)
                 # Hashing the end of the file suffices, because the footer has the sizes and the ranges of the columns.
-                source.seek(max(0, source.size() - _HASHED_BYTES))
-                self.digest = hashlib.sha256(source.read()).digest()
+                source.seek(max(0, source.size() - _TAIL_BYTES))
+                tail = source.read()
+                self.digest = hashlib.sha256(tail[-_HASHED_BYTES:]).digest()
+
+                # A file ends with its footer, the length of that in 4 bytes, and 4 magic bytes.
+                has_footer = int.from_bytes(tail[-8:-4], "little") + 8 <= len(tail)
+                footer = pa.BufferReader(tail) if has_footer else source
+                parquet = pq.ParquetFile(footer, coerce_int96_timestamp_unit=_INT96_UNIT)
 
             self.metadata = parquet.metadata
             self.schema = flatten_schema(parquet.schema_arrow)
             self.columns = _describe_columns(parquet, self.schema)
             self.rows = sum(self.metadata.row_group(i).num_rows for i in range(self.metadata.num_row_groups))
 
-    def _stat(self) -> tuple[int, int]:
-        info = self._filesystem.get_file_info(self._path)
+    def _stat(self, listed: fs.FileInfo | None) -> tuple[int, int]:
+        info = listed or self.filesystem.get_file_info(self._path)
         if not info.is_file:
             raise FileNotFoundError("no such file")
         return info.size, info.mtime_ns
@@ -217,7 +256,7 @@ class File:
         pyarrow raises OSError in both cases. To tell them apart after a failure, `decode` repeats the work of the
         block through a wrapper that records failed reads. That wrapper is too slow to use all the time.
         """
-        with self._filesystem.open_input_file(self._path) as source:
+        with self.filesystem.open_input_file(self._path) as source:
             try:
                 yield source
             except OSError:
@@ -229,16 +268,28 @@ class File:
                         raise ValueError(str(error)) from error
                 raise
 
-    def refresh(self) -> "File":
+    def respell(self, known: Collection[str]) -> None:
+        """Spell the names of the columns like the `known` names, which earlier files have."""
+        if all(name in known for name in self.columns):
+            return
+        spellings = find_spellings(self.columns, known)
+        self._stored_names = {name: stored for stored, name in spellings.items()}
+        self.schema = pa.schema(field.with_name(spellings.get(field.name, field.name)) for field in self.schema)
+        for stored, name in spellings.items():
+            column = self.columns.pop(stored)
+            self.columns[name] = column._replace(field=column.field and column.field.with_name(name))
+
+    def refresh(self, info: fs.FileInfo | None) -> "File":
         """Return the file as it is now."""
         with _blame(self.name):
-            is_same = self._stat() == (self.size, self.changed_ns)
-        return self if is_same else File(self._filesystem, self.name)
+            is_same = self._stat(info) == (self.size, self.changed_ns)
+        return self if is_same else File(self.filesystem, self.name, info)
 
     def read(self, group: int, needed: set[str], batch_rows: int, is_whole: bool) -> Iterator[pa.RecordBatch]:
         """Yield the needed columns of a row group. If `is_whole`, fetch them all together, using fewer requests."""
         # pyarrow takes "a.b" for a path, and returns the struct `a` with only the requested fields.
-        columns = [name for name, column in self.columns.items() if name in needed and column.field]
+        names = [name for name, column in self.columns.items() if name in needed and column.field]
+        columns = {self._stored_names.get(name, name): name for name in names}
         has_structs = any(is_nested(field) for field in self.schema if field.name in needed)
 
         def decode(source: pa.NativeFile, pre_buffer: bool = False) -> Iterator[pa.RecordBatch]:
@@ -250,7 +301,7 @@ class File:
                 coerce_int96_timestamp_unit=_INT96_UNIT,
                 page_checksum_verification=True,
             )
-            yield from parquet.iter_batches(batch_rows, [group], columns, use_threads=False)
+            yield from parquet.iter_batches(batch_rows, [group], list(columns), use_threads=False)
 
         def decode_and_discard(source: pa.NativeFile) -> None:
             for _ in decode(source):
@@ -260,7 +311,14 @@ class File:
             missing_rows = self.metadata.row_group(group).num_rows
             for batch in decode(source, pre_buffer=is_whole):
                 missing_rows -= len(batch)
-                yield _flatten(batch) if has_structs and columns else batch
+                flat = _flatten(batch) if has_structs and columns else batch
+                _validate_strings(flat)
+                is_respelled = self._stored_names and columns
+                yield (
+                    flat.rename_columns([columns.get(name, name) for name in flat.schema.names])
+                    if is_respelled
+                    else flat
+                )
             if missing_rows:
                 raise ValueError(f"row group {group + 1} does not have the number of rows recorded in the footer")
 
@@ -425,7 +483,7 @@ def _open_files(paths: tuple[str, ...]) -> list[File]:
     _reject_versioned_table(filesystem, names[0])
 
     with ThreadPoolExecutor(_CONCURRENT_FILES) as pool:
-        return list(pool.map(lambda name: File(filesystem, name), names))
+        return list(pool.map(partial(File, filesystem), names, _list_infos(filesystem, names)))
 
 
 def _describe_column_problem(name: str, files: list[File]) -> str | None:
@@ -466,10 +524,13 @@ class Table:
         """Read the footers, and yield the columns, the files, the version with the segments, and any warnings."""
         self._files = _open_files(paths)
 
-        # The table has the columns of all files, except the unnamed index that pandas stores. If a column is absent
+        # The table has the columns of all files, except an unnamed index. If a column is absent
         # from a batch, its null field is used instead.
-        by_name = {field.name: field for file in self._files for field in file.schema}
-        fields = [field for name, field in by_name.items() if not name.startswith("__index_level_")]
+        by_name: dict[str, pa.Field] = {}
+        for file in self._files:
+            file.respell(by_name)
+            by_name.update(zip(file.schema.names, file.schema))
+        fields = [field for name, field in by_name.items() if not name.startswith(_INDEX_PREFIXES)]
         self._null_fields = {
             field.name: Field.create(field.with_type(pa.null()), WriterType.UNKNOWN) for field in fields
         }
@@ -487,8 +548,9 @@ class Table:
 
     def version(self) -> Frames:
         """Look at the files again, so that the program can tell whether they have changed."""
+        infos = _list_infos(self._files[0].filesystem, [file.name for file in self._files])
         with ThreadPoolExecutor(_CONCURRENT_FILES) as pool:
-            yield _join(*_compute_version(list(pool.map(File.refresh, self._files))))
+            yield _join(*_compute_version(list(pool.map(File.refresh, self._files, infos))))
 
     def sample(self, flags: str) -> Frames:
         """Read all of a small table, or else parts of evenly spaced row groups, including the first and the last."""

@@ -255,7 +255,8 @@ def validate_features(estimator: Any, X: Features, is_update: bool = False) -> A
     # A model of a table selects the columns of a table by name.
     if _frames.is_table(X) and (names := estimator._list_used_columns()) is not None:
         optional = [column.name for column in model.recipe.update_columns] if is_update else []
-        return _frames.extract_columns(_frames.as_frame(X), names, optional)
+        frame = _frames.respell_columns(_frames.as_frame(X), estimator._list_known_columns())
+        return _frames.extract_columns(frame, names, optional)
 
     # In all other cases, the columns count by position.
     if model.recipe:

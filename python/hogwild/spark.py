@@ -50,6 +50,7 @@ from ._feature_names import FeatureNames
 from ._frames import find_sources, to_name
 from ._model import Model as ModelFile
 from ._regressor import HogwildRegressor
+from ._spelling import find_spellings
 from ._training import TrainingResult
 
 __all__ = [
@@ -194,12 +195,14 @@ class _HogwildModel(Model, _HogwildParams, MLReadable, MLWritable):
         """Return the columns that `transform` can add, by the name of the estimator's method."""
         raise NotImplementedError
 
-    def _find_used_features(self) -> FeatureColumns:
+    def _find_used_features(self, dataset: DataFrame) -> FeatureColumns:
         """Return the columns that prediction reads, which leaves out the ignored columns of a table."""
         if not self._features.is_table:
             return FeatureColumns((self.getFeaturesCol(),), is_table=False)
         used = set(find_sources(self._estimator._list_used_columns(), map(to_name, self._features.names)))
-        return FeatureColumns(tuple(name for name in self._features.names if to_name(name) in used), is_table=True)
+        spellings = find_spellings(self._features.names, dataset.columns)
+        names = tuple(spellings.get(name, name) for name in self._features.names if to_name(name) in used)
+        return FeatureColumns(names, is_table=True)
 
     def _transform(self, dataset: DataFrame) -> DataFrame:
         """Return `dataset` with an additional column for each output whose name is not empty."""
@@ -212,7 +215,9 @@ class _HogwildModel(Model, _HogwildParams, MLReadable, MLWritable):
 
         # The executors compute all outputs together, as one struct.
         compute = partial(_compute_outputs, self._estimator, list(outputs))
-        prediction = spark_engine.make_prediction(dataset, self._find_used_features(), list(outputs.values()), compute)
+        prediction = spark_engine.make_prediction(
+            dataset, self._find_used_features(dataset), list(outputs.values()), compute
+        )
 
         # Unpack the struct. MLlib expects scores and probabilities as vectors.
         columns = []

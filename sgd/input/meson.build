@@ -80,6 +80,7 @@ sgd_input_sources = files(
 sgd_input_sources += configure_file(input: 'table/parquet/parquet_program.cpp.in', output: 'parquet_program.cpp',
   configuration: {
     'arrow': import('fs').read('../../python/hogwild/_arrow.py'),
+    'spelling': import('fs').read('../../python/hogwild/_spelling.py'),
     'parquet': import('fs').read('../../python/hogwild/_parquet.py')})
 
 sgd_input_lib = static_library('hogwild_sgd_input', sgd_input_sources, dependencies: sgd_input_deps)

@@ -26,6 +26,7 @@ from sklearn.utils.validation import check_is_fitted
 
 from .. import _frames, _options, _validation
 from .._messages import HogwildWarning, collect_warnings
+from .._spelling import find_spellings
 from . import driver
 from .messages import Close, Command, Report
 from .summary import Partition
@@ -39,11 +40,16 @@ _CONNECTION_ERRORS = (OSError, RuntimeError, distributed.CancelledError)
 # ── Partitions ──
 
 
-def _validate_features(X: Any, names: Collection[str] | None) -> Any:
-    """Return X as an array whose blocks have whole rows, or as a DataFrame with only the sources of `names`, if given."""
+def _validate_features(X: Any, names: Collection[str] | None, known: Collection[str] = ()) -> Any:
+    """Return X as an array whose blocks have whole rows, or as a DataFrame with only the sources of `names`, if given.
+
+    The columns of that DataFrame are spelled like the `known` names.
+    """
     if isinstance(X, dd.DataFrame):
         if names is None:
             return X
+        if spellings := find_spellings(_frames.get_names(X._meta), known):
+            X = X.rename(columns={label: spellings.get(_frames.to_name(label), label) for label in X.columns})
         sources = _frames.find_sources(names, _frames.get_names(X._meta))
         return X[list(_frames.select_columns(X._meta, sources).columns)]
     if not isinstance(X, da.Array) or X.ndim != 2:
@@ -358,7 +364,7 @@ def predict(estimator: Any, method: str, X: Any) -> Any:
     One value per row of a DataFrame gives a Series with its index. All other results are arrays.
     """
     frozen = _freeze(estimator)
-    X = _validate_features(X, estimator._list_used_columns())
+    X = _validate_features(X, estimator._list_used_columns(), estimator._list_known_columns())
     empty = _make_empty_output(estimator, method)
 
     if isinstance(X, dd.DataFrame):
@@ -396,7 +402,7 @@ def _measure_partition(partition: Partition, estimator: Any) -> tuple[float, flo
 def score(estimator: Any, X: Any, y: Any, sample_weight: Any) -> float:
     """Return the accuracy or R². Only sums leave the workers."""
     frozen = _freeze(estimator)
-    X = _validate_features(X, estimator._list_used_columns())
+    X = _validate_features(X, estimator._list_used_columns(), estimator._list_known_columns())
     partitions = _list_partitions(X, y, sample_weight)
     measures = dask.compute(*(dask.delayed(_measure_partition)(partition, frozen) for partition in partitions))
 

@@ -367,6 +367,61 @@ def test_a_bucket_is_read_like_a_directory(swarm):
     swarm.launch("other", "lake", "--join", node.gossip).assert_ends(4)
 
 
+@needs_s3
+@pytest.mark.system
+def test_a_small_file_in_a_bucket_takes_at_most_six_requests(swarm):
+    requests = []
+    bucket = swarm.enter(s3_server(is_away=requests.append))
+    write("a.parquet", {"x": [1.5, 2.5], "label": [False, True]})
+
+    def count_requests(files):
+        for number in range(files):
+            bucket.upload_file("a.parquet", f"{files}/{number}.parquet")
+        requests.clear()
+        assert trained(f"s3://lake/{files}")["run"]["rows"] == 2 * files
+        return len(requests)
+
+    assert count_requests(12) - count_requests(2) <= 6 * 10
+
+
+def test_the_index_of_dask_is_no_feature():
+    for part in range(2):
+        columns = {"x": [0.5, 1.5, 1.0, 2.5], "label": [0, 0, 1, 1], "__null_dask_index__": [0, 1, 2, 3]}
+        write(f"table/part.{part}.parquet", columns)
+    assert "numeric columns: x\n" in hogwild("train", "table", "--model", "a.model").stdout
+    assert hogwild("predict", "a.model", "-", input="x\n9\n").stdout == "1\n"
+
+
+def test_names_in_upper_case_find_their_columns():
+    columns = {"x": [0.5, 1.5, 1.0, 2.5], "meta": [{"size": size} for size in [1, 5, 9, 2]], "label": [0, 0, 1, 1]}
+    write("lower.parquet", columns)
+    write("upper.parquet", {name.upper(): values for name, values in columns.items()})
+    output = hogwild("train", "upper.parquet", "--columns", "meta.size=numeric", "--model", "a.model").stdout
+    assert "numeric columns: X, META.size\n" in output
+    lower, upper = (hogwild("predict", "a.model", f"{name}.parquet", "--scores").stdout for name in ["lower", "upper"])
+    assert lower == upper
+    assert hogwild("predict", "a.model", "*.parquet", "--scores").stdout == lower + upper
+
+
+def test_strings_that_are_not_utf8_are_refused():
+    write("a.parquet", {"city": pa.array([b"Oslo", b"K\xf6ln"]).view(pa.string()), "label": [0, 1]})
+    assert 'a.parquet: column "city" has text that is not UTF-8' in hogwild("train", "a.parquet", code=3).stderr
+
+
+def test_the_reader_inherits_no_descriptor_and_does_not_try_every_number(swarm):
+    write("a.parquet", {"x": [1.5, 2.5], "label": [False, True]})
+    hook = """
+import os, pathlib
+os.closerange = None
+pathlib.Path("open").write_text(" ".join(map(os.path.realpath, pathlib.Path("/proc/self/fd").iterdir())))
+"""
+    swarm.write("sitecustomize.py", hook)
+    with open("inherited", "w") as file:
+        hogwild("train", "a.parquet", env=clean_environment(PYTHONPATH=str(swarm.directory)), pass_fds=[file.fileno()])
+    assert "hogwild-reader" in pathlib.Path("open").read_text()
+    assert "inherited" not in pathlib.Path("open").read_text()
+
+
 @pytest.mark.parametrize("log", ["data/_delta_log/0.json", "data/.hoodie/1.commit", "metadata/v1.metadata.json"])
 def test_a_table_that_keeps_deleted_rows_is_refused(log):
     write("data/day=1/0.parquet", {"x": [1.5, 2.5], "label": [False, True]})

@@ -225,6 +225,14 @@ def test_columns_may_have_any_names(model, names):
     np.testing.assert_allclose(scores, model.decision_function(NEW_X), atol=0.02)
 
 
+def test_prediction_accepts_another_spelling_of_a_column_unless_training_had_both(model):
+    assert np.array_equal(model.predict_proba(NEW_X.rename(columns=str.upper)), model.predict_proba(NEW_X))
+
+    table = pd.DataFrame({"P95": np.arange(30) % 7, "p95": np.arange(30) % 5, "city": ["a", "b"] * 15})
+    with pytest.raises(ValueError, match="X is missing columns that the model was trained with: 'P95'"):
+        HogwildClassifier().fit(table, [0, 1] * 15).predict(table.drop(columns="P95"))
+
+
 def test_prediction_finds_columns_by_name_and_keeps_every_row(model):
     expected = model.decision_function(NEW_X)
     np.testing.assert_array_equal(model.decision_function(NEW_X.iloc[:, ::-1].assign(extra=[[]] * 500)), expected)

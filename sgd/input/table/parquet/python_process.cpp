@@ -10,6 +10,7 @@
 #include <cerrno>
 #include <csignal>
 #include <cstring>
+#include <filesystem>
 #include <system_error>
 
 #include "sgd/rows/io/storage_call.hpp"
@@ -17,7 +18,7 @@
 namespace hogwild::sgd {
 namespace {
 
-/// The descriptor under which the child holds its end of the lifeline; see parquet_program.cpp.in.
+/// The descriptor under which the child holds its end of the lifeline.
 constexpr int kLifelineDescriptor = 3;
 
 /// Asks the kernel to kill the process group `group` when the pipe with the end `read_end` loses
@@ -30,6 +31,20 @@ void kill_group_when_pipe_closes(int read_end, pid_t group) {
   if (::fcntl(read_end, F_SETSIG, SIGKILL) != 0) return;
   ::fcntl(read_end, F_SETOWN, -group);
   ::fcntl(read_end, F_SETFL, O_ASYNC);
+}
+
+/// Adds `actions` that close all descriptors after the lifeline, such as the sockets of a node.
+/// Trying each possible number instead would take minutes under the limits of some containers.
+void close_other_descriptors(posix_spawn_file_actions_t& actions) {
+#if __GLIBC_PREREQ(2, 34)
+  ::posix_spawn_file_actions_addclosefrom_np(&actions, kLifelineDescriptor + 1);
+#else  // conda-forge builds for an older glibc.
+  std::error_code ignored;
+  for (const auto& entry : std::filesystem::directory_iterator("/proc/self/fd", ignored)) {
+    const int descriptor = std::stoi(entry.path().filename().string());
+    if (descriptor > kLifelineDescriptor) ::posix_spawn_file_actions_addclose(&actions, descriptor);
+  }
+#endif
 }
 
 /// Calls `transfer`, which is send() or recv(), until it has moved all `size` bytes or fails.
@@ -115,6 +130,7 @@ int PythonProcess::start(std::string_view program) {
   ::posix_spawn_file_actions_adddup2(&actions, child_end.number, STDOUT_FILENO);
   ::posix_spawn_file_actions_adddup2(&actions, messages_.number, STDERR_FILENO);
   ::posix_spawn_file_actions_adddup2(&actions, child_lifeline.number, kLifelineDescriptor);
+  close_other_descriptors(actions);
 
   // The child gets its own process group. Ctrl-C then reaches only this program, which may still
   // need rows.
