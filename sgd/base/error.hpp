@@ -18,8 +18,8 @@
 //                  shortest text that round-trips.
 //   Curves         spline.hpp evaluates the basis functions of piecewise-linear curves.
 //   Strings        strings.hpp trims text, and suggests similar names for error messages.
+//   Unicode        unicode.hpp validates UTF-8, and folds the spellings of a text into one.
 //   Small types    ids.hpp defines Instant and the typed ids. RowRange is a range of training rows.
-//   Rates          TokenBucket limits a rate, and RateMeter measures a rate.
 
 #include <atomic>
 #include <cstdint>

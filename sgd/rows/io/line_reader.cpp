@@ -258,12 +258,10 @@ std::vector<TextSegment> list_text_segments(const std::vector<std::string>& file
   return segments;
 }
 
-LineReader::LineReader(const TextSegment& segment, std::size_t chunk_bytes, ProgressMeter* progress,
-                       std::size_t max_line_bytes)
+LineReader::LineReader(const TextSegment& segment, std::size_t chunk_bytes, ProgressMeter* progress)
     : segment_(segment),
       input_(segment.file, progress),
       chunk_bytes_(chunk_bytes),
-      max_line_bytes_(max_line_bytes),
       starts_file_(segment.first == 0) {
   if (!segment.is_whole) input_.restrict_to_lines(segment.first, segment.first + segment.bytes);
 }
@@ -305,7 +303,7 @@ TextBuffer LineReader::read_whole_lines() {
   while (true) {
     // The text has no LF so far, but it may consist of lines that end in CR. npos + 1 is 0.
     const std::size_t line_bytes = text.size() - (text.view().rfind('\r') + 1);
-    if (line_bytes > max_line_bytes_) {
+    if (line_bytes > kMaxLineBytes) {
       reject_long_line(text.view());
       return text;
     }
@@ -313,7 +311,7 @@ TextBuffer LineReader::read_whole_lines() {
     // A line longer than a chunk doubles the buffer, so that it is copied only a few times.
     const bool is_chunk_full = text.size() >= chunk_bytes_;
     const std::size_t wanted = is_chunk_full ? text.size() : chunk_bytes_ - text.size();
-    fill(text, std::min(wanted - 1, max_line_bytes_ - line_bytes) + 1);
+    fill(text, std::min(wanted - 1, kMaxLineBytes - line_bytes) + 1);
     if (at_end_) return text;
 
     const std::size_t last_newline = text.view().rfind('\n');
@@ -336,7 +334,7 @@ void LineReader::reject_long_line(std::string_view text) {
                         .line = newline_count_ + carriage_returns + 1,
                         .column = 1,
                         .reason = fmt::format("the line is longer than the limit of {} MiB; {}",
-                                              max_line_bytes_ >> 20U, advice)};
+                                              kMaxLineBytes >> 20U, advice)};
   line_status_ = std::unexpected(locate_error(segment_, error));
   at_end_ = true;
 }
@@ -425,8 +423,7 @@ void LineReader::fail(const std::string& what) {
 
 Result<TextBuffer> read_decompressed(const std::string& path) {
   TextBuffer text;
-  LineReader reader({.file = path, .is_whole = true}, LineReader::kChunkBytes, /*progress=*/nullptr,
-                    /*max_line_bytes=*/SIZE_MAX);
+  LineReader reader({.file = path, .is_whole = true});
   while (const auto chunk = reader.next()) text.append(chunk->view());
   if (!reader.status()) return std::unexpected(reader.status().error());
   return text;

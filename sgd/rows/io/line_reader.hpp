@@ -64,8 +64,7 @@ class LineReader {
   /// Opens `segment` for reading in chunks of about `chunk_bytes`. The file name "-" means standard
   /// input. If `progress` is not null, it is advanced by the number of bytes read.
   explicit LineReader(const TextSegment& segment, std::size_t chunk_bytes = kChunkBytes,
-                      ProgressMeter* progress = nullptr,
-                      std::size_t max_line_bytes = kMaxLineBytes);
+                      ProgressMeter* progress = nullptr);
 
   /// Returns the next chunk, or nullopt at the end of the input or after an error. Every chunk but
   /// the last ends in a newline.
@@ -130,7 +129,6 @@ class LineReader {
   TextSegment segment_;
   InputFile input_;
   std::size_t chunk_bytes_ = kChunkBytes;
-  std::size_t max_line_bytes_ = kMaxLineBytes;
   std::uint64_t newline_count_ = 0;
   Result<void> line_status_;
   const Compression* compression_ = nullptr;  ///< The compression format, or null for plain text.
@@ -145,8 +143,7 @@ class LineReader {
 };
 
 /// Reads a whole file, or standard input for "-", into memory, and decompresses it if necessary.
-/// Its lines may have any length. Fails if the file is unreadable or its compressed data is
-/// corrupt.
+/// Fails in the same cases as LineReader.
 [[nodiscard]] Result<TextBuffer> read_decompressed(const std::string& path);
 
 /// Reads a model file like read_decompressed(). Of any other file, returns only the first bytes,
