@@ -367,6 +367,7 @@ RunningSection ActiveRun::build_running_section(Instant now) const {
           .speed = speed.report(),
           .rate_limit = feeder_.rate_limit(),
           .first_epoch = feeder_.first_epoch(),
+          .sweep = feeder_.sweep_number(),
           .applied_hash = replica.applied_hash(),
           .digest = replica.digest(),
           .history_size = history.size(),

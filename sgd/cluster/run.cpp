@@ -258,7 +258,7 @@ void Run::on_workers_stopped(WorkerChannel& workers, Instant now, RunOutbox& out
   assert(is_training());
   check_workers(workers, now, out);
   if (lifecycle().state() == Lifecycle::State::kTraining) local_.lifecycle().stop_workers(now, out);
-  if (!has_overflowed_) run_->mode().publish_rest(workers.pending, now, out);
+  if (!has_overflowed_) run_->mode().publish_rest(workers, now, out);
   local_.lifecycle().on_workers_stopped(now);
 
   // The workers may have been stopped so that this member can switch to another run.

@@ -26,6 +26,7 @@ sgd_job_sources = files(
   'run_spec.cpp',
   'sampling/block_counts.cpp',
   'sampling/block_sampler.cpp',
+  'sampling/block_sweep.cpp',
   'sampling/partition_sampler.cpp',
   'stages/divergence.cpp',
   'stages/export_model.cpp',

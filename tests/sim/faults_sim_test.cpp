@@ -2,6 +2,7 @@
 //
 // HOGWILD_SIM_SEEDS=N runs N seeds. HOGWILD_SIM_SEED=S runs only the seed S, to replay a failure.
 #include <algorithm>
+#include <array>
 #include <boost/test/unit_test.hpp>
 #include <map>
 #include <random>
@@ -385,6 +386,26 @@ BOOST_AUTO_TEST_CASE(in_every_sync_seed_connected_nodes_end_with_one_model) {
     faults.inject(cluster);
     if (faults.random_below(4) == 0) faults.restart_all_nodes(cluster);
     if (faults.random_below(3) == 0) faults.break_coordinator_link(cluster);
+    repair_as_operator(cluster);
+    return require_agreement(cluster);
+  });
+}
+
+// These runs are so short that no later epoch makes up for a block that a fault has left behind.
+// Even seeds are synchronous.
+BOOST_AUTO_TEST_CASE(in_every_seed_a_short_run_trains_on_every_row) {
+  for_each_seed(seeds_to_run(100), [](FaultInjector& faults) {
+    SimOptions options = faults.bad_network();
+    options.is_sync = faults.seed % 2 == 0;
+    options.rows = 8'000;
+    options.epochs = std::array{1.0, 1.0, 1.2, 2.0}[faults.random_below(4)];
+    options.updates_per_second = 500;
+    options.slow_nodes = faults.random_below(2);
+    if (options.is_sync && faults.random_below(4) == 0) options.round_updates = 100;
+    SimCluster cluster(options);
+    faults.start(cluster, 2 + faults.random_below(4));
+    faults.inject(cluster);
+    if (faults.random_below(4) == 0) faults.restart_all_nodes(cluster);
     repair_as_operator(cluster);
     return require_agreement(cluster);
   });

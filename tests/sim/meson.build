@@ -13,6 +13,7 @@ sim_tests = files(
   'resources_sim_test.cpp',
   'restarts_sim_test.cpp',
   'rounds_sim_test.cpp',
+  'rows_sim_test.cpp',
   'shards_sim_test.cpp',
   'split_sim_test.cpp',
   'straggler_sim_test.cpp',
@@ -30,7 +31,8 @@ script_tests = files(
 
 # The simulator is a library, because a fuzz target uses it too.
 simulator_lib = static_library('simulator',
-  'agreement_check.cpp', 'sim_cluster.cpp', 'sim_data.cpp', 'sim_network.cpp', 'sim_node.cpp', 'standby_check.cpp',
+  'agreement_check.cpp', 'row_check.cpp', 'sim_cluster.cpp', 'sim_data.cpp', 'sim_network.cpp', 'sim_node.cpp',
+  'standby_check.cpp',
   dependencies: daemon_network_dep, cpp_args: simulation_args)
 simulator_dep = declare_dependency(link_with: simulator_lib, sources: files('message_log.cpp'), dependencies: daemon_network_dep,
   compile_args: '-DHOGWILD_TRACE_DIRECTORY="@0@"'.format(meson.current_source_dir() / 'traces'))

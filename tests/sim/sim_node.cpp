@@ -197,25 +197,34 @@ std::optional<Duration> SimNode::step_worker() {
     is_in_slow_block_ = speed < 1;
     return std::chrono::ceil<Duration>(find_training_time(rows) / speed);
   };
-  return session_->step(/*hangs=*/speed == 0, find_time, [this](sgd::RowRange rows) {
-    trained_updates += rows.count;
-    usage.rows += rows.count;
-    usage.nonzeros += rows.count * find_row_length(rows);
-    for (std::uint32_t i = 0; i < rows.count; ++i) ++row_counts[rows.first + i];
-  });
+  return session_->step(/*hangs=*/speed == 0, find_time,
+                        [this](sgd::RowRange rows) { record_work(rows); });
+}
+
+void SimNode::record_work(sgd::RowRange rows) {
+  trained_updates += rows.count;
+  usage.rows += rows.count;
+  usage.nonzeros += rows.count * (is_in_third_segment(rows) ? options_.long_row_factor : 1);
+  for (std::uint32_t i = 0; i < rows.count; ++i) ++row_counts[rows.first + i];
+
+  const sgd::Replica& replica = *find_replica(core.run());
+  work.add({.run = replica.run(),
+            .shard = data.description().shard.value_or(sgd::ShardKey()).fingerprint,
+            .rows = rows,
+            .origin = replica.self(),
+            .seq = replica.last_seq() + 1});
 }
 
 std::chrono::duration<double> SimNode::find_training_time(sgd::RowRange rows) {
-  const std::chrono::duration<double> time(rows.count * find_row_length(rows) /
-                                           options_.updates_per_second);
+  const std::uint32_t cost =
+      is_in_third_segment(rows) ? options_.long_row_factor * options_.costly_row_factor : 1;
+  const std::chrono::duration<double> time(rows.count * cost / options_.updates_per_second);
   if (data.files().text_segments == 0) return time;
   return time + read_segments(std::array{find_segment(data.files(), rows.first)});
 }
 
-std::uint32_t SimNode::find_row_length(sgd::RowRange rows) const {
-  const bool is_long =
-      data.files().text_segments > 0 && find_segment(data.files(), rows.first) % 3 == 2;
-  return is_long ? options_.long_row_factor : 1;
+bool SimNode::is_in_third_segment(sgd::RowRange rows) const {
+  return data.files().text_segments > 0 && find_segment(data.files(), rows.first) % 3 == 2;
 }
 
 Duration SimNode::read_segments(std::span<const std::uint32_t> segments) {

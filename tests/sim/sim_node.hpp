@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "daemon/core/node_core.hpp"
+#include "tests/sim/row_check.hpp"
 #include "tests/sim/sim_data.hpp"
 #include "tests/sim/sim_resources.hpp"
 #include "tests/sim/sim_session.hpp"
@@ -68,6 +69,8 @@ struct SimOptions {
   std::uint32_t text_segments = 0;
   /// The rows of every third segment have this many times the nonzeros, and take that much longer.
   std::uint32_t long_row_factor = 1;
+  /// The same rows take this much longer without more nonzeros, as if their ids were scattered.
+  std::uint32_t costly_row_factor = 1;
   /// The CPU time to parse one row. A process parses a segment when it first needs it.
   std::chrono::microseconds reading_time_per_row{0};
   /// The cores that each process may use, in bursts; see CpuQuota. By default there is no quota.
@@ -204,6 +207,7 @@ class SimNode {
   // Observations, for tests to check.
   std::uint64_t trained_updates = 0;  ///< The rows that the worker trained on, published or not.
   std::vector<std::uint32_t> row_counts;  ///< How often the worker trained on each row.
+  WorkLog work;
   std::uint64_t max_applied_updates = 0;  ///< The replica's peak during synchronous training.
   std::uint64_t updates_at_entry = 0;     ///< The updates with which the node entered its run.
   Bytes downloaded;                       ///< The training data received from donors so far.
@@ -227,8 +231,9 @@ class SimNode {
   [[nodiscard]] bool is_impaired(Instant now) const;
   /// Returns the time that the worker needs for `rows`, at a `speed` of 1.
   [[nodiscard]] std::chrono::duration<double> find_training_time(sgd::RowRange rows);
-  /// Returns the nonzeros of each of the `rows`, relative to a short row.
-  [[nodiscard]] std::uint32_t find_row_length(sgd::RowRange rows) const;
+  /// Returns true if the `rows` are subject to SimOptions::long_row_factor and costly_row_factor.
+  [[nodiscard]] bool is_in_third_segment(sgd::RowRange rows) const;
+  void record_work(sgd::RowRange rows);
 
   const SimOptions& options_;
   std::mt19937_64& random_;

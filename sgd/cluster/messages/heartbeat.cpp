@@ -62,7 +62,7 @@ static void code(Codec& codec, RunningSection& running) {
               running.rate_limit, running.is_slow, running.is_stalled, running.is_idle,
               running.has_withdrawn_confirmation);
   if (running.rate_limit) codec.fixed(*running.rate_limit);
-  codec.counter(running.updates, running.last_seq, running.rate, running.first_epoch,
+  codec.counter(running.updates, running.last_seq, running.rate, running.first_epoch, running.sweep,
                 running.history_size);
   codec.counter(running.speed.rows_per_second, running.speed.row_length,
                 running.speed.cpu_ns_per_row, running.speed.millicpus);

@@ -125,6 +125,7 @@ struct RunningSection {
   /// The sender's rate limit in rows per second, if any; see RowFeeder::rate_limit().
   std::optional<double> rate_limit{};
   std::uint64_t first_epoch = 0;  ///< The first epoch in which the sender owns rows.
+  std::uint64_t sweep = 0;        ///< The number of the sender's last BlockSweep, or 0.
   /// A hash of the set of deltas that the sender has applied; see Replica::applied_hash().
   std::uint64_t applied_hash = 0;
   /// A checksum of the sender's replicated state; see Replica::digest().

@@ -69,12 +69,20 @@ bool RunState::is_ahead_of(const FinalRecord& record) const {
   return is_clearly_ahead(updates() - duplicates, record.updates);
 }
 
-/// Returns true if the rows are divided and --epochs covers the whole current epoch. The epoch is
-/// then trained to its last block, even if repeated blocks have already used up the update limit.
+// Exact passes read every row anyway, so SGD need not wait for its last blocks if they follow.
+bool RunState::requires_every_row() const {
+  const RunSettings& settings = spec_->settings;
+  return !settings.divides_rows() && settings.epochs >= 1 &&
+         settings.refinement == Refinement::kNone;
+}
+
+// With divided rows, an epoch that --epochs covers is trained to its last block, even if repeated
+// blocks have already used up the update limit.
 bool RunState::must_finish_epoch() const {
+  const BlockCounts& counts = replica_->block_counts();
+  if (requires_every_row()) return counts.never_trained_blocks() > 0;
   return spec_->settings.divides_rows() &&
-         static_cast<double>(replica_->block_counts().progress().epoch + 1) <=
-             spec_->settings.epochs;
+         static_cast<double>(counts.progress().epoch + 1) <= spec_->settings.epochs;
 }
 
 std::uint64_t RunState::repeated_updates() const {

@@ -104,10 +104,12 @@ class RunState {
   /// Returns the value of updates() at which the run stops, or infinity if it has no such limit.
   [[nodiscard]] double max_updates() const;
   [[nodiscard]] JobProgress progress(Instant now) const;
+  /// Returns true if --epochs must not end the run yet, because some rows still await their turn.
+  [[nodiscard]] bool must_finish_epoch() const;
+  /// Returns true if all members have all rows, and SGD must train on each row at least once.
+  [[nodiscard]] bool requires_every_row() const;
 
  private:
-  [[nodiscard]] bool must_finish_epoch() const;
-
   std::shared_ptr<const RunSpec> spec_;
   std::shared_ptr<const UpdateRule> rule_;
   std::uint64_t job_key_ = compute_job_key(*spec_);

@@ -128,7 +128,8 @@ Instant AsyncMode::drive(WorkerChannel& workers, const LinkState& link, Instant 
   return can_publish_next_part() ? now : std::min(next_publish_at_, next_feed_at_);
 }
 
-void AsyncMode::publish_rest(PendingDelta& pending, Instant now, RunOutbox& out) {
+void AsyncMode::publish_rest(WorkerChannel& workers, Instant now, RunOutbox& out) {
+  PendingDelta& pending = workers.pending;
   is_waiting_ = false;
 
   // Complete the drain that is under way, if there is one.
@@ -149,7 +150,7 @@ void AsyncMode::publish(PendingDelta& pending, Instant now, RunOutbox& out) {
   if (entries.empty()) return;
 
   // Send the same changes to all other members.
-  const std::uint64_t rows = feeder_.publish(std::move(entries), queued_blocks_, out);
+  const std::uint64_t rows = feeder_.publish(std::move(entries), /*untrained=*/{}, out);
   published_at_ = now;
 
   // The rows stay in flight until the deltas are acknowledged.
@@ -270,7 +271,6 @@ void AsyncMode::feed(WorkerChannel& workers, Instant now) {
 AsyncMode::FeedResult AsyncMode::fill_queue(RowQueue& queue, Instant now) {
   // A blocked member gets here after every message, so this check must not visit all members.
   if (is_blocked_ && count_queued_blocks(queue) == 0 && !has_room_for_batch(now)) {
-    queued_blocks_ = 0;
     return FeedResult::kBlocked;
   }
   if (feeder_.is_waiting_to_meet_members(now) || is_waiting_for_initial_members(now)) {
@@ -286,7 +286,6 @@ AsyncMode::FeedResult AsyncMode::fill_queue(RowQueue& queue, Instant now) {
   // A member that is missing more updates than can be in flight would repeat the others' rows.
   if (trainer_count_ > 1 && feeder_.must_catch_up(trainer_count_ * max_rows_in_flight())) {
     drain_queue(queue);
-    queued_blocks_ = 0;
     return FeedResult::kPartial;
   }
 
@@ -366,14 +365,16 @@ AsyncMode::FeedResult AsyncMode::push_blocks(RowQueue& queue, const FeedLimits& 
     fed_rows_ += block->count;
     assert(rows_in_flight(limits) <= limits.max_in_flight);
   }
-  queued_blocks_ = count_queued_blocks(queue);
 
-  // With --shard or --split, a member that is out of blocks waits for the others to train on their
-  // rows. They may in turn wait for its unpublished work, so report kBlocked, which makes drive()
-  // publish early.
-  const bool awaits_owners = is_out_of_blocks && state_.spec().settings.divides_rows();
+  // If the epoch must be finished, a member that is out of blocks waits for the others to train on
+  // their rows. They may in turn wait for its unpublished work, so report kBlocked, which makes
+  // drive() publish early.
+  const bool awaits_owners =
+      is_out_of_blocks && (state_.spec().settings.divides_rows() || state_.must_finish_epoch());
   if (is_at_limit(limits) || awaits_owners) return FeedResult::kBlocked;
-  return queued_blocks_ >= limits.max_queued_blocks ? FeedResult::kFull : FeedResult::kPartial;
+
+  const bool is_full = count_queued_blocks(queue) >= limits.max_queued_blocks;
+  return is_full ? FeedResult::kFull : FeedResult::kPartial;
 }
 
 /// Takes all blocks out of `queue`, and returns them to the feeder as untrained.

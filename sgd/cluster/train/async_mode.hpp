@@ -80,7 +80,7 @@ class AsyncMode final : public TrainingMode {
   void on_tick(Instant now, RunOutbox& out) override;
   Instant drive(WorkerChannel& workers, const LinkState& link, Instant now,
                 RunOutbox& out) override;
-  void publish_rest(PendingDelta& pending, Instant now, RunOutbox& out) override;
+  void publish_rest(WorkerChannel& workers, Instant now, RunOutbox& out) override;
 
   /// A peer that does not answer at all is dead or cut off, which says nothing about the network.
   [[nodiscard]] bool is_waiting_for_network() const override {
@@ -146,8 +146,7 @@ class AsyncMode final : public TrainingMode {
   Instant published_at_{};
   /// When to retry filling the workers' queue, if the last attempt returned kPartial.
   Instant next_feed_at_ = Instant::max();
-  std::uint64_t fed_rows_ = 0;       ///< The number of rows given to the workers.
-  std::uint64_t queued_blocks_ = 0;  ///< The number of blocks in the workers' queue.
+  std::uint64_t fed_rows_ = 0;  ///< The number of rows given to the workers.
   /// The number of trainers as of the last call to feed() that was not blocked.
   std::size_t trainer_count_ = 1;
   /// True if the last attempt to fill the workers' queue returned kBlocked.

@@ -8,6 +8,10 @@
 // these leftovers in proportion to their work in it: A claims 20, and B claims 10. They need no
 // message for that, provided that both see the same counts.
 //
+// A run of one or two epochs may reach its limit before the leftovers are done. If no exact passes
+// follow, members therefore stop at the end of --epochs until every block has been trained on once.
+// A member that has waited there for a moment starts a BlockSweep, which divides these blocks anew.
+//
 // With --split or --shard, reading another member's rows is expensive or impossible. Each partition
 // then has one owner, and an epoch lasts until all blocks are trained (PartitionSampler).
 
@@ -32,6 +36,11 @@ constexpr double kMinLeadRows = 1'000;
 constexpr double kNoRateLimit = std::numeric_limits<double>::infinity();
 /// The look-ahead is at most this many times the number of trainers, however slow this member is.
 constexpr double kMaxLookaheadPerTrainer = 4;
+/// The wait before a sweep includes this fraction of the run's age, for which the other members may
+/// collect their updates before they publish them.
+constexpr double kSweepDelayFraction = 0.01;
+/// No run gets through this many epochs, so a longer --epochs need not be represented exactly.
+constexpr double kMaxEpochs = 1e15;
 
 /// Returns the updates per second of all `trainers` together: this member's `local_rate`, the
 /// `peer_rates` that are known, and their median for each remaining trainer.
@@ -74,6 +83,11 @@ RowFeeder::RowFeeder(LocalMember& local, RunState& state, const Coverage& covera
       is_late_joiner_(is_late_joiner),
       block_sampler_(state.spec().constants.rows, state.spec().settings.seed,
                      sampling_key(local.id())) {
+  if (state.requires_every_row()) {
+    const double epochs = std::min(state.spec().settings.epochs, kMaxEpochs);
+    block_sampler_.require_every_row(static_cast<std::uint64_t>(epochs));
+  }
+
   if (const double own_limit = local.options().rate_limit; own_limit > 0) {
     rate_limit_ = own_limit;
   } else if (is_late_joiner) {
@@ -107,8 +121,9 @@ std::uint64_t RowFeeder::sampling_key(PeerId peer) const {
 
 bool RowFeeder::update_partition(Instant now) {
   const BlockCounts& counts = state_.replica().block_counts();
-  // Only with --shard or --split can blocks that are already queued pass to another member.
-  if (partition_sampler_) return partition_sampler_->update(list_readers(now), counts, now);
+  if (partition_sampler_) {
+    return partition_sampler_->update(list_readers(now), counts, now);
+  }
 
   // Otherwise every member has all rows, and each epoch is divided anew.
   if (!block_sampler_.has_started()) {
@@ -120,6 +135,7 @@ bool RowFeeder::update_partition(Instant now) {
     return false;
   }
   block_sampler_.set_participants(participants(now));
+  if (update_sweep(now)) return true;
 
   // Take a share of the blocks that past epochs have left untrained. All members must agree on
   // these blocks. If this member's last delta is not committed yet, `counts` shows its blocks as
@@ -132,6 +148,47 @@ bool RowFeeder::update_partition(Instant now) {
   block_sampler_.claim_leftovers(
       counts, [this](std::uint64_t epoch) { return compute_share(epoch); }, first_uncounted_epoch);
   return false;
+}
+
+/// Returns true if this member has been held back for so long that the remaining blocks are not
+/// merely in flight. Their owners are then slow or gone, or this member is new. Once sweeps have
+/// begun, each change of the trainers also calls for the next sweep.
+bool RowFeeder::is_sweep_due(Instant now) {
+  if (block_sampler_.is_sweep_outdated()) return true;
+
+  // The speed of a member must not affect a reproducible run, which therefore waits for as long as
+  // its rounds bring any updates.
+  const bool has_advanced = state_.updates() != updates_while_held_back_;
+  updates_while_held_back_ = state_.updates();
+  if (!block_sampler_.is_held_back(state_.replica().block_counts()) ||
+      (has_advanced && state_.spec().settings.is_reproducible())) {
+    held_back_since_.reset();
+    return false;
+  }
+
+  if (!held_back_since_) held_back_since_ = now;
+  const Timeouts& timeouts = local_.timeouts();
+  const Instant overdue_at =
+      *held_back_since_ + timeouts.heartbeat_interval() + 2 * timeouts.round_trip();
+  return seconds_between(overdue_at, now) > kSweepDelayFraction * state_.clock().active_s(now);
+}
+
+/// Joins the newest sweep of any member, or starts the next sweep if it is due. Returns true if
+/// this member is now in another sweep.
+bool RowFeeder::update_sweep(Instant now) {
+  if (!state_.must_finish_epoch()) return false;
+
+  std::uint64_t number = sweep_number();
+  for (const auto& [id, peer] : local_.peers().in_run()) {
+    if (peer.heartbeat.running) number = std::max(number, peer.heartbeat.running->sweep);
+  }
+  if (number == sweep_number() && is_sweep_due(now) && number < ByteReader::kMaxCounter) ++number;
+  if (number == sweep_number()) return false;
+
+  block_sampler_.start_sweep(number);
+  held_back_since_.reset();
+  local_.ticks().note_change();  // Heartbeats carry sweep_number().
+  return true;
 }
 
 std::optional<RowRange> RowFeeder::next_block() {
@@ -267,15 +324,15 @@ void RowFeeder::close_passed_epochs(Instant now) {
 
 // ── Publishing ──
 
-std::uint64_t RowFeeder::publish(std::vector<CellDelta> entries, std::uint64_t waiting_blocks,
-                                 RunOutbox& out) {
+std::uint64_t RowFeeder::publish(std::vector<CellDelta> entries,
+                                 std::span<const RowRange> untrained, RunOutbox& out) {
   const std::uint64_t rows = count_updates(entries);
   published_rows_ += rows;
 
   // Tell the other members which blocks are done. A block travels as one more entry, whose index
   // lies beyond the last cell.
-  const auto finished = partition_sampler_ ? partition_sampler_->take_finished(rows)
-                                           : block_sampler_.take_finished(waiting_blocks);
+  const auto finished = partition_sampler_ ? partition_sampler_->take_finished(rows, untrained)
+                                           : block_sampler_.take_finished(rows, untrained);
   const std::uint32_t cells = state_.replica().sums().layout().cell_count();
   for (const BlockSampler::FinishedBlock& block : finished) {
     entries.push_back({static_cast<std::uint32_t>(cells + block.index), block.increment});
@@ -344,13 +401,17 @@ bool RowFeeder::must_catch_up(std::uint64_t max_in_flight) {
   return is_catching_up_;
 }
 
+bool RowFeeder::is_out_of_rows() const {
+  return partition_sampler_ ? !partition_sampler_->has_work()
+                            : block_sampler_.is_held_back(state_.replica().block_counts());
+}
+
 bool RowFeeder::is_idle() const {
   const auto is_idle_and_ahead = [this](const Peer& peer) {
     const auto& running = peer.heartbeat.running;
     return running && running->is_idle && running->updates > state_.updates();
   };
-  return partition_sampler_ && !partition_sampler_->has_work() &&
-         !local_.peers().any_in_run(is_idle_and_ahead);
+  return is_out_of_rows() && !local_.peers().any_in_run(is_idle_and_ahead);
 }
 
 // The creator of a run knows all initial members, but gossip may not have told them of each other.

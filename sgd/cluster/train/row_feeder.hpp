@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <limits>
 #include <optional>
+#include <span>
 #include <vector>
 
 #include "sgd/cluster/member/rates.hpp"
@@ -49,8 +50,11 @@ class RowFeeder {
   /// starts when another trainer is more than `max_in_flight` updates ahead, and ends when no
   /// trainer is ahead.
   [[nodiscard]] bool must_catch_up(std::uint64_t max_in_flight);
-  /// Returns true if the rows are divided, and this member can only wait for the other members. A
-  /// member that lacks deltas of an idle member is not idle, because it may have missed an epoch.
+  /// Returns true if this member can only wait for the other members to finish the epoch, as far as
+  /// its replica shows.
+  [[nodiscard]] bool is_out_of_rows() const;
+  /// Like is_out_of_rows(), but false if this member lacks deltas of an idle member, because it may
+  /// then have missed an epoch.
   [[nodiscard]] bool is_idle() const;
   /// Returns the fraction of all updates that this member must contribute, or nullopt if it has no
   /// shard. The fraction does not depend on speed, because no other member can read the shard.
@@ -100,11 +104,10 @@ class RowFeeder {
     cluster_rate_.add(now, state_.updates());
   }
   /// Adds the workers' `entries` to the broadcasts in `out`, together with the list of row blocks
-  /// that are now complete. `waiting_blocks` is the number of blocks most recently returned by
-  /// next_block() that have not been trained on yet. Returns the number of rows whose updates are
-  /// in the entries.
+  /// that are now complete. `untrained` are rows from next_block() that the workers are known to
+  /// have left out so far. Returns the number of rows whose updates are in the entries.
   /// REQUIRES: `entries` is not empty, and is sorted by cell.
-  std::uint64_t publish(std::vector<CellDelta> entries, std::uint64_t waiting_blocks,
+  std::uint64_t publish(std::vector<CellDelta> entries, std::span<const RowRange> untrained,
                         RunOutbox& out);
   /// Finalizes the counts of missed and repeated blocks of rows for the epochs that all training
   /// members have finished.
@@ -134,10 +137,14 @@ class RowFeeder {
   [[nodiscard]] bool is_stalled(Instant now) const { return rate_.is_outdated(now); }
   /// Returns the first epoch in which this member owns a partition of the rows.
   [[nodiscard]] std::uint64_t first_epoch() const { return block_sampler_.first_epoch(); }
+  /// Returns the number of this member's last BlockSweep, or 0.
+  [[nodiscard]] std::uint64_t sweep_number() const { return block_sampler_.sweep_number(); }
 
  private:
   [[nodiscard]] std::optional<double> highest_peer_limit() const;
   [[nodiscard]] MemberKeys list_readers(Instant now) const;
+  [[nodiscard]] bool is_sweep_due(Instant now);
+  [[nodiscard]] bool update_sweep(Instant now);
   [[nodiscard]] std::uint64_t sampling_key(PeerId peer) const;
   [[nodiscard]] std::vector<PeerId> other_trainers(Instant now) const;
   [[nodiscard]] BlockSampler::Participants participants(Instant now) const;
@@ -151,6 +158,8 @@ class RowFeeder {
   BlockSampler block_sampler_;
   /// The sampler for --split and --shard. If set, it is used instead of block_sampler_.
   std::optional<PartitionSampler> partition_sampler_;
+  std::optional<Instant> held_back_since_;   ///< See is_sweep_due().
+  std::uint64_t updates_while_held_back_ = 0;
   bool is_catching_up_ = false;   ///< See must_catch_up().
   bool has_met_members_ = false;  ///< See is_waiting_to_meet_members().
   RateMeter rate_;

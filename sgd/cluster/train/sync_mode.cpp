@@ -292,8 +292,10 @@ Instant SyncMode::drive(WorkerChannel& workers, const LinkState& link, Instant n
   return active_ && active_->deadline > now ? active_->deadline : Instant::max();
 }
 
-void SyncMode::publish_rest(PendingDelta& pending, Instant now, RunOutbox& out) {
-  contribute(pending, rounds_.last_commit().round + 1, now, out);
+void SyncMode::publish_rest(WorkerChannel& workers, Instant now, RunOutbox& out) {
+  const bool has_uncollected_batch = active_ && !active_->is_collected;
+  if (has_uncollected_batch && !workers.barrier->is_running()) collect_batch(*workers.barrier, now);
+  contribute(workers.pending, rounds_.last_commit().round + 1, now, out);
 }
 
 /// Broadcasts the workers' gradients as this member's contribution to `round`, and reports it. The
@@ -305,7 +307,9 @@ void SyncMode::contribute(PendingDelta& pending, std::uint64_t round, Instant no
   std::vector<CellDelta> entries;
   pending.take(entries);
   feeder_.measure_rate(pending, now);
-  if (!entries.empty()) feeder_.publish(std::move(entries), requeued_.size(), out);
+  if (!entries.empty()) {
+    feeder_.publish(std::move(entries), std::vector(requeued_.begin(), requeued_.end()), out);
+  }
 
   step_rounds(now, out,
               [&](RunOutbox& round_outbox) { rounds_.on_contributed(round, now, round_outbox); });

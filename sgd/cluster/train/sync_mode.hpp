@@ -73,7 +73,7 @@ class SyncMode final : public TrainingMode {
   void on_tick(Instant now, RunOutbox& out) override;
   Instant drive(WorkerChannel& workers, const LinkState& link, Instant now,
                 RunOutbox& out) override;
-  void publish_rest(PendingDelta& pending, Instant now, RunOutbox& out) override;
+  void publish_rest(WorkerChannel& workers, Instant now, RunOutbox& out) override;
 
   [[nodiscard]] bool is_waiting_for_network() const override { return false; }
   [[nodiscard]] bool is_waiting_for_others() const override;

@@ -70,7 +70,7 @@ class TrainingMode {
   virtual Instant drive(WorkerChannel& workers, const LinkState& link, Instant now,
                         RunOutbox& out) = 0;
   /// Publishes the remaining updates after the workers have exited.
-  virtual void publish_rest(PendingDelta& pending, Instant now, RunOutbox& out) = 0;
+  virtual void publish_rest(WorkerChannel& workers, Instant now, RunOutbox& out) = 0;
 
   /// Returns true if the workers are idle because the network cannot keep up.
   [[nodiscard]] virtual bool is_waiting_for_network() const = 0;

@@ -62,6 +62,7 @@ void BlockCounts::evict_oldest_epoch() {
 
   epochs_.pop_front();
   ++first_;
+  never_trained_ = 0;
   closed_ = std::max(closed_, first_);
 }
 
@@ -103,6 +104,7 @@ std::optional<std::uint64_t> BlockCounts::add(std::uint64_t index, std::uint64_t
 
   const std::uint64_t epoch = first_ + ahead;
   Epoch& counts = find_or_add_epoch(epoch);
+  if (visits > 0 && is_never_trained(index % blocks_)) --never_trained_;
   std::uint8_t& counter = counts.counters[index % blocks_];
   const std::uint64_t visits_before = total_count(counter);
   counter = add_block_visits(counter, increment);
@@ -122,6 +124,24 @@ bool BlockCounts::is_leftover(std::uint64_t epoch, std::uint64_t position) const
 bool BlockCounts::is_trained(std::uint64_t epoch, std::uint64_t position) const {
   if (blocks_ == 0 || epoch >= end_epoch()) return false;
   return epoch < first_ || epochs_[epoch - first_].counters[position] > 0;
+}
+
+bool BlockCounts::is_never_trained(std::uint64_t position) const {
+  const auto has_visit = [position](const Epoch& epoch) { return epoch.counters[position] > 0; };
+  return never_trained_ > 0 && std::ranges::none_of(epochs_, has_visit);
+}
+
+std::uint64_t BlockCounts::count_never_trained() const {
+  if (first_ > 0) return 0;
+
+  std::uint64_t count = 0;
+  for (std::uint64_t position = 0; position < blocks_; ++position) {
+    const auto has_visit = [position](const Epoch& epoch) {
+      return position < epoch.counters.size() && epoch.counters[position] > 0;
+    };
+    if (std::ranges::none_of(epochs_, has_visit)) ++count;
+  }
+  return count;
 }
 
 BlockCounts::Progress BlockCounts::progress() const {
@@ -194,6 +214,7 @@ void code(Codec& codec, BlockCounts& counts) {
       epoch.repeated += total_count(counter) > 1 ? 1 : 0;
     }
   }
+  if (codec.is_reading()) counts.never_trained_ = counts.count_never_trained();
 }
 
 }  // namespace hogwild::sgd

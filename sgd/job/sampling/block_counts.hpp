@@ -45,6 +45,11 @@ class BlockCounts {
   /// Returns true if any member has trained on block `position` in `epoch`, or if that epoch has
   /// been evicted.
   [[nodiscard]] bool is_trained(std::uint64_t epoch, std::uint64_t position) const;
+  /// Returns true if no member has trained on block `position` in any epoch. Once the first epoch
+  /// has been evicted, this is false for all blocks.
+  [[nodiscard]] bool is_never_trained(std::uint64_t position) const;
+  /// Returns the number of blocks for which is_never_trained() is true. Takes O(1) time.
+  [[nodiscard]] std::uint64_t never_trained_blocks() const { return never_trained_; }
   /// Returns true if block `position` is a leftover of `epoch`, meaning that its assigned member
   /// has not trained on it. The result no longer changes once all members have passed the epoch.
   /// REQUIRES: has_epoch(epoch).
@@ -109,11 +114,13 @@ class BlockCounts {
   [[nodiscard]] std::size_t max_stored_epochs() const;
   [[nodiscard]] Epoch& find_or_add_epoch(std::uint64_t epoch);
   void evict_oldest_epoch();
+  [[nodiscard]] std::uint64_t count_never_trained() const;
 
   std::uint64_t blocks_ = 0;  ///< the number of blocks per epoch; 0 if counting is disabled
   std::uint64_t closed_ = 0;  ///< the first epoch that is not closed
   std::uint64_t first_ = 0;   ///< the epoch of epochs_.front()
   std::deque<Epoch> epochs_;
+  std::uint64_t never_trained_ = blocks_;
   std::uint64_t evicted_missed_ = 0;
   std::uint64_t evicted_repeated_ = 0;
   /// The number of visits in evicted epochs, including visits reported after the eviction.

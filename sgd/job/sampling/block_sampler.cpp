@@ -4,6 +4,7 @@
 #include <bit>
 #include <cassert>
 #include <cmath>
+#include <iterator>
 #include <numbers>
 #include <numeric>
 #include <utility>
@@ -20,6 +21,12 @@ constexpr int kMaxEpochsAhead = 4;
 constexpr std::uint64_t kMinRowsForSequentialOrder = 250'000;
 
 }  // namespace
+
+bool overlaps_any(RowRange block, std::span<const RowRange> ranges) {
+  return std::ranges::any_of(ranges, [block](RowRange range) {
+    return range.first < block.first + block.count && block.first < range.first + range.count;
+  });
+}
 
 std::uint32_t BlockSampler::rows_per_block(std::uint64_t rows) {
   constexpr std::uint64_t kWantedBlocks = 512;
@@ -96,16 +103,22 @@ std::uint64_t BlockSampler::permute_index(std::uint64_t epoch, std::uint64_t i,
   return (start + i * stride) % size;
 }
 
-/// Records that `block` was handed out, and returns its rows.
-RowRange BlockSampler::take(const Block& block) {
-  taken_.push_back(block);
+/// Returns the rows of `block`.
+RowRange BlockSampler::locate(const Block& block) const {
   const std::uint64_t first = block.index * rows_per_block(rows_);
   return {first, static_cast<std::uint32_t>(
                      std::min<std::uint64_t>(rows_per_block(rows_), rows_ - first))};
 }
 
+/// Records that `block` was handed out, and returns its rows.
+RowRange BlockSampler::take(const Block& block) {
+  taken_.push_back(block);
+  return locate(block);
+}
+
 std::optional<RowRange> BlockSampler::next(const BlockCounts& counts) {
   assert(has_started());
+  if (is_sweeping(counts)) return next_in_sweep(counts);
 
   // Requeued and leftover blocks come first.
   while (!queued_.empty()) {
@@ -116,7 +129,7 @@ std::optional<RowRange> BlockSampler::next(const BlockCounts& counts) {
 
   // Continue through this member's partition, and then through its partitions of the next epochs.
   int epochs_ahead = 0;
-  while (epochs_ahead < kMaxEpochsAhead) {
+  while (epochs_ahead < kMaxEpochsAhead && !is_barred_from(epoch_, counts)) {
     const std::uint64_t size = partition_.end - partition_.begin;
     if (partition_position_ == size) {
       begin_epoch(epoch_ + 1);
@@ -129,6 +142,36 @@ std::optional<RowRange> BlockSampler::next(const BlockCounts& counts) {
     if (!counts.is_trained(block.epoch, block.index)) return take(block);
   }
   return std::nullopt;
+}
+
+std::optional<RowRange> BlockSampler::next_in_sweep(const BlockCounts& counts) {
+  // The sweep may already have passed a requeued block. Other members' blocks are dropped.
+  while (!queued_.empty()) {
+    const Block block = queued_.front();
+    queued_.pop_front();
+    if (sweep_->includes(block.index, counts) && !is_taken(block.index)) return take(block);
+  }
+
+  // A block that has never been trained on is a leftover of every epoch, including the first.
+  while (const auto index = sweep_->next(counts)) {
+    if (!is_taken(*index)) return take({.epoch = 0, .index = *index, .is_leftover = true});
+  }
+  return std::nullopt;
+}
+
+bool BlockSampler::is_taken(std::uint64_t index) const {
+  return std::ranges::find(taken_, index, &Block::index) != taken_.end();
+}
+
+bool BlockSampler::is_held_back(const BlockCounts& counts) const {
+  if (!queued_.empty() || !taken_.empty()) return false;
+  return is_sweeping(counts) ? sweep_->is_done(counts) : is_barred_from(epoch_, counts);
+}
+
+void BlockSampler::start_sweep(std::uint64_t number) {
+  assert(has_started());
+  const auto rank = std::distance(participants_.begin(), participants_.find(self_key_));
+  sweep_.emplace(number, static_cast<std::uint64_t>(rank), participants_.size());
 }
 
 void BlockSampler::requeue(std::span<const RowRange> rows) {
@@ -155,6 +198,8 @@ void BlockSampler::skip_to(std::uint64_t epoch) {
 void BlockSampler::claim_leftovers(const BlockCounts& counts,
                                    const std::function<WorkShare(std::uint64_t)>& compute_share,
                                    std::optional<std::uint64_t> first_uncounted_epoch) {
+  if (is_sweeping(counts)) return;
+
   // The leftovers of an epoch are known only when the slowest member has passed that epoch.
   std::uint64_t end_epoch = first_uncounted_epoch.value_or(epoch());
   for (const auto& [member, participant] : participants_) {
@@ -188,10 +233,17 @@ void BlockSampler::claim_leftovers(std::uint64_t epoch, const BlockCounts& count
   }
 }
 
-std::vector<BlockSampler::FinishedBlock> BlockSampler::take_finished(std::uint64_t unfinished) {
+std::vector<BlockSampler::FinishedBlock> BlockSampler::take_finished(
+    std::uint64_t rows, std::span<const RowRange> untrained) {
+  trained_rows_ += rows;
+
   std::vector<FinishedBlock> finished;
-  while (taken_.size() > unfinished) {
+  while (!taken_.empty()) {
     const Block& block = taken_.front();
+    const RowRange range = locate(block);
+    if (range.count > trained_rows_ || overlaps_any(range, untrained)) break;
+
+    trained_rows_ -= range.count;
     finished.push_back({BlockCounts::block_index(block.epoch, block.index, block_count_),
                         block.is_leftover ? BlockCounts::kLeftover : BlockCounts::kAssigned});
     taken_.pop_front();

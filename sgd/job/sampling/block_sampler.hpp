@@ -7,6 +7,7 @@
 // 64 to 256 consecutive rows of the shuffled training set.
 //
 //   BlockSampler      the default, where all members have all rows and can take over work
+//   BlockSweep        divides the blocks that a short run with BlockSampler would otherwise miss
 //   PartitionSampler  for --split and --shard, where each member reads only its own partitions
 //   BlockCounts       how often the cluster has trained on each block in recent epochs
 //
@@ -27,8 +28,12 @@
 
 #include "sgd/base/row_range.hpp"
 #include "sgd/job/sampling/block_counts.hpp"
+#include "sgd/job/sampling/block_sweep.hpp"
 
 namespace hogwild::sgd {
+
+/// Returns true if `block` shares a row with any of the `ranges`.
+[[nodiscard]] bool overlaps_any(RowRange block, std::span<const RowRange> ranges);
 
 /// Chooses the rows that this member trains on, so that the cluster samples without replacement.
 ///
@@ -37,6 +42,8 @@ namespace hogwild::sgd {
 /// fastest member finishes its partition, slow members skip the rest of theirs. Once all members
 /// have passed an epoch, they divide up its leftover blocks, which no member trained on.
 /// BlockCounts is replicated, so this needs no messages.
+///
+/// A short run may end before the leftovers have had their turn. require_every_row() prevents that.
 ///
 /// Not thread-safe.
 class BlockSampler {
@@ -64,7 +71,7 @@ class BlockSampler {
   void set_participants(Participants participants);
 
   /// Returns the rows of this member's next block, skipping blocks that `counts` shows as trained.
-  /// Returns nullopt if the member has no block in the next few epochs.
+  /// Returns nullopt if the member has no block in the next few epochs, or is held back.
   /// REQUIRES: has_started().
   [[nodiscard]] std::optional<RowRange> next(const BlockCounts& counts = BlockCounts());
   /// Requeues blocks that were not trained on, so that next() returns them before any other blocks.
@@ -95,15 +102,33 @@ class BlockSampler {
   void claim_leftovers(const BlockCounts& counts,
                        const std::function<WorkShare(std::uint64_t epoch)>& compute_share,
                        std::optional<std::uint64_t> first_uncounted_epoch = {});
+
+  /// Holds this member back before `epoch`, until every block has been trained on at least once.
+  void require_every_row(std::uint64_t epoch) { held_epoch_ = epoch; }
+  /// Returns true if this member is held back, and has reported all of its blocks. The remaining
+  /// blocks are then in the hands of other members, or of nobody.
+  [[nodiscard]] bool is_held_back(const BlockCounts& counts) const;
+  /// Starts the BlockSweep with this `number` among the current participants. Until every block has
+  /// been trained on, next() then returns only this member's blocks of that sweep. REQUIRES:
+  /// has_started().
+  void start_sweep(std::uint64_t number);
+  /// Returns true if the number of participants has changed since the last start_sweep().
+  [[nodiscard]] bool is_sweep_outdated() const {
+    return sweep_ && sweep_->members() != participants_.size();
+  }
+  /// Returns the number of the last sweep, or 0 if there has been none.
+  [[nodiscard]] std::uint64_t sweep_number() const { return sweep_ ? sweep_->number() : 0; }
+
   /// A trained block, as reported in a delta and passed to BlockCounts::add().
   struct FinishedBlock {
     std::uint64_t index = 0;     ///< encodes the epoch and the block's position in it
     std::uint8_t increment = 0;  ///< BlockCounts::kAssigned or BlockCounts::kLeftover
   };
-  /// Returns the blocks that have been trained on since the previous call, sorted by index.
-  /// `unfinished` is the number of blocks most recently returned by next() that are still pending.
-  /// All earlier blocks count as trained.
-  [[nodiscard]] std::vector<FinishedBlock> take_finished(std::uint64_t unfinished);
+  /// Records that more rows have been trained on; `rows` is their number. Returns the blocks that
+  /// are now complete, sorted by index. The rows are credited to the blocks in the order of next(),
+  /// up to the first block that is known to have `untrained` rows.
+  [[nodiscard]] std::vector<FinishedBlock> take_finished(std::uint64_t rows,
+                                                         std::span<const RowRange> untrained = {});
 
   /// Returns the earliest epoch in which this member still has assigned blocks to train on or to
   /// report through take_finished().
@@ -136,7 +161,17 @@ class BlockSampler {
   [[nodiscard]] std::uint64_t permute_index(std::uint64_t epoch, std::uint64_t i,
                                             std::uint64_t size) const;
   void claim_leftovers(std::uint64_t epoch, const BlockCounts& counts, WorkShare share);
+  [[nodiscard]] RowRange locate(const Block& block) const;
   [[nodiscard]] RowRange take(const Block& block);
+  [[nodiscard]] bool is_taken(std::uint64_t index) const;
+  [[nodiscard]] bool is_sweeping(const BlockCounts& counts) const {
+    return sweep_ && counts.never_trained_blocks() > 0;
+  }
+  /// Returns true if require_every_row() still keeps this member out of `epoch`.
+  [[nodiscard]] bool is_barred_from(std::uint64_t epoch, const BlockCounts& counts) const {
+    return held_epoch_ && epoch >= *held_epoch_ && counts.never_trained_blocks() > 0;
+  }
+  [[nodiscard]] std::optional<RowRange> next_in_sweep(const BlockCounts& counts);
 
   // Fixed after construction.
   std::uint64_t rows_;
@@ -153,6 +188,10 @@ class BlockSampler {
   std::uint64_t leftover_epoch_ = 0;      ///< the first epoch with unclaimed leftovers
   std::deque<Block> queued_;              ///< requeued and leftover blocks; served first
   std::deque<Block> taken_;               ///< blocks returned by next(), but not yet reported
+  /// The number of trained rows not yet counted towards a finished block.
+  std::uint64_t trained_rows_ = 0;
+  std::optional<std::uint64_t> held_epoch_;  ///< see require_every_row()
+  std::optional<BlockSweep> sweep_;
 };
 
 }  // namespace hogwild::sgd

@@ -341,13 +341,16 @@ void PartitionSampler::requeue(std::span<const RowRange> rows) {
   }
 }
 
-std::vector<BlockSampler::FinishedBlock> PartitionSampler::take_finished(std::uint64_t rows) {
+std::vector<BlockSampler::FinishedBlock> PartitionSampler::take_finished(
+    std::uint64_t rows, std::span<const RowRange> untrained) {
   trained_rows_ += rows;
 
   // Credit the trained rows to the blocks in the order in which next() returned them.
   std::set<std::uint64_t> indices;
-  while (!taken_.empty() && taken_.front().rows.count <= trained_rows_) {
+  while (!taken_.empty()) {
     const TakenBlock& oldest = taken_.front();
+    if (oldest.rows.count > trained_rows_ || overlaps_any(oldest.rows, untrained)) break;
+
     trained_rows_ -= oldest.rows.count;
     std::ranges::upper_bound(slots_, oldest.block, {}, &Slot::end_block)->is_read = true;
     indices.insert(BlockCounts::block_index(oldest.epoch, oldest.block, block_count()));

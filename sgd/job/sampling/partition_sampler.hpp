@@ -89,9 +89,9 @@ class PartitionSampler {
   /// Requeues blocks that were not trained on, so that next() can return them again.
   /// REQUIRES: `rows` were returned by next() in this order, and are not finished.
   void requeue(std::span<const RowRange> rows);
-  /// Records that more rows have been trained on; `rows` is their number. Returns the blocks that
-  /// are now complete, sorted by index.
-  [[nodiscard]] std::vector<BlockSampler::FinishedBlock> take_finished(std::uint64_t rows);
+  /// Returns the blocks that are now complete; see BlockSampler::take_finished().
+  [[nodiscard]] std::vector<BlockSampler::FinishedBlock> take_finished(
+      std::uint64_t rows, std::span<const RowRange> untrained = {});
 
   /// Returns true if this member has blocks that it may take, or has not finished.
   [[nodiscard]] bool has_work() const { return has_due_block() || !taken_.empty(); }

@@ -24,6 +24,7 @@ Heartbeat full_heartbeat() {
   heartbeat.running->last_seq = 6;
   heartbeat.running->rate = 7;
   heartbeat.running->first_epoch = 3;
+  heartbeat.running->sweep = 4;
   heartbeat.running->applied_hash = 10;
   heartbeat.running->digest = 11;
   heartbeat.ending->final_record_id = 12;
@@ -53,6 +54,7 @@ BOOST_AUTO_TEST_CASE(a_heartbeat_round_trips) {
   BOOST_TEST(got.running->recent_rows[0].test_accuracy == 0.94);
   BOOST_CHECK(got.running->version_vector == sent.running->version_vector);
   BOOST_TEST(got.running->first_epoch == sent.running->first_epoch);
+  BOOST_TEST(got.running->sweep == sent.running->sweep);
   BOOST_TEST(checked_decode<Nack>(encode(Nack{1, 2, {{3, 4}, {9, 9}}})).origin == 2);
 }
 

@@ -17,10 +17,9 @@ BOOST_FIXTURE_TEST_CASE(the_lookahead_weights_other_members_by_their_rates, ToyC
   add_members({3, 7, 12});
   feeder.start(now);
   BOOST_TEST(feeder.lookahead(now) == 4.0);  // all members count equally until rates are known
-  PendingDelta work(run.spec().layout(), 1, kPortableKernels.tile_access);
   for (int i = 0; i <= 10; ++i) {
-    work.scalars().add(SumsLayout::kUpdatesCell, 100);
-    mode->publish_rest(work, now + i * 100ms, out);
+    workers.pending.scalars().add(SumsLayout::kUpdatesCell, 100);
+    mode->publish_rest(workers, now + i * 100ms, out);
   }
   BOOST_TEST(feeder.rate() == 1'000.0);
   send_heartbeat(3, [](Heartbeat& heartbeat) { heartbeat.running->rate = 500; });
@@ -37,10 +36,9 @@ BOOST_FIXTURE_TEST_CASE(the_applied_updates_correct_a_lookahead_from_old_heartbe
   for (const PeerId id : std::vector<PeerId>{3, 7, 12}) {
     send_heartbeat(id, [](Heartbeat& heartbeat) { heartbeat.running->rate = 10; });
   }
-  PendingDelta work(run.spec().layout(), 1, kPortableKernels.tile_access);
   for (int i = 0; i <= 10; ++i) {
-    work.scalars().add(SumsLayout::kUpdatesCell, 100);
-    mode->publish_rest(work, now + i * 100ms, out);
+    workers.pending.scalars().add(SumsLayout::kUpdatesCell, 100);
+    mode->publish_rest(workers, now + i * 100ms, out);
     PendingDelta work_of_others(run.spec().layout(), 1, kPortableKernels.tile_access);
     work_of_others.scalars().add(SumsLayout::kUpdatesCell, 200);
     std::vector<CellDelta> entries;
@@ -68,7 +66,7 @@ BOOST_FIXTURE_TEST_CASE(a_member_has_at_most_its_share_of_rows_in_flight, Cluste
         work.scalars().add(SumsLayout::kUpdatesCell, range->count);
       }
       const std::int64_t more = work.scalars().unsent(SumsLayout::kUpdatesCell);
-      mode->publish_rest(work, now, out);
+      mode->publish_rest(workers, now, out);
       run.replica().sums().add({SumsLayout::kUpdatesCell, -more});  // the limit stays as it was
       rows += more;
     }

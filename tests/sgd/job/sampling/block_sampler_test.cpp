@@ -28,7 +28,7 @@ BOOST_AUTO_TEST_CASE(members_share_each_epoch_without_overlap) {
     BlockSampler sampler(kRows, kSeed, self);
     sampler.start(0, participants);
     for (auto range = sampler.next(); sampler.epoch() == 0; range = sampler.next()) {
-      static_cast<void>(sampler.take_finished(0));
+      static_cast<void>(sampler.take_finished(range->count));
       for (std::uint64_t i = 0; i < range->count; ++i) ++counts[range->first + i];
     }
   }
@@ -105,24 +105,66 @@ BOOST_AUTO_TEST_CASE(blocks_of_a_dead_member_are_trained_and_a_new_member_partic
 }
 
 BOOST_AUTO_TEST_CASE(requeued_blocks_are_returned_first) {
-  BlockSampler sampler(kRows, kSeed, 1);
+  BlockSampler sampler(100 * 64, kSeed, 1);
   sampler.start(0, {});
   std::vector<RowRange> taken;
   for (int i = 0; i < 6; ++i) taken.push_back(*sampler.next());
   sampler.requeue(std::span(taken).last(4));
-  BOOST_TEST(sampler.take_finished(0).size() == 2U);
+  BOOST_TEST(sampler.take_finished(2 * 64).size() == 2U);
   for (int i = 2; i < 6; ++i) BOOST_TEST((sampler.next() == taken[static_cast<std::size_t>(i)]));
-  BOOST_TEST(sampler.take_finished(1).size() == 3U);
-  BOOST_TEST(sampler.take_finished(0).size() == 1U);
+  BOOST_TEST(sampler.take_finished(3 * 64 + 10).size() == 3U);
+  BOOST_TEST(sampler.take_finished(54).size() == 1U);
+}
+
+// The second of two workers has completed its share of a round, and the first has not.
+BOOST_AUTO_TEST_CASE(a_block_with_untrained_rows_is_not_finished_by_the_rows_of_later_blocks) {
+  BlockSampler sampler(100 * 64, kSeed, 1);
+  sampler.start(0, {});
+  const std::vector<RowRange> taken{*sampler.next(), *sampler.next(), *sampler.next()};
+  const std::vector<RowRange> untrained{{.first = taken[1].first + 60, .count = 4}};
+  BOOST_TEST(sampler.take_finished(3 * 64 - 4, untrained).size() == 1U);
+  BOOST_TEST(sampler.take_finished(4).size() == 2U);
+}
+
+BOOST_AUTO_TEST_CASE(a_sweep_divides_the_blocks_of_a_silent_member_and_then_opens_the_next_epoch) {
+  BlockCounts counts(BlockSampler::count_blocks(kRows));
+  const auto train_until_held_back = [&](BlockSampler& sampler) {
+    while (counts.never_trained_blocks() > 0) {
+      const auto rows = sampler.next(counts);
+      if (!rows) break;
+      for (const auto& block : sampler.take_finished(rows->count)) {
+        counts.add(block.index, block.increment);
+      }
+    }
+  };
+  std::vector<BlockSampler> samplers{{kRows, kSeed, 1}, {kRows, kSeed, 2}};
+  for (BlockSampler& sampler : samplers) {
+    sampler.require_every_row(1);
+    sampler.start(0, {{1, {}}, {2, {}}, {3, {}}});
+    train_until_held_back(sampler);
+    BOOST_TEST(sampler.is_held_back(counts));
+  }
+  BOOST_TEST(counts.never_trained_blocks() == 105U);
+  BOOST_TEST(decode<BlockCounts>(encode(counts)).value().never_trained_blocks() == 105U);
+
+  for (BlockSampler& sampler : samplers) {
+    sampler.set_participants({{1, {}}, {2, {}}});
+    sampler.start_sweep(1);
+    train_until_held_back(sampler);
+  }
+  BOOST_TEST(counts.never_trained_blocks() == 0U);
+  BOOST_TEST(counts.visits().extra == 0U);
+  BOOST_TEST(counts.end_epoch() == 1U);
+  BOOST_TEST(samplers[0].next(counts).has_value());
 }
 
 BOOST_AUTO_TEST_CASE(an_epoch_ends_when_its_last_block_is_reported) {
   BlockSampler sampler(kRows, kSeed, 1);
   sampler.start(3, {});
   for (std::uint64_t i = 0; i < sampler.block_count(); ++i) static_cast<void>(sampler.next());
-  BOOST_TEST(sampler.take_finished(1).size() == sampler.block_count() - 1);
+  BOOST_TEST(sampler.take_finished(kRows - 1).size() == sampler.block_count() - 1);
   BOOST_TEST(sampler.epoch() == 3U);
-  BOOST_TEST(sampler.take_finished(0).size() == 1U);
+  BOOST_TEST(sampler.take_finished(1).size() == 1U);
   BOOST_TEST(sampler.epoch() == 4U);
 }
 
@@ -134,8 +176,9 @@ BOOST_AUTO_TEST_CASE(members_take_turns_if_there_are_more_members_than_blocks) {
     BlockSampler sampler(64, kSeed, self);  // one block
     sampler.start(0, participants);
     for (int i = 0; i < 10 && sampler.epoch() < 10; ++i) {
-      if (sampler.next() && sampler.epoch() < 10) ++got;
-      static_cast<void>(sampler.take_finished(0));
+      if (!sampler.next()) continue;
+      if (sampler.epoch() < 10) ++got;
+      static_cast<void>(sampler.take_finished(64));
     }
   }
   BOOST_TEST(got == 10U);

@@ -26,7 +26,7 @@ class SamplerCluster {
     Member& member = members_.at(key);
     if (const auto later = member.sampler.epoch_to_skip_to(0)) member.sampler.skip_to(*later);
     const auto rows = member.sampler.next(member.counts);
-    for (const auto& block : member.sampler.take_finished(0)) {
+    for (const auto& block : member.sampler.take_finished(rows ? rows->count : 0)) {
       const auto epoch = member.counts.add(block.index, block.increment);
       if (block.increment == BlockCounts::kAssigned) ++member.blocks[*epoch];
       undelivered_.emplace_back(key, block);
