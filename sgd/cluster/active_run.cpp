@@ -96,7 +96,11 @@ void ActiveRun::on_rows_changed(Instant now, RunOutbox& out) {
   // Downloaded rows need no command, because they arrive encoded.
   const bool reads_own_rows = local_.will_train() || state_.spec().is_read_in_parts();
   if (reads_own_rows && !coverage_.has_encoded_rows() && !local_.awaits_data()) {
-    local_.request_data(command::EncodeRows{}, out);
+    if (auto segments = feeder_.take_segments_to_parse(now); !segments.empty()) {
+      local_.request_data(command::ReadSegments{std::move(segments)}, out);
+    } else {
+      local_.request_data(command::EncodeRows{}, out);
+    }
   }
 
   if (lifecycle_.state() == Lifecycle::State::kFollowing && coverage_.can_train()) {

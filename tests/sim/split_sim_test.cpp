@@ -102,6 +102,44 @@ BOOST_AUTO_TEST_CASE(a_joiner_takes_its_share_within_the_epoch) {
   });
 }
 
+// Each joiner needs about five seconds for its share.
+BOOST_AUTO_TEST_CASE(the_old_owners_keep_training_while_joiners_parse_their_shares) {
+  const SimOptions options{.epochs = 1e6,
+                           .updates_per_second = 10'000,
+                           .expect = 2,
+                           .is_split = true,
+                           .text_segments = 40,
+                           .reading_time_per_row = 1ms,
+                           .gradients_per_row = 0.01};
+  in_both_modes(options, [](SimCluster& cluster) {
+    const auto count_updates_in_two_seconds = [&] {
+      const std::uint64_t before = cluster.applied_updates(0);
+      cluster.run_for(2s);
+      return static_cast<double>(cluster.applied_updates(0) - before);
+    };
+    require_within(cluster, 30s, [&] { return cluster.applied_updates(0) > 40'000U; });
+    const double usual_updates = count_updates_in_two_seconds();
+
+    cluster.start({0});
+    cluster.start({1});
+    for (int i = 0; i < 5; ++i) BOOST_TEST(count_updates_in_two_seconds() > 0.8 * usual_updates);
+    BOOST_TEST(count_updates_in_two_seconds() > 1.6 * usual_updates);
+    for (const std::size_t joiner : {2U, 3U}) BOOST_TEST(rows_read(cluster, joiner) < 7'000U);
+    check_invariants(cluster);
+  });
+}
+
+BOOST_AUTO_TEST_CASE(a_run_ends_on_time_while_a_joiner_is_still_parsing) {
+  in_both_modes({.epochs = 4, .expect = 2, .is_split = true, .text_segments = 40},
+                [](SimCluster& cluster) {
+                  require_within(cluster, 10s, [&] { return cluster.applied_updates(0) > 0; });
+                  cluster.options().reading_time_per_row = 1s;
+                  cluster.start({0});
+                  require_consistent_result(cluster, 3s);
+                  BOOST_TEST(std::ranges::count(cluster.row_counts(), 4U) == 20'000);
+                });
+}
+
 BOOST_AUTO_TEST_CASE(others_train_on_the_share_of_a_node_whose_workers_hang) {
   StartedCluster cluster({.epochs = 1, .expect = 2, .is_split = true});
   cluster.node(1).speed = 0;

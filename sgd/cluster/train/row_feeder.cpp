@@ -95,6 +95,34 @@ RowFeeder::RowFeeder(LocalMember& local, RunState& state, const Coverage& covera
   }
 }
 
+std::vector<std::uint32_t> RowFeeder::take_segments_to_parse(Instant now) {
+  // Initial members have parsed their shares for the statistics. Reproducible rounds wait for every
+  // member, and so does a run in which no other member can train yet.
+  const RunSpec& spec = state_.spec();
+  const std::vector<Partition>& partitions = coverage_.partitions();
+  const bool has_segments = local_.will_train() && spec.constants.files_id != 0 &&
+                            local_.data()->segment_bytes.size() == partitions.size();
+  const bool do_others_train =
+      !local_.lifecycle().stop_order() && !spec.settings.is_reproducible() &&
+      local_.peers().any_in_run([](const Peer& peer) { return peer.heartbeat.has_train(); });
+  if (!has_segments || !do_others_train ||
+      std::ranges::binary_search(spec.initial_members, local_.id())) {
+    return {};
+  }
+
+  // The share shrinks as this member learns of others, so the batches start small, and then double.
+  const std::size_t batch_size =
+      std::max(local_.data()->parallel_segments, parsed_segments_.size());
+  const std::vector<std::uint64_t> owners = assign_owners(partitions, list_readers(now));
+  std::vector<std::uint32_t> batch;
+  for (std::uint32_t i = 0; i < owners.size() && batch.size() < batch_size; ++i) {
+    if (owners[i] != local_.options().name_key || parsed_segments_.contains(i)) continue;
+    parsed_segments_.insert(i);
+    batch.push_back(i);
+  }
+  return batch;
+}
+
 void RowFeeder::start(Instant now) {
   started_at_ = refilled_at_ = now;
   if (rate_limit()) tokens_ = 0;
@@ -122,7 +150,7 @@ std::uint64_t RowFeeder::sampling_key(PeerId peer) const {
 bool RowFeeder::update_partition(Instant now) {
   const BlockCounts& counts = state_.replica().block_counts();
   if (partition_sampler_) {
-    return partition_sampler_->update(list_readers(now), counts, now);
+    return partition_sampler_->update(list_readers(now), counts, now, list_unready_readers());
   }
 
   // Otherwise every member has all rows, and each epoch is divided anew.
@@ -245,6 +273,17 @@ MemberKeys RowFeeder::list_readers(Instant now) const {
     if (will_read || coverage_.is_trainer(id, peer, now)) readers.insert(peer.name_key);
   }
   return readers;
+}
+
+/// Returns the readers that are still parsing or encoding their rows.
+MemberKeys RowFeeder::list_unready_readers() const {
+  MemberKeys unready;
+  if (state_.spec().settings.is_reproducible()) return unready;
+
+  for (const auto& [id, peer] : local_.peers().in_run()) {
+    if (peer.heartbeat.rows == RowState::kEncoding) unready.insert(peer.name_key);
+  }
+  return unready;
 }
 
 std::vector<PeerId> RowFeeder::trainers(Instant now) const {

@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <limits>
 #include <optional>
+#include <set>
 #include <span>
 #include <vector>
 
@@ -34,6 +35,10 @@ class RowFeeder {
   RowFeeder(LocalMember& local, RunState& state, const Coverage& coverage,
             const CommitPolicy& commits, bool is_late_joiner);
 
+  /// Returns the next segments that this member should parse before it offers to train, in
+  /// ascending order, or none if it should go on to encode its rows. Other members train on these
+  /// segments in the meantime. Each segment is returned only once.
+  [[nodiscard]] std::vector<std::uint32_t> take_segments_to_parse(Instant now);
   /// Sets up the sampler. Call it when the workers start, which they do at most once per run.
   void start(Instant now);
 
@@ -143,6 +148,7 @@ class RowFeeder {
  private:
   [[nodiscard]] std::optional<double> highest_peer_limit() const;
   [[nodiscard]] MemberKeys list_readers(Instant now) const;
+  [[nodiscard]] MemberKeys list_unready_readers() const;
   [[nodiscard]] bool is_sweep_due(Instant now);
   [[nodiscard]] bool update_sweep(Instant now);
   [[nodiscard]] std::uint64_t sampling_key(PeerId peer) const;
@@ -158,6 +164,7 @@ class RowFeeder {
   BlockSampler block_sampler_;
   /// The sampler for --split and --shard. If set, it is used instead of block_sampler_.
   std::optional<PartitionSampler> partition_sampler_;
+  std::set<std::uint32_t> parsed_segments_;  ///< The results of take_segments_to_parse().
   std::optional<Instant> held_back_since_;   ///< See is_sweep_due().
   std::uint64_t updates_while_held_back_ = 0;
   bool is_catching_up_ = false;   ///< See must_catch_up().

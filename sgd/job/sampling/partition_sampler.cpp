@@ -188,7 +188,8 @@ std::vector<std::uint64_t> assign_owners(std::span<const Partition> partitions,
 
 // Recomputes which blocks of rows this member trains on, if an epoch has begun, training has
 // stalled or the `readers` (the members with these rows) have changed. Returns true if it did.
-bool PartitionSampler::update(MemberKeys readers, const BlockCounts& counts, Instant now) {
+bool PartitionSampler::update(MemberKeys readers, const BlockCounts& counts, Instant now,
+                              MemberKeys unready) {
   const auto before = std::exchange(progress_, counts.progress());
   const bool is_new_epoch = !before || before->epoch != progress_->epoch;
 
@@ -199,13 +200,14 @@ bool PartitionSampler::update(MemberKeys readers, const BlockCounts& counts, Ins
   if (is_new_epoch || is_stalled) {
     is_taken_.assign(block_count(), false);
     progress_at_ = now;
-  } else if (readers == members_) {
+  } else if (readers == members_ && unready == unready_) {
     return false;
   }
 
   // After a stall, this member acts as if it were alone, and takes over all missing blocks that it
   // can read.
   members_ = std::move(readers);
+  unready_ = std::move(unready);
   schedule_blocks(is_stalled ? MemberKeys{self_key_} : members_);
   return true;
 }
@@ -221,7 +223,10 @@ void PartitionSampler::schedule_blocks(const MemberKeys& members) {
   // therefore only starts at a different partition. Other partitions get a random order.
   std::map<std::uint64_t, const Slot*> owned;  // keyed by position in this epoch
   for (std::size_t i = 0; i < slots_.size(); ++i) {
-    slots_[i].is_owned = slots_[i].is_readable && owner[i] == self_key_;
+    const bool is_parsed = slots_[i].is_read || partitions_[i].parsed_by == self_key_;
+    const bool stands_in = slots_[i].is_owned && is_parsed && unready_.contains(owner[i]);
+    slots_[i].is_owned = slots_[i].is_readable && (owner[i] == self_key_ || stands_in);
+
     const std::uint64_t position =
         is_shuffled_ ? (i + epoch_seed % owner.size()) % owner.size() : mix64(epoch_seed + i);
     if (slots_[i].is_owned) owned[position] = &slots_[i];

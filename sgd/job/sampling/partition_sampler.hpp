@@ -82,7 +82,10 @@ class PartitionSampler {
   /// stalled. `readers` are the members that can read these rows, including this one, and `counts`
   /// shows the cluster's progress. Returns true after a reassignment; the caller should then
   /// requeue() the rows that are still waiting for a worker.
-  bool update(MemberKeys readers, const BlockCounts& counts, Instant now);
+  ///
+  /// `unready` are the readers that are still parsing their rows. Until such a reader is ready, its
+  /// partitions stay with their previous owners, provided that these have parsed them.
+  bool update(MemberKeys readers, const BlockCounts& counts, Instant now, MemberKeys unready = {});
   /// Returns the rows of this member's next block that `counts` does not show as trained, or
   /// nullopt if it must wait for other members.
   [[nodiscard]] std::optional<RowRange> next(const BlockCounts& counts);
@@ -162,6 +165,7 @@ class PartitionSampler {
 
   std::vector<Slot> slots_;
   MemberKeys members_;
+  MemberKeys unready_;  ///< see update()
   std::optional<double> max_lead_blocks_;
   std::size_t scheduled_blocks_ = 0;  ///< the value of queued_blocks_ after schedule_blocks()
   std::optional<BlockCounts::Progress> progress_;

@@ -93,13 +93,15 @@ def test_no_block_is_missed_when_a_node_dies_and_another_joins(swarm, source, mo
         rows, train = synthetic_rows(9000), swarm.directory / "part-*.gz"
         for index in range(12):
             write(swarm, f"part-{index}.gz", rows[index::12])
-    options = ["--mode", mode, *SGD, "--max-time", "10m", "--rate", 10000, "--threads", 3]
+    options = ["--mode", mode, *SGD, "--max-time", "10m", "--rate", 10000, "--threads", 3, "--log-level", 2]
     first, *others = start_split(swarm, 3, train, *options)
     for node in others:
         node.await_training()
     first.signal(SIGKILL)
     late = swarm.start("late", "--split", "--train", train, *options, "--join", others[0].gossip)
     joined_in = late.await_own_updates()["training"]["epoch"]
+    if source == "text":  # The joiner parses its share first, while the others train on it.
+        late.await_log("(?s)event=segments_taken.*event=training_started")
     # A block counts as missed while its delta is under way, but a block that nobody has trained on counts forever.
     others[0].await_status(
         lambda s: (
