@@ -441,8 +441,9 @@ BOOST_AUTO_TEST_CASE(in_every_split_seed_with_slow_nodes_connected_nodes_end_wit
 // Seed 4201277: a member returned before it had repaired its deltas, and so seemed slow again.
 // Seed 4201343: a member on standby waited for a delta that had died with its publisher.
 // Seed 5200313: a member came to longer rows, and its speed fell before their average length rose.
+// Seed 930797: a member waited for deltas that a congested sender was slow to repair.
 BOOST_AUTO_TEST_CASE(in_every_seed_only_an_impaired_node_goes_on_standby_and_only_for_a_while) {
-  for (const std::uint64_t seed : seeds_to_run(100, {4200401, 4201277, 4201343, 5200313})) {
+  for (const std::uint64_t seed : seeds_to_run(100, {4200401, 4201277, 4201343, 5200313, 930797})) {
     BOOST_TEST_INFO_SCOPE("HOGWILD_SIM_SEED=" << seed);
     SeedStatistics unused;
     FaultInjector faults{seed, unused};

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <boost/test/unit_test.hpp>
 
+#include "daemon/core/envelope.hpp"
 #include "sgd/cluster/train/straggler_rule.hpp"
 #include "tests/sim/sim_checks.hpp"
 #include "tests/support/labels.hpp"
@@ -283,6 +284,26 @@ BOOST_AUTO_TEST_CASE(long_rows_do_not_count_as_a_slow_machine_and_do_not_hide_on
   });
 }
 
+BOOST_AUTO_TEST_CASE(costly_rows_of_the_usual_length_do_not_count_as_a_slow_machine_or_hide_one) {
+  SimOptions options = make_bursty_job(4, 0.2);
+  options.rows = 20'000;
+  options.updates_per_second = 400'000;
+  options.text_segments = 4;
+  options.costly_row_factor = 10;
+  in_both_modes(options, [](SimCluster& cluster) {
+    train_for(cluster, 15s);
+    BOOST_TEST(cluster.warnings("slow_node").empty());
+
+    const std::uint64_t costly_row = locate_segment(cluster.node(0).data.files(), 2).first;
+    const std::size_t owner =
+        cluster
+            .find([&](std::size_t node) { return cluster.node(node).row_counts[costly_row] > 0; })
+            .value();
+    cluster.node(owner).cpu_quota = 0.04;
+    require_within(cluster, 30s, [&] { return is_on_standby(cluster, owner); });
+  });
+}
+
 BOOST_AUTO_TEST_CASE(a_slow_node_goes_on_standby_if_its_long_and_short_rows_alternate) {
   SimOptions options = make_split_job();
   options.epochs = 1e6;
@@ -459,6 +480,35 @@ BOOST_AUTO_TEST_CASE(a_coordinator_that_waits_for_late_members_does_not_flood_th
   const std::uint64_t before = count_commits();
   cluster.run_for(1s);
   BOOST_TEST(count_commits() - before < 100U);
+}
+
+// A sender whose link has been congested repairs its lost deltas only slowly, although its
+// heartbeats arrive. It is then idle, while the receiver cannot see that the epoch is over.
+BOOST_AUTO_TEST_CASE(a_member_that_waits_for_lost_deltas_keeps_its_rows) {
+  SimOptions options = make_split_job(40);
+  options.expect = 2;
+  options.updates_per_second = 20'000;
+  options.epochs = 1e6;
+  StartedCluster cluster(options);
+  train_for(cluster, 2s);
+
+  // Lose the last deltas with which node 1 completes its share, and delay the snapshots.
+  const sgd::BlockCounts& counts = find_replica(cluster.run(0))->block_counts();
+  require_within(cluster, 1s, [&] { return counts.progress().blocks == 0; });
+  require_within(cluster, 1s,
+                 [&] { return 2 * counts.progress().blocks > counts.blocks_per_epoch(); });
+  cluster.options().transfer_time = 20s;
+  cluster.intercept = [](std::size_t to, Bytes& message) {
+    const bool is_delta = message.size() > daemon::Envelope::kBytes &&
+                          message[daemon::Envelope::kBytes] ==
+                              std::byte{std::to_underlying(sgd::MessageType::kDelta)};
+    if (to == 0 && is_delta) message.clear();
+  };
+  BOOST_TEST(count_updates_in(cluster, 1, 12s) < 4'000);
+
+  cluster.intercept = nullptr;
+  BOOST_TEST(count_updates_in(cluster, 1, 30s) > 100'000);
+  BOOST_TEST(cluster.warnings("slow_node").empty());
 }
 
 BOOST_AUTO_TEST_CASE(a_member_at_half_speed_keeps_its_rows) {

@@ -16,19 +16,30 @@ constexpr double kCostDecay = 0.9;
 
 /// Returns the speed that the `other` member could sustain on the rows of this member, whose costs
 /// are `own`. The estimate is low rather than high.
-double estimate_speed_on_own_rows(const SpeedReport& other, const SpeedReport& own) {
+double estimate_speed_on_own_rows(const SpeedReport& other, const SpeedReport& own,
+                                  bool has_other_rows) {
   // Longer rows take more time, at most in proportion to their nonzeros.
   const double length_factor =
       std::min(1.0, static_cast<double>(other.row_length) / static_cast<double>(own.row_length));
   const double speed = static_cast<double>(other.rows_per_second) * length_factor;
   if (other.cpu_ns_per_row == 0 || own.cpu_ns_per_row == 0) return speed;
 
+  // Other rows of the same length can be many times cheaper, if their features fit into the cache.
+  // That cannot be told from a faster CPU, so only the CPU time that the members get is compared.
+  const double quota_ns = 1e6 * static_cast<double>(other.millicpus);
+  if (has_other_rows) {
+    const double cpu_ns_per_second =
+        static_cast<double>(other.rows_per_second) * static_cast<double>(other.cpu_ns_per_row);
+    return std::min(
+        speed, std::min(cpu_ns_per_second, quota_ns) / static_cast<double>(own.cpu_ns_per_row));
+  }
+
   // A member that often waits does not exhaust its CPU quota, so it has measured the speed of its
   // bursts. It could sustain at most quota / (CPU time per row). With few rows, that CPU time is
   // mostly for the others' deltas, so the CPU time of this member counts if it is lower.
   const double ns_per_row = std::min(static_cast<double>(other.cpu_ns_per_row) / length_factor,
                                      static_cast<double>(own.cpu_ns_per_row));
-  return std::min(speed, 1e6 * static_cast<double>(other.millicpus) / ns_per_row);
+  return std::min(speed, quota_ns / ns_per_row);
 }
 
 }  // namespace
@@ -113,9 +124,11 @@ double SpeedMonitor::measure(bool awaits_others, double averaging_s, Instant now
   published_rows_ += rows;
 
   // A waiting member keeps its speed, so that the others can compare theirs with it. But if
-  // messages queue up at this member, it is waiting for its own link.
+  // messages queue up at this member, it is waiting for its own link. The same holds for a member
+  // that waits for lost deltas, whose sender may be at fault.
   is_idle_ = feeder_.is_idle();
-  const bool is_delayed = awaits_others && local_.peers().find_own_delay() < kMaxOwnDelay;
+  const bool awaits_network = awaits_others || feeder_.is_out_of_rows();
+  const bool is_delayed = awaits_network && local_.peers().find_own_delay() < kMaxOwnDelay;
   const bool was_waiting = std::exchange(is_waiting_, is_idle_ || is_delayed);
   const double busy_s = was_waiting ? measure_stall(elapsed.count()) : elapsed.count();
   meter_.add(rows, busy_s, averaging_s);
@@ -130,11 +143,12 @@ double SpeedMonitor::measure(bool awaits_others, double averaging_s, Instant now
 
 std::vector<double> SpeedMonitor::list_speeds() const {
   const SpeedReport own = costs_.report();
+  const bool has_other_rows = feeder_.partition_sampler().has_value();
   std::vector<double> speeds{meter_.speed()};
   for (const auto& [id, peer] : local_.peers().in_run()) {
     const auto& running = peer.heartbeat.running;
     if (running && running->speed.rows_per_second > 0) {
-      speeds.push_back(estimate_speed_on_own_rows(running->speed, own));
+      speeds.push_back(estimate_speed_on_own_rows(running->speed, own, has_other_rows));
     }
   }
   std::ranges::sort(speeds);

@@ -84,6 +84,19 @@ def test_the_owner_of_long_rows_keeps_them(swarm):
     assert "slow_node" not in first.log + second.log
 
 
+def test_the_owner_of_rows_with_scattered_features_keeps_them(swarm):
+    draw = random.Random(1)
+    for index, width in enumerate([25, 25, 20000]):
+        features = ((1 + j * width + draw.randrange(width) for j in range(20)) for _ in range(40000))
+        lines = (f"{draw.randrange(2)} {' '.join(f'{j}:1' for j in row)}\n" for row in features)
+        swarm.write(f"part{index}.svm.gz", gzip.compress("".join(lines).encode(), 1))
+    job = [swarm.directory / "part*.svm.gz", *ENDLESS_SPLIT, "--expect", 3]
+    first = swarm.start("a", *job, preexec_fn=swarm.enter(cpu_limit(0.1)))
+    others = [swarm.start(name, *job, "--join", first.gossip, preexec_fn=swarm.enter(cpu_limit(0.1))) for name in "bc"]
+    train_for(first, 12)
+    assert not any("slow_node" in node.log for node in [first, *others])
+
+
 def test_a_restarted_node_keeps_the_rows_that_it_must_read_again(swarm):
     part = 10 * bz2.compress(make_rows(4000, 10))  # bzip2 makes a small share slow to read.
     for index in range(24):
