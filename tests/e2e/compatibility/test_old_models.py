@@ -127,3 +127,14 @@ def test_the_models_cover_every_kind_of_column_and_every_loss():
     kinds = {column["kind"] for model in models if model.get("recipe") for column in model["recipe"]["columns"]}
     assert kinds == list_accepted_values("--columns", "a=unknown")
     assert {model["loss"] for model in models} == list_accepted_values("--loss", "unknown")
+
+
+def test_an_old_model_accepts_other_spellings_and_the_other_order_of_day_and_month(swarm):
+    model = ROOT / "models/0.1.0/columns.model"
+    rows = read_rows(read_record(model)["rows"])
+    known = [row for row in rows if row["city"] in ("Oslo", "São Paulo")]
+    respelled = [
+        row | {"city": row["city"].upper(), "born": re.sub(r"^(\d+)/(\d+)/", r"\2/\1/", row["born"])} for row in known
+    ]
+    server = swarm.serve(model)
+    assert server.predict(respelled)["predictions"] == server.predict(known)["predictions"]
