@@ -492,6 +492,10 @@ class TableSource final : public Source {
                                 format_keys(late), late.front())});
     }
 
+    // Many files lack a sparse column, as most rows did in training.
+    for (const Column& column : recipe_->columns) {
+      if (column.is_sparse()) files_without_key_.erase(column.name);
+    }
     for (const auto& [name, files] : files_without_key_) {
       if (!has_column(keys_, name)) continue;  // That was reported above.
       add_warnings("", {fmt::format("column \"{}\" is absent from {} of {} files (for example, "

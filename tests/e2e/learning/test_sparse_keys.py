@@ -65,8 +65,9 @@ def test_the_nonzeros_follow_the_keys_of_a_row(swarm, values):
 
 def test_json_and_csv_give_the_same_accurate_predictions(swarm, model):
     rows = make_rows(300, seed=2)
-    predicted = hogwild("predict", model, write_lines(swarm, "new.jsonl", rows[:2]))
-    assert "missing" not in predicted.stderr
+    for i, row in enumerate(rows[:2]):
+        write_lines(swarm, f"few-{i}.jsonl", [row])
+    assert "missing" not in hogwild("predict", model, swarm.directory / "few-*.jsonl").stderr
 
     scores = predict(model, write_lines(swarm, "new.jsonl", rows))
     assert scores == pytest.approx([row["label"] for row in rows], abs=0.5)
@@ -178,4 +179,5 @@ def test_the_liblinear_export_predicts_unseen_categories_alike(swarm, monkeypatc
         swarm, "new.jsonl", [row | {f"colour{i % 40 // 2}": "pink"} if i % 2 else row for i, row in enumerate(rows)]
     )
     hogwild("data", "convert", new, "new.svm", "--recipe", "m")
-    assert shell("liblinear-predict -q new.svm m.liblinear /dev/stdout") == hogwild("predict", "m", new).stdout
+    labels = shell("liblinear-predict -q new.svm m.liblinear /dev/stdout").split()
+    assert sum(a != b for a, b in zip(labels, hogwild("predict", "m", new).stdout.split(), strict=True)) == 0

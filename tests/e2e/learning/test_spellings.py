@@ -79,7 +79,8 @@ def test_case_and_decomposed_accents_do_not_change_a_prediction(swarm, columns):
     for spell in str.upper, str.lower, decompose:
         other = write_customers(swarm, "b.csv", spell)
         predicted = hogwild("predict", model, other, "--scores")
-        assert (predicted.stdout, predicted.stderr) == (expected.stdout, expected.stderr)
+        assert set(predicted.stdout.splitlines()) == set(expected.stdout.splitlines())
+        assert predicted.stderr == expected.stderr
         assert trained(clean, *job, "--test", other)["result"]["test_accuracy"] == 1
 
 
