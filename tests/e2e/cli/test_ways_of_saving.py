@@ -6,6 +6,7 @@ Each way is tried alone, and in a few seeded combinations.
 
 import csv
 import dataclasses
+import datetime
 import functools
 import io
 import json
@@ -84,12 +85,35 @@ def csv_with(**options):
     return functools.partial(write_csv, **options)
 
 
+def decompose(text):
+    return unicodedata.normalize("NFD", text)
+
+
+def dates_like(pattern):
+    def rewrite(day):
+        try:
+            return datetime.date.fromisoformat(day).strftime(pattern)
+        except ValueError:  # Another edit has come first.
+            return day
+
+    return lambda table: table.convert(DAY, rewrite)
+
+
 EDITS = {
     "names in upper case": lambda table: table.rename(str.upper),
     "names in title case": lambda table: table.rename(str.title),
-    "names with decomposed accents": lambda table: table.rename(lambda name: unicodedata.normalize("NFD", name)),
+    "names with decomposed accents": lambda table: table.rename(decompose),
     "padded names": lambda table: table.rename(lambda name: f" {name} "),
     "padded labels": lambda table: table.convert(LABEL, lambda label: f"{label} "),
+    "labels in title case": lambda table: table.convert(LABEL, str.title),
+    "categories in upper case": lambda table: table.convert(CITY, str.upper),
+    "categories with decomposed accents": lambda table: table.convert(CITY, decompose),
+    "words in upper case": lambda table: table.convert(NOTE, str.upper),
+    "words with decomposed accents": lambda table: table.convert(NOTE, decompose),
+    "day first": dates_like("%d/%m/%Y"),
+    "month first": dates_like("%m/%d/%Y"),
+    "dates of a browser": dates_like("%m/%d/%Y, %I:%M:%S %p"),
+    "dates with weekdays": dates_like("%a, %d %b %Y %H:%M:%S"),
 }
 
 FORMATS = {
