@@ -86,7 +86,7 @@ def test_the_owner_of_long_rows_keeps_them(swarm):
 
 def test_the_owner_of_rows_with_scattered_features_keeps_them(swarm):
     draw = random.Random(1)
-    for index, width in enumerate([25, 25, 20000]):
+    for index, width in enumerate([25, 25, 200000]):
         features = ((1 + j * width + draw.randrange(width) for j in range(20)) for _ in range(40000))
         lines = (f"{draw.randrange(2)} {' '.join(f'{j}:1' for j in row)}\n" for row in features)
         swarm.write(f"part{index}.svm.gz", gzip.compress("".join(lines).encode(), 1))
