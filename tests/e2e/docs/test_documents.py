@@ -34,6 +34,7 @@ THIRD_PARTY_OPTIONS = {
     "--buffer-size",
     "--vfs-read-chunk-size",
     "--cpus-per-task",
+    "--exclusive",
     "--no-install-recommends",
 }  # apt-get, curl, kubectl, pip, podman, systemctl, rclone, sbatch
 
