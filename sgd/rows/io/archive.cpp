@@ -22,7 +22,7 @@
 namespace hogwild::sgd {
 namespace {
 
-constexpr unsigned kModelVersion = 9;
+constexpr unsigned kModelVersion = 10;
 /// The oldest version that users may have stored. Later versions only add fields and masked arrays.
 constexpr unsigned kOldestModelVersion = 8;
 constexpr std::size_t kMaskWordBits = 32;

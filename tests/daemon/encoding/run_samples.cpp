@@ -371,6 +371,8 @@ ColumnProfile make_column_profile() {
                        .rows_hinting_day_first = 16,
                        .words = {.spaces = 17, .terms = 18}};
   column.types[static_cast<std::size_t>(WriterType::kString)] = {.is_present = true, .values = 19};
+  column.dotted_orders = {32, 33, 34};
+  column.other_orders = {35, 36, 37};
   column.distinct.count_in_parts = 20;
   column.distinct.smallest = {{.hash = 21, .count = 22, .parts = 23}};
   column.dates[1] = {24, 25, 26, "UTC", {27, 28}, false, {29, 30}};
@@ -540,6 +542,7 @@ void add_heartbeats(Fingerprints& fingerprints) {
                                .speed = {10, 12, 13, 14},
                                .rate_limit = 5,
                                .first_epoch = 6,
+                               .sweep = 15,
                                .applied_hash = 7,
                                .digest = 8,
                                .history_size = 9,

@@ -198,7 +198,7 @@ def test_a_pruned_model_has_the_same_scores_in_python_and_in_the_program(tmp_pat
     matrix, labels = sparse.identity(rows, format="csr"), np.arange(rows) % 300
     path = tmp_path / "pruned.model"
     HogwildClassifier(alpha=1e-5).fit(matrix, labels).save(path)
-    assert path.read_bytes().startswith(b"hogwild model 9")
+    assert b'"mask"' in path.read_bytes().split(b"\n")[1]
 
     scores = hogwild("predict", path, "-", "--binary-scores", input=b"0 3000:1", text=False).stdout
     assert HogwildClassifier.load(path).decision_function(matrix[2999])[0] == pytest.approx(np.frombuffer(scores))
