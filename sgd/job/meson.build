@@ -43,7 +43,9 @@ sgd_job_sources = files(
   'summarize_rows.cpp',
   'summary_constants.cpp',
   'update/continuation.cpp',
+  'update/hessian_pooling.cpp',
   'update/initial_model_tester.cpp',
+  'update/slope_pooling.cpp',
   'update/update_check.cpp',
 )
 

@@ -14,6 +14,7 @@
 #include "sgd/input/table/recipe/recipe.hpp"
 #include "sgd/job/refinement.hpp"
 #include "sgd/job/update/continuation.hpp"
+#include "sgd/job/update/slope_pooling.hpp"
 #include "sgd/model/initial_model.hpp"
 
 namespace hogwild::sgd {
@@ -223,6 +224,7 @@ LinearModel to_linear_model(ModelState state, const RunSpec& spec, const UpdateR
     model.state->moments = state.terms->moments;
     // With --split, the profile's own total includes the held-out rows.
     model.state->profile.weight = spec.learned_weight();
+    pool_rare_slopes(spec, solution.weights, *model.state);
   }
   return model;
 }

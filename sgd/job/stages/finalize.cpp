@@ -11,6 +11,7 @@
 #include "sgd/job/stages/export_model.hpp"
 #include "sgd/job/stages/pruning.hpp"
 #include "sgd/job/update/continuation.hpp"
+#include "sgd/job/update/hessian_pooling.hpp"
 #include "sgd/job/update/update_check.hpp"
 
 namespace hogwild::sgd {
@@ -85,12 +86,19 @@ class Finalizer {
     Weights start = compute_sgd_weights();
     if (spec_.initial) add_earlier_rows(spec_, start, problem);
 
+    // The solver's last pass of this kind measures the expansion.
+    std::vector<double> curvature_sums;
+    const auto make_pass = [&](const SolverPass& pass) {
+      std::optional<PassSums> sums = sum_pass(pass);
+      if (sums && pass.request.kind == PassKind::kCurvature) curvature_sums = sums->scalars;
+      return sums;
+    };
     const PassResources& resources = options_.resources;
-    const auto make_pass = [this](const SolverPass& pass) { return sum_pass(pass); };
     Solution solution =
         solve(problem, std::move(start), make_pass,
               {.resume = saved.pass.get(), .threads = resources.threads, .pool = resources.pool});
     prune_weights(spec_, solution);
+    if (solution.expansion) pool_single_rows(spec_, curvature_sums, *solution.expansion);
 
     // Free the memory that the model does not need.
     resources.pool.release();

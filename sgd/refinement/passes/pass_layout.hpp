@@ -49,7 +49,8 @@ struct GradientLayout {
 ///
 /// The head contains one block for each pair (a, b) of leading columns. The block is the sum over
 /// all sampled rows of x_a·x_b times the Hessian of the row's loss with respect to its scores. The
-/// matrix of blocks is stored as a packed lower triangle, and so is each block.
+/// matrix of blocks is stored as a packed lower triangle, and so is each block. The ColumnPowers
+/// of these columns follow the head.
 struct CurvatureLayout {
   enum : std::uint8_t { kDiagonalWeight, kHeadWeight, kHead };
 };

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "sgd/refinement/passes/census.hpp"
+#include "sgd/refinement/passes/column_powers.hpp"
 #include "sgd/refinement/passes/pass_layout.hpp"
 
 namespace hogwild::sgd {
@@ -28,11 +29,12 @@ SumCounts count_sums(const PassRequest& request, const ProblemSize& size) {
     }
     case PassKind::kCurvature: {
       // The vectors are Σ ℓ″·x and Σ ℓ″·x². The scalars are totals of sample weights, and then the
-      // head, which is the dense Hessian of the leading columns.
+      // head, which is the dense Hessian of the leading columns, and their ColumnPowers.
       const std::size_t totals_before_head = CurvatureLayout::kHead;
       const std::size_t head_entries = count_head_sums(request.hessian.head_columns, size.outputs);
+      const std::size_t powers = request.hessian.head_columns * ColumnPowers::kCount;
       return {.vectors = {size.parameters(), size.parameters()},
-              .scalars = totals_before_head + head_entries};
+              .scalars = totals_before_head + head_entries + powers};
     }
     case PassKind::kCovariance: {
       // The vectors are Σ x·xᵀ·D, Σ x and Σ x², for the request's matrix D (features, directions).

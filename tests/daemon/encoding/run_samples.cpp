@@ -13,6 +13,7 @@
 #include "sgd/job/data_summary.hpp"
 #include "sgd/model/initial_model.hpp"
 #include "sgd/refinement/passes/census.hpp"
+#include "sgd/refinement/passes/column_powers.hpp"
 #include "sgd/refinement/passes/pass_layout.hpp"
 #include "tests/daemon/encoding/samples.hpp"
 
@@ -509,7 +510,8 @@ void add_reductions(Fingerprints& fingerprints) {
   };
   add_pass("gradient", PassKind::kGradient, /*vectors=*/1, GradientLayout::kCurvatures + 1);
   add_pass("curvature", PassKind::kCurvature, /*vectors=*/2,
-           CurvatureLayout::kHead + count_head_sums(/*columns=*/2, /*outputs=*/1));
+           CurvatureLayout::kHead + count_head_sums(/*columns=*/2, /*outputs=*/1) +
+               (2 * ColumnPowers::kCount));
   add_pass("covariance", PassKind::kCovariance, /*vectors=*/3, /*scalars=*/1);
   add_pass("census", PassKind::kCensus, /*vectors=*/0,
            count_census_sums(measure_problem(classifier)));

@@ -1,0 +1,503 @@
+#include "sgd/job/update/hessian_pooling.hpp"
+
+#include <Eigen/Core>
+#include <algorithm>
+#include <cmath>
+#include <map>
+#include <optional>
+#include <tuple>
+#include <utility>
+#include <vector>
+
+#include "sgd/job/earlier_rows.hpp"
+#include "sgd/model/model_file.hpp"
+#include "sgd/model/term_layout.hpp"
+#include "sgd/refinement/passes/column_powers.hpp"
+#include "sgd/refinement/passes/pass_layout.hpp"
+#include "sgd/rows/training/value_sketch.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+/// A sum over rows is stored only if it has three of them. The margin allows for unequal rows.
+constexpr double kMinPooledRows = 2.5;
+
+/// The pool that a feature joins if it is hidden: its kind, term and lane. Hashed features share a
+/// pool, and so do all features of a model without a recipe.
+using PoolKey = std::tuple<FeatureOrigin::Kind, std::uint32_t, std::uint8_t>;
+
+/// A feature in the head. Its *deviation* is its difference from `centre`, in the units of the
+/// input. A *mass* is a contribution to the Hessian's diagonal entry for that deviation.
+struct HeadFeature {
+  Eigen::Index column = 0;  ///< Column 0 is the intercept.
+  PoolKey pool{};
+  double scale = 1.0;     ///< See RunConstants::total_scale().
+  double centre = 0.0;    ///< The median, in the units of the run. It is 0 without an intercept.
+  double rows = 0.0;      ///< An estimate of the number of rows with a deviation.
+  double mass = 0.0;      ///< The mass of all rows.
+  double row_mass = 0.0;  ///< The mass of a typical row, where large rows count more.
+  bool is_dominated = false;  ///< True if a single row has nearly all of the mass.
+  /// True if the feature marks a set of rows, as a category or a word does, and is no measurement.
+  bool is_discrete = false;
+  bool is_slope = false;  ///< True for a cell of a cross with a number, whose value is that number.
+};
+
+/// A linear combination of the columns of the head, as pairs of a column and its coefficient.
+using Combination = std::vector<std::pair<Eigen::Index, double>>;
+
+/// Adds the deviation of `feature` to `combination`.
+void add_deviation(const HeadFeature& feature, Combination& combination) {
+  combination.emplace_back(feature.column, 1.0 / feature.scale);
+  combination.emplace_back(0, -feature.centre / feature.scale);
+}
+
+Combination to_deviation(const HeadFeature& feature) {
+  Combination combination;
+  add_deviation(feature, combination);
+  return combination;
+}
+
+/// Returns aᵀ·gram·b.
+double multiply(const Combination& a, const Eigen::MatrixXd& gram, const Combination& b) {
+  double sum = 0.0;
+  for (const auto& [i, left] : a) {
+    for (const auto& [j, right] : b) sum += left * gram(i, j) * right;
+  }
+  return sum;
+}
+
+// ── Describing the features ──
+
+/// Sets the centre, the rows and `is_discrete` of `feature` from the `sketch` of its values.
+void describe_values(const RunSpec& spec, ValueSketch sketch, HeadFeature& feature) {
+  if (sketch.empty()) sketch.push_back({0.0, 1.0});  // The sample has missed a rare feature.
+  const double mean = spec.constants.subtracted_mean(static_cast<std::size_t>(feature.column - 1));
+  const double median = find_weighted_median(sketch);
+  const double centre = spec.settings.bias ? median : mean;
+  feature.centre = (centre - mean) * feature.scale;
+
+  std::size_t value_count = 0;
+  for (std::size_t i = 0; i < sketch.size(); ++i) {
+    if (sketch[i].value != centre) feature.rows += sketch[i].weight * spec.constants.profile.rows;
+    if (i == 0 || sketch[i].value != sketch[i - 1].value) ++value_count;
+  }
+  feature.is_discrete = value_count <= 2;
+}
+
+/// Sets the pool and the flags that depend on the meaning of `feature` in a table.
+void describe_origin(const TermLayout& layout, std::uint32_t id, HeadFeature& feature) {
+  using Kind = FeatureOrigin::Kind;
+  const FeatureOrigin origin = layout.locate(id);
+  feature.pool = {origin.kind, origin.term, origin.lane};
+  if (origin.kind != Kind::kNumber) feature.is_discrete = origin.kind != Kind::kPart;
+
+  const auto is_its_slope = [&](const CrossTable& table) {
+    return table.features.term == origin.term &&
+           std::ranges::any_of(table.sides, &TableSide::is_slope);
+  };
+  feature.is_slope =
+      origin.kind == Kind::kCell && std::ranges::any_of(layout.tables(), is_its_slope);
+}
+
+/// Sets the row mass and `is_dominated` of `feature`. `factor` converts the sums of the run's own
+/// rows to the units of the head, which may also cover the rows of an --init model.
+void describe_masses(const ColumnPowers& powers, double factor, HeadFeature& feature) {
+  // Of two rows, the larger then has over 8/9 of the mass.
+  constexpr double kMinEffectiveRows = 1.25;
+  // The earlier rows hide a new row only if they have this many times its mass.
+  constexpr double kMinEarlierRows = 1.5;
+
+  const double unit = factor / (feature.scale * feature.scale);
+  const double sum = powers.sum_masses(feature.centre);
+  const double squares = powers.sum_squared_masses(feature.centre);
+  const double new_mass = unit * sum;
+  feature.row_mass = feature.mass / std::max(1.0, feature.rows);
+
+  // Without new rows, a centred feature has only rounding errors as its sums.
+  if (squares > 0.0 && new_mass > 1e-6 * feature.mass) {
+    const double effective_rows = std::max(1.0, sum * sum / squares);  // Kish's formula
+    feature.row_mass = std::max(feature.row_mass, new_mass / effective_rows);
+    feature.is_dominated =
+        effective_rows < kMinEffectiveRows && feature.mass - new_mass < kMinEarlierRows * new_mass;
+  }
+
+  // Only the profile can show that the rows of an --init model have the feature once.
+  if (feature.mass - new_mass > 1e-6 * feature.mass && feature.rows < 1.5) {
+    feature.is_dominated = true;
+  }
+}
+
+/// Returns the features of the head `gram` that have any mass.
+std::vector<HeadFeature> list_head_features(const RunSpec& spec, const Eigen::MatrixXd& gram,
+                                            std::span<const double> curvature_sums) {
+  const DataProfile& profile = spec.constants.profile;
+  const auto columns = static_cast<std::size_t>(gram.rows());
+  const auto powers = curvature_sums.last(columns * ColumnPowers::kCount);
+  const double new_share = spec.initial ? compute_new_share(spec) : 1.0;
+  const double sampled_weight = curvature_sums[CurvatureLayout::kHeadWeight];
+  const double factor = sampled_weight > 0.0 ? new_share / sampled_weight : 0.0;
+  std::optional<TermLayout> layout;
+  if (spec.recipe) layout.emplace(*spec.recipe);
+
+  std::vector<HeadFeature> features;
+  std::size_t next_value = 0;  // The sketches lie one after the other in the profile.
+  for (std::size_t j = 0; j + 1 < columns; ++j) {
+    ValueSketch sketch(j < profile.sizes.size() ? profile.sizes[j] : 0);
+    for (WeightedValue& entry : sketch) {
+      entry = {profile.values[next_value], profile.shares[next_value]};
+      ++next_value;
+    }
+
+    HeadFeature feature{.column = static_cast<Eigen::Index>(j + 1),
+                        .scale = spec.constants.total_scale(j)};
+    describe_values(spec, std::move(sketch), feature);
+    if (layout) describe_origin(*layout, spec.constants.feature_ids[j], feature);
+    const Combination deviation = to_deviation(feature);
+    feature.mass = multiply(deviation, gram, deviation);
+
+    // A constant column has only rounding errors as its mass.
+    const double squared_value = gram(feature.column, feature.column);
+    if (feature.mass * feature.scale * feature.scale <= 1e-12 * squared_value) continue;
+    describe_masses(ColumnPowers(powers, j + 1), factor, feature);
+    features.push_back(feature);
+  }
+  return features;
+}
+
+// ── Choosing what to hide ──
+
+/// The combinations of columns whose entries are stored unchanged, as an incremental Cholesky
+/// factorization of their Gram matrix. The *residual* of another combination is what remains of it
+/// after a regression on these.
+class KeptSpan {
+ public:
+  /// Starts with the intercept. `gram` must outlive this object. `secrets` are the combinations
+  /// that a single row dominates.
+  KeptSpan(const Eigen::MatrixXd& gram, const std::vector<Combination>& secrets)
+      : gram_(gram), factor_(gram.rows(), gram.rows()) {
+    for (const Combination& secret : secrets) {
+      secrets_.push_back({.combination = secret, .residual = multiply(secret, gram, secret)});
+    }
+    if (gram(0, 0) > 0.0) add({{0, 1.0}});
+  }
+
+  [[nodiscard]] Eigen::Index rank() const { return rank_; }
+
+  /// Returns the mass of the residual of `combination`.
+  [[nodiscard]] double measure_residual(const Combination& combination) const {
+    return multiply(combination, gram_, combination) - project(combination).squaredNorm();
+  }
+
+  /// Returns true if keeping `combination` would explain nearly all that is still unknown of some
+  /// secret. REQUIRES: its residual has a positive mass.
+  [[nodiscard]] bool would_reveal_secret(const Combination& combination) const {
+    constexpr double kMaxExplainedShare = 0.9;
+    const Eigen::VectorXd direction = find_direction(combination);
+    return std::ranges::any_of(secrets_, [&](const Secret& secret) {
+      const double explained = secret.explain(direction);
+      return secret.residual > 0.0 && explained > kMaxExplainedShare * secret.residual;
+    });
+  }
+
+  /// Keeps `combination`. REQUIRES: its residual has a positive mass.
+  void add(const Combination& combination) {
+    if (rank_ == factor_.cols()) return;  // Only rounding errors can leave a residual now.
+    const Eigen::VectorXd direction = find_direction(combination);
+    for (Secret& secret : secrets_) secret.residual -= secret.explain(direction);
+    factor_.col(rank_) = direction;
+    ++rank_;
+  }
+
+ private:
+  struct Secret {
+    Combination combination{};
+    double residual = 0.0;
+
+    /// Returns the mass of the combination along a `direction` from find_direction().
+    [[nodiscard]] double explain(const Eigen::VectorXd& direction) const {
+      double sum = 0.0;
+      for (const auto& [column, coefficient] : combination) sum += coefficient * direction[column];
+      return sum * sum;
+    }
+  };
+
+  [[nodiscard]] Eigen::VectorXd project(const Combination& combination) const {
+    Eigen::VectorXd coordinates = Eigen::VectorXd::Zero(rank_);
+    for (const auto& [column, coefficient] : combination) {
+      coordinates += coefficient * factor_.row(column).head(rank_).transpose();
+    }
+    return coordinates;
+  }
+
+  /// Returns the product of each column with the residual of `combination`, scaled to the mass 1.
+  [[nodiscard]] Eigen::VectorXd find_direction(const Combination& combination) const {
+    Eigen::VectorXd products = -factor_.leftCols(rank_) * project(combination);
+    for (const auto& [column, coefficient] : combination) {
+      products += coefficient * gram_.col(column);
+    }
+    return products / std::sqrt(measure_residual(combination));
+  }
+
+  const Eigen::MatrixXd& gram_;
+  Eigen::MatrixXd factor_;
+  Eigen::Index rank_ = 0;
+  std::vector<Secret> secrets_;
+};
+
+/// Returns true if a `residual` is only a rounding error beside the mass of a row.
+bool is_redundant(double residual, double row_mass) { return residual < 1e-6 * row_mass; }
+
+/// The features with one PoolKey.
+struct Pool {
+  std::vector<HeadFeature> hidden{};
+  std::vector<HeadFeature> kept{};
+  std::size_t dominated_count = 0;
+};
+
+/// Returns true if the `residual` of `feature` is so small that it may belong to one row, or to the
+/// two rows of a `pool` that is too small. `free_share` is the share of a row's mass that a
+/// regression on the kept features leaves on average.
+bool differs_in_few_rows(const HeadFeature& feature, double residual, double free_share,
+                         const Pool& pool) {
+  // A feature of two or three rows has a small residual too, but that is most of its mass.
+  constexpr double kMaxResidualShare = 0.4;
+  constexpr double kMaxSingleRowMass = 1.5;  // in masses of a typical row
+
+  const double min_rows = pool.dominated_count == 2 ? kMinPooledRows : kMaxSingleRowMass;
+  return residual < min_rows * free_share * feature.row_mass &&
+         residual < kMaxResidualShare * free_share * feature.mass;
+}
+
+/// Divides `features` into kept and hidden ones, and adds the kept ones to `span`.
+std::map<PoolKey, Pool> choose_hidden_features(std::vector<HeadFeature> features, double rows,
+                                               KeptSpan& span) {
+  std::map<PoolKey, Pool> pools;
+  for (const HeadFeature& feature : features) {
+    if (feature.is_dominated) ++pools[feature.pool].dominated_count;
+  }
+
+  // The last feature that completes a revealing combination is hidden, so the rarest come last.
+  // Measurements come first, because their small differences are real and belong to all rows.
+  std::ranges::stable_sort(features, {}, [](const HeadFeature& feature) {
+    return std::pair(feature.is_discrete, -feature.rows);
+  });
+  for (const HeadFeature& feature : features) {
+    Pool& pool = pools[feature.pool];
+    const Combination deviation = to_deviation(feature);
+    const double residual = span.measure_residual(deviation);
+    const double free_share = 1.0 - (static_cast<double>(span.rank()) / rows);
+    const bool is_new = !is_redundant(residual, feature.row_mass);
+    const bool is_revealing =
+        feature.is_dominated || (feature.is_discrete && is_new &&
+                                 (differs_in_few_rows(feature, residual, free_share, pool) ||
+                                  span.would_reveal_secret(deviation)));
+
+    (is_revealing ? pool.hidden : pool.kept).push_back(feature);
+    if (!is_revealing && is_new) span.add(deviation);
+  }
+  return pools;
+}
+
+// ── Replacing the hidden features ──
+
+/// The substitute for the hidden features of a pool: deviation j = shares[j]·base + noise.
+struct Substitute {
+  std::vector<HeadFeature> features{};
+  Combination base{};
+  Eigen::VectorXd shares{};
+  Eigen::MatrixXd noise{};  ///< The masses and mixed products of the noise.
+};
+
+/// Returns the mass that each hidden feature of `pool` gets. The true mass of a slope would reveal
+/// the number in its row, so slopes get the average mass per row.
+Eigen::VectorXd choose_masses(const Pool& pool) {
+  const auto count_rows = [](const HeadFeature& feature) { return std::max(1.0, feature.rows); };
+  double total_mass = 0.0;
+  double total_rows = 0.0;
+  for (const auto* features : {&pool.hidden, &pool.kept}) {
+    for (const HeadFeature& feature : *features) {
+      total_mass += feature.mass;
+      total_rows += count_rows(feature);
+    }
+  }
+
+  Eigen::VectorXd masses(std::ssize(pool.hidden));
+  for (Eigen::Index j = 0; const HeadFeature& feature : pool.hidden) {
+    masses[j++] = feature.is_slope ? count_rows(feature) * total_mass / total_rows : feature.mass;
+  }
+  return masses;
+}
+
+/// Returns the sum of the hidden features of `pool`, and adds it to `span`. Returns nullopt if that
+/// sum has too few rows to be stored.
+std::optional<Combination> try_keep_sum(const Pool& pool, const Eigen::MatrixXd& gram,
+                                        KeptSpan& span) {
+  Combination sum;
+  double separate_masses = 0.0;
+  double row_mass = 0.0;
+  for (const HeadFeature& feature : pool.hidden) {
+    add_deviation(feature, sum);
+    separate_masses += feature.mass;
+    row_mass = std::max(row_mass, feature.row_mass);
+  }
+
+  // A row with k features of the pool, such as rare words, has k² times the mass of one.
+  const double features_per_row = std::max(1.0, multiply(sum, gram, sum) / separate_masses);
+  row_mass *= features_per_row * features_per_row;
+
+  const double residual = span.measure_residual(sum);
+  if (is_redundant(residual, row_mass)) return sum;
+  if (residual < kMinPooledRows * row_mass || span.would_reveal_secret(sum)) return std::nullopt;
+  span.add(sum);
+  return sum;
+}
+
+/// Returns a combination of kept features that includes the rows of the hidden features of `pool`.
+/// That is the intercept, less the kept categories if the pool has categories.
+Combination find_enclosing_rows(const PoolKey& key, const Pool& pool,
+                                const RunConstants& constants) {
+  Combination rows{{0, 1.0}};
+  if (std::get<FeatureOrigin::Kind>(key) != FeatureOrigin::Kind::kIndicator) return rows;
+
+  for (const HeadFeature& feature : pool.kept) {
+    rows.emplace_back(feature.column, -1.0 / feature.scale);
+    rows.emplace_back(0, -constants.subtracted_mean(static_cast<std::size_t>(feature.column - 1)));
+  }
+  return rows;
+}
+
+/// Gives each hidden feature a share of their `sum`. The noise of all features adds up to 0.
+Substitute share_sum(const Pool& pool, Combination sum) {
+  const Eigen::VectorXd masses = choose_masses(pool);
+  const Eigen::VectorXd shares = masses / masses.sum();
+  Eigen::MatrixXd noise = -shares * masses.transpose();
+  noise.diagonal() += masses;
+  return {.features = pool.hidden, .base = std::move(sum), .shares = shares, .noise = noise};
+}
+
+/// Keeps only the mean of each hidden feature over the `enclosing` rows, and its mass.
+Substitute keep_means(const Pool& pool, Combination enclosing, const Eigen::MatrixXd& gram) {
+  Eigen::VectorXd noise = choose_masses(pool);
+  Eigen::VectorXd means = Eigen::VectorXd::Zero(noise.size());
+  const double base_mass = multiply(enclosing, gram, enclosing);
+  for (Eigen::Index j = 0; j < noise.size(); ++j) {
+    const HeadFeature& feature = pool.hidden[static_cast<std::size_t>(j)];
+    // The mean of a slope would reveal the number in its row.
+    if (feature.is_slope || base_mass <= 1e-6 * feature.mass) continue;
+    means[j] = multiply(to_deviation(feature), gram, enclosing) / base_mass;
+    noise[j] = std::max(0.0, noise[j] - (means[j] * means[j] * base_mass));
+  }
+  return {.features = pool.hidden,
+          .base = std::move(enclosing),
+          .shares = means,
+          .noise = noise.asDiagonal()};
+}
+
+/// The head of a Hessian, as a full matrix. Column a has the parameters from a·outputs on.
+class Head {
+ public:
+  Head(const LossExpansion& expansion, Eigen::Index outputs)
+      : outputs_(outputs), matrix_(expansion.head_size, expansion.head_size) {
+    for (Eigen::Index a = 0, next = 0; a < matrix_.rows(); ++a) {
+      for (Eigen::Index b = 0; b <= a; ++b, ++next) {
+        matrix_(a, b) = expansion.head[static_cast<std::size_t>(next)];
+        matrix_(b, a) = matrix_(a, b);
+      }
+    }
+  }
+
+  /// Returns the trace of the block of each pair of columns, Σ q·x_a·x_b; see ColumnPowers.
+  [[nodiscard]] Eigen::MatrixXd compute_gram() const {
+    const Eigen::Index columns = matrix_.rows() / outputs_;
+    return Eigen::MatrixXd::NullaryExpr(columns, columns, [this](Eigen::Index a, Eigen::Index b) {
+      return matrix_.block(a * outputs_, b * outputs_, outputs_, outputs_).trace();
+    });
+  }
+
+  /// Turns the head H into T·H·Tᵀ + noise, where T replaces the hidden features.
+  void replace_features(const std::vector<Substitute>& substitutes) {
+    const Eigen::MatrixXd curvature = compute_mean_block();
+    for (const Substitute& substitute : substitutes) replace_columns(substitute);
+    matrix_.transposeInPlace();
+    for (const Substitute& substitute : substitutes) replace_columns(substitute);
+    for (const Substitute& substitute : substitutes) add_noise(substitute, curvature);
+  }
+
+  [[nodiscard]] std::vector<double> pack() const {
+    std::vector<double> triangle;
+    for (Eigen::Index a = 0; a < matrix_.rows(); ++a) {
+      for (Eigen::Index b = 0; b <= a; ++b) triangle.push_back(matrix_(a, b));
+    }
+    return triangle;
+  }
+
+ private:
+  [[nodiscard]] auto select(Eigen::Index column) {
+    return matrix_.middleCols(column * outputs_, outputs_);
+  }
+
+  /// Returns the average curvature between the outputs, with the trace 1.
+  [[nodiscard]] Eigen::MatrixXd compute_mean_block() const {
+    Eigen::MatrixXd sum = Eigen::MatrixXd::Zero(outputs_, outputs_);
+    for (Eigen::Index first = 0; first < matrix_.rows(); first += outputs_) {
+      sum += matrix_.block(first, first, outputs_, outputs_);
+    }
+    return sum / sum.trace();
+  }
+
+  void replace_columns(const Substitute& substitute) {
+    Eigen::MatrixXd base = Eigen::MatrixXd::Zero(matrix_.rows(), outputs_);
+    for (const auto& [column, coefficient] : substitute.base) base += coefficient * select(column);
+
+    for (Eigen::Index j = 0; const HeadFeature& feature : substitute.features) {
+      select(feature.column) =
+          feature.centre * select(0) + feature.scale * substitute.shares[j++] * base;
+    }
+  }
+
+  void add_noise(const Substitute& substitute, const Eigen::MatrixXd& curvature) {
+    for (Eigen::Index i = 0; const HeadFeature& a : substitute.features) {
+      for (Eigen::Index j = 0; const HeadFeature& b : substitute.features) {
+        select(b.column).middleRows(a.column * outputs_, outputs_) +=
+            a.scale * b.scale * substitute.noise(i, j++) * curvature;
+      }
+      ++i;
+    }
+  }
+
+  Eigen::Index outputs_;
+  Eigen::MatrixXd matrix_;
+};
+
+}  // namespace
+
+void pool_single_rows(const RunSpec& spec, std::span<const double> curvature_sums,
+                      LossExpansion& expansion) {
+  if (expansion.head_size == 0) return;
+  Head head(expansion, spec.constants.labels.output_count());
+  const Eigen::MatrixXd gram = head.compute_gram();
+
+  const std::vector<HeadFeature> features = list_head_features(spec, gram, curvature_sums);
+  std::vector<Combination> secrets;
+  for (const HeadFeature& feature : features) {
+    if (feature.is_dominated) secrets.push_back(to_deviation(feature));
+  }
+
+  KeptSpan span(gram, secrets);
+  const auto pools = choose_hidden_features(features, spec.constants.profile.rows, span);
+  std::vector<Substitute> substitutes;
+  for (const auto& [key, pool] : pools) {
+    if (pool.hidden.empty()) continue;
+    if (auto sum = try_keep_sum(pool, gram, span)) {
+      substitutes.push_back(share_sum(pool, std::move(*sum)));
+    } else {
+      substitutes.push_back(keep_means(pool, find_enclosing_rows(key, pool, spec.constants), gram));
+    }
+  }
+  if (substitutes.empty()) return;
+
+  head.replace_features(substitutes);
+  expansion.head = head.pack();
+}
+
+}  // namespace hogwild::sgd
