@@ -282,7 +282,7 @@ def test_least_squares_loses_nothing_although_scales_and_centres_change(swarm, t
     rng = np.random.default_rng(1)
     days = [
         [f"{a - 2 * b + noise} 1:{a} 2:{a + b}\n" for a, b, noise in rng.normal(3 * day, 1 + day, (rows, 3))]
-        for day, rows in enumerate([3, 50, 1, 200, 20])
+        for day, rows in enumerate([10, 50, 1, 200, 20])
     ]
     options = "--loss=squared", "--lambda=0.1", f"--bias={bias}"
     trainer.train(swarm.write("all.svm", sum(days, [])), *options)
