@@ -57,7 +57,7 @@ _MAX_SCANNED_BYTES = _SAMPLE_PLACES * _CHUNK_BYTES
 _DOCUMENTATION = re.compile(r"(?i)/(readme|licen[sc]e)(\.md|\.rst|\.txt)?$")
 
 # The names under which pandas and Dask store an index that has no name.
-_INDEX_PREFIXES = ("__index_level_", "__null_dask_index__")
+_PANDAS_INDEX_PREFIX, _DASK_INDEX = "__index_level_", "__null_dask_index__"
 
 # These formats list their current files in a log, which is in the directory of this name.
 _TABLE_LOGS = {"_delta_log": "Delta Lake", ".hoodie": "Hudi"}
@@ -520,7 +520,7 @@ def _list_warnings(fields: list[pa.Field], files: list[File]) -> Iterator[str]:
 class Table:
     """The files of one input. Each public method answers a request, and open() comes first."""
 
-    def open(self, *paths: str) -> Frames:
+    def open(self, keeps_index: str, *paths: str) -> Frames:
         """Read the footers, and yield the columns, the files, the version with the segments, and any warnings."""
         self._files = _open_files(paths)
 
@@ -530,7 +530,8 @@ class Table:
         for file in self._files:
             file.respell(by_name)
             by_name.update(zip(file.schema.names, file.schema))
-        fields = [field for name, field in by_name.items() if not name.startswith(_INDEX_PREFIXES)]
+        dropped = _PANDAS_INDEX_PREFIX if keeps_index == "1" else (_PANDAS_INDEX_PREFIX, _DASK_INDEX)
+        fields = [field for name, field in by_name.items() if not name.startswith(dropped)]
         self._null_fields = {
             field.name: Field.create(field.with_type(pa.null()), WriterType.UNKNOWN) for field in fields
         }

@@ -47,7 +47,8 @@ Result<std::unique_ptr<TableReader>> make_table_reader(TableInput& input,
     return file.path.ends_with(".parquet");
   };
   if (is_parquet(input.files.front().path) || std::ranges::any_of(input.files, is_named_parquet)) {
-    return make_parquet_reader(input);
+    return make_parquet_reader(input,
+                               (options.recipe ? options.recipe : options.fitted_recipe).get());
   }
 
   const TableHints hints{options.fitting.format, options.fitting.csv, options.recipe.get(),

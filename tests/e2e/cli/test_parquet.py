@@ -392,6 +392,13 @@ def test_the_index_of_dask_is_no_feature():
     assert hogwild("predict", "a.model", "-", input="x\n9\n").stdout == "1\n"
 
 
+def test_a_model_that_has_the_index_of_dask_as_a_feature_still_reads_it():
+    pathlib.Path("rows.csv").write_text("__null_dask_index__,label\n0.5,0\n1.5,0\n7.5,1\n9.5,1\n")
+    hogwild("train", "rows.csv", "--model", "a.model")
+    write("rows.parquet", {"__null_dask_index__": [0.5, 9.5]})
+    assert hogwild("predict", "a.model", "rows.parquet").stdout == "0\n1\n"
+
+
 def test_names_in_upper_case_find_their_columns():
     columns = {"x": [0.5, 1.5, 1.0, 2.5], "meta": [{"size": size} for size in [1, 5, 9, 2]], "label": [0, 0, 1, 1]}
     write("lower.parquet", columns)

@@ -48,7 +48,8 @@ std::unexpected<DataError> python_start_error(const std::string& name, int error
 /// Reads Parquet files through requests to a Python child process; see python/hogwild/_parquet.py.
 class ParquetTable final : public TableReader {
  public:
-  explicit ParquetTable(const TableInput& input) : input_(input) {}
+  ParquetTable(const TableInput& input, bool keeps_index)
+      : input_(input), keeps_index_(keeps_index) {}
 
   Result<std::vector<std::uint64_t>> open(SourceFindings& findings) override;
   Result<TableSample> sample(const RecipeOptions& options) override;
@@ -80,6 +81,7 @@ class ParquetTable final : public TableReader {
                                                      std::shared_ptr<TableFile>& file) const;
 
   const TableInput& input_;
+  const bool keeps_index_;    ///< True if a stored model needs the unnamed index of Dask.
   mutable std::mutex mutex_;  ///< Guards `reader_`.
   mutable Reader reader_;
   std::vector<std::uint64_t> segment_bytes_;
@@ -95,7 +97,8 @@ Result<ParquetTable::Reader> ParquetTable::start_reader(const std::string& files
   }
 
   // The response has three fixed frames, and then one frame for each warning.
-  PythonProcess::Response response = reader.process->request("open" + ('\0' + files));
+  PythonProcess::Response response =
+      reader.process->request(fmt::format("open{0}{1:d}{0}{2}", '\0', keeps_index_, files));
   const auto header = response.next();
   const auto names = response.next();
   const auto layout = response.next();
@@ -228,8 +231,10 @@ std::optional<TableChunk> ParquetTable::next_chunk(PythonProcess::Response& rows
 
 }  // namespace
 
-std::unique_ptr<TableReader> make_parquet_reader(const TableInput& input) {
-  return std::make_unique<ParquetTable>(input);
+std::unique_ptr<TableReader> make_parquet_reader(const TableInput& input, const Recipe* recipe) {
+  const auto is_index = [](const Column& column) { return column.name == "__null_dask_index__"; };
+  const bool keeps_index = recipe != nullptr && std::ranges::any_of(recipe->columns, is_index);
+  return std::make_unique<ParquetTable>(input, keeps_index);
 }
 
 }  // namespace hogwild::sgd

@@ -14,7 +14,9 @@ namespace hogwild::sgd {
 /// Returns a reader for the Parquet files of `input`, which may be on disk or in a bucket. `input`
 /// must outlive the reader. Each row group is one segment, and row numbers are used as line
 /// numbers. If the child process dies, its requests fail, and the next request starts a new
-/// process.
-[[nodiscard]] std::unique_ptr<TableReader> make_parquet_reader(const TableInput& input);
+/// process. The unnamed index of Dask is a column only if `recipe` has it. `recipe` may
+/// be null.
+[[nodiscard]] std::unique_ptr<TableReader> make_parquet_reader(const TableInput& input,
+                                                               const Recipe* recipe);
 
 }  // namespace hogwild::sgd
