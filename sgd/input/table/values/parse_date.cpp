@@ -408,10 +408,13 @@ std::optional<DayAndMonth> find_day_and_month(std::string_view text, DateOrder u
     return std::nullopt;
   }
 
-  if (larger <= kMaxMonth) return DayAndMonth{.has_dots = has_dots};
-  return DayAndMonth{
-      .has_dots = has_dots,
-      .only_order = first->value == larger ? DateOrder::kDayFirst : DateOrder::kMonthFirst};
+  // The result is built in place, because g++ 12 falsely warns about copying its empty optional.
+  std::optional<DayAndMonth> result(std::in_place);
+  result->has_dots = has_dots;
+  if (larger > kMaxMonth) {
+    result->only_order = first->value == larger ? DateOrder::kDayFirst : DateOrder::kMonthFirst;
+  }
+  return result;
 }
 
 std::optional<double> parse_date(std::string_view text, DateOrder order, unsigned first_year) {
