@@ -17,16 +17,18 @@ std::optional<SavedReading> SavedReading::of(const sgd::RunSpec& spec) {
   return SavedReading(spec);
 }
 
-bool SavedReading::may_be_refitted(const sgd::LocalData& data,
-                                   const sgd::TableOptions& table) const {
-  const bool is_same_input = data.files_id == files_id_ && !data.shard &&
-                             (files_id_ != 0 || (data.summary && data.summary->rows() == rows_));
-  return is_same_input && table == table_ && data.recipe &&
+bool SavedReading::has_options(const sgd::JobOptions& options) const {
+  return options.table == table_ && !options.is_sharded.value_or(false);
+}
+
+bool SavedReading::may_be_refitted(const sgd::LocalData& data) const {
+  const bool has_same_size = is_divided() || (data.summary && data.summary->rows() == rows_);
+  return data.files_id == files_id_ && has_same_size && data.recipe &&
          sgd::hash_recipe(data.recipe) != sgd::hash_recipe(recipe_);
 }
 
 bool SavedReading::matches(const sgd::LocalData& data) const {
-  if (files_id_ != 0) return data.files_id == files_id_;
+  if (is_divided()) return data.files_id == files_id_;
   return data.summary && data.summary->fingerprint == fingerprint_;
 }
 

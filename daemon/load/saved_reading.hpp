@@ -19,10 +19,13 @@ class SavedReading {
   [[nodiscard]] static std::optional<SavedReading> of(const sgd::RunSpec& spec);
 
   [[nodiscard]] const sgd::SharedRecipe& recipe() const { return recipe_; }
-  /// Returns true if `data`, which were read with the options `table`, may be the run's rows with
-  /// a different recipe. Only reading them again with recipe() can show that they are.
-  [[nodiscard]] bool may_be_refitted(const sgd::LocalData& data,
-                                     const sgd::TableOptions& table) const;
+  /// Returns true if the nodes of the run have divided the files among themselves.
+  [[nodiscard]] bool is_divided() const { return files_id_ != 0; }
+  /// Returns true if `options` ask for the same reading as the options of the run.
+  [[nodiscard]] bool has_options(const sgd::JobOptions& options) const;
+  /// Returns true if `data` may be the run's rows with a different recipe. Only reading them again
+  /// with recipe() can show that they are.
+  [[nodiscard]] bool may_be_refitted(const sgd::LocalData& data) const;
   /// Returns true if `data`, which were read with recipe(), are the rows of the run.
   [[nodiscard]] bool matches(const sgd::LocalData& data) const;
 

@@ -41,9 +41,9 @@ class RowLoader {
   /// rows, it also encodes them, and returns the result of sgd::derive_spec(). A node without
   /// training files skips this call.
   [[nodiscard]] DataResult<std::optional<sgd::RunSpec>> open();
-  /// Returns true if open() may have read the rows of the node's checkpoint with another recipe,
-  /// and a new loader could read them again; see LoadContext::saved_recipe.
-  [[nodiscard]] bool may_need_saved_recipe();
+  /// Returns true if the input may be that of the node's checkpoint, although open() has failed or
+  /// has fitted another recipe, and a new loader could read it with LoadContext::saved_recipe.
+  [[nodiscard]] bool may_need_saved_recipe(bool has_opened);
   /// Returns true if open() has read the rows of the node's checkpoint with the saved recipe.
   [[nodiscard]] bool has_saved_rows();
 

@@ -83,7 +83,10 @@ void DataLoader::load(const sgd::JobOptions& job) {
   };
   steps_.emplace_back([this, open]() -> DataResult<void> {
     DataResult<void> opened = open(/*uses_saved_recipe=*/false);
-    if (!opened || !rows_->may_need_saved_recipe()) return opened;
+
+    // A new fit may also refuse rows that the saved recipe can read.
+    const bool may_retry = opened || (rows_ && opened.error().exit_code == kBadData);
+    if (!may_retry || !rows_->may_need_saved_recipe(opened.has_value())) return opened;
     if (open(/*uses_saved_recipe=*/true) && rows_->has_saved_rows()) return {};
     return open(/*uses_saved_recipe=*/false);  // The files have changed since the checkpoint.
   });

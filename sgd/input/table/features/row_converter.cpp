@@ -154,6 +154,8 @@ class RowConverter::Conversion {
   /// Lets the reader leave out the records that lack a column, where encoding them has no effect.
   void allow_compact_columns() {
     if (term_entries_) return;  // These have an entry for each row and column anyway.
+    // Larger batches would round the means differently, and these identify a stored shard.
+    if (!recipe_.folds_spellings) return;
 
     batch_.columns.resize(fields_.size());
     for (std::size_t i = 0; i < columns_.size(); ++i) {
