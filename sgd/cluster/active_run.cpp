@@ -190,12 +190,13 @@ void ActiveRun::request_stop(std::string note, Instant now, RunOutbox& out) {
 
 // ── Timers ──
 
-std::optional<Wait> ActiveRun::tick(bool is_fetching, Instant now, RunOutbox& out) {
+std::optional<Wait> ActiveRun::tick(bool is_fetching, bool is_sending_rows, Instant now,
+                                    RunOutbox& out) {
   if (!lifecycle_.final_record() && are_rows_unavailable(now)) {
     state_.clock().discount_pause(now - stalls_.last_tick_at(), now);
   }
 
-  straggler_rule_.on_tick(mode_->is_waiting_for_others(), now, out);
+  straggler_rule_.on_tick(mode_->is_waiting_for_others(), is_sending_rows, now, out);
 
   // An evaluation may outlast the state in which it began.
   continue_evaluation(local_, state_, now, out);

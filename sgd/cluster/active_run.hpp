@@ -70,8 +70,10 @@ class ActiveRun {
   void on_evaluated(const EvaluationReport& report, Instant now, RunOutbox& out);
   void request_stop(std::string note, Instant now, RunOutbox& out);
   /// Runs the timers for the current state, and returns what this member is waiting for, if
-  /// anything. `is_fetching` is true while a snapshot download may be in progress.
-  [[nodiscard]] std::optional<Wait> tick(bool is_fetching, Instant now, RunOutbox& out);
+  /// anything. `is_fetching` is true while a snapshot download may be in progress, and
+  /// `is_sending_rows` while another member downloads rows from this member.
+  [[nodiscard]] std::optional<Wait> tick(bool is_fetching, bool is_sending_rows, Instant now,
+                                         RunOutbox& out);
   /// Frees old deltas and block counts; see AntiEntropy::collect_garbage().
   void collect_garbage(bool should_keep_deltas, Instant now);
 

@@ -144,7 +144,10 @@ void Run::on_tick(Instant now, RunOutbox& out) {
 
   // Make the transitions of the current state, or find out what it waits for.
   const bool is_fetching = input_jobs_ > 0 || transfers_.is_fetching_snapshot();
-  std::optional<Wait> wait = run_ ? run_->tick(is_fetching, now, out) : tick_without_run(now, out);
+  const bool is_sending_rows = transfers_.donor(TransferKind::kTrain).has_readers() ||
+                               transfers_.donor(TransferKind::kTest).has_readers();
+  std::optional<Wait> wait =
+      run_ ? run_->tick(is_fetching, is_sending_rows, now, out) : tick_without_run(now, out);
   stalls_.record_wait(std::move(wait), run_id(), now, out);
   if (stalls_.check_timeout(run_id(), now)) on_wait_timed_out(now, out);
   check_invariants();

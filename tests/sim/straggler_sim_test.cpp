@@ -453,12 +453,14 @@ BOOST_AUTO_TEST_CASE(a_member_that_serves_a_download_over_an_ordinary_link_keeps
   options.data_bytes = 10'000'000;
   options.limits.link_bytes_per_second = 1e6;
   options.limits.link_queue_bytes = 400'000;
-  in_both_modes(options, [](SimCluster& cluster) {
-    train_for(cluster, 2s);
-    const std::size_t joiner = cluster.start({0}, /*has_data=*/false);
-    require_within(cluster, 120s, [&] { return cluster.trained_updates(joiner) > 0; });
-    BOOST_TEST(cluster.warnings("slow_node").empty());
-  });
+  for (options.seed = 1; options.seed <= 3; ++options.seed) {
+    in_both_modes(options, [](SimCluster& cluster) {
+      train_for(cluster, 2s);
+      const std::size_t joiner = cluster.start({0}, /*has_data=*/false);
+      require_within(cluster, 120s, [&] { return cluster.trained_updates(joiner) > 0; });
+      BOOST_TEST(cluster.warnings("slow_node").empty());
+    });
+  }
 }
 
 // Each batch of the slow member lasts for many rounds, in which the coordinator has no rows.

@@ -24,7 +24,7 @@ constexpr double kProbationSilenceS = 8;
 
 }  // namespace
 
-void StragglerRule::on_tick(bool awaits_others, Instant now, RunOutbox& out) {
+void StragglerRule::on_tick(bool awaits_others, bool is_sending_rows, Instant now, RunOutbox& out) {
   if (coverage_.is_on_standby()) end_standby_if_due(now, out);
 
   // With shards and in reproducible rounds, all members keep pace with the slowest, so their speeds
@@ -35,6 +35,7 @@ void StragglerRule::on_tick(bool awaits_others, Instant now, RunOutbox& out) {
   if (!is_training || coverage_.is_on_standby() || is_paced || feeder_.rate_limit()) return;
 
   unjudged_busy_s_ += speed_.measure(awaits_others, /*averaging_s=*/tolerance_s(now), now);
+  if (is_sending_rows) speed_.restart();
   if (now - judged_at_ >= local_.timeouts().coordinator_heartbeat_interval()) judge(now, out);
 }
 

@@ -29,8 +29,9 @@ class StragglerRule {
       : local_(local), state_(state), coverage_(coverage), election_(election), feeder_(feeder) {}
 
   /// Updates the speed, and applies the rules. Call it on every tick. `awaits_others` is the value
-  /// of TrainingMode::is_waiting_for_others().
-  void on_tick(bool awaits_others, Instant now, RunOutbox& out);
+  /// of TrainingMode::is_waiting_for_others(). A member that `is_sending_rows` is not judged,
+  /// because the download fills its link.
+  void on_tick(bool awaits_others, bool is_sending_rows, Instant now, RunOutbox& out);
 
   [[nodiscard]] const SpeedMonitor& speed() const { return speed_; }
 

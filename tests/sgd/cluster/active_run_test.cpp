@@ -20,7 +20,9 @@ struct Started : ToyCluster {
 };
 
 BOOST_FIXTURE_TEST_CASE(ticks_lead_from_the_update_limit_to_the_result, Started) {
-  const auto tick = [&] { BOOST_CHECK(!active.tick(/*is_fetching=*/false, now, out)); };
+  const auto tick = [&] {
+    BOOST_CHECK(!active.tick(/*is_fetching=*/false, /*is_sending_rows=*/false, now, out));
+  };
   BOOST_TEST(count_events<command::StartWorkers>(out.events) == 1U);
   active.on_delta(make_updates_delta({kRun, 30, 1}, 100), now, out);
   tick();
