@@ -105,7 +105,9 @@ struct FinalModelJob {
     if (options.model.empty()) return has_lost_nodes;
     if (!is_newer_than_run(options.model)) return false;
     const auto stored = sgd::load_model(options.model);
-    return stored && sgd::is_of_same_job(*stored, model);
+
+    // Without a training state, models of different rows can look alike.
+    return stored && sgd::is_of_same_job(*stored, model) && (model.state || has_lost_nodes);
   }
 
   /// Returns true if a file exists at `path`, and is not the one from before the run.
