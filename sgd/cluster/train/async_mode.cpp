@@ -253,6 +253,14 @@ void AsyncMode::feed(WorkerChannel& workers, Instant now) {
   const FeedResult result = is_training ? fill_queue(queue, now) : FeedResult::kPartial;
   is_blocked_ = result == FeedResult::kBlocked;
 
+  // Under a rate limit, the workers may have asked for rows before this member was blocked. They do
+  // not ask again, so their updates are due now.
+  const bool was_polling = next_feed_at_ != Instant::max();
+  if (is_blocked_ && was_polling && count_queued_blocks(queue) == 0 &&
+      workers.pending.unsent_updates() > 0) {
+    next_publish_at_ = now;
+  }
+
   // A timer refills a queue that could not be filled, as under a rate limit.
   next_feed_at_ = result == FeedResult::kPartial ? now + kRateLimitedFeedInterval : Instant::max();
 
