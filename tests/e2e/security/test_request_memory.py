@@ -45,7 +45,8 @@ def train_svmlight(swarm):
 
 # The model, the query, the body, and a part of the error, or None if the request is answered.
 REQUESTS = {
-    "wide header": (train_plain, "from=csv", fill("a", ",", "\n" * 100), "at most 16385 columns"),
+    "widest header": (train_plain, "from=csv", fill("a", ",", "\n" * 100), "more fields than the limit"),
+    "wide header": (train_plain, "from=csv", fill("a" + "," * 999_000, "\n"), "at most 16385 columns"),
     "widest allowed rows": (train_plain, "from=csv", fill("a" + "," * 16384 + "\n", "1" + "," * 16384 + "\n"), None),
     "short rows under a wide header": (train_plain, "from=csv", fill("a" + "," * 16000 + "\n", "1\n"), "fewer rows"),
     "most rows": (train_plain, "from=csv", fill("a\n", "1\n"), None),

@@ -10,6 +10,9 @@
 namespace hogwild::sgd {
 namespace {
 
+/// The terms of a text are collected up to at least this number before they are summed.
+constexpr std::size_t kMinUnsummedTerms = 1U << 19U;
+
 /// A term counts in the norm of a text if this many sampled texts have it. Higher values begin to
 /// cost accuracy on real texts.
 constexpr std::uint32_t kMinCommonFrequency = 5;
@@ -63,7 +66,12 @@ class TextEncoder final : public ColumnEncoder {
 
     std::vector<FeatureEntry> terms;
     const std::string_view colon = setup_.name.empty() ? "" : ":";
+    // Summing the terms of a long text in between bounds their memory by the number of buckets.
+    const std::size_t max_terms = std::max(kMinUnsummedTerms, std::size_t{2} << setup_.hash_bits);
     const auto add_term = [&](std::uint32_t bucket, auto... name) {
+      if (terms.size() == max_terms) [[unlikely]] {
+        sorter.sort_and_sum(terms);
+      }
       terms.push_back({bucket, 1.0F});
       if (names.needs_name(bucket)) names.add(bucket, setup_.index, {setup_.name, colon, name...});
     };
