@@ -124,3 +124,11 @@ def test_an_unlisted_category_is_hashed_alike_in_any_case(swarm):
     predicted = hogwild("predict", model, swarm.write("c.csv", "city\nLima\nLIMA\nlima\n"))
     assert list(map(float, predicted.stdout.split())) == pytest.approx([3] * 3, abs=0.1)
     assert predicted.stderr == ""
+
+
+def test_spellings_of_a_key_are_one_column_unless_a_row_has_both(swarm):
+    rows = '{"size": 1.5, "p": 1.5, "P": 2.5, "label": "a"}\n{"Size": 2.5, "p": 2.5, "P": 0.5, "Label": "b"}\n'
+    model = swarm.directory / "m.bin"
+    hogwild("train", swarm.write("a.jsonl", rows * 30), "--model", model)
+    recipe = read_model(model)["recipe"]
+    assert ([column["name"] for column in recipe["columns"]], recipe["classes"]) == (["size", "p", "P"], ["a", "b"])

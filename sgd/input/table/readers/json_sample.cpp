@@ -76,23 +76,35 @@ Result<std::vector<TableChunk>> find_lines_with_keys(const TableInput& input,
   return found;
 }
 
+/// Adds those of `keys` to `first_spellings` that it lacks in every spelling. Returns true if a key
+/// is a further spelling.
+bool add_first_spellings(std::span<const JsonKey> keys, NameIndex& first_spellings) {
+  bool has_further_spelling = false;
+  for (const JsonKey& key : keys) {
+    if (key.name.empty() || first_spellings.contains(key.name)) continue;
+    if (first_spellings.find_only_spelling(key.name).empty()) {
+      first_spellings.emplace(key.name, 0);
+    } else {
+      has_further_spelling = true;
+    }
+  }
+  return has_further_spelling;
+}
+
 }  // namespace
 
 Result<void> complete_json_sample(const TableInput& input, const TableHints& hints,
                                   const RecipeOptions& options, TableSample& sample) {
   JsonKeys keys(list_wanted_keys(options));
-  NameIndex earlier_keys;  // A later file may spell these differently.
-  const TableFile* previous_file = sample.chunks.front().file.get();
-  std::size_t indexed_keys = 0;
+  NameIndex first_spellings;
   for (const TableChunk& chunk : sample.chunks) {
-    const bool starts_file = chunk.file->name != previous_file->name;
-    previous_file = chunk.file.get();
-    for (; starts_file && indexed_keys < keys.list().size(); ++indexed_keys) {
-      earlier_keys.emplace(keys.list()[indexed_keys].name, indexed_keys);
-    }
-
-    const auto reader = make_batch_reader(chunk, earlier_keys);
+    auto reader = make_batch_reader(chunk, first_spellings);
     if (chunk.has_true_lines && !reader->status()) return reader->status();
+
+    // Reading again merges the spellings of a new key, unless they occur together in a row.
+    if (add_first_spellings(reader->json_keys(), first_spellings)) {
+      reader = make_batch_reader(chunk, first_spellings);
+    }
     keys.add(reader->json_keys());
   }
 
