@@ -110,6 +110,16 @@ def test_training_merges_the_spellings_and_shows_the_first(swarm, route):
     assert recipe["columns"][0]["has_all_categories"]
 
 
+def test_shards_may_spell_their_headers_differently(swarm):
+    rows = "Rome,1.5,yes\nOslo,2.5,no\n" * 30
+    files = [swarm.write("a.csv", "city,size,label\n" + rows), swarm.write("b.csv", "CITY,SIZE,LABEL\n" + rows)]
+    nodes = swarm.start_together(*(["--shard", "--train", file, "--columns", "size=categorical"] for file in files))
+    for node in nodes:
+        node.assert_ends()
+    columns = read_model(nodes[0].out / "model.bin")["recipe"]["columns"]
+    assert [(column["name"].lower(), len(column["categories"])) for column in columns] == [("city", 2), ("size", 2)]
+
+
 def test_genotypes_and_listed_classes_stay_apart(swarm):
     table = swarm.write("a.csv", "gene,label\n" + "AA,Red\nAa,red\naa,RED\n" * 30)
     model = swarm.directory / "m.bin"

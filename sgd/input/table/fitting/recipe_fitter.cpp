@@ -402,8 +402,9 @@ Result<void> RecipeFitter::observe_sample(const TableSample& sample, unsigned th
 /// Adds the values that caused a column to become categorical to `summary`, because they may not be
 /// in the sample.
 void RecipeFitter::add_misfit_categories(const Recipe& recipe, SampleSummary& summary) const {
+  const NameIndex own_names(profile_.names);  // Other shards may spell them differently.
   for (std::size_t i = 0; i < recipe.columns.size(); ++i) {
-    const auto found = misfit_values_.find(recipe.columns[i].name);
+    const auto found = misfit_values_.find(own_names.respell(recipe.columns[i].name));
     if (found == misfit_values_.end() || !recipe.columns[i].traits().lists_values) continue;
 
     ColumnSample more;

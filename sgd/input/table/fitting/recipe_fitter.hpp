@@ -87,7 +87,6 @@ class RecipeFitter {
   [[nodiscard]] std::vector<std::string> warnings() const;
 
  private:
-  [[nodiscard]] std::size_t find_column(const std::string& name) const;
   [[nodiscard]] Result<void> decide_columns();
   [[nodiscard]] Column make_column(std::size_t index) const;
   [[nodiscard]] Result<bool> revise_columns();

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "sgd/input/table/fitting/recipe_fitter.hpp"
+#include "sgd/input/table/readers/column_names.hpp"
 
 namespace hogwild::sgd {
 
@@ -40,7 +41,10 @@ ShardStatistics RecipeFitter::share_profile() const {
 // statistics. In round 2 of their protocol, `all` has only the profile, which decides the kinds of
 // the columns. In round 3 it also has `sample`, a summary with categories, quantiles and means.
 Result<RecipeFitter> RecipeFitter::adopt(const ShardStatistics& all) const {
-  RecipeFitter common(options_, name_);
+  // The merged profile may spell the names of the columns differently than this shard.
+  std::vector<std::string> names_and_label = all.profile.names;
+  names_and_label.push_back(all.profile.label_column);
+  RecipeFitter common(respell_columns(options_, names_and_label), name_);
   common.is_sample_spread_ = is_sample_spread_;
   common.profile_ = all.profile;
   common.profile_.unnamed = profile_.unnamed;
@@ -54,16 +58,17 @@ Result<RecipeFitter> RecipeFitter::adopt(const ShardStatistics& all) const {
   if (names.size() != profile_.names.size() && !profile_.has_optional_columns) {
     return mismatch_error();
   }
+  const NameIndex common_names(names);
+  const NameIndex own_names(profile_.names);
   for (std::size_t i = 0; i < profile_.names.size(); ++i) {
-    const auto index =
-        static_cast<std::size_t>(std::ranges::find(names, profile_.names[i]) - names.begin());
-    if (index == names.size()) return mismatch_error();
+    const std::size_t index = common_names.match(profile_.names[i], own_names);
+    if (index == kNoField) return mismatch_error();
     common.profile_.columns[index].copy_examples(profile_.columns[i]);
   }
 
-  for (const DeclaredColumn& declared : options_.columns) {
+  for (const DeclaredColumn& declared : common.options_.columns) {
     const bool is_known =
-        std::ranges::count(names, declared.name) > 0 || declared.name == profile_.label_column;
+        std::ranges::count(names, declared.name) > 0 || declared.name == all.profile.label_column;
     if (is_known || declared.kind == ColumnKind::kIgnored || !profile_.has_optional_columns) {
       continue;
     }
@@ -101,11 +106,6 @@ Result<RecipeFitter> RecipeFitter::adopt(const ShardStatistics& all) const {
   return common;
 }
 
-std::size_t RecipeFitter::find_column(const std::string& name) const {
-  return static_cast<std::size_t>(std::ranges::find(recipe_.columns, name, &Column::name) -
-                                  recipe_.columns.begin());
-}
-
 // Returns the categories, quantiles and means that this node (a shard) sends out in round 2 of
 // agreeing on a recipe. `common` has the kinds of columns that all shards have agreed on. This
 // fitter has the shard's own earlier guesses, with which round 1 read all its rows into stats_.
@@ -123,6 +123,8 @@ Result<SampleSummary> RecipeFitter::share_sample(const RecipeFitter& common,
   const auto sampled_rows = static_cast<double>(std::max<std::uint64_t>(1, summary->stats.rows));
   summary->is_complete = true;
   summary->stats.rows = stats_.rows;
+  const NameIndex common_names(common.profile_.names);
+  const NameIndex own_names(profile_.names);
   for (std::size_t i = 0; i < common.decisions_.size(); ++i) {
     summary->columns[i].scale(static_cast<double>(stats_.rows) / sampled_rows);
     const bool is_number_or_date = recipe.columns[i].scale() != nullptr;
@@ -130,9 +132,9 @@ Result<SampleSummary> RecipeFitter::share_sample(const RecipeFitter& common,
 
     // If round 1 read the column in the format that the shards later agreed on, the statistics of
     // all rows are valid. Otherwise, only the sample statistics are available.
-    const std::size_t own_index = find_column(recipe.columns[i].name);
-    if (own_index == decisions_.size()) continue;  // Only other shards have this key.
-    if (decisions_[own_index].column == common.decisions_[i].column) {
+    const std::size_t own_index = own_names.match(recipe.columns[i].name, common_names);
+    if (own_index == kNoField) continue;  // Only other shards have this key.
+    if (decisions_[own_index].column.reading == common.decisions_[i].column.reading) {
       summary->stats.numbers[i] = stats_.numbers[own_index];
       summary->stats.unexpected[i] = stats_.column(own_index).unexpected;
     } else if (profile_.columns[own_index].values > 0) {

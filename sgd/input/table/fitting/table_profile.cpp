@@ -5,7 +5,6 @@
 
 #include <algorithm>
 #include <cmath>
-#include <map>
 #include <memory_resource>
 #include <set>
 #include <utility>
@@ -13,6 +12,7 @@
 #include "sgd/base/block_hash.hpp"
 #include "sgd/base/mix64.hpp"
 #include "sgd/base/parallel.hpp"
+#include "sgd/base/unicode.hpp"
 #include "sgd/input/table/fitting/fit_column.hpp"
 #include "sgd/input/table/readers/batch_reader.hpp"
 #include "sgd/rows/io/file_type.hpp"
@@ -345,7 +345,7 @@ std::uint64_t hash_options(const RecipeOptions& options) {
   std::set<std::string> columns;
   for (const DeclaredColumn& column : options.columns) {
     columns.insert(
-        fmt::format("{}={}:{}:{}@{}", column.name, std::to_underlying(column.kind),
+        fmt::format("{}={}:{}:{}@{}", fold_text(column.name), std::to_underlying(column.kind),
                     std::to_underlying(column.date_order.value_or(DateOrder::kBySeparator)),
                     column.first_year.value_or(0), column.zone.value_or("")));
   }
@@ -449,13 +449,15 @@ Result<TableProfile> profile_table(const TableSample& sample, const RecipeOption
 std::expected<TableProfile, std::string> merge_profiles(
     std::span<const TableProfile* const> parts) {
   TableProfile all = *parts.front();
-  std::map<std::string_view, std::size_t> indices;
-  for (const std::string& name : parts.front()->names) indices.emplace(name, indices.size());
-  const auto is_known = [&](const std::string& name) { return indices.contains(name); };
+  NameIndex known_names(all.names);
 
   for (const TableProfile* part : parts.subspan(1)) {
-    const bool has_same_options =
-        part->options_hash == all.options_hash && part->label_column == all.label_column;
+    const NameIndex own_names(part->names);
+    const auto is_known = [&](const std::string& name) {
+      return known_names.match(name, own_names) != kNoField;
+    };
+    const bool has_same_options = part->options_hash == all.options_hash &&
+                                  fold_text(part->label_column) == fold_text(all.label_column);
     const bool has_same_columns =
         part->names.size() == all.names.size() && std::ranges::all_of(part->names, is_known);
     all.has_optional_columns &= part->has_optional_columns;
@@ -465,11 +467,14 @@ std::expected<TableProfile, std::string> merge_profiles(
     }
 
     for (std::size_t i = 0; i < part->names.size(); ++i) {
-      if (indices.emplace(part->names[i], indices.size()).second) {
+      std::size_t index = known_names.match(part->names[i], own_names);
+      if (index == kNoField) {
+        index = all.names.size();
+        known_names.emplace(part->names[i], index);
         all.names.push_back(part->names[i]);
         all.columns.emplace_back();
       }
-      all.columns[indices.at(part->names[i])].merge(part->columns[i]);
+      all.columns[index].merge(part->columns[i]);
     }
     // A part without fractions reports the default point, so a decimal comma in any part wins.
     if (part->decimal_separator == ',' && part->delimiter == all.delimiter) {
