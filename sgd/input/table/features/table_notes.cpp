@@ -84,6 +84,24 @@ void add_numeric_class_note(const Recipe& recipe, const TableStats& stats,
   }
 }
 
+/// Adds a line to `notes` for each class whose only row is at the top of a file, where it may be a
+/// title or a header. Such rows are not suspicious if there are other classes with one row.
+void add_title_notes(const TableStats& stats, std::vector<std::string>& notes) {
+  constexpr std::uint64_t kMaxTitleLine = 5;
+  constexpr std::uint64_t kMinRows = 20;
+  if (stats.rows < kMinRows) return;
+
+  std::vector<std::string> found;
+  for (const auto& [label, occurrences] : stats.labels) {
+    if (occurrences.count != 1) continue;
+    if (!occurrences.has_true_line || occurrences.position.line > kMaxTitleLine) return;
+    found.push_back(
+        fmt::format("the class {} occurs only in {}; delete that line if it is a title or a header",
+                    quote_value(label), occurrences.format_place()));
+  }
+  notes.insert(notes.end(), found.begin(), found.end());
+}
+
 /// Returns the parts of the class `name` between `separator`s, without brackets and quotes.
 std::vector<std::string_view> split_tags(std::string_view name, char separator) {
   constexpr std::string_view kDecoration = " []{}()'\"";
@@ -206,6 +224,7 @@ void add_label_notes(const Recipe& recipe, const TableStats& stats, bool is_regr
     add_class_spelling_notes(recipe.classes, notes);
     add_missing_label_notes(recipe, stats, notes);
     add_numeric_class_note(recipe, stats, notes);
+    if (recipe.format == InputFormat::kText) add_title_notes(stats, notes);
   }
 
   // A large exposure gives a large count, and a small weight often comes with a large rate.

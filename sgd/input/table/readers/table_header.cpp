@@ -253,7 +253,18 @@ class HeaderSearch {
   std::vector<std::string> expected_names_;
 };
 
-/// Returns true if the first line of `head`, which has a label and a text, is a header.
+/// Returns true if `label` is a number, a class of the model, or the label of one of `later_lines`.
+bool is_label_of_rows(std::string_view label, std::string_view later_lines,
+                      const TableHints& hints) {
+  if (parse_formatted_number(label)) return true;
+  if (hints.recipe != nullptr && std::ranges::count(hints.recipe->classes, label) > 0) return true;
+  while (!later_lines.empty()) {
+    if (split_labeled_line(take_line(later_lines)).front() == label) return true;
+  }
+  return false;
+}
+
+/// Returns true if the first line of `head`, which has a label, is a header or a title.
 bool starts_with_text_header(std::string_view head, const TableHints& hints) {
   const auto [label, padded_text] = split_labeled_line(take_line(head));
   const std::string_view text = trim(padded_text);
@@ -268,12 +279,18 @@ bool starts_with_text_header(std::string_view head, const TableHints& hints) {
   std::unordered_map<std::string_view, std::size_t> rows_by_label;
   std::size_t rows = 0;
   std::size_t longer_texts = 0;
+  std::size_t repeats = 0;
   for (; !head.empty(); ++rows) {
     const auto [row_label, row_text] = split_labeled_line(take_line(head));
-    if (row_label == label && row_text == padded_text) continue;  // The header is repeated.
-    if (row_label == label) return false;
+    if (row_label == label) {
+      // Concatenated files repeat their header, but only once in many rows.
+      ++repeats;
+      if (row_text != padded_text || repeats * kEvidenceRows > rows) return false;
+      continue;
+    }
     ++rows_by_label[row_label];
-    longer_texts += row_text.size() > text.size() ? 1U : 0U;
+    // Among lines without labels, a line with a tab is a row too.
+    longer_texts += !row_label.empty() && row_text.size() > text.size() ? 1U : 0U;
   }
 
   // A class with a single row is unlikely if the others have many.
@@ -327,15 +344,21 @@ std::array<std::string_view, 2> split_labeled_line(std::string_view line) {
 }
 
 std::optional<std::size_t> find_text_header(std::string_view head, const TableHints& hints) {
+  // A title or a header may have several lines, so find the last line above the rows.
+  std::optional<std::size_t> header;
   std::string_view rest = head;
   for (std::size_t line = 0; line <= kMaxTitleLines && !rest.empty(); ++line) {
     const std::size_t offset = head.size() - rest.size();
     const auto [label, text] = split_labeled_line(take_line(rest));
-    if (label.empty() || trim(text).empty()) continue;  // This may be a title.
-    return starts_with_text_header(head.substr(offset), hints) ? std::optional(offset)
-                                                               : std::nullopt;
+    if (label.empty()) continue;  // This may be a title.
+
+    if (starts_with_text_header(head.substr(offset), hints)) {
+      header = offset;
+    } else if (!trim(text).empty() && is_label_of_rows(label, rest, hints)) {
+      break;
+    }
   }
-  return std::nullopt;
+  return header;
 }
 
 }  // namespace hogwild::sgd
