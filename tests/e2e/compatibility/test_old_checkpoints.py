@@ -22,7 +22,10 @@ def assert_run_resumes(swarm, path):
     # The checkpoints of two nodes differ slightly, and either node may be the one that resumes.
     tolerance = 0.3 if len(nodes) > 1 and record["stage"] == "sgd" else 0
     assert max(list_resumed_updates(nodes)) == pytest.approx(max(record["resumed_updates"]), rel=tolerance)
-    assert report["result"]["updates"] == pytest.approx(expected["updates"], rel=tolerance)
+    if tolerance:  # By how much two nodes overshoot the end of SGD depends on their timing.
+        assert report["result"]["updates"] > max(list_resumed_updates(nodes))
+    else:
+        assert report["result"]["updates"] == expected["updates"]
     assert report["result"]["test_loss"] < 1.02 * expected["test_loss"]
 
     model = nodes[0].out / "model.bin"
