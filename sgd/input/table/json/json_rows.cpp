@@ -277,7 +277,8 @@ std::string repair_json(std::string_view json) {
 
 boost::json::parse_options make_json_options() {
   boost::json::parse_options options;
-  options.max_depth = 128;  // The parser is recursive, so this bounds its stack.
+  options.max_depth = 128;            // The parser is recursive, so this bounds its stack.
+  options.allow_invalid_utf8 = true;  // The callers use validate_utf8(), which is faster.
   return options;
 }
 
@@ -345,9 +346,8 @@ Result<void> parse_json_lines(std::string_view text, const std::string& file,
     if (line.starts_with(kByteOrderMark)) line.remove_prefix(kByteOrderMark.size());
     if (line.find_first_not_of(kJsonWhiteSpace) == std::string_view::npos) continue;
 
-    // The parser reports text that is not UTF-8 as a syntax error.
+    if (auto valid = validate_utf8(line, file, number); !valid) return valid;
     const auto line_error = [&](std::size_t offset, std::string reason) -> Result<void> {
-      if (auto valid = validate_utf8(line, file, number); !valid) return valid;
       return error_at(file, {number, offset + 1}, std::move(reason));
     };
     const auto stray_text_error = [&](std::size_t offset) {
