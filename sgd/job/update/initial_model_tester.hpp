@@ -8,6 +8,7 @@
 #include "sgd/job/run_spec.hpp"
 #include "sgd/job/training_sums.hpp"
 #include "sgd/learn/kernels/block_loss.hpp"
+#include "sgd/model/initial_model.hpp"
 #include "sgd/model/predictor.hpp"
 
 namespace hogwild::sgd {
