@@ -11,7 +11,6 @@ sgd_base_sources = files(
   'strings.cpp',
   'text_buffer.cpp',
   'unicode.cpp',
-  'weight_pattern.cpp',
 )
 
 sgd_base_lib = static_library('hogwild_sgd_base', sgd_base_sources, dependencies: sgd_base_deps)

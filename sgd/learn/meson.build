@@ -20,6 +20,7 @@ sgd_learn_sources = files(
   'rule/target_scale.cpp',
   'rule/update_rule.cpp',
   'rule/validation_rows.cpp',
+  'rule/weight_pattern.cpp',
   'rule/weights.cpp',
   'workers/atomic_tiles.cpp',
   'workers/local_model.cpp',

@@ -1,4 +1,4 @@
-#include "sgd/base/weight_pattern.hpp"
+#include "sgd/learn/rule/weight_pattern.hpp"
 
 #include <algorithm>
 #include <functional>
