@@ -23,6 +23,7 @@ from .rows import (
     downsampled,
     hide_values,
     in_files,
+    isolate_value,
     keep_classes,
     late_signal,
     overlapping,
@@ -151,11 +152,20 @@ def list_placeholder_jobs() -> dict[str, Job]:
     def capped(name: str, column: str, code: str) -> Job:
         return on(name)._replace(source=cap_values(on(name).source, column, code))
 
+    def isolated(name: str, column: str, limit: float, value: float) -> Job:
+        return on(name)._replace(source=isolate_value(on(name).source, column, limit, value))
+
     return {
         "placeholder/concrete": hidden("concrete", "age", "-999"),
         "placeholder/computers": hidden("computers", "ram", "-999"),
         "placeholder/credit": hidden("credit", "Seniority", "-999"),
         "placeholder/weekly-wages": hidden("weekly-wages", "education", "9999"),
+        "placeholder/diamonds-zeros": hidden("diamonds", "table", "0"),
+        "placeholder/movies-zeros": hidden("movies", "year", "0"),
+        # These values are no codes.
+        "placeholder/diamonds-genuine": isolated("diamonds", "carat", 0.35, 1.51),
+        "placeholder/weekly-wages-genuine": isolated("weekly-wages", "experience", 3, 40),
+        "placeholder/computers-genuine": isolated("computers", "hd", 214, 1000),
         # These codes have a real effect.
         "placeholder/saratoga-top-coded": capped("saratoga", "livingArea", "999999"),
         "placeholder/churn-top-coded": capped("churn", "total_day_minutes", "99999"),

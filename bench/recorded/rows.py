@@ -128,6 +128,17 @@ def cap_values(source: Source, column: str, code: str) -> Source:
     return read
 
 
+def isolate_value(source: Source, column: str, limit: float, value: float) -> Source:
+    """Return the rows in which `column` is at most `limit` or equals `value`, which is then genuine but far off."""
+
+    def read() -> pd.DataFrame:
+        rows = source()
+        values = pd.to_numeric(rows[column])
+        return rows[(values <= limit) | (values == value)]
+
+    return read
+
+
 def mix_labels(rows: pd.DataFrame, share: float) -> pd.DataFrame:
     """Return `rows` with the labels of `share` of them shuffled, which weakens the signal or removes it."""
     random = np.random.RandomState(3)
