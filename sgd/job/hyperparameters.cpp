@@ -137,7 +137,8 @@ UpdateRule RunSpec::rule() const {
       .target = target,
       .total_updates = max_updates(),
       .epoch_updates = static_cast<double>(constants.rows),
-      .validation = select_validation_rows(*this)};
+      .validation = select_validation_rows(*this),
+      .pattern = constants.pattern};
 }
 
 }  // namespace hogwild::sgd

@@ -38,7 +38,7 @@ std::uint64_t estimate_learner_bytes(const ModelShape& model, std::uint64_t thre
   constexpr std::uint64_t kBytesPerNamedFeature = 92;
 
   const std::uint64_t features = model.layout.features();
-  const std::uint64_t weights = features * model.layout.outputs();
+  const std::uint64_t weights = model.layout.sum_count();
 
   // The FeatureInfo has the text of all names, and the file has the recipe.
   const std::uint64_t name_bytes = model.names.feature_bytes + estimate_recipe_bytes(model.names);
@@ -48,7 +48,7 @@ std::uint64_t estimate_learner_bytes(const ModelShape& model, std::uint64_t thre
 
 std::uint64_t estimate_file_bytes(const ModelShape& model, OptionalFiles files) {
   const std::uint64_t features = model.layout.features();
-  const std::uint64_t weights = features * model.layout.outputs();
+  const std::uint64_t weights = model.layout.sum_count();
 
   // A checkpoint has four constants per feature. Per weight, it has the sum and up to four floats
   // of the refined model, and is made from a copy of the sums and of the weights.
@@ -60,15 +60,16 @@ std::uint64_t estimate_file_bytes(const ModelShape& model, OptionalFiles files) 
   // A line of the CSV file has an id and a weight. With a recipe, it also has an effect, and the
   // names of its feature and of its class.
   const std::uint64_t csv_bytes = (model.has_recipe ? 96 : 36) * weights +
-                                  model.layout.outputs() * model.names.feature_bytes +
-                                  features * model.names.class_bytes;
+                                  weights / features * model.names.feature_bytes +
+                                  weights / model.layout.outputs() * model.names.class_bytes;
   return (files.has_checkpoints ? checkpoint_bytes : 0) + (files.has_weights_csv ? csv_bytes : 0);
 }
 
 // The RunConstants have four numbers per feature, and the UpdateRule has up to five. The replica
 // has one per weight. The node also receives a snapshot, or sends one to the other members.
 std::uint64_t estimate_joining_bytes(const ModelShape& model) {
-  return sizeof(float) * model.layout.features() * (4 + 5 + model.layout.outputs()) +
+  return sizeof(float) *
+             (std::uint64_t{model.layout.features()} * (4 + 5) + model.layout.sum_count()) +
          estimate_initial_model_bytes(model) + estimate_snapshot_name_bytes(model.names);
 }
 

@@ -43,6 +43,7 @@
 #include "sgd/learn/rule/solution.hpp"
 #include "sgd/learn/rule/sums_layout.hpp"
 #include "sgd/learn/rule/update_rule.hpp"
+#include "sgd/learn/rule/weight_pattern.hpp"
 #include "sgd/model/data_profile.hpp"
 #include "sgd/rows/dataset/labels.hpp"
 #include "sgd/rows/dataset/source.hpp"
@@ -121,6 +122,8 @@ struct RunConstants {
   RareFeatures dropped{};  ///< the features removed by --min-count
   /// The number of additional features that --min-count 2 would remove.
   std::uint64_t single_row_features = 0;
+  /// The pairs of a feature index and an output that have a weight; see stages/pattern_rule.hpp.
+  WeightPattern pattern{};
 
   [[nodiscard]] double total_weight() const { return mean_weight * static_cast<double>(rows); }
   /// Returns true if the run centres or scales individual features before training on them.
@@ -231,7 +234,7 @@ struct RunSpec {
   /// Returns the layout of the replicated state for this run's features and outputs.
   [[nodiscard]] SumsLayout layout() const {
     return {static_cast<std::uint32_t>(constants.preconditioner.size()),
-            constants.labels.output_count()};
+            constants.labels.output_count(), constants.pattern};
   }
   /// Returns the sizes that determine the model's memory usage. Scans all feature names and ids.
   [[nodiscard]] ModelShape model_shape() const;

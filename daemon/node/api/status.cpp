@@ -421,13 +421,13 @@ http::ModelSummary NodeBackend::model_summary() const {
   while (!model) model = context_.run().try_copy_model();
   const sgd::Weights weights = model->weights(*run.spec(), *run.state()->rule());
 
-  // Count the nonzero weights and compute their L2 norm. `weights.w` has the shape [features,
-  // outputs]. Training scales the features, and total_scale() gives the weight for unscaled input.
+  // Count the nonzero weights and compute their L2 norm. Training scales the features, and
+  // total_scale() gives the weight for unscaled input.
   const sgd::RunConstants& constants = run.spec()->constants;
   double squared_norm = 0;
   std::uint64_t nonzero = 0;
   for (std::size_t i = 0; i < weights.w.size(); ++i) {
-    const std::size_t feature = i / weights.output_count();
+    const std::size_t feature = weights.pattern.find_feature(i, weights.output_count());
     const double weight = weights.w[i] * constants.total_scale(feature);
     squared_norm += weight * weight;
     if (weight != 0) ++nonzero;

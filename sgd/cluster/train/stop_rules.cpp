@@ -79,7 +79,8 @@ void StopRules::check_overflow(Instant now, RunOutbox& out) {
   const SharedSums& sums = state_.replica().sums();
   if (const std::int64_t index = sums.overflowed_index();
       index >= 0 && !local_.lifecycle().stop_order()) {
-    const std::size_t rank = static_cast<std::size_t>(index) / sums.layout().outputs();
+    const std::size_t rank = state_.spec().constants.pattern.find_feature(
+        static_cast<std::size_t>(index), sums.layout().outputs());
     out.warn("overflow",
              {{"reason", "the gradient sum of feature " +
                              std::to_string(state_.spec().constants.feature_ids[rank] + 1) +

@@ -108,7 +108,8 @@ class TermAverager {
   /// Adds `factor` times the weights of a feature index, in the units of the input, to `sums`.
   void add_weights(std::size_t index, double factor, double* sums) const {
     factor *= spec_.constants.total_scale(index);
-    for (std::size_t c = 0; c < outputs_; ++c) sums[c] += factor * weights_.w[index * outputs_ + c];
+    weights_.row(index).for_each(
+        [&](std::size_t at, std::size_t c) { sums[c] += factor * weights_.w[at]; });
   }
 
   /// Adds the mean score of each feature, weight·E[x], to the mean of its term (its column or
@@ -501,10 +502,9 @@ TermStatistics measure_terms(const RunSpec& spec, const Weights& weights,
   // A feature is unseen in training if its mean and its weights are all 0. That does not hold for
   // the number columns, which have the lowest ids: they are centred, so their mean can be 0 anyway.
   const std::size_t numbers = list_number_columns(spec.recipe).size();
-  const std::size_t outputs = weights.output_count();
   for (std::uint32_t j = 0; j < spec.constants.feature_ids.size(); ++j) {
     if (statistics.moments.features[j] != 0.0F || spec.constants.feature_ids[j] < numbers) continue;
-    const auto feature_weights = std::span(weights.w).subspan(j * outputs, outputs);
+    const auto feature_weights = weights.of(j);
     if (std::ranges::count(feature_weights, 0.0) == std::ssize(feature_weights)) {
       statistics.unseen_features.push_back(j);
     }
@@ -529,7 +529,8 @@ RunTerms::RunTerms(const RunSpec& spec, const Weights& weights, const TermStatis
 double RunTerms::find_weight(std::uint32_t feature, std::size_t output) const {
   const std::size_t index = index_.to_index(feature);
   if (index == FeatureIndex::kNoIndex) return 0.0;
-  return weights_.w[index * weights_.output_count() + output] * spec_.constants.total_scale(index);
+  const auto position = weights_.row(index).find(static_cast<std::uint32_t>(output));
+  return position ? weights_.w[*position] * spec_.constants.total_scale(index) : 0.0;
 }
 
 std::vector<std::uint32_t> RunTerms::list_feature_terms() const {

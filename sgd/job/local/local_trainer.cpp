@@ -50,7 +50,7 @@ LocalTrainer::LocalTrainer(const TrainingRows& rows, UpdateRule rule, const RunS
       is_interrupted_(std::move(is_interrupted)),
       max_updates_(max_updates(spec)),
       sampler_(row_count_, settings_.seed, /*self=*/0),
-      sums_(std::in_place, SumsLayout{rule_.feature_count(), rows.output_count()}),
+      sums_(std::in_place, SumsLayout{rule_.feature_count(), rows.output_count(), rule_.pattern}),
       pending_(std::in_place, sums_->layout(), threads, kernels.tile_access),
       queue_(queue_capacity(row_count_)),
       pool_(std::in_place,

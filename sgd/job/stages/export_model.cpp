@@ -51,14 +51,13 @@ class WeightConverter {
 std::vector<double> unstandardize_intercepts(const Weights& weights, const RunConstants& constants,
                                              const WeightConverter& converter) {
   std::vector<double> intercept = weights.bias;
-  const std::size_t outputs = intercept.size();
   for (std::size_t index = 0; index < constants.feature_mean.size(); ++index) {
     const double mean = constants.subtracted_mean(index);
     if (mean == 0.0) continue;
     const double scale = constants.total_scale(index);
-    for (std::size_t c = 0; c < outputs; ++c) {
-      intercept[c] -= converter.convert(weights.w[index * outputs + c], scale) * mean;
-    }
+    weights.row(index).for_each([&](std::size_t at, std::size_t c) {
+      intercept[c] -= converter.convert(weights.w[at], scale) * mean;
+    });
   }
   return intercept;
 }
@@ -102,7 +101,6 @@ void export_feature_weights(const Weights& weights, const RunConstants& constant
                             unsigned threads, LinearModel& model) {
   constexpr std::size_t kChunks = 256;
   constexpr std::size_t kPrefetchDistance = 32;  // in features
-  const std::size_t outputs = model.output_count();
   // The rare features at the end all have the same scale, which saves millions of lookups.
   const std::size_t first_uniform = constants.find_uniform_tail();
   const double uniform_scale = constants.total_scale(first_uniform);
@@ -112,35 +110,40 @@ void export_feature_weights(const Weights& weights, const RunConstants& constant
     const auto indices = features.list_partition(chunk_index, kChunks);  // pairs (id, index)
     LinearModel chunk;
     chunk.feature.resize(indices.size());
-    chunk.weight.resize(indices.size() * outputs);
+    std::size_t weight_count = 0;
+    for (const auto& [feature, index] : indices) weight_count += weights.row(index).size;
+    chunk.weight.resize(weight_count);
 
     std::size_t kept = 0;
+    std::size_t kept_weights = 0;
     for (std::size_t i = 0; i < indices.size(); ++i) {
       const std::size_t ahead = std::min(i + kPrefetchDistance, indices.size() - 1);
-      __builtin_prefetch(&weights.w[indices[ahead].second * outputs]);
+      __builtin_prefetch(weights.of(indices[ahead].second).data());
 
       const auto [feature, index] = indices[i];
       const double scale = index < first_uniform ? constants.total_scale(index) : uniform_scale;
       bool is_used = false;
-      for (std::size_t c = 0; c < outputs; ++c) {
-        const double weight = converter.convert(weights.w[index * outputs + c], scale);
-        chunk.weight[kept * outputs + c] = weight;
+      const std::span<const double> row = weights.of(index);
+      for (std::size_t k = 0; k < row.size(); ++k) {
+        const double weight = converter.convert(row[k], scale);
+        chunk.weight[kept_weights + k] = weight;
         is_used |= weight != 0;
       }
 
       // The next feature overwrites an unused one. A branch would often be mispredicted.
       chunk.feature[kept] = feature;
       kept += is_used ? 1U : 0U;
+      kept_weights += is_used ? row.size() : 0U;
     }
 
     chunk.feature.resize(kept);
-    chunk.weight.resize(kept * outputs);
+    chunk.weight.resize(kept_weights);
     return chunk;
   };
 
   // Convert the chunks in parallel, and append them in order.
   reserve_large(model.feature, features.size());  // Untouched pages cost no memory.
-  reserve_large(model.weight, features.size() * outputs);
+  reserve_large(model.weight, weights.w.size());
   const auto add_chunk = [&](std::size_t chunk_index, std::size_t /*last*/, OrderedTicket& turn) {
     const LinearModel chunk = convert_chunk(chunk_index);
     if (turn.wait()) {
@@ -150,6 +153,9 @@ void export_feature_weights(const Weights& weights, const RunConstants& constant
     return Result<void>();
   };
   parallel_for_ranges_ordered(kChunks, 1, threads, add_chunk).value();
+  if (weights.pattern.is_full()) return;
+  model.pattern =
+      weights.pattern.select(features.to_indices(model.feature).span(), weights.output_count());
 }
 
 }  // namespace

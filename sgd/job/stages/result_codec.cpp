@@ -189,6 +189,7 @@ static void code(Codec& codec, Weights& weights, const RunSpec& spec) {
     codec.raw(weights.w, layout.sum_count());
   }
 
+  if (codec.is_reading()) weights.pattern = spec.constants.pattern;
   codec.raw(weights.bias, layout.outputs());
   codec.fixed(weights.unit);
   codec.check([&] {

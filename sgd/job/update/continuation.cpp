@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <optional>
 #include <utility>
 
 #include "sgd/job/class_dispersion.hpp"
@@ -68,12 +69,12 @@ LossExpansion restore_expansion(const LinearModel& model) {
     const double scale = feature_scale * group_scale;
     const double penalty =
         model.settings->lambda / (scale * scale * expansion.unit * model.settings->score_factor);
-    for (std::size_t c = 0; c < outputs; ++c) {
-      const std::size_t parameter = (j + 1) * outputs + c;  // The intercepts come first.
-      // orientation() is ±1, and restores the sign that the weight had in training.
-      expansion.slopes[parameter] = to_finite_float(-penalty * model.orientation() *
-                                                    model.weight[weight_rows[j] * outputs + c]);
-    }
+    state.pattern.row(j, outputs).for_each([&](std::size_t at, std::size_t c) {
+      // The intercepts come first. orientation() is ±1, and restores the sign that the weight had
+      // in training.
+      expansion.slopes[outputs + at] =
+          to_finite_float(-penalty * model.orientation() * model.find_weight(weight_rows[j], c));
+    });
   }
   return expansion;
 }
@@ -96,25 +97,32 @@ void import_expansion(const LossExpansion& saved, const RunSpec& spec, double un
   prior.squared_slope = unit_ratio * unit_ratio * saved.squared_slope;
 
   // Move each parameter from its position in `saved` to that in the run. The intercepts come first,
-  // and keep their places. The weight of feature j for output c is at (j + 1)·outputs + c.
+  // and keep their places.
   std::vector<double> head_scales(saved.head_size);
-  for (std::size_t from = 0; from < saved.slopes.size(); ++from) {
-    std::size_t to = from;
-    double scale = 1.0;
-    if (from >= outputs) {
-      const std::size_t j = indices[from / outputs - 1];
-      if (j == FeatureIndex::kNoIndex) continue;
-      to = (j + 1) * outputs + from % outputs;
-      scale = constants.total_scale(j);
-      prior.slopes.data()[to] = unit_ratio * scale * saved.slopes[from];
-      prior.centres.data()[to] = scale * (saved.centres[from] - constants.subtracted_mean(j));
-    }
+  const auto move_curvature = [&](std::size_t from, std::size_t to, double scale) {
     prior.diagonal.data()[to] = std::pow(scale * saved.spreads[from], 2);
 
     // The leading parameters also have a dense block of the Hessian, called the head.
-    if (from >= saved.head_size) continue;
+    if (from >= saved.head_size) return;
     prior.head_index[to] = static_cast<int>(from);
     head_scales[from] = scale;
+  };
+  for (std::size_t c = 0; c < outputs; ++c) move_curvature(c, c, 1.0);
+
+  for (std::size_t i = 0; i < indices.size(); ++i) {
+    const std::size_t j = indices[i];
+    if (j == FeatureIndex::kNoIndex) continue;
+    const double scale = constants.total_scale(j);
+    const WeightPattern::Row in_run = constants.pattern.row(j, outputs);
+    model.state->pattern.row(i, outputs).for_each([&](std::size_t at, std::uint32_t c) {
+      const std::optional<std::size_t> position = in_run.find(c);
+      if (!position) return;  // Only a forged run lacks a pair of its initial model.
+      const std::size_t from = outputs + at;
+      const std::size_t to = outputs + *position;
+      prior.slopes.data()[to] = unit_ratio * scale * saved.slopes[from];
+      prior.centres.data()[to] = scale * (saved.centres[from] - constants.subtracted_mean(j));
+      move_curvature(from, to, scale);
+    });
   }
 
   // Unpack the head from its lower triangle, and rescale it. Its rows keep their saved order.
@@ -157,7 +165,8 @@ void guess_expansion(const RunSpec& spec, const Problem& problem, LaplacePrior& 
                            (scale * old.lambda + old.l1 / problem.target.unit / std::abs(w)) /
                            problem.target.rate;
     prior.slopes.data()[i] = -penalty * w;
-    const float root_mean_square = spec.constants.preconditioner[i / outputs - 1];
+    const std::size_t feature = problem.size.pattern.find_feature(i - outputs, outputs);
+    const float root_mean_square = spec.constants.preconditioner[feature];
     prior.diagonal.data()[i] = penalty + curvature * std::pow(root_mean_square, 2);
   }
 }
@@ -227,7 +236,8 @@ TrainingState export_state(LossExpansion expansion, const RunSpec& spec) {
   std::vector<double> head_units(expansion.head_size, 1.0);
   for (std::size_t j = 0; j < constants.feature_ids.size(); ++j) {
     const double unit = 1.0 / constants.total_scale(j);
-    for (std::size_t i = (j + 1) * outputs; i < (j + 2) * outputs; ++i) {
+    const WeightPattern::Row row = constants.pattern.row(j, outputs);
+    for (std::size_t i = outputs + row.first; i < outputs + row.first + row.size; ++i) {
       if (has_slopes) expansion.slopes[i] = to_finite_float(unit * expansion.slopes[i]);
       expansion.spreads[i] = to_finite_float(unit * expansion.spreads[i]);
       expansion.centres[i] =
@@ -246,6 +256,7 @@ TrainingState export_state(LossExpansion expansion, const RunSpec& spec) {
   // Undo the solver's division of the loss by `rate`. A model without slopes stores the features'
   // scales instead, from which restore_expansion() recomputes the slopes.
   return {.features = constants.feature_ids,
+          .pattern = constants.pattern,
           .profile = constants.profile,
           .expansion = scale_loss(std::move(expansion), spec.target().rate),
           .scales = has_slopes ? std::vector<float>() : list_stored_scales(constants),
@@ -260,7 +271,7 @@ Weights import_weights(const RunSpec& spec) {
   const std::size_t outputs = model.output_count();
 
   Weights weights{std::vector<double>(spec.layout().sum_count()), model.intercept,
-                  spec.target().unit};
+                  spec.target().unit, constants.pattern};
   weights.bias.resize(outputs);
   // orientation() is −1 if a binary model's scores have the opposite sign to the scores in
   // training. `offset` is subtracted from a regression's targets. Both cases have only one output.
@@ -268,12 +279,16 @@ Weights import_weights(const RunSpec& spec) {
 
   // The run trains on z = (x − mean)·scale, and w·x = (w/scale)·z + w·mean.
   const auto indices = find_indices_in_run(model.feature, spec);
-  for (std::size_t i = 0; i < model.weight.size(); ++i) {
-    const std::uint32_t j = indices[i / outputs];
+  for (std::size_t i = 0; i < indices.size(); ++i) {
+    const std::uint32_t j = indices[i];
     if (j == FeatureIndex::kNoIndex) continue;
-    const double weight = model.orientation() * model.weight[i];
-    weights.w[j * outputs + i % outputs] = weight / constants.total_scale(j);
-    weights.bias[i % outputs] += weight * constants.subtracted_mean(j);
+    model.row(i).for_each([&](std::size_t at, std::uint32_t c) {
+      const std::optional<std::size_t> position = weights.row(j).find(c);
+      if (!position) return;
+      const double weight = model.orientation() * model.weight[at];
+      weights.w[*position] = weight / constants.total_scale(j);
+      weights.bias[c] += weight * constants.subtracted_mean(j);
+    });
   }
   return weights;
 }

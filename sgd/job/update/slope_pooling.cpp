@@ -120,11 +120,12 @@ class StatePooler {
   /// Gives a feature outside the head of the Hessian its new `mean`, and scales its curvature.
   void replace_expansion(std::size_t index, float mean, double curvature_factor) {
     LossExpansion& expansion = state_.expansion;
-    for (std::size_t i = (index + 1) * outputs_; i < (index + 2) * outputs_; ++i) {
+    const WeightPattern::Row row = weights_.row(index);
+    for (std::size_t i = outputs_ + row.first; i < outputs_ + row.first + row.size; ++i) {
       // With an L1 term, a weight of 0 has the slope ℓ′·x, and the category's weight has ℓ′.
       if (!expansion.slopes.empty() && weights_.w[i - outputs_] == 0.0) expansion.slopes[i] = 0.0F;
 
-      if (expansion.spreads[i] == 0.0F) continue;  // The parameter is in the head, or was pruned.
+      if (expansion.spreads[i] == 0.0F) continue;  // The parameter is in the head.
       expansion.spreads[i] = to_finite_float(expansion.spreads[i] * std::sqrt(curvature_factor));
       expansion.centres[i] = mean;
     }

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <cstdlib>
 #include <limits>
+#include <optional>
 #include <span>
 
 #include "sgd/learn/kernels/block_kernels.hpp"

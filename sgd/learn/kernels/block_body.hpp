@@ -170,6 +170,39 @@ struct SliceProducts {
   }
 };
 
+/// Sparse matrix products for weights with a partial pattern.
+template <class T>
+struct ListedOutputs {
+  /// Calls visit(row, value, weights) for each entry of `x`, with the weights of its feature.
+  template <class Visit>
+  static void for_each_entry(SparseBlock x, const WeightPattern& pattern, std::size_t outputs,
+                             const Visit& visit) {
+    for (std::size_t row = 0, entry = 0; row < x.rows; ++row) {
+      for (const std::size_t end = x.starts[row + 1] - x.starts[0]; entry < end; ++entry) {
+        visit(row, T{x.values[entry]}, pattern.row(x.features[entry], outputs));
+      }
+    }
+  }
+
+  static void multiply(SparseBlock x, const T* weights, const WeightPattern& pattern,
+                       std::size_t outputs, T* scores) {
+    std::fill_n(scores, x.rows * outputs, T{0});
+    for_each_entry(x, pattern, outputs, [=](std::size_t row, T value, WeightPattern::Row listed) {
+      T* const row_scores = scores + (row * outputs);
+      listed.for_each(
+          [=](std::size_t at, std::uint32_t c) { row_scores[c] += value * weights[at]; });
+    });
+  }
+
+  static void add_transposed(SparseBlock x, const T* factors, const WeightPattern& pattern,
+                             std::size_t outputs, T* sums) {
+    for_each_entry(x, pattern, outputs, [=](std::size_t row, T value, WeightPattern::Row listed) {
+      const T* const row_factors = factors + (row * outputs);
+      listed.for_each([=](std::size_t at, std::uint32_t c) { sums[at] += value * row_factors[c]; });
+    });
+  }
+};
+
 /// The BlockKernels for registers of `kBytes` bytes.
 template <class T, std::size_t kBytes>
 struct BlockLoops {
@@ -208,8 +241,13 @@ struct BlockLoops {
     }
   }
 
-  [[gnu::flatten]] static void multiply(SparseBlock x, const T* weights, std::size_t outputs,
+  [[gnu::flatten]] static void multiply(SparseBlock x, const T* weights,
+                                        const WeightPattern& pattern, std::size_t outputs,
                                         T* scores, T* scratch) {
+    if (!pattern.is_full()) {
+      ListedOutputs<T>::multiply(x, weights, pattern, outputs, scores);
+      return;
+    }
     if (outputs == 1) {
       SingleOutput<T, kLanes>::multiply(x, weights, scores, scratch);
       return;
@@ -220,8 +258,13 @@ struct BlockLoops {
                    });
   }
 
-  [[gnu::flatten]] static void add_transposed(SparseBlock x, const T* factors, std::size_t outputs,
+  [[gnu::flatten]] static void add_transposed(SparseBlock x, const T* factors,
+                                              const WeightPattern& pattern, std::size_t outputs,
                                               T* sums, T* scratch) {
+    if (!pattern.is_full()) {
+      ListedOutputs<T>::add_transposed(x, factors, pattern, outputs, sums);
+      return;
+    }
     if (outputs == 1) {
       SingleOutput<T, kLanes>::add_transposed(x, factors, sums, scratch);
       return;

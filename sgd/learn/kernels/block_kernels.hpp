@@ -10,6 +10,7 @@
 #include "sgd/learn/kernels/kernels.hpp"
 #include "sgd/learn/losses/loss.hpp"
 #include "sgd/learn/losses/multiclass.hpp"
+#include "sgd/learn/rule/weight_pattern.hpp"
 
 namespace hogwild::sgd {
 
@@ -45,10 +46,12 @@ struct ScoreBlock {
 template <class T>
 struct BlockKernels {
   const DenseProducts<T>& dense;
-  /// Sets `scores` (rows, outputs) to X·`weights` (features, outputs).
-  void (*multiply)(SparseBlock x, const T* weights, std::size_t outputs, T* scores, T* scratch);
-  /// Adds Xᵀ·`factors` (rows, outputs) to `sums` (features, outputs).
-  void (*add_transposed)(SparseBlock x, const T* factors, std::size_t outputs, T* sums, T* scratch);
+  /// Sets `scores` (rows, outputs) to X·`weights`, which have the `pattern` (features, outputs).
+  void (*multiply)(SparseBlock x, const T* weights, const WeightPattern& pattern,
+                   std::size_t outputs, T* scores, T* scratch);
+  /// Adds Xᵀ·`factors` (rows, outputs) to `sums`, which have the `pattern` (features, outputs).
+  void (*add_transposed)(SparseBlock x, const T* factors, const WeightPattern& pattern,
+                         std::size_t outputs, T* sums, T* scratch);
   /// Evaluates `loss` for each score. `width` is ignored if the loss has no width.
   void (*evaluate_scores)(Loss loss, double width, const ScoreBlock<T>& block);
   /// Evaluates the multiclass form of `loss` for each row. REQUIRES: a classification loss.

@@ -44,6 +44,7 @@
 #include "sgd/learn/rule/class_weight.hpp"
 #include "sgd/learn/rule/sums_layout.hpp"
 #include "sgd/learn/rule/validation_rows.hpp"
+#include "sgd/learn/rule/weight_pattern.hpp"
 #include "sgd/rows/training/training_rows.hpp"
 
 namespace hogwild::sgd {
@@ -161,12 +162,13 @@ struct WindowStats {
 };
 
 /// Non-owning pointers to the arrays of a LocalModel that the training kernel uses. The float
-/// arrays are indexed by feature·outputs + output.
+/// arrays have one element for each weight of `pattern`.
 struct LocalModelView {
   float* u;                    ///< The weights, multiplied by WindowParams::denominator.
   const float* inverse_scale;  ///< The factor in (0, 1] by which each weight's steps are scaled.
   /// One dirty flag per tile (kTileSize weights), set when `u` changes. May be null.
   std::uint8_t* is_dirty;
+  const WeightPattern* pattern = &kFullPattern;  ///< Must be full if the rows are dense.
 };
 
 /// The arguments of Kernels::exchange_tile. That function moves a worker's new gradients for one

@@ -1,6 +1,7 @@
 #include "sgd/learn/kernels/row_block.hpp"
 
 #include <bit>
+#include <cassert>
 #include <type_traits>
 #include <utility>
 
@@ -79,13 +80,15 @@ void RowBlock<T>::square() {
 }
 
 template <class T>
-void RowBlock<T>::score(const T* weights, std::span<const T> bias, T* scores) {
+void RowBlock<T>::score(const T* weights, std::span<const T> bias, T* scores,
+                        const WeightPattern& pattern) {
+  assert(pattern.is_full() || !is_dense());
   const std::size_t outputs = bias.size();
   const std::size_t rows = dense_.rows + sparse_.rows;  // One of the two is 0.
   if (is_dense()) {
     kernels().dense.multiply(dense_, weights, outputs, scores);
   } else {
-    kernels().multiply(sparse_, weights, outputs, scores, scratch_.data());
+    kernels().multiply(sparse_, weights, pattern, outputs, scores, scratch_.data());
   }
 
   // Add the intercepts. A single output has its own loop, which is vectorized across the rows.
@@ -127,8 +130,8 @@ void add_column_totals(const T* matrix, std::size_t rows, std::span<double> tota
 }
 
 template <class T>
-ColumnAccumulator<T>::ColumnAccumulator(Array<T> sums, std::size_t outputs)
-    : outputs_(outputs), sums_(std::move(sums)), carried_(outputs) {
+ColumnAccumulator<T>::ColumnAccumulator(Array<T> sums, std::size_t outputs, WeightPattern pattern)
+    : outputs_(outputs), pattern_(std::move(pattern)), sums_(std::move(sums)), carried_(outputs) {
   std::ranges::fill(sums_.span(), T{0});
 }
 
@@ -148,8 +151,8 @@ void ColumnAccumulator<T>::add(RowBlock<T>& block, const T* factors) {
     dense_sums_.resize(size);
     block.kernels().dense.add_transposed(block.dense_, factors, outputs_, dense_sums_.data());
   } else {
-    block.kernels().add_transposed(block.sparse_, factors, outputs_, sums_.data() + outputs_,
-                                   block.scratch_.data());
+    block.kernels().add_transposed(block.sparse_, factors, pattern_, outputs_,
+                                   sums_.data() + outputs_, block.scratch_.data());
     has_sparse_rows_ = true;
   }
 
@@ -191,7 +194,9 @@ void ColumnAccumulator<T>::carry_dense_sums() {
 // Moves the sums of the first `features` features from `sums_` into `carried_`.
 template <class T>
 void ColumnAccumulator<T>::carry_sparse_sums(std::size_t features) {
-  const std::size_t size = std::min(sums_.size(), (1 + features) * outputs_);
+  const std::size_t weights = sums_.size() - outputs_;
+  features = std::min(features, pattern_.count_features(weights, outputs_));
+  const std::size_t size = outputs_ + pattern_.size(features, outputs_);
   double* const carried = ensure_size(carried_, size);
   for (std::size_t i = outputs_; i < size; ++i) {
     carried[i] += sums_[i];

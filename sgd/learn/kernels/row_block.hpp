@@ -38,7 +38,9 @@ class RowBlock {
   /// Computes scores = X·W + b. W is `weights`, with the shape (features, outputs), and b is
   /// `bias`, with one element per output. `scores` has the shape (rows, outputs). For dense rows,
   /// column j is multiplied by the weights of feature j.
-  void score(const T* weights, std::span<const T> bias, T* scores);
+  /// REQUIRES: the rows are sparse, or the `pattern` of the weights is full.
+  void score(const T* weights, std::span<const T> bias, T* scores,
+             const WeightPattern& pattern = {});
 
  private:
   template <class>
@@ -60,10 +62,11 @@ class RowBlock {
 };
 
 /// Calls visit(row, scores) for each of the `rows` in order. `scores` is a std::span of the row's
-/// scores, and `visit` may modify it. `weights` has the shape (features, outputs).
+/// scores, and `visit` may modify it. See RowBlock::score() for the other arguments.
 template <class Visit>
 void for_each_scored_row(const RowMatrix& rows, std::span<const double> weights,
-                         std::span<const double> bias, const Visit& visit) {
+                         std::span<const double> bias, const Visit& visit,
+                         const WeightPattern& pattern = {}) {
   const std::size_t outputs = bias.size();
   const std::size_t block_rows = choose_block_rows(rows, outputs);
   const std::size_t row_count = rows.row_count();
@@ -73,7 +76,7 @@ void for_each_scored_row(const RowMatrix& rows, std::span<const double> weights,
   for (std::size_t first = 0; first < row_count; first += block_rows) {
     const std::size_t count = std::min(block_rows, row_count - first);
     block.assign(rows, first, count);
-    block.score(weights.data(), bias, scores.data());
+    block.score(weights.data(), bias, scores.data(), pattern);
     for (std::size_t i = 0; i < count; ++i) {
       visit(first + i, std::span(scores).subspan(i * outputs, outputs));
     }
@@ -98,8 +101,8 @@ template <class T>
 class ColumnAccumulator {
  public:
   /// Creates an accumulator that uses `sums` as its storage and overwrites the contents. `sums` has
-  /// the shape (1 + features, outputs).
-  ColumnAccumulator(Array<T> sums, std::size_t outputs);
+  /// one element per output, and then one for each weight of `pattern`.
+  ColumnAccumulator(Array<T> sums, std::size_t outputs, WeightPattern pattern = {});
 
   /// Accumulates the rows of `block`, multiplied by `factors`. `factors` has the shape (rows,
   /// outputs).
@@ -113,6 +116,7 @@ class ColumnAccumulator {
   void carry_sparse_sums(std::size_t features);
 
   std::size_t outputs_;
+  WeightPattern pattern_;
   Array<T> sums_;  ///< The sums accumulated from sparse rows.
   /// The sums accumulated from dense rows, with the shape (outputs, columns).
   std::vector<T> dense_sums_;

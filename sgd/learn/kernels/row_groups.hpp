@@ -4,6 +4,7 @@
 #include <cmath>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 
 #include "sgd/learn/kernels/kernels.hpp"
 
@@ -66,19 +67,16 @@ class SparseGroups {
     const std::size_t outputs = outputs_;
     prefetch(group.first + kPrefetchRows);
     std::fill(dot, dot + outputs, 0.0F);
+    const float* const u = model_.u;
+    const float* const inverse_scale = model_.inverse_scale;
 
     // The weights of all outputs of one feature are adjacent.
     for (std::uint64_t i = start_[group.first], end = start_[group.first + 1]; i < end; ++i) {
       const float value = value_[i];
-      const float* const cell = model_.u + std::size_t{feature_[i]} * outputs;
-      if constexpr (kL1) {
-        const float* const inverse_scale = model_.inverse_scale + (cell - model_.u);
-        for (std::size_t c = 0; c < outputs; ++c) {
-          dot[c] += value * soft_threshold(cell[c], threshold * inverse_scale[c]);
-        }
-      } else {
-        for (std::size_t c = 0; c < outputs; ++c) dot[c] += value * cell[c];
-      }
+      const WeightPattern::Row weights = model_.pattern->row(feature_[i], outputs);
+      weights.for_each([=](std::size_t at, std::uint32_t c) {
+        dot[c] += value * (kL1 ? soft_threshold(u[at], threshold * inverse_scale[at]) : u[at]);
+      });
     }
   }
 
@@ -120,7 +118,11 @@ class SparseGroups {
   [[nodiscard, gnu::noinline]] float scaled_square(std::uint64_t row, std::size_t output) const {
     float sum = 0.0F;
     for (std::uint64_t i = start_[row]; i < start_[row + 1]; ++i) {
-      sum += value_[i] * value_[i] * model_.inverse_scale[feature_[i] * outputs_ + output];
+      const WeightPattern::Row weights = model_.pattern->row(feature_[i], outputs_);
+      const std::optional<std::size_t> position =
+          weights.is_full() ? weights.first + output
+                            : weights.find(static_cast<std::uint32_t>(output));
+      if (position) sum += value_[i] * value_[i] * model_.inverse_scale[*position];
     }
     return sum;
   }
@@ -180,7 +182,7 @@ class SparseGroups {
     const std::uint32_t* const feature = feature_ + start_[row];
     const float* const value = value_ + start_[row];
     const std::size_t size = start_[row + 1] - start_[row];
-    const auto [u, inverse_scale, is_dirty] = model_;
+    const auto [u, inverse_scale, is_dirty, pattern] = model_;
 
     std::size_t i = 0;
     for (; i + 4 <= size; i += 4) {
@@ -212,7 +214,13 @@ class SparseGroups {
 
     for (std::uint64_t i = start_[row], end = start_[row + 1]; i < end; ++i) {
       const float value = value_[i];
-      const std::size_t begin = std::size_t{feature_[i]} * outputs;
+      const WeightPattern::Row weights = model.pattern->row(feature_[i], outputs);
+      if (!weights.is_full()) {
+        add_to_weights(model, weights, step, value);
+        continue;
+      }
+
+      const std::size_t begin = weights.first;
       for (std::size_t k = 0; k < active; ++k) {
         const std::uint32_t c = active_[k];
         model.u[begin + c] += step[c] * model.inverse_scale[begin + c] * value;
@@ -226,17 +234,21 @@ class SparseGroups {
     const std::size_t outputs = outputs_;
     const LocalModelView model = model_;
     for (std::uint64_t i = start_[row], end = start_[row + 1]; i < end; ++i) {
-      const float value = value_[i];
-      const std::size_t begin = std::size_t{feature_[i]} * outputs;
-      float* const u = model.u + begin;
-      const float* const inverse_scale = model.inverse_scale + begin;
-      for (std::size_t c = 0; c < outputs; ++c) u[c] += step[c] * inverse_scale[c] * value;
+      add_to_weights(model, model.pattern->row(feature_[i], outputs), step, value_[i]);
+    }
+  }
 
-      if (model.is_dirty == nullptr) continue;
-      const std::size_t last_tile = (begin + outputs - 1) / kTileSize;
-      for (std::size_t tile = begin / kTileSize; tile <= last_tile; ++tile) {
-        model.is_dirty[tile] = 1;
-      }
+  /// Adds step[c]·im·value to each of the `weights` of one feature, and flags their tiles.
+  static void add_to_weights(LocalModelView model, WeightPattern::Row weights, const float* step,
+                             float value) {
+    weights.for_each([=](std::size_t at, std::uint32_t c) {
+      model.u[at] += step[c] * model.inverse_scale[at] * value;
+    });
+
+    if (model.is_dirty == nullptr) return;
+    const std::size_t end = weights.first + weights.size;
+    for (std::size_t tile = weights.first / kTileSize; tile * kTileSize < end; ++tile) {
+      model.is_dirty[tile] = 1;
     }
   }
 

@@ -37,7 +37,7 @@ class ChunkEvaluator {
     for (; first < last; first += block_rows) {
       const std::size_t count = std::min<std::uint64_t>(block_rows, last - first);
       block.assign(rows_.matrix(), first, count);
-      block.score(weights_.w.data(), weights_.bias, scores.data());
+      block.score(weights_.w.data(), weights_.bias, scores.data(), weights_.pattern);
       if (options_.adjust_scores) options_.adjust_scores(rows_, {first, first + count}, scores);
       losses_.evaluate(rows_.labels(), first, count, scores.data());
 
@@ -114,8 +114,8 @@ class ChunkEvaluator {
   const MetricOptions& options_;
   Loss loss_ = options_.loss;
   // The current block.
-  BlockLoss<double> losses_{describe_reported_loss(
-      loss_, weights_.w.size() / weights_.output_count(), weights_.unit, options_.class_weight)};
+  BlockLoss<double> losses_{describe_reported_loss(loss_, weights_.feature_count(), weights_.unit,
+                                                   options_.class_weight)};
   // The current row.
   std::span<double> row_scores_;
   ClassifiedRow row_;

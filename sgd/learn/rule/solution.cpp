@@ -52,7 +52,7 @@ bool LossExpansion::is_valid_except_slopes(std::size_t parameters) const {
 std::uint64_t hash_solution(const Solution& solution) {
   const auto& [weights, lambda_ratio, score_factor, passes, gap, has_converged, is_cancelled,
                is_lambda_at_bound, expansion] = solution;
-  const auto& [w, bias, unit] = weights;
+  const auto& [w, bias, unit, pattern] = weights;  // The pattern is a constant of the run.
   return hash_arrays(w, bias, std::array{unit, lambda_ratio, score_factor, gap.value_or(0.0)},
                      std::array{gap.has_value(), has_converged, is_cancelled, is_lambda_at_bound},
                      std::array{passes, expansion ? hash_expansion(*expansion) : 0});

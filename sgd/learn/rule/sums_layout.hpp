@@ -3,6 +3,8 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "sgd/learn/rule/weight_pattern.hpp"
+
 namespace hogwild::sgd {
 
 /// The number of consecutive gradient sums in a tile, the unit of change tracking. A tile fills
@@ -29,7 +31,7 @@ struct TileAccess {
 ///     cell 3 + 4c             output c: the intercept times G, unit 2⁻²⁰
 ///     cell 4 + 4c             output c: Σ ℓ, each row measured before its own update, unit 2⁻⁸
 ///     cell 5 + 4c             output c: the number of rows misclassified before their own update
-///     cell 2 + 4·K + j·K + c  output c: the gradient sum S_j of feature j, unit 2⁻⁶
+///     cell 2 + 4·K + i        the gradient sum S_i of the weight at position i, unit 2⁻⁶
 ///
 /// Binary classification and regression have one output. Other models have one per class or label.
 class SumsLayout {
@@ -44,9 +46,14 @@ class SumsLayout {
   static constexpr std::uint32_t kCommonScalars = 2;
 
   /// Creates the layout for a model with the given numbers of features and outputs (scores per
-  /// row).
+  /// row), and a weight for each pair of them.
   constexpr SumsLayout(std::uint32_t features, std::uint32_t outputs)
-      : features_(features), outputs_(outputs) {}
+      : features_(features), outputs_(outputs), sums_(features * outputs) {}
+  /// Creates the layout for a model that has only the weights of `pattern`.
+  SumsLayout(std::uint32_t features, std::uint32_t outputs, const WeightPattern& pattern)
+      : features_(features),
+        outputs_(outputs),
+        sums_(static_cast<std::uint32_t>(pattern.size(features, outputs))) {}
 
   [[nodiscard]] constexpr std::uint32_t features() const { return features_; }
   /// Returns the number of scores per row: 1 for binary classification or regression, and otherwise
@@ -56,8 +63,8 @@ class SumsLayout {
   [[nodiscard]] constexpr std::uint32_t scalar_count() const {
     return kCommonScalars + kScalarsPerOutput * outputs_;
   }
-  /// Returns the number of 32-bit gradient sums, one per feature and output.
-  [[nodiscard]] constexpr std::uint32_t sum_count() const { return features_ * outputs_; }
+  /// Returns the number of 32-bit gradient sums, one per weight.
+  [[nodiscard]] constexpr std::uint32_t sum_count() const { return sums_; }
   /// Returns the number of tiles (groups of kTileSize) needed to hold the gradient sums. The last
   /// tile may be partial.
   [[nodiscard]] constexpr std::uint32_t tile_count() const {
@@ -99,6 +106,7 @@ class SumsLayout {
  private:
   std::uint32_t features_;
   std::uint32_t outputs_;
+  std::uint32_t sums_;
 };
 
 }  // namespace hogwild::sgd

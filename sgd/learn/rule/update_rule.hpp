@@ -12,6 +12,7 @@
 //   SumsLayout    numbers the cells of the state: counters, intercepts and gradient sums.
 //   SharedSums    holds the cells. The network thread adds deltas, and workers read the sums.
 //   UpdateRule    holds the constants of a run: Loss, λ, preconditioner, ClassWeight, TargetScale.
+//   WeightPattern lists the pairs of a feature and an output that have a weight, unless all do.
 //   Weights       is the model that compute_weights() derives from a SumsSnapshot and the rule.
 //   Solution      is the model after the refinement (sgd/refinement/).
 //   ValidationRows selects the rows that SGD skips, so that the refinement can choose λ on them.
@@ -20,7 +21,7 @@
 //
 //   update     one training row processed; t is the number of updates, weighted by their decay
 //   output     one score of the model: one per class or label, but only one for two classes
-//   position   feature·outputs + output, an index into the gradient sums or the weights
+//   position   an index into the gradient sums or the weights; see WeightPattern
 //   tile       kTileSize consecutive positions, the unit of change tracking
 //   gradient   ℓ′, the derivative of the loss with respect to the score
 //   S_j, q     the gradient sum of feature j, and its unit kSumUnit
@@ -37,6 +38,7 @@
 #include "sgd/learn/losses/loss.hpp"
 #include "sgd/learn/rule/class_weight.hpp"
 #include "sgd/learn/rule/target_scale.hpp"
+#include "sgd/learn/rule/weight_pattern.hpp"
 
 namespace hogwild::sgd {
 
@@ -92,6 +94,7 @@ struct UpdateRule {
   double epoch_updates = 1.0;  ///< The total number of training rows across all nodes.
   /// Validation rows, which SGD skips. May be null.
   std::shared_ptr<const ValidationRows> validation{};
+  WeightPattern pattern{};  ///< The pairs of a feature and an output that have a weight.
 
   [[nodiscard]] std::uint32_t feature_count() const {
     return static_cast<std::uint32_t>(preconditioner.size());

@@ -10,7 +10,7 @@
 namespace hogwild::sgd {
 
 std::optional<std::size_t> WeightPattern::Row::find(std::uint32_t output) const {
-  if (is_full()) return first + output;
+  if (is_full()) return output < size ? std::optional(first + output) : std::nullopt;
   const std::uint16_t* const found = std::lower_bound(outputs, outputs + size, output);
   if (found == outputs + size || *found != output) return std::nullopt;
   return first + static_cast<std::size_t>(found - outputs);

@@ -34,12 +34,15 @@ class WeightPattern {
     [[nodiscard]] std::uint32_t output(std::uint32_t k) const { return is_full() ? k : outputs[k]; }
     /// Returns the position of the weight for `output`, or nullopt if the row has none.
     [[nodiscard]] std::optional<std::size_t> find(std::uint32_t output) const;
-    /// Calls visit(position, output) for each weight, in ascending order.
-    void for_each(auto&& visit) const {
+    /// Calls visit(position, output) for each weight, in ascending order. It is always inlined, so
+    /// that a kernel vectorizes the loop for its own instruction set.
+    [[gnu::always_inline]] void for_each(const auto& visit) const {
+      const std::size_t begin = first;
+      const std::size_t count = size;
       if (is_full()) {
-        for (std::uint32_t k = 0; k < size; ++k) visit(first + k, k);
+        for (std::size_t k = 0; k < count; ++k) visit(begin + k, static_cast<std::uint32_t>(k));
       } else {
-        for (std::uint32_t k = 0; k < size; ++k) visit(first + k, std::uint32_t{outputs[k]});
+        for (std::size_t k = 0; k < count; ++k) visit(begin + k, std::uint32_t{outputs[k]});
       }
     }
   };
@@ -74,6 +77,10 @@ class WeightPattern {
   [[nodiscard]] std::size_t size(std::size_t features, std::size_t outputs) const {
     return is_full() ? features * outputs : lists_->starts[features];
   }
+  /// Returns the number of features of a model with the given number of `weights`.
+  [[nodiscard]] std::size_t count_features(std::size_t weights, std::size_t outputs) const {
+    return is_full() ? weights / outputs : lists_->starts.size() - 1;
+  }
   /// Returns the weights of `feature` in a model with the given number of `outputs`.
   [[nodiscard]] Row row(std::size_t feature, std::size_t outputs) const {
     if (is_full()) return {feature * outputs, static_cast<std::uint32_t>(outputs), nullptr};
@@ -98,6 +105,9 @@ class WeightPattern {
  private:
   std::shared_ptr<const Lists> lists_;  ///< Null if the pattern is full.
 };
+
+/// The full pattern, for holders of a pointer.
+inline constinit const WeightPattern kFullPattern;
 
 /// Encodes or decodes a partial `pattern` of the given shape.
 void code(Codec& codec, WeightPattern& pattern, std::size_t features, std::size_t outputs);

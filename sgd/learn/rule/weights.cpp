@@ -4,7 +4,6 @@
 #include <cassert>
 #include <cmath>
 #include <limits>
-#include <type_traits>
 
 #include "sgd/base/array.hpp"
 
@@ -18,7 +17,7 @@ namespace hogwild::sgd {
 Weights compute_weights(const SumsSnapshot& snapshot, const UpdateRule& rule) {
   const std::size_t outputs =
       (snapshot.scalars.size() - SumsLayout::kCommonScalars) / SumsLayout::kScalarsPerOutput;
-  assert(snapshot.sums.size() == rule.preconditioner.size() * outputs);
+  assert(snapshot.sums.size() == rule.pattern.size(rule.feature_count(), outputs));
   const auto scalar = [&](std::uint32_t cell) {
     return static_cast<double>(snapshot.scalars[cell]);
   };
@@ -30,7 +29,7 @@ Weights compute_weights(const SumsSnapshot& snapshot, const UpdateRule& rule) {
 
   // Read each output's gradient norm G, and its intercept, which is stored multiplied by G.
   std::vector<double> gradient_norm(outputs);
-  Weights weights{.w = {}, .unit = rule.target.unit};
+  Weights weights{.w = {}, .unit = rule.target.unit, .pattern = rule.pattern};
   weights.bias.resize(outputs);
   for (std::uint32_t c = 0; c < outputs; ++c) {
     gradient_norm[c] = to_gradient_norm(scalar(SumsLayout::gradient_norm_cell(c)));
@@ -40,25 +39,18 @@ Weights compute_weights(const SumsSnapshot& snapshot, const UpdateRule& rule) {
 
   // Compute the weights, in the unit of the targets.
   reserve_large(weights.w, snapshot.sums.size());
-  weights.w.resize(rule.preconditioner.size() * outputs);
-  const auto compute = [&, unit = rule.target.unit](auto output_count) {
-    for (std::size_t j = 0; j < rule.preconditioner.size(); ++j) {
-      const auto preconditioner = static_cast<double>(rule.preconditioner[j]);
-      for (std::size_t c = 0; c < output_count; ++c) {
-        double sum = static_cast<double>(snapshot.sums[j * output_count + c]) * kSumUnit;
-        if (threshold > 0.0) {
-          sum = std::copysign(std::max(std::abs(sum) - threshold, 0.0), sum);
-        }
-        weights.w[j * output_count + c] =
-            unit * sum / (denominator + preconditioner * gradient_norm[c]);
-      }
-    }
+  weights.w.resize(snapshot.sums.size());
+  const auto compute = [&, unit = rule.target.unit](std::size_t j, std::size_t i, std::size_t c) {
+    double sum = static_cast<double>(snapshot.sums[i]) * kSumUnit;
+    if (threshold > 0.0) sum = std::copysign(std::max(std::abs(sum) - threshold, 0.0), sum);
+    weights.w[i] = unit * sum / (denominator + double{rule.preconditioner[j]} * gradient_norm[c]);
   };
-  if (outputs == 1) {
-    // A compile-time count lets the compiler vectorize the loop over the features.
-    compute(std::integral_constant<std::size_t, 1>());
-  } else {
-    compute(outputs);
+  if (outputs == 1) {  // A separate loop, so that it is vectorized across the features.
+    for (std::size_t j = 0; j < rule.preconditioner.size(); ++j) compute(j, j, 0);
+    return weights;
+  }
+  for (std::size_t j = 0; j < rule.preconditioner.size(); ++j) {
+    weights.row(j).for_each([&](std::size_t i, std::uint32_t c) { compute(j, i, c); });
   }
   return weights;
 }

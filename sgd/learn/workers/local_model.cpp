@@ -63,6 +63,7 @@ LocalModel::LocalModel(std::uint32_t worker, const UpdateRule& rule, SumsLayout 
       is_dirty_(layout.tile_count(), 1),
       tiles_(layout.tile_count()),
       repeated_rho_(layout.outputs() + kTileSize),
+      tile_rho_(kTileSize),
       tile_preconditioner_(kTileSize),
       tile_overlap_(kTileSize) {
   assert(rule.feature_count() == layout.features());
@@ -201,7 +202,7 @@ TileResult LocalModel::rebuild(std::uint32_t tile, const AtomicTiles::Copy& sums
                                  .start = u_start_.data() + begin,
                                  .inverse_scale = inverse_scale_.data() + begin,
                                  .preconditioner = preconditioner,
-                                 .rho = repeated_rho_.data() + begin % layout_.outputs(),
+                                 .rho = gather_rho(begin),
                                  .shared = sums.base.data(),
                                  .unsent = sums.values.data(),
                                  .new_unsent = new_unsent.data(),
@@ -219,13 +220,25 @@ const float* LocalModel::expand_to_tile(std::span<const float> by_feature, std::
 
   // Repeat the value of each feature for its outputs, and pad the last tile with zeros.
   std::uint32_t i = 0;
-  for (std::uint32_t feature = begin / outputs; i < kTileSize && feature < layout_.features();
-       ++feature) {
-    const std::uint32_t end = std::min(kTileSize, (feature + 1) * outputs - begin);
+  const WeightPattern& pattern = rule_.pattern;
+  for (std::size_t feature = pattern.find_feature(begin, outputs);
+       i < kTileSize && feature < layout_.features(); ++feature) {
+    const auto end = std::min<std::size_t>(kTileSize, pattern.size(feature + 1, outputs) - begin);
     for (; i < end; ++i) buffer[i] = by_feature[feature];
   }
   for (; i < kTileSize; ++i) buffer[i] = 0.0F;
   return buffer.data();
+}
+
+const float* LocalModel::gather_rho(std::uint32_t begin) {
+  const WeightPattern& pattern = rule_.pattern;
+  if (pattern.is_full()) return repeated_rho_.data() + begin % layout_.outputs();
+
+  // The padding of the last tile may keep any ρ, because its preconditioner is 0.
+  const std::uint32_t count = std::min(kTileSize, layout_.sum_count() - begin);
+  const std::uint16_t* const outputs = pattern.lists().outputs.data() + begin;
+  for (std::uint32_t i = 0; i < count; ++i) tile_rho_[i] = repeated_rho_[outputs[i]];
+  return tile_rho_.data();
 }
 
 // Rescales the unmerged gradients of a stripe that this exchange does not cover, so that they match

@@ -53,8 +53,7 @@ struct RareSlice {
 /// exchange processes only a RareSlice of the rare weights. It skips a tile if the tile is
 /// unchanged and its step sizes are still accurate to within 2 %.
 ///
-/// Thread safety: only the owning worker may use this object. Memory: 12 bytes per feature and
-/// output.
+/// Thread safety: only the owning worker may use this object. Memory: 12 bytes per weight.
 class LocalModel {
  public:
   /// Allocates the model of the worker with the index `worker`. It is initialized by the first call
@@ -65,7 +64,8 @@ class LocalModel {
 
   /// Returns the arrays that Kernels::train_window updates. REQUIRES: exchange() has been called.
   [[nodiscard]] LocalModelView view() {
-    return {u_.data(), inverse_scale_.data(), is_wide_ ? is_dirty_.data() : nullptr};
+    return {u_.data(), inverse_scale_.data(), is_wide_ ? is_dirty_.data() : nullptr,
+            &rule_.pattern};
   }
 
   /// Moves the worker's new gradients into `pending`, the node's unpublished sums. Then rebuilds
@@ -118,6 +118,8 @@ class LocalModel {
   /// starting at `begin`. The result may point into `buffer`.
   [[nodiscard]] const float* expand_to_tile(std::span<const float> by_feature, std::uint32_t begin,
                                             std::span<float> buffer) const;
+  /// Returns the ρ of each of the kTileSize weights starting at `begin`.
+  [[nodiscard]] const float* gather_rho(std::uint32_t begin);
   void rescale_stripe(std::uint32_t stripe);
 
   // Fixed after construction.
@@ -141,9 +143,11 @@ class LocalModel {
   FactorTracker tracker_;
   bool has_unmerged_ = false;
   bool has_overflowed_ = false;
-  /// The per-output ρ values, repeated so that the values for any tile are contiguous.
+  /// The per-output ρ values, repeated so that the values for any tile of a full pattern are
+  /// contiguous.
   std::vector<float> repeated_rho_;
-  // The buffers for expand_to_tile().
+  // The buffers for gather_rho() and expand_to_tile().
+  std::vector<float> tile_rho_;
   std::vector<float> tile_preconditioner_;
   std::vector<float> tile_overlap_;
 };

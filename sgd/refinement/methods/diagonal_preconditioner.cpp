@@ -67,7 +67,7 @@ Eigen::VectorXd DiagonalPreconditioner::estimate_effective_shares(const LossPoin
   // An independent weight has the share curvature/(curvature + l2). The weights of the head come
   // first, and get their shares from the full matrix instead.
   const ProblemSize& size = problem_.size;
-  Eigen::VectorXd shares(size.features * size.outputs);
+  Eigen::VectorXd shares(size.weights());
   std::ranges::transform(hessian_->diagonal.span().subspan(size.outputs), shares.data(),
                          [l2](double curvature) { return curvature / (curvature + l2); });
   if (head_) std::ranges::copy(head_->measure_effective_shares(), shares.data());
@@ -116,11 +116,9 @@ template <class Use>
 std::span<const double> DiagonalPreconditioner::sweep_tail(std::span<const float> vector,
                                                            std::size_t sum_count, const Use& use) {
   const ParameterTiles& tiles = loss_.tiles();
-  const std::size_t outputs = problem_.size.outputs;
 
   // Repeat the intercepts' elements, so that they line up with the weights of a tile.
-  intercepts_.resize(tiles.max_size());
-  for (std::size_t i = 0; i < intercepts_.size(); ++i) intercepts_[i] = vector[i % outputs];
+  tiles.spread(vector, intercepts_);
 
   const auto ridge = static_cast<float>(l2_ + damping_ + kHessianDamping);
   return tiles.sum(sum_count, [&](ParameterTile tile, double* sums) {
@@ -129,9 +127,8 @@ std::span<const double> DiagonalPreconditioner::sweep_tail(std::span<const float
     const std::size_t first = std::clamp(hessian_->tail, tile.first, end);
     const ParameterTile part{first, end - first};
 
-    const auto centred =
-        part.of(vector.data()) -
-        ParameterTile{0, part.size}.of(intercepts_.data()) * part.of(hessian_->centres.data());
+    const auto centred = part.of(vector.data()) - tiles.align(part).of(intercepts_.data()) *
+                                                      part.of(hessian_->centres.data());
     const auto divisors = part.of(diagonal()) + ridge;
 
     // With an L1 term, `is_free_` is a mask with 0 for each weight that must not move.
@@ -153,9 +150,7 @@ void DiagonalPreconditioner::solve(std::span<float> vector) {
   const auto solve_part = [&](ParameterTile part, const auto& centred, const auto& divisors,
                               double* sums) {
     part.of(vector.data()) = centred / divisors;
-    const float* const steps = vector.data() + part.first;
-    const float* const centres = hessian_->centres.data() + part.first;
-    for (std::size_t i = 0; i < part.size; ++i) sums[i] += centres[i] * steps[i];
+    loss_.tiles().add_by_output(part, hessian_->centres.data(), vector.data(), sums);
   };
   const auto shifts = sweep_tail(vector, loss_.tiles().max_size(), solve_part);
 

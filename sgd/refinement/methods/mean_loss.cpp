@@ -93,16 +93,17 @@ PassVector apply_factors(const PassVector& vector, const Eigen::VectorXd& factor
 /// miss that largest direction of the Hessian, unless the columns are centred.
 void centre_tail(Array<float> intercept_entries, std::size_t outputs, const ParameterTiles& tiles,
                  LossHessian& hessian) {
-  std::vector<float> inverses(tiles.max_size());  // 1/H_bb, for each weight of a tile.
-  for (std::size_t i = 0; i < inverses.size(); ++i) {
-    const float curvature = hessian.diagonal[i % outputs];
-    inverses[i] = std::isnormal(curvature) ? 1.0F / curvature : 0.0F;
+  std::vector<float> by_output(outputs);
+  for (std::size_t c = 0; c < outputs; ++c) {
+    by_output[c] = std::isnormal(hessian.diagonal[c]) ? 1.0F / hessian.diagonal[c] : 0.0F;
   }
+  std::vector<float> inverses;  // 1/H_bb, for each weight of a tile.
+  tiles.spread(by_output, inverses);
 
   hessian.centres = std::move(intercept_entries);  // Each H_jb becomes centre_j in place.
   std::fill_n(hessian.centres.data(), hessian.tail, 0.0F);
   tiles.for_each([&](ParameterTile tile) {
-    const auto inverse = ParameterTile{0, tile.size}.of(inverses.data());
+    const auto inverse = tiles.align(tile).of(inverses.data());
     auto centres = tile.of(hessian.centres.data());
     auto diagonal = tile.of(hessian.diagonal.data());
     diagonal = (diagonal - centres * inverse * centres).max(0.0F);
@@ -205,7 +206,7 @@ void MeanLoss::set_gradient(std::span<const T> totals, double factor, LossPoint&
   const std::span<const T> parameters = point.parameters.view<T>();
   Array<T> gradient = tiles_.take_vector<T>();
   if (prior_) {
-    prior_->compute_gradient(parameters, gradient.span(), problem_.new_share, point);
+    prior_->compute_gradient(parameters, gradient.span(), problem_, point);
     factor *= problem_.new_share;
   }
 

@@ -16,7 +16,8 @@ constexpr std::size_t kTilesPerTask = 64;
 }  // namespace
 
 ParameterTiles::ParameterTiles(const ProblemSize& size, unsigned threads, ArrayPool pool)
-    : outputs_(size.outputs),
+    : size_(size),
+      outputs_(size.outputs),
       parameters_(size.parameters()),
       tile_size_(std::max<std::size_t>(1, kTileParameters / outputs_) * outputs_),
       threads_(threads),
@@ -24,6 +25,22 @@ ParameterTiles::ParameterTiles(const ProblemSize& size, unsigned threads, ArrayP
 
 void ParameterTiles::for_each(const std::function<void(ParameterTile)>& work) const {
   std::ignore = sum(0, [&](ParameterTile tile, double* /*sums*/) { work(tile); });
+}
+
+void ParameterTiles::spread(std::span<const float> by_output, std::vector<float>& spread) const {
+  spread.resize(size_.pattern.is_full() ? tile_size_ : parameters_);
+  for (std::size_t i = 0; i < spread.size(); ++i) spread[i] = by_output[size_.output(i)];
+}
+
+void ParameterTiles::add_by_output(ParameterTile tile, const float* a, const float* b,
+                                   double* sums) const {
+  a += tile.first;
+  b += tile.first;
+  if (size_.pattern.is_full()) {
+    for (std::size_t i = 0; i < tile.size; ++i) sums[i] += a[i] * b[i];
+  } else {
+    for (std::size_t i = 0; i < tile.size; ++i) sums[size_.output(tile.first + i)] += a[i] * b[i];
+  }
 }
 
 // Calls work(tile, sums) in parallel for tiles (short ranges) that cover all parameters. `work`

@@ -11,8 +11,8 @@
 
 namespace hogwild::sgd {
 
-/// A range of consecutive parameters. It contains either all the intercepts, or all the weights for
-/// a range of features.
+/// A range of consecutive parameters. It contains either all the intercepts, or only weights. If
+/// the pattern is full, these are all the weights for a range of features.
 struct ParameterTile {
   std::size_t first;
   std::size_t size;
@@ -46,6 +46,18 @@ class ParameterTiles {
   [[nodiscard]] std::span<const double> sum(
       std::size_t count, const std::function<void(ParameterTile, double* sums)>& work) const;
 
+  /// Copies the leading elements of `by_output`, one per output, into `spread`, so that
+  /// align(tile).of(spread.data()) has the element for the output of each parameter of a tile.
+  void spread(std::span<const float> by_output, std::vector<float>& spread) const;
+  /// Returns the part of the result of spread() that belongs to `tile`. If the pattern is full, all
+  /// tiles share one part. REQUIRES: `tile` starts with the output 0 in that case.
+  [[nodiscard]] ParameterTile align(ParameterTile tile) const {
+    return {size_.pattern.is_full() ? 0 : tile.first, tile.size};
+  }
+  /// Adds a[i]·b[i] for each weight i of `tile` to one of the max_size() `sums`, whose position
+  /// modulo the number of outputs is the weight's output. REQUIRES: the same as align().
+  void add_by_output(ParameterTile tile, const float* a, const float* b, double* sums) const;
+
   /// Returns the maximum tile size, which is a multiple of the number of outputs.
   [[nodiscard]] std::size_t max_size() const { return tile_size_; }
   /// Returns an uninitialized vector with an element for each parameter.
@@ -55,6 +67,7 @@ class ParameterTiles {
   }
 
  private:
+  ProblemSize size_;
   std::size_t outputs_;
   std::size_t parameters_;
   std::size_t tile_size_;

@@ -177,8 +177,13 @@ PassSums sum_hessian_parts(const ParallelPass& pass, const HessianSample& sample
                                               .outputs = size.outputs});
 
   const std::uint64_t columns = sample.head_columns;
+  if (columns == 0) {
+    // The sweep would sum no rows, but allocate the Hessian of one row, with outputs²/2 entries.
+    sums.scalars.resize(CurvatureLayout::kHead);
+    return sums;
+  }
   const PassSums head =
-      pass.run(Sweep::kHead, {.sample_rows = columns > 0 ? sample.head_rows : 0,
+      pass.run(Sweep::kHead, {.sample_rows = sample.head_rows,
                               .cost_per_row = row_cost + size.hessian_cost_per_row(columns),
                               .sum_count = count_head_sums(columns, size.outputs),
                               .outputs = size.outputs});

@@ -211,7 +211,8 @@ std::vector<EffectiveShareBin> bin_weights_by_share(const Problem& problem, cons
 
   for (std::size_t feature = 0; feature < problem.penalty_groups.size(); ++feature) {
     const std::size_t first_bin = problem.penalty_groups[feature] * kShareBinsPerGroup;
-    for (std::size_t i = feature * outputs; i < (feature + 1) * outputs; ++i) {
+    const WeightPattern::Row row = problem.size.pattern.row(feature, outputs);
+    for (std::size_t i = row.first; i < row.first + row.size; ++i) {
       const double share = effective_shares.data()[i];
       if (!(share > 0.0)) continue;
 
@@ -480,8 +481,9 @@ double calibrate_sample_size(const Problem& problem, const LossPoint& point,
 Eigen::VectorXd expand_scales(const Problem& problem, std::span<const double> scales) {
   Eigen::VectorXd expanded(problem.size.parameters());
   double* next = std::fill_n(expanded.data(), problem.size.outputs, 1.0);
-  for (const std::uint32_t group : problem.penalty_groups) {
-    next = std::fill_n(next, problem.size.outputs, group < scales.size() ? scales[group] : 1.0);
+  for (std::size_t j = 0; j < problem.penalty_groups.size(); ++j) {
+    const std::uint32_t group = problem.penalty_groups[j];
+    next = std::fill_n(next, problem.size.row(j).size, group < scales.size() ? scales[group] : 1.0);
   }
   return expanded;
 }

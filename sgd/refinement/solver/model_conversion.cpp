@@ -40,9 +40,9 @@ PassVector normalize(const Weights& model, const Problem& problem, const ArrayPo
   // because their best shift is not the mean.
   append(model.bias, ignores_shifts(problem) ? compute_mean(model.bias) : problem.target.centre);
   if (ignores_shifts(problem) && problem.l1 == 0.0) {
-    for (std::size_t first = 0; first < model.w.size(); first += outputs) {
-      const std::span<const double> by_output = std::span(model.w).subspan(first, outputs);
-      append(by_output, compute_mean(by_output));
+    for (std::size_t j = 0; j < model.feature_count(); ++j) {
+      // The pairs without a weight stay 0, so only a full row can be shifted.
+      append(model.of(j), model.row(j).is_full() ? compute_mean(model.of(j)) : 0.0);
     }
   } else {
     append(model.w, 0.0);
@@ -79,7 +79,10 @@ Weights to_weights(const PassVector& parameters, const Problem& problem, double 
   const TargetScale& target = problem.target;
   Weights weights = parameters.visit([&](auto values) {
     const auto first_weight = values.begin() + static_cast<std::ptrdiff_t>(problem.size.outputs);
-    return Weights{{first_weight, values.end()}, {values.begin(), first_weight}, target.unit};
+    return Weights{{first_weight, values.end()},
+                   {values.begin(), first_weight},
+                   target.unit,
+                   problem.size.pattern};
   });
 
   // Undo the normalization of the targets.
@@ -129,8 +132,7 @@ std::optional<LossExpansion> to_expansion(const LossPoint& point, LossHessian he
 double compute_mean_penalty_factor(const Fit& fit) {
   if (fit.loss().scales().size() == 0) return 1.0;
 
-  const auto weight_count =
-      static_cast<Eigen::Index>(fit.problem().size.features * fit.problem().size.outputs);
+  const auto weight_count = static_cast<Eigen::Index>(fit.problem().size.weights());
   const double mean_factor =
       to_eigen(fit.point().parameters).tail(weight_count).squaredNorm() /
       to_eigen(fit.loss().to_model(fit.point().parameters)).tail(weight_count).squaredNorm();
