@@ -4,96 +4,25 @@ import http.server
 import importlib.resources
 import json
 import math
-import os
-import pathlib
 import random
 import re
-import shutil
 import threading
 import urllib.request
 
 import pytest
 
 from support import DATA, ENDLESS, LIMIT_SECONDS, REPOSITORY, SIGKILL, TRAIN, Swarm, hogwild, wait_until
+from support.browser import (
+    HOSTILE,
+    assert_no_errors_or_external_requests,
+    new_context,
+    open_tab,
+    open_through_proxy,
+    save_screenshots,
+)
 from support.upload_server import Target
 
-CHROMIUM = shutil.which("chromium") or shutil.which("chromium-browser") or shutil.which("google-chrome")
 PREFIX = "/clusters/rain/"  # the path prefix under which the proxy serves the page
-SCREENSHOT_DIRECTORY = os.environ.get("E2E_PICTURES")  # optional
-HOSTILE = "</script><img src=x onerror=alert(1)>"
-
-
-class Tab:
-    """A Playwright page that records its errors and requests."""
-
-    def __init__(self, page):
-        self.page = page
-        self.errors = []  # console errors, uncaught exceptions, violations of the content security policy
-        self.requests = []  # URLs
-        page.set_default_timeout(1000 * LIMIT_SECONDS)
-        page.on("pageerror", self.errors.append)
-        page.on("console", lambda line: line.type in ("error", "warning", "assert") and self.errors.append(line.text))
-        page.on("request", lambda request: self.requests.append(request.url))
-
-    def evaluate(self, expression):
-        return self.page.evaluate(expression)
-
-    def wait(self, expression):
-        """Polls a JavaScript expression and returns its first true value. The page's policy forbids wait_for_function."""
-
-        def poll():
-            try:
-                return self.evaluate(f"() => {{ try {{ return {expression} }} catch {{ return null }} }}")
-            except Exception as error:
-                if "Execution context was destroyed" not in str(error):  # expected during a redirect to another node
-                    raise
-
-        return wait_until(poll, expression)
-
-    def text(self, selector):
-        return self.page.inner_text(selector)
-
-    def wait_for_text(self, selector, text):
-        """Waits until the element's visible text contains `text`."""
-        self.wait(f"document.querySelector({json.dumps(selector)}).innerText.includes({json.dumps(text)})")
-
-    def curves(self, figure):
-        """Returns the y values of a chart's series, by label."""
-        return self.evaluate(
-            f"Object.fromEntries(Chart.getChart(document.querySelector('{figure} canvas')).data.datasets"
-            ".map((each) => [each.label, each.data.map((point) => point.y)]))"
-        )
-
-    def open_details(self):
-        self.evaluate("document.querySelectorAll('details').forEach((each) => { each.open = true })")
-        self.wait("[...document.querySelectorAll('details .scroll')].every((each) => each.innerText !== '')")
-
-    def predict(self, fields):
-        """Fills in the form, by the labels of its fields, and submits it."""
-        for label, text in fields.items():
-            self.page.get_by_label(label).fill(text)
-        self.page.get_by_role("button", name="Predict").click()
-
-    def resize(self, width, height):
-        self.page.set_viewport_size({"width": width, "height": height})
-
-
-@pytest.fixture(scope="module")
-def chromium():
-    if CHROMIUM is None:
-        pytest.skip("chromium is not installed")
-    arguments = ["--disable-gpu", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"]
-    with pytest.importorskip("playwright.sync_api").sync_playwright() as playwright:
-        with playwright.chromium.launch(executable_path=CHROMIUM, args=arguments) as browser:
-            yield browser
-
-
-@pytest.fixture
-def browser(chromium):
-    """Yields the browser that the tests share, and closes the test's tabs afterwards."""
-    yield chromium
-    for context in chromium.contexts:
-        context.close()
 
 
 @pytest.fixture(scope="module")
@@ -101,36 +30,6 @@ def finished_url():
     """Yields the URL of a node that serves the result of a finished run."""
     with Swarm() as swarm:
         yield f"http://{swarm.start_finished().http}/"
-
-
-def new_context(browser, width=1280, height=900, dark=False):
-    return browser.new_context(
-        viewport={"width": width, "height": height}, is_mobile=width < 600, color_scheme="dark" if dark else "light"
-    )
-
-
-def open_tab(browser, url, context=None, ready="document.querySelector('#origin').innerText"):
-    tab = Tab((context or new_context(browser)).new_page())
-    tab.page.goto(url)
-    tab.wait(ready)
-    return tab
-
-
-def save_screenshots(tab, name):
-    """Saves screenshots at two widths, in light and dark, if E2E_PICTURES is set."""
-    if not SCREENSHOT_DIRECTORY:
-        return
-    for width in [1240, 390]:
-        for scheme in ["light", "dark"]:
-            tab.resize(width, 800)
-            tab.page.emulate_media(color_scheme=scheme)
-            tab.evaluate("new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)))")
-            tab.page.screenshot(path=pathlib.Path(SCREENSHOT_DIRECTORY, f"{name}-{width}-{scheme}.png"), full_page=True)
-
-
-def assert_no_errors_or_external_requests(tab, url):
-    assert tab.errors == []
-    assert [each for each in tab.requests if not each.startswith(url)] == [], "requests to other hosts"
 
 
 def write_pets(swarm):
@@ -301,13 +200,6 @@ def test_the_form_of_a_server_predicts_a_row(swarm, browser):
     page.wait_for_text("#prediction .figure", HOSTILE)
     save_screenshots(page, "serving")
     assert_no_errors_or_external_requests(page, url)
-
-
-def open_through_proxy(browser, url):
-    """Opens `url` with the header that a proxy adds, so that the node does not take the browser for its owner."""
-    context = new_context(browser)
-    context.set_extra_http_headers({"X-Forwarded-For": "192.0.2.1"})
-    return open_tab(browser, url, context)
 
 
 def start_with_token(swarm, token):

@@ -1,7 +1,7 @@
 """Shared helpers for the end-to-end tests.
 
 `process` runs the program, `node` starts nodes and clusters, and `host` provides namespaces and cgroups. Import
-`markdown`, `model_file`, `terminal`, `upload_server` and `wordnet` directly.
+`browser`, `markdown`, `model_file`, `terminal`, `upload_server` and `wordnet` directly.
 """
 
 from .host import HAS_SKLEARN, cpu_limit, memory_limit, needs_root, needs_tool, own_network
