@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <tuple>
 #include <utility>
 
 #include "sgd/base/decimal.hpp"
@@ -22,6 +23,8 @@ namespace {
 constexpr std::size_t kMaxListedFeatures = 20;
 constexpr std::size_t kMaxFeaturesPerLabel = 10;
 constexpr std::size_t kMinFeaturesPerLabel = 3;
+/// Bounds the size of a report, which lists the words of each label.
+constexpr std::size_t kMaxLabelsWithWords = 1000;
 
 /// Returns `name` with control characters replaced by spaces, and an empty category marked.
 std::string to_display_name(std::string_view name) {
@@ -196,46 +199,50 @@ std::vector<double> compute_scores(const LinearModel& model, const ScoreLine& li
   return scores;
 }
 
-/// Returns the features with the largest effects on each label, only of `role` if that is set.
+/// Returns the number of lists of features. A regression has two: features that raise the
+/// prediction, and features that lower it.
+std::size_t count_effect_labels(const LinearModel& model) {
+  return model.is_regression() ? 2 : model.labels.size();
+}
+
+/// Returns the `per_label` features with the largest effects on each of the first `labels` labels,
+/// only of `role` if that is set.
 std::vector<FeatureImportance> list_largest_effects(const LinearModel& model,
-                                                    const FeatureInfo& info,
+                                                    const FeatureInfo& info, std::size_t labels,
+                                                    std::size_t per_label,
                                                     std::optional<FeatureRole> role) {
   const std::size_t outputs = model.output_count();
-  // A regression also has two lists: features that raise the prediction, and features that lower
-  // it.
-  const std::size_t labels = model.is_regression() ? 2 : model.labels.size();
-  const std::size_t per_label =
-      std::clamp(kMaxListedFeatures / labels, kMinFeaturesPerLabel, kMaxFeaturesPerLabel);
   const EffectMatrix all(model, info);
+
+  // Each label keeps its best features so far. Negating their effects sorts the largest first.
+  using Candidate = std::tuple<double, std::size_t, bool>;  // −effect, feature, is rising
+  std::vector<std::vector<Candidate>> best(labels);
+  for (std::size_t i = 0; i < info.features.size(); ++i) {
+    if (role && info.features[i].role != role) continue;
+    if (info.features[i].role == FeatureRole::kDimension || info.features[i].name.empty()) continue;
+
+    // A low number can favour a class too. With a single output, that would only repeat the high
+    // number in the list of the other label.
+    const bool counts_both_ways = outputs > 1 && all.find_number_column(i) != nullptr;
+    const auto row = all.row(i);
+    for (std::size_t label = 0; label < labels; ++label) {
+      // With a single output, negative effects favour the second label.
+      const double signed_effect = label < outputs ? row[label] : -row[0];
+      const double effect = counts_both_ways ? std::abs(signed_effect) : signed_effect;
+      std::vector<Candidate>& kept = best[label];
+      const double effect_to_beat = kept.size() < per_label ? 0.0 : -std::get<0>(kept.back());
+      if (!(effect > effect_to_beat)) continue;
+
+      const Candidate candidate{-effect, i, signed_effect > 0.0};
+      kept.insert(std::ranges::upper_bound(kept, candidate), candidate);
+      if (kept.size() > per_label) kept.pop_back();
+    }
+  }
 
   std::vector<FeatureImportance> effects;
   for (std::size_t label = 0; label < labels; ++label) {
-    if (effects.size() >= kMaxListedFeatures) break;
-
-    // With a single output, negative effects favour the second label.
-    const double sign = label < outputs ? 1.0 : -1.0;
-    const auto signed_effect = [&](std::size_t i) {
-      return sign * all.row(i)[label < outputs ? label : 0];
-    };
-
-    // Collect the features that favour this label. Negating their effects sorts the largest first.
-    std::vector<std::pair<double, std::size_t>> found;
-    found.reserve(info.features.size());
-    for (std::size_t i = 0; i < info.features.size(); ++i) {
-      if (role && info.features[i].role != role) continue;
-      if (info.features[i].role == FeatureRole::kDimension) continue;
-      // A low number can favour a class too. With a single output, that would only repeat the high
-      // number in the list of the other label.
-      const bool counts_both_ways = outputs > 1 && all.find_number_column(i) != nullptr;
-      const double effect = counts_both_ways ? std::abs(signed_effect(i)) : signed_effect(i);
-      if (effect > 0.0 && !info.features[i].name.empty()) found.emplace_back(-effect, i);
-    }
-
-    const std::size_t count = std::min(per_label, found.size());
-    std::partial_sort(found.begin(), found.begin() + static_cast<std::ptrdiff_t>(count),
-                      found.end());
-    for (const auto& [negated_effect, i] : std::span(found).first(count)) {
-      effects.push_back({.name = all.name(i, signed_effect(i) > 0.0),
+    for (const auto& [negated_effect, i, is_rising] : best[label]) {
+      effects.push_back({.name = all.name(i, is_rising),
                          .label = output_name(model, label, info),
                          .effect = -negated_effect});
     }
@@ -499,7 +506,13 @@ std::vector<FeatureImportance> rank_features(const LinearModel& model, const Fea
     effects.push_back({.name = to_display_name(column.name), .effect = column.share});
   }
 
-  std::ranges::move(list_largest_effects(model, info, std::nullopt), std::back_inserter(effects));
+  const std::size_t labels = count_effect_labels(model);
+  const std::size_t per_label =
+      std::clamp(kMaxListedFeatures / labels, kMinFeaturesPerLabel, kMaxFeaturesPerLabel);
+  const std::size_t listed_labels =
+      std::min(labels, (kMaxListedFeatures + per_label - 1) / per_label);
+  std::ranges::move(list_largest_effects(model, info, listed_labels, per_label, std::nullopt),
+                    std::back_inserter(effects));
   return effects;
 }
 
@@ -507,7 +520,8 @@ std::vector<FeatureImportance> rank_words(const LinearModel& model, const Featur
   if (std::ranges::count(info.features, FeatureRole::kWord, &FeatureDescription::role) == 0) {
     return {};
   }
-  return list_largest_effects(model, info, FeatureRole::kWord);
+  const std::size_t labels = std::min(count_effect_labels(model), kMaxLabelsWithWords);
+  return list_largest_effects(model, info, labels, kMaxFeaturesPerLabel, FeatureRole::kWord);
 }
 
 std::string shorten_name(std::string_view name) {

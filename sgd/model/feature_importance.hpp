@@ -68,7 +68,8 @@ struct FeatureImportance {
 /// columns are listed.
 [[nodiscard]] std::vector<FeatureImportance> rank_features(const LinearModel& model,
                                                            const FeatureInfo& info);
-/// Like rank_features(), but returns only the words with the largest effects on each label.
+/// Like rank_features(), but returns only words: the 10 with the largest effects on each label, for
+/// up to 1,000 labels.
 [[nodiscard]] std::vector<FeatureImportance> rank_words(const LinearModel& model,
                                                         const FeatureInfo& info);
 /// Returns `name`, truncated with an ellipsis if it is too long for a terminal line.
