@@ -61,9 +61,10 @@ void NumberScale::check_other_type(ColumnInput& input, std::size_t row, const st
   if (input.use() == TableUse::kFit || (is_lenient && may_mix)) return;
 
   const std::string text = quote_value(input.format_text(row), /*max_length=*/80);
-  input.fail(row,
-             fmt::format(R"(found {} in the column "{}", which is {}; expected {}, as in training)",
-                         text, expected.column, found, expected.type));
+  input.fail(
+      row, fmt::format(R"(found {} in the column "{}", which is {}; expected {}, as in training. )"
+                       "Use {} or an empty field",
+                       text, expected.column, found, expected.type, expected.value));
 }
 
 void NumberScale::reject(ColumnInput& input, std::size_t row, const std::string& found,
