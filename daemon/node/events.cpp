@@ -488,10 +488,7 @@ class EventHandler {
   }
 
   void handle(const sgd::notice::CoordinatorChanged& notice) {
-    context_.log.event(
-        LogLevel::kEvaluations, "coordinator",
-        {{"name", name_of(notice.coordinator)}, {"term", notice.term}, {"reason", notice.reason}});
-    services_.timeline.record_event("coordinator", name_of(notice.coordinator), /*detail=*/"");
+    services_.coordinator_monitor.on_election(notice);
   }
 
   void handle(const sgd::notice::CoordinatorLost& notice) {

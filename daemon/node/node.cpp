@@ -279,7 +279,10 @@ void Node::run_turn() {
   }
   end_.resume();  // Continues run_to_end().
   if (is_tick_due) {
-    backend_->publish_coordinator();  // This scans all members, so it is rate-limited.
+    // Finding the coordinator scans all members, so it is rate-limited.
+    const sgd::PeerId coordinator = context_.run_status().coordinator;
+    backend_->publish_coordinator(coordinator);
+    services_.coordinator_monitor.observe(coordinator);
   }
 
   services_.transport.log_traffic(now);

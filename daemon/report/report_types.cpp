@@ -212,6 +212,9 @@ NodeReport make_job_report(const sgd::RunSpec& spec, std::uint64_t updates,
   report.link = sgd::to_string(sgd::traits(settings.loss).link);
   report.settings = settings_to_json(settings);
   report.result = to_reported_result(spec, updates, evaluation);
+  if (settings.threshold || !settings.class_weight.empty()) {
+    report.result.is_accuracy_misleading = true;
+  }
   if (history.empty()) return report;
 
   add_times(history, report.result);

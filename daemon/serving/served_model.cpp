@@ -160,6 +160,7 @@ http::ModelSummary describe_interface(const sgd::LinearModel& model) {
   if (recipe == nullptr) return summary;
   summary.input_format = sgd::enum_name(sgd::kInputFormatNames, recipe->format);
   summary.columns = list_input_columns(*recipe);
+  if (recipe->decimal_separator == ',') summary.has_decimal_comma = true;
   if (!recipe->label_column.empty()) summary.label_column = recipe->label_column;
   return summary;
 }

@@ -108,6 +108,9 @@ struct ResultInfo {
   std::optional<double> test_accuracy, test_rmse, test_loss;
   Omissible<double> micro_f1, macro_f1;  ///< Present only for multi-label data.
   std::optional<MetricsReport> metrics;  ///< Detailed test metrics. Empty without test data.
+  /// Present if a threshold or class weights trade accuracy for recall, so no summary leads with
+  /// it.
+  Omissible<bool> is_accuracy_misleading;
   std::optional<double> train_accuracy, train_rmse, train_loss;
   std::optional<double> objective;  ///< The regularized loss on all training rows.
 
@@ -149,7 +152,7 @@ BOOST_DESCRIBE_STRUCT(ResultInfo, (),
                        updates, epochs, exact_passes, convergence, far_from_optimum, optimality_gap,
                        score_factor, reading_seconds, sgd_seconds, exact_seconds, elapsed_seconds,
                        state_digest, sampling, nodes, lost, may_differ, rows_missing, shards,
-                       metrics))
+                       metrics, is_accuracy_misleading))
 
 /// One line of the summary of a result. Its wording may change, so programs should read ResultInfo.
 struct SummaryRow {

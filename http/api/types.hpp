@@ -107,10 +107,12 @@ struct NodeInfo {
   /// The fraction of its data that the node has read, while it loads data of a known size.
   std::optional<double> loaded_ratio{};
   std::optional<ProgressInfo> progress{};  ///< Empty if the node has no work.
+  /// The shell command that starts another node. Present only with WaitReason::kMoreNodes.
+  Omissible<std::string> join_command{};
 };
 BOOST_DESCRIBE_STRUCT(NodeInfo, (),
                       (id, name, version, state, waiting_for, wait_reason, join_error,
-                       uptime_seconds, gossip, http, loaded_ratio, progress))
+                       uptime_seconds, gossip, http, loaded_ratio, progress, join_command))
 
 /// The number of cluster members in each state.
 struct MemberCounts {
@@ -330,11 +332,13 @@ struct MemberStatus {
   std::optional<double> updates_per_second{};
   std::optional<std::uint64_t> exit_code{};  ///< Set only if it has left because of a failure.
   std::optional<std::string> failure{};      ///< The failure reason reported by the member.
+  /// Present if this process has departed, and a later process has its name. It is not counted.
+  Omissible<bool> replaced{};
 };
 BOOST_DESCRIBE_STRUCT(MemberStatus, (),
                       (id, name, state, gossip, http, incarnation, rtt_seconds, since, self,
                        version, keys, suspected_by, reason, roles, change, updates_per_second,
-                       exit_code, failure))
+                       exit_code, failure, replaced))
 
 /// A notice from another node that it rejects this node's messages, for example because it has a
 /// different key. The notice is not authenticated.
@@ -386,11 +390,11 @@ BOOST_DESCRIBE_STRUCT(History, (), (points))
 struct InputColumn {
   std::string name;
   std::string kind;            ///< A kind of --columns, such as "numeric" or "text".
-  std::optional<double> mean;  ///< The mean of a numeric column in the training data.
-  std::string example{};       ///< A category or a time for the server's greeting; not in JSON.
+  std::optional<double> mean;  ///< A typical number for the server's greeting; not in JSON.
+  std::string example{};       ///< A valid category, date or duration, or empty.
   std::vector<std::string> categories{};  ///< The values that have their own weights.
 };
-BOOST_DESCRIBE_STRUCT(InputColumn, (), (name, kind, mean, categories))
+BOOST_DESCRIBE_STRUCT(InputColumn, (), (name, kind, example, categories))
 
 /// The response of `GET /v1/model`: a summary of the current model, its input and its output. On a
 /// node without a run, all fields are unset.
@@ -423,11 +427,14 @@ struct ModelSummary {
   std::vector<InputColumn> columns{};  ///< The keys of a JSON row. Empty for svmlight.
   /// Present if the client may not see values from the rows, so `columns` has only names and kinds.
   Omissible<bool> redacted{};
+  /// Present if numbers in strings and in CSV are written like 1.234,5.
+  Omissible<bool> has_decimal_comma{};
 };
 BOOST_DESCRIBE_STRUCT(ModelSummary, (),
                       (state_digest, updates, features, nonzero_weights, norm, file, digest, rows,
                        loaded_at, reload_error, task, loss, link, classes, positive_class,
-                       has_probabilities, threshold, input_format, label_column, columns, redacted))
+                       has_probabilities, threshold, input_format, label_column, columns, redacted,
+                       has_decimal_comma))
 
 /// One line of the node's log: an entry of `GET /v1/logs`.
 struct LogLine {
@@ -508,9 +515,12 @@ struct ReportStatus {
   /// The id of the member that uploads its files. Only that member knows the links.
   std::optional<std::string> uploader{};
   std::vector<std::string> details{};  ///< The lines that log level 2 shows above the summary.
+  /// Present if the model is suspiciously good. It names columns, but quotes no values.
+  Omissible<std::string> leak_warning{};
 };
 BOOST_DESCRIBE_STRUCT(ReportStatus, (),
-                      (complete, directory, files, effects, upload, uploader, details))
+                      (complete, directory, files, effects, upload, uploader, details,
+                       leak_warning))
 
 // Event data for /v1/events. The other events carry a NodeStatus, a MemberStatus or a HistoryRow.
 

@@ -216,7 +216,7 @@ t_seconds  updates  train_loss  test_loss  test_accuracy  epoch  test_rmse  test
         1     2000           -          -              1      -          -        -                    -               -             0
 
 === sync: /v1/model?format=json
-{"state_digest":"d1","updates":10,"features":20,"nonzero_weights":15,"norm":1.25,"file":null,"digest":null,"rows":null,"loaded_at":null,"reload_error":null,"task":"classification","loss":null,"link":"logit","classes":["no","yes"],"positive_class":null,"has_probabilities":false,"threshold":null,"input_format":"csv","label_column":null,"columns":[{"name":"age","kind":"numeric","mean":41.5,"categories":[]},{"name":"city","kind":"categorical","mean":null,"categories":[]}]}
+{"state_digest":"d1","updates":10,"features":20,"nonzero_weights":15,"norm":1.25,"file":null,"digest":null,"rows":null,"loaded_at":null,"reload_error":null,"task":"classification","loss":null,"link":"logit","classes":["no","yes"],"positive_class":null,"has_probabilities":false,"threshold":null,"input_format":"csv","label_column":null,"columns":[{"name":"age","kind":"numeric","example":"","categories":[]},{"name":"city","kind":"categorical","example":"","categories":[]}]}
 
 === sync: /v1/model?format=text
 state_digest       d1
@@ -238,8 +238,8 @@ has_probabilities  false
 threshold          -
 input_format       csv
 label_column       -
-columns            name=age,kind=numeric,mean=41.5,categories=
-columns            name=city,kind=categorical,mean=,categories=
+columns            name=age,kind=numeric,example=,categories=
+columns            name=city,kind=categorical,example=,categories=
 
 === sync: /v1/logs?format=json
 {"lines":[{"sequence":7,"time":"1970-01-01T00:00:00.000Z","level":"debug","verbosity":2,"text":"event=member_joined name=b"},{"sequence":8,"time":"1970-01-01T00:00:00.000Z","level":"info","verbosity":0,"text":"end"}]}

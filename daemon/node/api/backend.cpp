@@ -153,6 +153,7 @@ http::ReportStatus NodeBackend::report(http::Audience audience) const {
   http::ReportStatus report;
   report.complete = services_.results.stage() == RunResults::Stage::kComplete;
   report.effects = result.data->effects;
+  if (result.data->leak_warning) report.leak_warning = *result.data->leak_warning;
   report.upload = services_.results.upload_status();
   if (const auto& id = services_.results.uploader_id()) {
     report.uploader = membership::to_string(*id);
@@ -307,8 +308,7 @@ void NodeBackend::publish_result() {
                   format_json(trusted_end));
 }
 
-void NodeBackend::publish_coordinator() {
-  const sgd::PeerId current = context_.run_status().coordinator;
+void NodeBackend::publish_coordinator(sgd::PeerId current) {
   if (current == published_coordinator_) return;
   published_coordinator_ = current;
   server_.publish("coordinator", format_json(http::CoordinatorEvent{cluster().coordinator}));

@@ -80,8 +80,8 @@ class NodeBackend final : public http::Backend {
   /// Sends the run's result to the clients of /v1/events: as an `uploading` event while files are
   /// outstanding, and as a `finished` event once all files are complete.
   void publish_result();
-  /// Sends a `coordinator` event to the clients of /v1/events if another member has that role.
-  void publish_coordinator();
+  /// Sends a `coordinator` event to the clients of /v1/events if `current` is new in that role.
+  void publish_coordinator(sgd::PeerId current);
   /// Returns true if a web page is open that may not have polled the run's result yet. The node
   /// then delays its exit, for a few seconds at most.
   [[nodiscard]] bool is_page_awaiting_result(Instant now) const;

@@ -4,11 +4,11 @@
 #include <cassert>
 #include <cmath>
 #include <numeric>
-#include <set>
-#include <string_view>
 
 #include "daemon/net/addresses.hpp"
 #include "daemon/node/api/backend.hpp"
+#include "daemon/node/context/join_command.hpp"
+#include "daemon/node/context/replaced_members.hpp"
 #include "daemon/os/clocks.hpp"
 #include "daemon/os/version.hpp"
 #include "daemon/report/run_files.hpp"
@@ -81,23 +81,19 @@ std::string name_cluster_mode(const sgd::Run& run, NodeMode own_mode) {
   return own_mode == NodeMode::kSync ? "sync" : "async";
 }
 
-/// Counts the members by state. A dead member is left out if a new process has rejoined under the
-/// same name.
+/// Counts the members by state. A restarted node counts once.
 http::MemberCounts count_members_for_status(const NodeCore& core) {
   const membership::MemberTable& members = core.swim().members();
-  std::set<std::string_view> live_names;
-  for (const membership::Member& member : members.all()) {
-    if (member.is_live()) live_names.insert(member.profile.name);
-  }
+  const auto replaced = find_replaced_members(members);
 
   http::MemberCounts counts;
   for (const membership::Member& member : members.all()) {
     using State = membership::MemberState;
-    const bool is_replaced = !member.is_live() && live_names.contains(member.profile.name);
+    if (replaced.contains(member.short_id())) continue;
     const State state = core.effective_member(member).state;
     if (state == State::kAlive) ++counts.alive;
     if (state == State::kSuspect) ++counts.suspect;
-    if (state == State::kDead && !is_replaced) ++counts.dead;
+    if (state == State::kDead) ++counts.dead;
     if (state == State::kLeft) ++counts.left;
   }
   return counts;
@@ -266,6 +262,9 @@ http::NodeInfo NodeBackend::node_info() const {
     info.wait_reason = wait->reason;
     info.join_error = wait->join_error;
   }
+  if (info.wait_reason == http::WaitReason::kMoreNodes) {
+    info.join_command = "hogwild " + format_join_arguments(context_.options, info.gossip);
+  }
 
   info.progress = services_.progress_monitor.observe();
   if (info.progress && info.progress->total_bytes) info.loaded_ratio = info.progress->done_ratio;
@@ -366,9 +365,11 @@ http::MemberStatus NodeBackend::to_member_status(const membership::Member& membe
 
 http::MemberList NodeBackend::members() const {
   const membership::MemberTable& table = context_.members();
+  const auto replaced = find_replaced_members(table);
   http::MemberList list;
   for (const membership::Member& member : table.all()) {
     list.members.push_back(to_member_status(context_.core->effective_member(member)));
+    if (replaced.contains(member.short_id())) list.members.back().replaced = true;
   }
   list.now = wall_now();
 

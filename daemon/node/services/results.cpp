@@ -11,6 +11,7 @@
 
 #include "daemon/log/console.hpp"
 #include "daemon/net/addresses.hpp"
+#include "daemon/node/context/replaced_members.hpp"
 #include "daemon/os/clocks.hpp"
 #include "daemon/os/exit_code.hpp"
 #include "daemon/report/result_events.hpp"
@@ -157,7 +158,9 @@ NodeReport RunResults::build_report() const {
     report.history = make_history_rows(*spec, context_.run().history());
   }
 
+  const auto replaced = find_replaced_members(context_.members());
   for (const membership::Member& member : context_.members().all()) {
+    if (replaced.contains(member.short_id())) continue;
     ReportedNode node{
         membership::to_string(member.profile.id), member.profile.name,
         std::string(membership::to_string(context_.core->effective_member(member).state)),

@@ -137,11 +137,8 @@ def test_a_node_shows_a_stranger_the_names_of_columns_but_no_values(swarm, stran
 
     model = json.loads(seen["/v1/model?format=json"])
     assert model["redacted"]
-    assert [(column["name"], column["mean"]) for column in model["columns"]] == [
-        ("city", None),
-        ("size", None),
-        ("note", None),
-    ]
+    assert [column["name"] for column in model["columns"]] == ["city", "size", "note"]
+    assert not any(column["example"] or column["categories"] for column in model["columns"])
     assert re.search(r"relies on +note", seen["/"])
 
     answer = json.loads(seen["rows 0"])
