@@ -2,12 +2,16 @@
 
 #include <algorithm>
 #include <boost/algorithm/string/replace.hpp>
+#include <boost/describe/class.hpp>
 #include <cassert>
 #include <map>
+#include <span>
+#include <vector>
 
 #include "http/body.hpp"
 #include "http/util/json.hpp"
 #include "sgd/base/strings.hpp"
+#include "sgd/rows/dataset/labels.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -29,8 +33,34 @@ std::string format_title(const NodeReport& report) {
     return outcome + ": deviance " + http::to_display(*result.metrics->deviance);
   }
   if (result.test_rmse) return outcome + ": RMSE " + http::to_display(result.test_rmse);
-  if (!result.test_accuracy) return outcome;
+  if (!result.test_accuracy || result.is_accuracy_misleading) return outcome;
   return outcome + ": " + http::format_percent(result.test_accuracy) + " accuracy";
+}
+
+/// A label of the test metrics, and its name in the program's other output.
+struct ClassName {
+  double label = 0;
+  std::string name;
+};
+BOOST_DESCRIBE_STRUCT(ClassName, (), (label, name))
+
+/// Returns the name of each label in the test metrics of `report`, or else in those of its folds.
+std::vector<ClassName> name_classes(const NodeReport& report) {
+  std::span<const std::string> known_names;
+  if (report.data) known_names = report.data->classes;
+
+  std::vector<ClassName> names;
+  const auto add = [&](double label) {
+    names.push_back({label, sgd::format_label(static_cast<float>(label), known_names)});
+  };
+  const auto& folds = http::get_member(report.train, "cross_validation");
+  const auto pooled = http::from_json<http::MetricsReport>(http::get_member(folds, "metrics"));
+  const http::MetricsReport& metrics = report.result.metrics ? *report.result.metrics : pooled;
+  if (metrics.labels) {
+    for (const http::LabelReport& each : *metrics.labels) add(each.label);
+  }
+  if (metrics.majority) add(*metrics.majority);  // The list of labels may be cut off.
+  return names;
 }
 
 /// Formats `value` as JSON for a script element. Without "<", no string can end the element.
@@ -66,14 +96,13 @@ bool is_html_path(const std::filesystem::path& path) {
   return extension == ".html" || extension == ".htm";
 }
 
-std::string render_report(const std::filesystem::path& path, NodeReport report,
-                          std::span<const http::ReportFile> files) {
+std::string render_report(const std::filesystem::path& path, NodeReport report) {
   if (!is_html_path(path)) return http::format_json(report) + '\n';
   report.history = thin_history(report.history, kMaxChartRows);
   return fill_template(get_page_file("report_template.html"),
                        {{"title", format_title(report)},
                         {"content", format_script_json(report)},
-                        {"files", format_script_json(files)}});
+                        {"class_names", format_script_json(name_classes(report))}});
 }
 
 }  // namespace hogwild::daemon

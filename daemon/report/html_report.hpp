@@ -1,7 +1,6 @@
 #pragma once
 
 #include <filesystem>
-#include <span>
 #include <string>
 
 #include "daemon/report/report_types.hpp"
@@ -15,9 +14,7 @@ namespace hogwild::daemon {
 /// styles and scripts of the web page (http/page/), and `report` as JSON, from which the scripts
 /// build the report in the browser.
 ///
-/// A long history is thinned out. `files` lists the files in the same directory, which the report
-/// links to. Any string may hold any bytes.
-[[nodiscard]] std::string render_report(const std::filesystem::path& path, NodeReport report,
-                                        std::span<const http::ReportFile> files = {});
+/// A long history is thinned out. Any string may hold any bytes.
+[[nodiscard]] std::string render_report(const std::filesystem::path& path, NodeReport report);
 
 }  // namespace hogwild::daemon

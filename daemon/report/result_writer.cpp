@@ -114,10 +114,9 @@ void ResultWriter::write_statistics(std::span<const http::HistoryRow> history) {
          {path_in_out_dir("train_stats.csv"), format_train_stats_csv(history)}});
 }
 
-// The page in --out comes after report.json, because it lists the files beside it.
 void ResultWriter::write_reports(const NodeReport& report) {
   for (const auto& path : {path_in_out_dir("report.json"), path_in_out_dir("report.html")}) {
-    if (!path.empty()) write({{path, render_report(path, report, list_run_files(options_.out))}});
+    if (!path.empty()) write({{path, render_report(path, report)}});
   }
   if (!options_.report.empty() && report.result.digest) {
     write({{options_.report, render_report(options_.report, report)}});

@@ -176,10 +176,10 @@ std::expected<UploadPlan, std::string> plan_upload(const ResultOptions& options,
   for (const char* name : {"report.html", "report.json"}) {
     const auto render = [name, report](const http::UploadOutcome& so_far) mutable {
       record_upload(so_far, report);
-      return render_report(name, report, /*files=*/{});
+      return render_report(name, report);
     };
     upload.files.push_back({.name = name, .make_content = render});
-    upload.bytes += render_report(name, report, /*files=*/{}).size();
+    upload.bytes += render_report(name, report).size();
   }
   return upload;
 }

@@ -93,7 +93,7 @@ function makeNumberAxis({ name, formatTick = formatAxisNumber, maxTicks = 7, ...
 function makeTooltipOptions({ xAxis, formatValue, formatFooter }) {
   const formatX = xAxis ? formatNumber : formatDuration;
   return {
-    filter: ({ dataset, raw }) => dataset.label && isKnown(raw.y),
+    filter: ({ dataset, raw }) => dataset.label && !dataset.isGuide && isKnown(raw.y),
     itemSort: (a, b) => b.datasetIndex - a.datasetIndex,
     callbacks: {
       title: ([first]) => first && joinFacts([first.raw.name ?? formatX(first.raw.x), first.raw.note]),
@@ -150,8 +150,8 @@ function createChart(figure, options) {
 ///   title         the heading
 ///   series        a list of {label, colour, points: [{x, y}]} with further Chart.js dataset options.
 ///                 All series have the same x values, unless `isScatter`. A series without a label is not
-///                 in the legend or the tooltip, and `opacity` fades one, as two hex digits. A point's
-///                 `name` replaces its x in the tooltip.
+///                 in the legend or the tooltip, and `opacity` fades one, as two hex digits. One with
+///                 `isGuide` is only in the legend. A point's `name` replaces its x in the tooltip.
 ///   endSeconds    the end of the time axis, above 0
 ///   xAxis         replaces the time axis: a `name`, an optional `formatTick` and `maxTicks`, and Chart.js options
 ///   markers       a list of {x, label, colour}

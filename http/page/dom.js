@@ -65,6 +65,13 @@ function createTable(columns, items) {
 const createScrollBox = (label, ...children) =>
   element("div", { class: "scroll", role: "group", "aria-label": label, tabindex: 0 }, ...children);
 
+/// Creates a menu of the classes `names`, which calls `onChoice` with the index of the chosen class.
+function createClassMenu(names, onChoice) {
+  const menu = element("select", {}, names.map((name) => element("option", {}, name)));
+  menu.addEventListener("change", () => onChoice(menu.selectedIndex));
+  return element("label", { class: "class-menu" }, "Class", menu);
+}
+
 /// Creates a small square. `colour` names a colour variable of page.css; without it, the square is grey.
 const createSwatch = (colour) => element("span", { class: "swatch", "--colour": `var(--${colour ?? "line"})` });
 

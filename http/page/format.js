@@ -6,11 +6,18 @@ const formatIfKnown = (value, format) => (isKnown(value) ? format(value) : "–"
 
 const formatCount = (value) => formatIfKnown(value, (x) => x.toLocaleString("en"));
 const formatEpoch = (value) => formatIfKnown(value, (x) => x.toFixed(1));
-const formatLoss = (value) => formatIfKnown(value, (x) => x.toFixed(x < 1e5 ? 5 : 0));
 /// Formats a fraction from 0 to 1.
 const formatPercent = (value, decimals = 2) => formatIfKnown(value, (x) => `${(100 * x).toFixed(decimals)} %`);
-const formatNumber = (value, digits = 6) =>
-  formatIfKnown(value, (x) => x.toLocaleString("en", { maximumSignificantDigits: digits }));
+/// Formats a number with `digits` significant digits, or with `decimals` decimals if that is more precise.
+const formatNumber = (value, digits = 6, decimals = 0) =>
+  formatIfKnown(value, (x) =>
+    x.toLocaleString("en", {
+      maximumSignificantDigits: digits,
+      maximumFractionDigits: decimals,
+      roundingPriority: "morePrecision",
+    }));
+/// Formats a loss, which in a regression can have any magnitude.
+const formatLoss = (value) => (value >= 0.001 && value < 10 ? value.toFixed(5) : formatNumber(value, 4));
 /// Formats a large number with three digits, such as "18.8K".
 const formatCompact = (value) =>
   formatIfKnown(value, (x) => x.toLocaleString("en", { maximumSignificantDigits: 3, notation: "compact" }));

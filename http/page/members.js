@@ -37,14 +37,6 @@ function findOtherPages(members) {
   return new Map(others.map((each) => [each.id, `${location.protocol}//${getHttpAddress(each)}/`]));
 }
 
-/// Returns `members` without the processes that have departed and have a successor of the same name.
-function omitReplacedMembers(members) {
-  const isLive = ({ state }) => state === "alive" || state === "suspect";
-  const oldestFirst = [...members].sort((a, b) => isLive(a) - isLive(b) || Date.parse(a.since) - Date.parse(b.since));
-  const newestByName = new Map(oldestFirst.map((each) => [each.name, each]));
-  return members.filter((each) => isLive(each) || newestByName.get(each.name) === each);
-}
-
 function describeMember({ state, change, since, self, roles, updates_per_second: rate }, isFinished) {
   let activity = rate ? "training" : "alive";
   if (roles.includes("standby")) activity = "too slow";
@@ -75,5 +67,5 @@ function renderMembers(members, timeline, isFinished) {
   ];
 
   const rank = ({ state }) => Object.keys(kMemberStates).indexOf(state);
-  setContent($("members"), createTable(columns, omitReplacedMembers(members).sort((a, b) => rank(a) - rank(b))));
+  setContent($("members"), createTable(columns, members.toSorted((a, b) => rank(a) - rank(b))));
 }

@@ -4,6 +4,15 @@
 const formatShare = (value) => `${formatNumber(100 * value, 3)} %`;
 const kShareAxis = { min: 0, max: 1 };
 
+/// Returns the range of an axis from 0 to a round number that covers all `shares`. Those of a rare class are all small.
+function fitShareAxis(shares) {
+  const kSteps = 6;
+  const highest = Math.max(...shares);
+  if (!(highest > 0)) return kShareAxis;
+  const step = roundStepUp(highest / kSteps);
+  return { min: 0, max: Math.min(1, step * Math.ceil(highest / step)) };
+}
+
 /// Adds a chart to `parent`. `description` is passed to drawChart().
 function addChart(parent, attributes, description) {
   parent.hidden = false;
@@ -26,21 +35,27 @@ const makeDiagonal = (from, to) => ({
 
 /// Draws precision and recall by threshold, and marks the model's own `threshold`. The thresholds are probabilities if
 /// the metrics have a `calibration`, and otherwise scores.
-function drawThresholdChart({ thresholds, calibration, positive }, quoteClass, threshold) {
+function drawThresholdChart({ thresholds, calibration, positive, rows, weight }, quoteClass, threshold) {
+  // The precision of the last few predictions jumps between the extremes by chance, so the curve ends before them.
+  const kMinPredictions = 10;
+  const kMinRecall = 0.1;
+  const isNoise = ({ predicted, recall }) => predicted / weight * rows < kMinPredictions && recall < kMinRecall;
+  const shown = thresholds.map((row) => (isNoise(row) ? { ...row, precision: null } : row));
+
   const name = quoteClass(positive);
   const makeSeries = (label, colour) => ({
     label,
     colour,
     borderWidth: 2,
     clip: 2,
-    points: thresholds.map((row) => ({ x: row.threshold, y: row[label] })),
+    points: shown.map((row) => ({ x: row.threshold, y: row[label] })),
   });
 
   addChart($("quality"), { id: "thresholds", class: "card" }, {
     title: `Precision and recall of ${name}`,
     series: [makeSeries("precision", "accent"), makeSeries("recall", "train")],
     xAxis: calibration
-      ? { ...kShareAxis, name: `--threshold: the probability of ${name}` }
+      ? { ...fitShareAxis([thresholds.at(-1)?.threshold, threshold]), name: `threshold for the probability of ${name}` }
       : { name: `score threshold for ${name}` },
     markers: isKnown(threshold) ? [{ x: threshold, label: `this model: ${threshold}`, colour: "soft" }] : [],
     yAxis: kShareAxis,
@@ -59,6 +74,8 @@ function drawCalibrationChart({ calibration, weight: total }, positive) {
     note: formatCountOf(rows, "row"),
   }));
 
+  const axis = fitShareAxis(points.flatMap(({ x, y }) => [x, y]));
+
   addChart($("quality"), { id: "calibration", class: "card" }, {
     title: "Calibration",
     series: [{
@@ -69,9 +86,9 @@ function drawCalibrationChart({ calibration, weight: total }, positive) {
       pointHoverRadius: radii,
       clip: 10,
       points,
-    }, makeDiagonal(0, 1)],
-    xAxis: { ...kShareAxis, name: "predicted probability" },
-    yAxis: kShareAxis,
+    }, { ...makeDiagonal(0, axis.max), label: "perfect calibration", isGuide: true }],
+    xAxis: { ...axis, name: "predicted probability", formatTick: formatShare },
+    yAxis: axis,
     isScatter: true,
     formatTick: formatShare,
     formatValue: formatShare,

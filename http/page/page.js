@@ -18,6 +18,7 @@
 //   token.js             the token in the link, and downloads with it
 //   members.js           the table of nodes
 //   predict_form.js      the form that tries the model
+//   failover.js          moves to the page of another node
 //   status.js            converts the responses of the API, and calls all of the above
 //
 // They are plain scripts with one global scope, because the report has to inline them, and modules
@@ -33,7 +34,7 @@
 const kPollIntervalMs = 1000;
 
 /// The latest responses, by the name of their route. `nowMs` is the node's clock, as Unix time.
-/// `finalReport` is the content of report.json, once the run has ended.
+/// Once the run has ended, `finalReport` is the content of report.json, and `reportUrl` leads to a copy of report.html.
 const latest = {
   status: null,
   members: null,
@@ -42,6 +43,7 @@ const latest = {
   model: null,
   report: null,
   finalReport: null,
+  reportUrl: null,
   nowMs: 0,
 };
 let loadedStage = ""; // The run id and the node state for which the slowly changing responses were loaded.
@@ -61,6 +63,21 @@ const fetchJson = async (path) => (await request(path)).json();
 /// Returns true if the page belongs to `hogwild serve` instead of a node.
 const isServer = () => isKnown(latest.model?.file);
 
+/// Loads both reports into `latest`, if the node has them and may show them to this client. The browser keeps
+/// report.html, so that the user can download it after the node has exited.
+async function fetchFinalReports(isFinished) {
+  const fetchFile = (file) => {
+    const isOffered = isFinished && !latest.model.redacted && latest.report.files.some(({ name }) => name === file);
+    return isOffered ? request(`v1/report/${file}`) : null;
+  };
+  const [json, html] = await Promise.all(["report.json", "report.html"].map(fetchFile));
+  const [content, page] = await Promise.all([json?.json(), html?.blob()]);
+
+  if (latest.reportUrl !== null) URL.revokeObjectURL(latest.reportUrl);
+  latest.finalReport = content ?? null;
+  latest.reportUrl = page ? URL.createObjectURL(page) : null;
+}
+
 /// Updates `latest`. The model's description and the files change only with the stage of the run,
 /// and the history only grows within a stage.
 async function fetchLatest() {
@@ -71,14 +88,13 @@ async function fetchLatest() {
   const [status, members, timeline] = await Promise.all(
     ["v1/status", "v1/members", "v1/training/timeline"].map(fetchJson),
   );
+  members.members = members.members.filter(({ replaced }) => !replaced);
 
   const stage = `${status.node.id} ${status.run.id} ${status.node.state}`;
   const known = stage === loadedStage ? latest.history : [];
   if (stage !== loadedStage) {
     [latest.model, latest.report] = await Promise.all(["v1/model", "v1/report"].map(fetchJson));
-    const hasReport = status.node.state === "finished" && !latest.model.redacted &&
-      latest.report.files.some(({ name }) => name === "report.json");
-    latest.finalReport = hasReport ? await fetchJson("v1/report/report.json") : null;
+    await fetchFinalReports(status.node.state === "finished");
   }
 
   const query = known.length > 0 ? `?since=${known.at(-1).updates}` : "";
@@ -109,18 +125,6 @@ const detailRefreshers = [
   addDetails("files", "Files", createFileList),
 ];
 
-/// Redirects to the page of the first other node that responds. It has the same timeline.
-async function failOver() {
-  for (const page of findOtherPages(latest.members?.members ?? []).values()) {
-    const options = { mode: "no-cors", signal: AbortSignal.timeout(1000) };
-    const response = await fetch(`${page}livez`, options).catch(() => null);
-    if (response) {
-      location.replace(page);
-      return;
-    }
-  }
-}
-
 function showNoResponse() {
   const subject = isServer() ? "The server" : "This node";
   setHeadline("No response", $("origin").textContent);
@@ -143,7 +147,7 @@ async function refresh() {
     // Do not fail over immediately. After a run, all nodes exit together, and another node may still respond for a
     // moment.
     failedPolls++;
-    if (failedPolls > 1) await failOver();
+    if (failedPolls > 1 && latest.members) await failOver(latest.members.members);
     return;
   }
 
@@ -154,6 +158,7 @@ async function refresh() {
     renderServer(latest.model);
   } else {
     renderNode(latest);
+    completeMove(latest.members.members);
     await Promise.allSettled(detailRefreshers.map((refreshDetails) => refreshDetails()));
   }
 }

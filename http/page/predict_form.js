@@ -1,25 +1,33 @@
 // The form that sends one row or sentence to POST /v1/predict, and shows the answer.
+// Each field is sent as typed, so the program reads it exactly like a field of a file.
 "use strict";
 
 let formModel = null; // The model that the form describes, as in GET /v1/model.
+let formVersion = null; // Identifies the weights to which the shown answer belongs.
+let isModelFinal = false;
 let predictionNumber = 0; // Counts the requests, so that a late answer cannot replace a newer one.
 
-const kFormHints = {
-  csv: "An empty field is a missing value.",
-  text: "",
-  svmlight: "Features that you leave out are 0.",
-};
+function describeFormInput({ input_format: format, has_decimal_comma: hasDecimalComma }) {
+  if (format === "svmlight") return "Features that you leave out are 0.";
+  if (format === "text") return "";
+  return `An empty field is a missing value.${hasDecimalComma ? " Numbers have a decimal comma." : ""}`;
+}
 
-/// Returns the number in `text`, or undefined if it is not a plain decimal number.
-function parseNumber(text) {
-  return /^[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d+)?$/i.test(text) && Number.isFinite(Number(text)) ? Number(text) : undefined;
+/// Returns `categories` in the order of a menu: numbers by their value, and then words, with "week 2" before "week 10".
+function sortCategories(categories) {
+  const isNumber = (text) => Number.isFinite(Number(text));
+  const numbers = categories.filter(isNumber).sort((a, b) => a - b);
+  const words = categories.filter((text) => !isNumber(text)).sort(new Intl.Collator("en", { numeric: true }).compare);
+  return numbers.concat(words);
 }
 
 /// Creates the control for a column with `categories`: a menu, or for many a field with suggestions.
 function createCategoryInput(categories, id) {
   const kMaxMenuItems = 300;
-  const options = categories.map((value) => element("option", { value }, value || "(missing)"));
-  if (options.length <= kMaxMenuItems) return element("select", {}, options);
+  const options = sortCategories(categories.filter(Boolean)).map((value) => element("option", { value }, value));
+  if (options.length <= kMaxMenuItems) {
+    return element("select", {}, element("option", { value: "" }, "(missing)"), options);
+  }
 
   const suggestions = element("datalist", { id });
   for (const option of options) suggestions.append(option); // There may be too many for one call.
@@ -27,21 +35,17 @@ function createCategoryInput(categories, id) {
 }
 
 /// Creates the labelled control for the column of the model at `index`.
-function createField({ name, kind, mean, categories }, index) {
+function createField({ name, kind, example, categories }, index) {
   if (categories?.length > 0) {
     return element("label", { class: "soft" }, name, createCategoryInput(categories, `categories-${index}`));
   }
 
-  const placeholders = {
-    numeric: isKnown(mean) ? `mean ${Number(mean.toPrecision(4))}` : "number",
-    date: "YYYY-MM-DD",
-    categorical: "category",
-    embedding: "[0.1, -0.3, …]",
-  };
+  const placeholders = { numeric: "number", date: "date", categorical: "category", embedding: "[0.1, -0.3, …]" };
   const input = kind === "text"
     ? element("textarea", { rows: 2, placeholder: "Type a sentence" })
-    : element("input", { placeholder: placeholders[kind], autocapitalize: "off" });
-  return element("label", { class: kind === "text" ? "soft wide" : "soft" }, name, input);
+    : element("input", { placeholder: example ? `e.g. ${example}` : placeholders[kind] ?? "", autocapitalize: "off" });
+  const width = { text: "wide", date: "double" }[kind] ?? "";
+  return element("label", { class: `soft ${width}` }, name, input);
 }
 
 function createFields({ input_format: format, columns }) {
@@ -56,39 +60,48 @@ function createFields({ input_format: format, columns }) {
   ];
 }
 
-/// Converts a line such as "3:0.5 17:1" to an object. Throws an Error for the user if it is malformed.
-function parseSvmlightRow(line) {
+const listFormControls = () => [...$("predict-fields").querySelectorAll("input, select, textarea")];
+
+/// Returns the text of each field.
+const readFields = () => listFormControls().map(({ value }) => value);
+
+/// Fills in the `texts` of readFields(). A menu gets an entry for a category that it lacks.
+function writeFields(texts) {
+  listFormControls().forEach((control, index) => {
+    const text = texts[index] ?? "";
+    control.value = text;
+    if (control.value !== text && control.tagName === "SELECT") control.add(new Option(text, text, false, true));
+  });
+}
+
+/// Splits a line such as "3:0.5 17:1" into [id, value] texts. Throws an Error for the user if a word is no pair.
+function splitPairs(line) {
   const words = line.split(/\s+/).filter(Boolean);
   if (words.length > 1 && !words[0].includes(":")) words.shift(); // A line from a file starts with its label.
-  return Object.fromEntries(words.map((word) => {
-    const [, id, value] = /^(\d+):(.+)$/.exec(word) ?? [];
-    if (parseNumber(value) === undefined) throw new Error(`“${word}” is not a pair such as 3:0.5`);
-    return [id, parseNumber(value)];
-  }));
+  return words.map((word) => {
+    const pair = /^([^:]+):(.+)$/.exec(word);
+    if (!pair) throw new Error(`“${word}” is not a pair such as 3:0.5`);
+    return pair.slice(1);
+  });
 }
 
-/// Returns the content of the form as a row for POST /v1/predict.
-function readRow() {
-  const texts = [...$("predict-fields").querySelectorAll("input, select, textarea")].map(({ value }) => value.trim());
-  if (formModel.input_format === "svmlight") return parseSvmlightRow(texts[0]);
+/// Returns the content of the form as the body of POST /v1/predict.
+function formatRequest() {
+  const texts = readFields();
+  const fields = formModel.input_format === "svmlight"
+    ? splitPairs(texts[0])
+    : formModel.columns.map(({ name }, index) => [name, texts[index]]);
 
-  return Object.fromEntries(formModel.columns.map(({ name, kind }, index) => {
-    const text = texts[index];
-    if (text === "") return [name, null];
-
-    // The server interprets any text that is not a plain number.
-    const expectsNumber = kind === "numeric" || kind === "exposure";
-    const number = expectsNumber ? parseNumber(text) : undefined;
-    return [name, number ?? text];
-  }));
+  // An object would drop a repeated id, which the program has to see.
+  return `[{${fields.map((field) => field.map((text) => JSON.stringify(text)).join(":")).join(",")}}]`;
 }
 
-/// Sends `row` to the model, and returns the answer. Throws an Error for the user on failure.
-async function requestPrediction(row) {
+/// Sends `body` to the model, and returns the answer. Throws an Error for the user on failure.
+async function requestPrediction(body) {
   const options = {
     method: "POST",
     headers: { "Content-Type": "application/json", ...tokenHeaders },
-    body: JSON.stringify([row]),
+    body,
     signal: AbortSignal.timeout(30000),
   };
   const response = await fetch("v1/predict", options).catch(() => null);
@@ -100,7 +113,7 @@ async function requestPrediction(row) {
 }
 
 function formatLabel(label) {
-  if (formModel.task === "regression") return formatNumber(label);
+  if (formModel.task === "regression") return formatNumber(label, 6, /* decimals= */ 2);
   return Array.isArray(label) ? label.join(", ") || "no label" : `${label}`;
 }
 
@@ -136,6 +149,7 @@ function createPrediction({ predictions: [prediction], warnings = [] }) {
     confidence,
     isKnown(threshold) &&
     element("p", { class: "soft" }, `“${positive}” is predicted above ${formatNumber(100 * threshold)} %.`),
+    !isModelFinal && element("p", { class: "soft" }, "The model is still being trained, so this answer may change."),
     ...warnings.map((warning) => element("p", { class: "warning" }, warning)),
   ];
 }
@@ -147,7 +161,7 @@ async function predict(event) {
 
   let content;
   try {
-    content = createPrediction(await requestPrediction(readRow()));
+    content = createPrediction(await requestPrediction(formatRequest()));
   } catch (error) {
     content = [element("p", { class: "bad" }, error.message)];
   }
@@ -155,18 +169,24 @@ async function predict(event) {
   if (number === predictionNumber) patchChildren($("prediction"), toNodes(content));
 }
 
-/// Shows the form for `model`, as in GET /v1/model. Keeps the user's input unless the columns changed.
-function renderPredictForm(model) {
-  const describeInput = (each) =>
-    JSON.stringify([each?.input_format, each?.columns?.map(({ name, kind, categories }) => [name, kind, categories])]);
+/// Shows the form for `model`, as in GET /v1/model. Keeps the user's input unless the columns changed. Clears the
+/// answer if `version` has changed.
+function renderPredictForm(model, version, isFinal) {
+  const describeInput = (each) => JSON.stringify([each?.input_format, each?.columns?.map(({ name }) => name)]);
+  const describeFields = (each) => JSON.stringify([describeInput(each), each?.columns, each?.has_decimal_comma]);
   $("predict").hidden = !model.input_format;
-  if (model.input_format && describeInput(model) !== describeInput(formModel)) {
+  if (model.input_format && describeFields(model) !== describeFields(formModel)) {
+    const texts = describeInput(model) === describeInput(formModel) ? readFields() : [];
     $("predict-fields").replaceChildren(...createFields(model));
-    setContent($("predict-hint"), kFormHints[model.input_format]);
+    writeFields(texts);
+    setContent($("predict-hint"), describeFormInput(model));
   }
 
-  if (model.digest !== formModel?.digest) $("prediction").replaceChildren(); // The server has loaded another model.
-  formModel = model;
+  if (version !== formVersion) {
+    predictionNumber++; // An answer that is under way is outdated too.
+    $("prediction").replaceChildren();
+  }
+  [formModel, formVersion, isModelFinal] = [model, version, isFinal];
 }
 
 $("predict-form").addEventListener("submit", predict);

@@ -2,6 +2,36 @@
 // scripts above are shared with the web page; see page.js.
 "use strict";
 
+/// Creates the empty sections of the report. They replace the content of <main>, because a file from the browser's
+/// "Save page" has the elements of an earlier rendering, but neither their drawings nor their event handlers.
+function createSections() {
+  const createCard = (id) => element("section", { id, class: "card", hidden: "" });
+  const createColumns = (id, ...children) => element("div", { id, class: "columns", hidden: "" }, children);
+  const createTiles = (id, label) => element("section", { id, class: "tiles", "aria-label": label, hidden: "" });
+  const createList = (id, title) =>
+    element("section", { class: "card" }, element("h2", {}, title), Object.assign(createScrollBox(title), { id }));
+
+  return [
+    element("div", { id: "problems", hidden: "" }),
+    createTiles("results", "Test results"),
+    createTiles("folds", "Cross-validation"),
+    createColumns("quality"),
+    createColumns("classes"),
+    createCard("effects"),
+    createCard("terms"),
+    createTiles("tiles", "Key metrics of the run"),
+    createColumns("charts", ...["throughput", "loss"].map((id) => element("figure", { id, class: "card" }))),
+    createColumns("cluster", createList("members", "Nodes"), createList("events", "Events")),
+    createCard("files"),
+    element(
+      "details",
+      { id: "details", class: "card" },
+      element("summary", {}, "Details"),
+      element("figure", { id: "accuracy" }),
+    ),
+  ];
+}
+
 /// Converts `report` to the run object that summary.js describes. A node that left early has no result, so its last
 /// evaluation is used instead.
 function toReportedRun(report) {
@@ -42,8 +72,11 @@ function toReportedRun(report) {
   };
 }
 
+/// Returns the metrics on the test rows, or else those of all folds of a cross-validation, or else undefined.
+const getMetrics = ({ result, train }) => result.metrics ?? train?.cross_validation?.metrics ?? undefined;
+
 /// Returns the sentences that say from which data the model and its test results come.
-function describeSources({ run, result: { metrics, shards } }, { train, test, model }) {
+function describeSources({ run, result: { metrics, shards }, train: details }, { train, test, model }) {
   const describeRows = (rows, source) =>
     formatCountOf(rows, "row") + (source ? ` of ${source === "-" ? "standard input" : source}` : "");
   const isHoldout = test?.endsWith("%"); // as in --test 10%
@@ -53,7 +86,9 @@ function describeSources({ run, result: { metrics, shards } }, { train, test, mo
   if (model) return `The model ${model}, tested on ${tested}.`;
 
   const source = shards.length > 1 ? `${shards.length} shards` : train;
-  return run && `Trained on ${describeRows(run.rows, source)}${tested ? `, and tested on ${tested}` : ""}.`;
+  const isCrossValidated = Boolean(details?.cross_validation?.metrics);
+  const evaluation = tested ? `, and tested on ${tested}` : isCrossValidated && ", and cross-validated on them";
+  return run && `Trained on ${describeRows(run.rows, source)}${evaluation || ""}.`;
 }
 
 /// Returns the deviance tiles for the final model, with a constant prediction as the baseline.
@@ -112,7 +147,7 @@ function makePositiveClassTiles(metrics, quoteClass) {
 
 /// Returns the key metrics of the final model, with a constant prediction as the baseline. The kind of model is
 /// inferred from which metrics are present.
-function makeResultTiles({ metrics, test_accuracy: accuracy }, quoteClass) {
+function makeResultTiles(metrics, accuracy, isAccuracyMisleading, quoteClass) {
   if (isKnown(metrics.deviance)) return makeDevianceTiles(metrics);
   if (isKnown(metrics.rmse)) return makeRegressionTiles(metrics);
   if (!isKnown(metrics.majority_accuracy)) return makeMultilabelTiles(metrics, accuracy);
@@ -123,15 +158,14 @@ function makeResultTiles({ metrics, test_accuracy: accuracy }, quoteClass) {
     value: formatPercent(accuracy),
     note: `always predicting ${quoteClass(metrics.majority)}: ${formatPercent(metrics.majority_accuracy)}`,
   };
-  if (isKnown(metrics.positive)) return [accuracyTile, ...makePositiveClassTiles(metrics, quoteClass)];
-
   const balancedTile = {
     id: "balanced",
     title: "Balanced accuracy",
     value: formatPercent(metrics.balanced_accuracy),
     note: "the mean recall of the classes",
   };
-  return [accuracyTile, balancedTile];
+  const classTiles = isKnown(metrics.positive) ? makePositiveClassTiles(metrics, quoteClass) : [balancedTile];
+  return isAccuracyMisleading ? [...classTiles, accuracyTile] : [accuracyTile, ...classTiles];
 }
 
 /// Returns the key figure on the probabilities, if the model has any.
@@ -156,20 +190,26 @@ function makeFoldTiles(validation) {
   });
 }
 
-/// Shows how well the final model predicts, and what it has learnt.
-function renderModel(report, run) {
+/// Shows how well the final model predicts, and what it has learnt. `classNames` maps labels to names.
+function renderModel(report, run, classNames) {
   const { result, settings, data } = report;
-  const { classes = [], predictions = [], label } = data ?? {};
-  const { metrics } = result;
-  const quoteClass = (value) => `“${getClassName(value, classes)}”`;
+  const { predictions = [], label } = data ?? {};
+  const quoteClass = (value) => `“${classNames.get(value)}”`;
 
+  // Without test rows, the folds of a cross-validation take their place.
   const validation = report.train?.cross_validation;
-  if (metrics) renderTiles($("results"), [...makeResultTiles(result, quoteClass), ...makeLogLossTiles(metrics)]);
-  else if (!run.nodes && !validation) renderTiles($("results"), makeQualityTiles(run));
-  if (validation) renderTiles($("folds"), makeFoldTiles(validation));
+  const metrics = getMetrics(report);
+  if (metrics) {
+    const accuracy = result.metrics ? result.test_accuracy : validation.accuracy?.pooled;
+    const tiles = makeResultTiles(metrics, accuracy, result.is_accuracy_misleading, quoteClass);
+    renderTiles($("results"), [...tiles, ...makeLogLossTiles(metrics)]);
+  } else if (!run.nodes && !validation) {
+    renderTiles($("results"), makeQualityTiles(run));
+  }
+  if (validation && (result.metrics || !metrics)) renderTiles($("folds"), makeFoldTiles(validation));
 
-  renderClasses(metrics ?? {}, classes);
-  renderEffects(data, isRegressionRun(run));
+  renderClasses(metrics ?? {}, classNames);
+  renderEffects(report);
   renderTermCharts(report);
 
   if (!canDrawCharts) return;
@@ -224,25 +264,22 @@ function renderReportedNodes({ nodes, timeline }) {
   );
 }
 
-/// Links to the files beside the report, and to their uploaded copies. An uploaded report has only the latter.
-function renderReportedFiles(localNames, links) {
-  const names = new Set([...localNames, ...Object.keys(links)]);
-  names.delete("report.html");
-  const files = [...names].map((name) => ({
-    name,
-    url: localNames.includes(name) ? encodeURIComponent(name) : undefined,
-    uploadedUrl: links[name],
-  }));
-  setContent($("files"), files.length > 0 && [element("h2", {}, "Files"), createFileLinks(files)]);
+/// Links to the uploaded files. Local files get no links, because a report is often passed on without them.
+function renderUploadedFiles(links) {
+  const files = Object.entries(links).filter(([name]) => name !== "report.html")
+    .map(([name, uploadedUrl]) => ({ name, uploadedUrl }));
+  setContent($("files"), files.length > 0 && [element("h2", {}, "Uploaded files"), createFileLinks(files)]);
 }
 
 /// Adds a section to "Details" for each part of the report that has content.
-function addReportDetails({ run, result, settings, members, history }) {
+function addReportDetails(report) {
+  const { run, result, settings, members, history } = report;
+  const metrics = getMetrics(report);
+
   // Separate the fields that have their own tables. renderClasses() shows `labels` and `confusion`.
-  const { metrics, shards, ...outcome } = result;
+  const { metrics: _, shards, ...outcome } = result;
   const { labels, confusion, thresholds, calibration, ...scalars } = metrics ?? {};
 
-  $("details").hidden = false;
   if (run) addEvaluations(() => history);
   if (run) addDetails("result", "Result", () => createFieldTable(outcome));
   if (metrics) addDetails("metrics", "Test metrics", () => createFieldTable(scalars));
@@ -253,24 +290,25 @@ function addReportDetails({ run, result, settings, members, history }) {
   if (members.length > 0) addDetails("changes", "Membership changes", () => createRowTable(members));
 }
 
-/// Shows the content of report.json, and links to the `files` beside it.
-function renderReport(report, files) {
+/// Shows the content of report.json. `classes` lists each label of the metrics with its name.
+function renderReport(report, classes) {
+  document.querySelector("main").replaceChildren(...createSections());
+
   const names = report.data; // null in an uploaded copy
   const run = toReportedRun(report);
   renderReportHeader(report, names ?? {});
   renderProblems([
-    ...report.nodes.filter(({ failure }) => failure).slice(0, 3).map(describeFailure),
-    ...describeResultProblems(report.result, report.timeline.events),
-    ...(names?.leak_warning ? [`Warning: ${names.leak_warning}.`] : []),
+    ...describeFailures(report.nodes),
+    ...describeResultProblems(report.result, report.timeline.events, names?.leak_warning),
   ]);
 
   addReportDetails(report);
   if (!run.nodes) $("accuracy").before($("charts")); // On one machine, the course of training matters little.
   renderSummary(run);
-  renderModel(report, run);
+  renderModel(report, run, new Map(classes.map(({ label, name }) => [label, name])));
   renderReportedNodes(report);
 
-  renderReportedFiles(files.map(({ name }) => name), report.links ?? {});
+  renderUploadedFiles(report.links ?? {});
   setContent(
     $("privacy"),
     names
@@ -280,4 +318,4 @@ function renderReport(report, files) {
   $("details").addEventListener("toggle", () => renderCharts(run));
 }
 
-renderReport(JSON.parse($("content").textContent), JSON.parse($("file-list").textContent));
+renderReport(JSON.parse($("content").textContent), JSON.parse($("class-names").textContent));

@@ -28,6 +28,11 @@ function formatOutcome(result) {
 function formatFinalHeadline({ test_rmse: rmse, test_accuracy: accuracy }, result) {
   const outcome = formatOutcome(result);
   if (isKnown(rmse)) return `${outcome}: RMSE ${formatNumber(rmse)}`;
+  if (result?.is_accuracy_misleading && isKnown(result.metrics?.balanced_accuracy)) {
+    const { precision, recall, balanced_accuracy: balanced } = result.metrics;
+    if (!isKnown(recall)) return `${outcome}: ${formatPercent(balanced)} balanced accuracy`;
+    return `${outcome}: ${formatPercent(recall, 1)} recall, ${formatPercent(precision, 1)} precision`;
+  }
   if (isKnown(accuracy)) return `${outcome}: ${formatPercent(accuracy)} accuracy`;
   return outcome;
 }
@@ -63,24 +68,22 @@ function formatHeadline({ node, training, result }) {
 }
 
 /// Returns the warnings about the node and its cluster, as sentences.
-function findProblems({ node, cluster, run, training, result }, { members, refused_by: refusals }, timeline) {
-  const kMaxFailures = 3;
+function findProblems({ node, cluster, run, training, result }, { members, refused_by: refusals }) {
+  const kMaxPathFaults = 3;
   const kMaxWaitingRatio = 0.2;
   const problems = [];
 
-  // Members that died or failed. A member does not count as gone if it has been restarted under the same name.
-  const alive = members.filter(({ state }) => state === "alive");
-  const gone = omitReplacedMembers(members).filter(({ name }) => !alive.some((each) => each.name === name));
-  const dead = gone.filter(({ state }) => state === "dead").sort((a, b) => b.since.localeCompare(a.since));
+  // Members that died or failed.
+  const dead = members.filter(({ state }) => state === "dead").sort((a, b) => b.since.localeCompare(a.since));
   if (dead.length > 0 && !result) {
     const when = `${dead.length > 1 ? ", the last one" : ""} at ${formatTime(dead[0].since)}`;
-    const outlook = alive.length > 1 ? "The other nodes continue." : "This node continues alone.";
+    const outlook = cluster.members.alive > 1 ? "The other nodes continue." : "This node continues alone.";
     problems.push(`${formatNames(dead.map(({ name }) => name))} stopped responding${when}. ${outlook}`);
   }
-  problems.push(...gone.filter(({ failure }) => failure).slice(0, kMaxFailures).map(describeFailure));
+  problems.push(...describeFailures(members));
 
   // Members that are only partly reachable.
-  for (const { reason, hint } of cluster.unreachable.slice(0, kMaxFailures)) {
+  for (const { reason, hint } of cluster.unreachable.slice(0, kMaxPathFaults)) {
     problems.push(`Network problem: ${reason}. To fix it, ${hint}.`);
   }
 
@@ -91,13 +94,13 @@ function findProblems({ node, cluster, run, training, result }, { members, refus
   }
 
   // Problems of the run.
-  if (run.rows_missing) {
+  if (run.rows_missing && !result) {
     problems.push(`${formatCount(run.rows_missing)} training rows are missing, because their nodes are gone.`);
   }
   if (training.waiting_ratio > kMaxWaitingRatio) {
     problems.push("The workers are waiting for the network. More nodes will not help.");
   }
-  return result ? [...problems, ...describeResultProblems(result, timeline.events)] : problems;
+  return problems;
 }
 
 function describeLiveNodes({ alive, suspect, dead }) {
@@ -108,8 +111,14 @@ function describeLiveNodes({ alive, suspect, dead }) {
     : { value: `${alive}`, note: alive > 1 ? "all alive" : "alive" };
 }
 
+/// Returns what the tile on the speed shows between the end of SGD and the result, when no rows are counted.
+function describeFinishing({ refinement, updates_total: rows }) {
+  const note = `after Hogwild! on ${formatCountOf(rows, "row")}`;
+  return { title: "Now", value: refinement ? `Exact pass ${refinement.pass}` : "Finishing", note };
+}
+
 /// Converts the responses of a node to the run object that summary.js describes. `nowMs` is the node's Unix time.
-function toRun({ cluster, run, training, result }, history, timeline, nowMs) {
+function toRun({ node, cluster, run, training, result }, history, timeline, nowMs) {
   const evaluated = history.filter((row) => isKnown(row.test_loss));
   const lastSeconds = history.at(-1)?.t_seconds ?? 0;
   const secondsSinceStart = (nowMs - Date.parse(run.started_at)) / 1000;
@@ -139,6 +148,7 @@ function toRun({ cluster, run, training, result }, history, timeline, nowMs) {
     updates: training.updates_total,
     seconds,
     rate: result ? meanRate : training.updates_per_second,
+    speed: node.state === "finishing" && !result && describeFinishing(training),
     nodes: result ? describeFinalNodes(result) : describeLiveNodes(cluster.members),
   };
 }
@@ -153,23 +163,21 @@ function renderProgress({ node, training }, seconds) {
 }
 
 /// Offers the downloads of a finished run, and prepares the note that appears once the node has exited.
-function renderResultFiles({ files, directory }, canDownload) {
-  const hasReport = files.some(({ name }) => name === "report.html");
-  $("downloads").hidden = !hasReport || !canDownload;
+/// `reportUrl` is the address of the page's own copy of the report, or null.
+function renderResultFiles({ files, directory }, reportUrl) {
+  $("downloads").hidden = reportUrl === null;
+  if (reportUrl !== null) $("save-report").href = reportUrl;
+  $("save-model").hidden = !files.some(({ name }) => name === "model.bin"); // An incomplete model is not listed.
 
   const whereabouts = directory ? ` Its model and its report are in ${directory}.` : "";
   setContent($("exit-note"), `The run is over, and this node has exited.${whereabouts}`);
 }
 
-/// Shows the command that adds a node, while the run waits for more nodes.
-function renderJoinCommand(node, members) {
-  const isEncrypted = members.some(({ keys }) => keys.length > 0);
-  $("join").hidden = node.wait_reason !== "more_nodes";
-  setContent($("command"), `hogwild node --join ${node.gossip}${isEncrypted ? " --key-file FILE" : ""}`);
-}
+/// The content of report.json that the page shows, or null. It is drawn only once, so that menus keep their choice.
+let shownReport = null;
 
 /// Shows the page of a node. The argument is `latest` of page.js.
-function renderNode({ status, members, history, timeline, model, report, finalReport, nowMs }) {
+function renderNode({ status, members, history, timeline, model, report, finalReport, reportUrl, nowMs }) {
   const { node, cluster, run, training, result } = status;
   const hasRun = run.id !== null;
   const summary = toRun(status, history, timeline, nowMs);
@@ -179,19 +187,25 @@ function renderNode({ status, members, history, timeline, model, report, finalRe
   setHeadline(formatHeadline(status), `${node.name} in cluster ${cluster.name}`);
   setContent($("about"), hasRun && describeRun(facts));
   renderProgress(status, summary.seconds);
-  renderResultFiles(report, summary.isFinished && !model.redacted);
-  renderJoinCommand(node, members.members);
+  renderResultFiles(report, reportUrl);
+  $("join").hidden = !node.join_command;
+  setContent($("command"), node.join_command);
 
   // The run and the cluster.
   $("cluster").hidden = $("details").hidden = false;
   for (const id of ["tiles", "charts", "accuracy", "events-card"]) $(id).hidden = !hasRun;
   if (hasRun) renderSummary(summary);
-  renderProblems(findProblems(status, members, timeline));
+  renderProblems([
+    ...findProblems(status, members),
+    ...(result ? describeResultProblems(result, timeline.events, report.leak_warning) : []),
+  ]);
   renderMembers(members.members, timeline, summary.isFinished);
 
-  // The model.
-  renderPredictForm(model);
-  renderEffects(finalReport?.data, isRegressionRun(summary));
+  // The model. It changes all the time until the run has a result, but an answer is kept within one state of the node.
+  renderPredictForm(model, `${run.id} ${node.state}`, /* isFinal= */ summary.isFinished);
+  if (finalReport === shownReport) return;
+  shownReport = finalReport;
+  renderEffects(finalReport);
   renderTermCharts(finalReport);
 }
 
@@ -241,5 +255,5 @@ function renderServer(model) {
   renderProblems(
     model.reload_error ? [`The last reload failed, so the previous model is still in use: ${model.reload_error}`] : [],
   );
-  renderPredictForm(model);
+  renderPredictForm(model, model.digest, /* isFinal= */ true);
 }

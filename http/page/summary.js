@@ -14,6 +14,7 @@
 //   timeline     as in GET /v1/training/timeline
 //   updates      the number of rows that SGD trained on, which took `seconds`
 //   rate         the current number of rows per second, or the mean of a finished run
+//   speed        optional; replaces fields of the tile on the speed while SGD is not running
 //   nodes        the tile on the nodes, as {value, note}, or null without a cluster
 "use strict";
 
@@ -140,6 +141,7 @@ function renderSummary(run) {
       title: run.isFinished ? "Mean speed" : "Speed",
       value: `${formatCompact(run.rate)} rows/s`,
       note: `${formatCount(run.updates)} rows in ${formatDuration(run.seconds)}`,
+      ...run.speed,
     },
     { id: "nodes", title: "Nodes", ...run.nodes },
   ];
@@ -154,8 +156,8 @@ function describeFinalNodes({ nodes, lost }) {
   return { value: `${nodes}`, note: lost.length > 0 ? `${agreement}; ${lost.length} lost` : agreement };
 }
 
-/// Returns the warnings about a finished run, as sentences.
-function describeResultProblems(result, events) {
+/// Returns the warnings about a finished run, as sentences. `leakWarning` may be missing.
+function describeResultProblems(result, events, leakWarning) {
   const { outcome, outcome_reason: reason, nodes, lost, may_differ: mayDiffer, advice } = result;
   const problems = [];
   if (outcome === "incomplete") {
@@ -170,11 +172,16 @@ function describeResultProblems(result, events) {
     if (mayDiffer) problems.push("If a lost node kept running, its model may differ.");
   }
   if (advice) problems.push(`Note: ${advice}.`);
+  if (leakWarning) problems.push(`Warning: ${leakWarning}.`);
   return problems;
 }
 
-/// Returns the sentence on a member that has left because of a failure.
-const describeFailure = ({ name, exit_code: code, failure }) => `${name} failed with exit code ${code}: ${failure}.`;
+/// Returns a sentence for each of the first few `nodes` that have left because of a failure.
+function describeFailures(nodes) {
+  const kMaxFailures = 3;
+  return nodes.filter(({ failure }) => failure).slice(0, kMaxFailures)
+    .map(({ name, exit_code: code, failure }) => `${name} failed with exit code ${code}: ${failure}.`);
+}
 
 function renderProblems(sentences) {
   setContent($("problems"), sentences.map((sentence) => element("p", { class: "card problem" }, sentence)));

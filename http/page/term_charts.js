@@ -205,7 +205,7 @@ function createLevelBars({ across, rows: [{ scores }] }, { format, range: [min, 
       "--length": toPercent(Math.abs(score)),
       "--colour": `var(--${chooseColour(score)})`,
     });
-    return element("li", {}, element("span", { title: name }, name), bar, element("span", {}, format(score)));
+    return element("li", {}, element("span", {}, name), bar, element("span", {}, format(score)));
   });
   return element("ol", { class: "levels", "--zero": toPercent(-min) }, items);
 }
@@ -312,8 +312,6 @@ function plotRows(figure, title, { across, down, rows }, { format, formatTick, l
   figure.append(element("p", { class: "soft" }, `If ${across.name} is missing: ${missing.join(", ")}`));
 }
 
-const createOmissionNote = (text) => element("p", { class: "soft" }, `Not shown: ${text}`);
-
 /// Draws `output` of `chart` into the empty `figure`. Its scale includes the scores `minRange`.
 function drawTermChart(figure, chart, output, unit, minRange) {
   const kMaxListedSteps = 12;
@@ -343,14 +341,12 @@ function drawTermChart(figure, chart, output, unit, minRange) {
 
 // ---- The section
 
-/// The report whose charts are shown.
-let chartedReport = null;
-
 /// Fills the element `figures` with the charts of all terms for one `output` of the model, and sets their `caption`.
 function drawOutputCharts(report, output, caption, figures) {
   const { charts } = report.data;
   const unit = chooseUnit(report, charts[0].series[output].label);
-  setContent(caption, `${unit.caption}, relative to the average row. A pair A:B applies in addition to A and B`);
+  const pairNote = charts.some(({ axes }) => axes.length > 1) ? ". A pair A:B applies in addition to A and B" : "";
+  setContent(caption, `${unit.caption}, relative to the average row${pairNote}`);
 
   // A weak term should look flat, so every scale reaches at least half as far from 0 as the scores of the first term.
   // Only the shorter side of that term counts, because the tail of a skewed column would flatten all other terms.
@@ -365,9 +361,6 @@ function drawOutputCharts(report, output, caption, figures) {
 
 /// Shows the charts of `report`, which is the content of report.json or null, for one class at a time.
 function renderTermCharts(report) {
-  if (report === chartedReport) return;
-  chartedReport = report;
-
   const charts = report?.data?.charts ?? [];
   removeCharts($("terms"));
   $("terms").hidden = charts.length === 0;
@@ -375,21 +368,19 @@ function renderTermCharts(report) {
 
   const classNames = charts[0].series.map(({ label }) => label);
   const caption = element("span", { class: "soft" });
-  const choice = element("select", {}, classNames.map((name) => element("option", {}, name)));
   const figures = element("div", { class: "groups" });
-  const draw = () => drawOutputCharts(report, choice.selectedIndex, caption, figures);
-  choice.addEventListener("change", draw);
+  const draw = (output) => drawOutputCharts(report, output, caption, figures);
   setContent(
     $("terms"),
     element("h2", {}, "What the model has learnt ", caption),
-    classNames.length > 1 && element("label", {}, "Class", choice),
+    classNames.length > 1 && createClassMenu(classNames, draw),
     figures,
   );
 
   // A report may have charts for only some classes. With two classes, one chart covers both.
-  const classCount = report.run?.labels ?? report.data.classes.length;
+  const classCount = countClasses(report);
   if (classCount > Math.max(2, classNames.length)) {
     figures.after(createOmissionNote(`${classCount - classNames.length} of the ${classCount} classes`));
   }
-  draw();
+  draw(0);
 }

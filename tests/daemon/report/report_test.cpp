@@ -34,7 +34,6 @@ const auto kReport = http::from_json<NodeReport>(json::parse(R"json({
   "members":[{"time":"t","name":"<b>","event":"member_failed","reason":"no answer & no ack",
               "t_seconds":0.3}],
   "links":{"model.bin":"https://x.example/w","val_stats.csv":"javascript:alert(1)"}})json"));
-const std::vector<http::ReportFile> kFiles = {{"model.bin"}, {"val_stats.csv"}};
 
 /// Returns the JSON from which the scripts in `page` build the report.
 json::value extract_content(std::string_view page) {
@@ -44,7 +43,7 @@ json::value extract_content(std::string_view page) {
 }
 
 BOOST_AUTO_TEST_CASE(page_has_the_result_and_the_history_and_loads_nothing) {
-  const std::string page = render_report("r.html", kReport, kFiles);
+  const std::string page = render_report("r.html", kReport);
   BOOST_TEST((page.starts_with("<!doctype html>") && page.ends_with("</html>\n")));
   BOOST_TEST(page.contains("<h1>Finished: 94.41 % accuracy</h1>"));
   for (const char* reference : {"<script src", "stylesheet", "@import"}) {
@@ -53,7 +52,6 @@ BOOST_AUTO_TEST_CASE(page_has_the_result_and_the_history_and_loads_nothing) {
   const json::value content = extract_content(page);
   BOOST_TEST(content.at_pointer("/result/state_digest") == "d68b576db87ffb56");
   BOOST_TEST(content.at_pointer("/history/2/test_loss") == 0.25);
-  BOOST_TEST(page.contains(R"({"name":"val_stats.csv")"));
 }
 
 BOOST_AUTO_TEST_CASE(no_name_can_end_its_script_element_or_fill_a_placeholder) {
@@ -61,7 +59,7 @@ BOOST_AUTO_TEST_CASE(no_name_can_end_its_script_element_or_fill_a_placeholder) {
   NodeReport report = kReport;
   report.node.name = hostile;
   report.data = DataNames{hostile, {hostile}, {{hostile, hostile, 0.5}}};
-  const std::string page = render_report("r.html", report, kFiles);
+  const std::string page = render_report("r.html", report);
   BOOST_TEST(!page.contains("<!--<script>"));
   BOOST_TEST(extract_content(page).at_pointer("/node/name") == json::string(hostile));
   BOOST_TEST(extract_content(page).at_pointer("/data/classes/0") == json::string(hostile));

@@ -71,7 +71,7 @@ def test_the_page_keeps_the_result_after_its_node_has_exited(swarm, browser):
     page.page.wait_for_selector("#exit-note")
     assert str(node.out) in page.text("#exit-note")
     assert re.fullmatch(r"Finished: [\d.]+\s% accuracy", page.text("#headline"))
-    assert not page.page.is_visible("#downloads")
+    assert page.page.locator("#downloads a:visible").all_inner_texts() == ["Download the report"]
     save_screenshots(page, "exited")
 
 
@@ -105,6 +105,7 @@ def test_the_page_shows_a_death_and_a_join_also_after_moving_to_the_new_node(swa
     nodes[0].signal(SIGKILL)
     nodes[2].signal(SIGKILL)
     page.wait_for_text("#origin", "node-4")
+    page.wait_for_text("#move-note", "so this page has moved to node-4")
     # The two deaths share one entry if they are detected within two seconds.
     deaths = page.page.locator("#events li", has_text="died")
     for name in ["node-1", "node-3"]:
@@ -146,7 +147,7 @@ def test_the_members_have_one_row_per_name_and_only_reachable_links(browser, fin
         listing = json.load(response)
     (own,) = listing["members"]
     others = [
-        {"name": "local", "state": "dead"},
+        {"name": "local", "state": "dead", "replaced": True},
         {"name": "local", "http": "127.0.0.1:7423"},
         {"name": "private", "gossip": "192.0.2.1:7420", "http": "127.0.0.1:7421"},
         {"name": "public", "gossip": "192.0.2.2:7420", "http": "0.0.0.0:7421"},

@@ -63,8 +63,15 @@ class Tab:
     def predict(self, fields):
         """Fills in the form, by the labels of its fields, and submits it."""
         for label, text in fields.items():
-            self.page.get_by_label(label).fill(text)
+            self.page.locator("#predict").get_by_label(label).fill(text)
         self.page.get_by_role("button", name="Predict").click()
+
+    def ask(self, fields):
+        """Like predict(), but waits for the new answer or error, and returns its locator."""
+        self.evaluate("document.querySelector('#prediction').replaceChildren()")
+        self.predict(fields)
+        self.wait("document.querySelector('#prediction').innerText")
+        return self.page.locator("#prediction")
 
     def resize(self, width, height):
         self.page.set_viewport_size({"width": width, "height": height})
