@@ -61,6 +61,7 @@ function toReportedRun(report) {
         mae: metrics.mae,
       }
       : { accuracy: last.test_accuracy, loss: last.test_loss, rmse: last.test_rmse, r2: last.test_r2 },
+    result,
     baseline: { accuracy: metrics.majority_accuracy, rmse: metrics.null_rmse },
     history,
     marked: isFinished ? history.at(-1) : undefined,

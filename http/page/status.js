@@ -138,6 +138,7 @@ function toRun({ node, cluster, run, training, result }, history, timeline, nowM
       r2: training.test_r2,
       mae: result?.metrics?.mae,
     },
+    result,
     baseline: {
       accuracy: result?.metrics?.majority_accuracy ?? training.majority_accuracy,
       rmse: result?.metrics?.null_rmse,

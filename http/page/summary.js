@@ -8,6 +8,7 @@
 //   lossName     the name of the loss function, such as "hinge"
 //   hasTestData  false if the job was defined without test rows
 //   test         the latest test metrics: {accuracy, loss, rmse, r2, mae}
+//   result       as in report.json, if the run has ended
 //   baseline     the metrics of the best constant prediction: {accuracy, rmse}
 //   history      the evaluations, as in GET /v1/training/history
 //   marked       the last row of `history` if the run is finished, else that with the lowest test loss
@@ -95,13 +96,16 @@ function makeQualityTiles(run) {
     ];
   }
 
-  return [
-    {
-      id: "metric",
+  const balanced = run.result?.is_accuracy_misleading ? run.result.metrics?.balanced_accuracy : null;
+  const accuracyTile = isKnown(balanced)
+    ? { title: "Balanced accuracy", value: formatPercent(balanced), note: "the mean recall of the classes" }
+    : {
       title: "Test accuracy",
       value: formatPercent(test.accuracy),
       note: isKnown(baseline.accuracy) && `always the largest class: ${formatPercent(baseline.accuracy)}`,
-    },
+    };
+  return [
+    { id: "metric", ...accuracyTile },
     {
       id: "loss",
       title: "Test loss",

@@ -347,7 +347,7 @@ def test_the_report_of_train_shows_names_as_text_and_needs_no_other_file(swarm, 
     assert report.text("h1") == "Predicting “kind”"
     assert re.fullmatch(r"Trained on 240 rows of .*pets.csv, and tested on 60 held-out rows\.", report.text("#sources"))
     assert re.search(r"100.00 %\s+always predicting “.*”: \d\d", report.text("#accuracy-tile"))
-    assert re.search(rf"(?m)^{re.escape(HOSTILE)}\s+[1-9]\d\s+0$", report.text(".matrix tbody"))
+    assert re.search(rf"(?m)^1\. {re.escape(HOSTILE)}\s+[1-9]\d\s+0$", report.text(".matrix tbody"))
     assert "note:purrs" in report.text("#effects")
     assert "higher <b>mass" not in report.text("#effects")
     assert report.text("#terms figure h2") == "<b>mass"

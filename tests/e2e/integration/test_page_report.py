@@ -85,7 +85,9 @@ def test_a_small_loss_keeps_its_digits(swarm, browser):
 @pytest.mark.parametrize("options", [[], ["--threshold", 0.2], ["--class-weight", "balanced"]], ids=str)
 def test_the_accuracy_comes_first_only_if_the_model_aims_at_it(swarm, browser, options):
     node = swarm.start_finished(*options, data=["--train", BIKES, "--label", "rain", "--test", "20%"])
-    assert ("accuracy" in open_tab(browser, f"http://{node.http}/").text("#headline")) == (not options)
+    page = open_tab(browser, f"http://{node.http}/")
+    assert ("accuracy" in page.text("#headline")) == (not options)
+    assert page.text("#metric-tile h2") == ("Balanced accuracy" if options else "Test accuracy")
     report = open_tab(browser, (node.out / "report.html").as_uri())
     assert report.text("#results h2").startswith("Recall" if options else "Accuracy")
 
