@@ -5,10 +5,12 @@ from dataclasses import dataclass
 from numbers import Number
 
 import numpy as np
+from numpy.typing import ArrayLike
 from sklearn.utils.multiclass import check_classification_targets
 
 from ._model import Model
 from ._npy import iterate_blocks
+from ._spelling import find_spellings
 
 # From here on, distinct integers may be equal as float32, which is the type of the program's labels.
 _MIN_INEXACT_LABEL = 2**24
@@ -113,6 +115,16 @@ class ClassEncoding:
             )
         return indices
 
+    def respell(self, y: ArrayLike) -> ArrayLike:
+        """Return y with each other spelling of a class replaced by that class."""
+        labels, classes = np.asarray(y), self.classes.tolist()
+        if labels.dtype.kind not in "OU" or labels.ndim != 1 or not isinstance(classes[0], str):
+            return y
+
+        unknown = [label for label in set(labels.tolist()).difference(classes) if isinstance(label, str)]
+        spellings = {label: name for label in unknown for name in find_spellings([label], classes).values()}
+        return np.array([spellings.get(label, label) for label in labels.tolist()], object) if spellings else y
+
     def encode(self, y: np.ndarray) -> np.ndarray:
         """Return the label of each element of y. Raise ValueError if one is not a class."""
         return self.encode_and_count(y)[0]
@@ -129,13 +141,9 @@ class ClassEncoding:
             totals += np.bincount(indices, None if sample_weights is None else sample_weights[rows], len(self.classes))
         return labels, totals
 
-    def convert_threshold(self, threshold: float, model: Model | None) -> float:
-        """Convert a threshold for ``classes[1]`` to one for the positive label of `model`, or back.
-
-        Without a model, the positive label is the larger one.
-        """
-        positive = self.labels.max() if model is None else model.labels[0]
-        return threshold if positive == self.labels[-1] else 1 - threshold
+    def find_positive(self, model: Model) -> int:
+        """Return the index in `classes` of the positive class of a binary `model`."""
+        return int(model.labels[0] == self.labels[1])
 
     def match_outputs(self, model: Model) -> tuple[np.ndarray, float]:
         """Return the output of `model` for each row of ``coef_``, and the sign by which their scores differ."""

@@ -19,6 +19,7 @@ from ._feature_names import FeatureNames
 from ._messages import warn
 from ._model import Model
 from ._options import can_warm_start, make_class_options
+from ._positive_class import choose_positive, record_guess
 from ._training import TrainingResult
 from ._validation import Features, unwrap_labels
 
@@ -51,7 +52,12 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
         Weight of each class, as ``{class: weight}``. "balanced" weights classes by their inverse frequency in y,
         where each sample counts by its weight. Unlike `threshold`, class weights distort the probabilities.
     threshold : float, default=None
-        Probability above which `predict` returns the second of two classes. `fit` stores it in the model.
+        Probability of the positive class above which `predict` returns that class. `fit` stores it in the model, and
+        raises ValueError if the positive class is unclear.
+    pos_label : object, default=None
+        The positive one of two classes, for `threshold`, `report_` and saved models. None means the larger number,
+        True, or a name such as "yes"; with other names, the class is unclear. An update keeps the model's class.
+        It changes neither `classes_` nor the signs of `coef_` and `decision_function`.
     solver : {"auto", "sgd"}, default="auto"
         "auto" runs stochastic gradient descent (SGD), and then exact passes for as long as they improve the model.
         "sgd" runs SGD alone, except in `partial_fit` and a warm start.
@@ -167,6 +173,7 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
     warm_start: bool = False
     class_weight: Mapping | str | None = None
     threshold: float | None = None
+    pos_label: Any = None
 
     _losses = {"log_loss": "logistic", "hinge": "hinge", "squared_hinge": "squared-hinge"}
 
@@ -191,13 +198,13 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
         # The parameter `threshold` replaces the threshold of the initial model, even if the parameter is None.
         if initial_model is not None and initial_model.threshold:
             initial_model = initial_model.with_fields(threshold=None)
-        # The parameter is always for classes_[1] and is converted, so it does not depend on a guess of the program.
-        if initial_model is not None and self.threshold is not None:
-            initial_model = initial_model.with_fields(is_positive_guessed=False)
 
         labels, totals = self._encoding.encode_and_count(y, rows.sample_weights)
-        options = [*options, *make_class_options(self, self._encoding, totals, initial_model)]
-        return self._train(replace(rows, labels=labels), options, initial_model)
+        positive = choose_positive(self, self._encoding, totals, initial_model)
+        options = [*options, *make_class_options(self, self._encoding, totals, positive, initial_model)]
+        result = self._train(replace(rows, labels=labels), options, initial_model)
+        self._model = record_guess(self._model, positive)
+        return result
 
     def _get_label_names(self) -> tuple[str, ...]:
         return self._encoding.names
@@ -294,9 +301,10 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
     def _choose_classes(self, scores: np.ndarray) -> np.ndarray:
         """Return the prediction for each row of `scores`, which has the shape (n_samples, n_outputs)."""
         if threshold := self._model.threshold:
-            # probability > threshold is equivalent to log-odds − logit(threshold) > 0.
-            second_class_threshold = self._encoding.convert_threshold(threshold, self._model)
-            scores = self._to_log_odds(scores)[:, 1:] - logit(second_class_threshold)
+            # probability > threshold is equivalent to log-odds > logit(threshold).
+            positive = self._encoding.find_positive(self._model)
+            is_positive = self._to_log_odds(scores)[:, positive] > logit(threshold)
+            return self.classes_[np.where(is_positive, positive, 1 - positive)]
 
         if self._model.is_multilabel:
             return (scores > 0).astype(int)
@@ -350,7 +358,7 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
         X : {array-like, sparse matrix, table} of shape (n_samples, n_features)
             Test samples. A Dask DataFrame or array stays on its workers.
         y : array-like of shape (n_samples,)
-            True classes.
+            True classes. As in the program, a name may differ from its class in case or in Unicode normalization.
         sample_weight : array-like of shape (n_samples,), default=None
             Weight of each sample.
 
@@ -361,11 +369,14 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
         """
         if is_dask(X):
             return import_dask_engine().score(self, X, y, sample_weight)
-        return super().score(X, unwrap_labels(y), sample_weight)
+        check_is_fitted(self)
+        return super().score(X, self._encoding.respell(unwrap_labels(y)), sample_weight)
 
     def _set_loaded_model(self, model: Model, feature_names: FeatureNames) -> None:
         self._set_classes(ClassEncoding.from_model(model))
-        self.threshold = model.threshold and self._encoding.convert_threshold(model.threshold, model)
+        if model.threshold:
+            self.threshold = model.threshold
+            self.pos_label = self.classes_.tolist()[self._encoding.find_positive(model)]
         self._set_model(model.with_label_names(()), feature_names)
 
     def fit(

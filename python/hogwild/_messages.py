@@ -30,6 +30,7 @@ _PARAMETERS = {
     "loss": "loss",
     "min-count": "min_count",
     "ngrams": "ngrams",
+    "positive": "pos_label",
     "seed": "random_state",
     "solver": "solver",
     "splines": "splines",

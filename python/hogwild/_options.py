@@ -13,6 +13,7 @@ from ._classes import ClassEncoding
 from ._frames import escape_commas, to_name
 from ._messages import warn
 from ._model import Model
+from ._positive_class import PositiveClass
 from ._recipe import Recipe
 
 # The maximum number of epochs that the program chooses by itself.
@@ -219,14 +220,16 @@ def _make_cross_options(crosses: Sequence[Sequence]) -> list[str]:
 
 
 def make_class_options(
-    estimator: Any, encoding: ClassEncoding, totals: np.ndarray, initial_model: Model | None = None
+    estimator: Any,
+    encoding: ClassEncoding,
+    totals: np.ndarray,
+    positive: PositiveClass | None,
+    initial_model: Model | None = None,
 ) -> list[str]:
     """Return the flags for the classes and their weights. `totals` has the total sample weight of each class."""
-    options = []
+    options = [f"--positive={positive.label}"] if positive else []
     if estimator.threshold is not None:
-        if len(encoding.classes) != 2 or estimator.loss != "log_loss":
-            raise ValueError(f'threshold={estimator.threshold!r} needs two classes and loss="log_loss"')
-        options.append(f"--threshold={encoding.convert_threshold(estimator.threshold, initial_model)}")
+        options.append(f"--threshold={estimator.threshold}")
 
     # The program keeps the class weights of an initial model, unless flags replace them.
     had_class_weights = initial_model and initial_model.settings and initial_model.settings.class_weights

@@ -75,6 +75,11 @@ def _migrate(state: dict[str, Any]) -> dict[str, Any]:
     if "loss" in state:  # Only the first layout has the parameters at its top level.
         state = _migrate_unversioned(state)
     reject_newer_version(state["version"], PICKLE_VERSION, "pickle")
+
+    # Before there was `pos_label`, a threshold always applied to the second class.
+    attributes = state["attributes"]
+    if attributes.get("threshold") and "pos_label" not in attributes and "classes_" in attributes:
+        return state | {"attributes": attributes | {"pos_label": attributes["classes_"].tolist()[1]}}
     return state
 
 

@@ -153,7 +153,8 @@ class _HogwildParams(HasFeaturesCol, HasLabelCol, HasPredictionCol, HasWeightCol
 
 class _ClassifierParams(_HogwildParams, HasProbabilityCol, HasRawPredictionCol):
     class_weight = _declare("class_weight", "weight of each class, or balanced", _to_pairs)
-    threshold = _declare("threshold", "probability above which the second of two classes is predicted")
+    threshold = _declare("threshold", "probability above which the positive class is predicted")
+    pos_label = _declare("pos_label", "the positive one of two classes")
 
     _sklearn_class = HogwildClassifier
 
@@ -410,8 +411,8 @@ class SparkHogwildClassifier(_HogwildEstimator, _ClassifierParams):
     **params
         ``loss``, ``penalty``, ``alpha``, ``l1_ratio``, ``class_weight``, ``fit_intercept``, ``solver``, ``max_iter``,
         ``column_kinds``, ``crosses``, ``ngrams``, ``hash_bits``, ``n_jobs``, ``random_state``, ``timeout``,
-        ``auto_features``, ``splines``, ``char_ngrams``, ``min_count``, ``threshold`` and ``verbose``, as for
-        :class:`hogwild.HogwildClassifier`.
+        ``auto_features``, ``splines``, ``char_ngrams``, ``min_count``, ``threshold``, ``pos_label`` and ``verbose``,
+        as for :class:`hogwild.HogwildClassifier`.
 
     Examples
     --------

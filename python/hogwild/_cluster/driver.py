@@ -12,6 +12,7 @@ from .._base import warn_if_unconverged
 from .._classes import ClassEncoding
 from .._feature_names import FeatureNames
 from .._messages import warn
+from .._positive_class import record_guess
 from .._training import TrainingResult
 from . import messages
 from .coordinator import Coordinator, logger
@@ -102,6 +103,7 @@ def fit_shards(
 
     plan, result = coordinator.plan, coordinator.model.result
     result = result._replace(feature_names=FeatureNames(name_features(result.model, plan, coordinator.summaries)))
+    result = result._replace(model=record_guess(result.model, plan.positive))
     set_fitted_state(estimator, result, plan.encoding, plan.n_features if columns is None else columns)
 
     for message, workers in workers_by_warning.items():

@@ -14,6 +14,7 @@ from .._classes import ClassEncoding, find_classes
 from .._data import Rows, open_rows
 from .._messages import collect_warnings
 from .._model import Model
+from .._positive_class import PositiveClass, choose_positive
 from .._training import find_hashed_names, train
 from .summary import ShardSummary, align_table, pool_fields, pool_samples
 
@@ -41,6 +42,8 @@ class Plan:
         Number of columns of X.
     fields : list of pyarrow.Field
         Columns of a table, which every shard must give to its node. Empty for a matrix.
+    positive : PositiveClass or None
+        The positive one of two classes.
     """
 
     options: list[str]
@@ -50,6 +53,7 @@ class Plan:
     column_kinds: dict[str, str]
     n_features: int
     fields: list[Any] = field(default_factory=list)
+    positive: PositiveClass | None = None
 
 
 def _choose_features(estimator: Any, sample: Rows, options: list[str]) -> list[str]:
@@ -60,14 +64,17 @@ def _choose_features(estimator: Any, sample: Rows, options: list[str]) -> list[s
         return _options.repeat_automatic_features(train(data, options).model.recipe)
 
 
-def _plan_classes(estimator: Any, summaries: list[ShardSummary]) -> tuple[ClassEncoding, list[str]]:
-    """Return the encoding of the classes of all shards, and the flags for these classes and their class weights."""
+def _plan_classes(
+    estimator: Any, summaries: list[ShardSummary]
+) -> tuple[ClassEncoding, PositiveClass | None, list[str]]:
+    """Return the encoding of the classes of all shards, the positive class, and the flags for the classes."""
     all_classes = np.concatenate([classes for summary in summaries for classes in summary.classes])
     encoding = ClassEncoding.from_classes(find_classes(all_classes))
 
     totals = np.array([[summary.class_totals[name] for name in encoding.classes.tolist()] for summary in summaries])
-    options = _options.make_class_options(estimator, encoding, totals.sum(axis=0))
-    return encoding, [*options, _options.make_labels_option(encoding)]
+    positive = choose_positive(estimator, encoding, totals.sum(axis=0))
+    options = _options.make_class_options(estimator, encoding, totals.sum(axis=0), positive)
+    return encoding, positive, [*options, _options.make_labels_option(encoding)]
 
 
 def make_plan(estimator: Any, label_name: str, summaries: list[ShardSummary]) -> Plan:
@@ -79,9 +86,9 @@ def make_plan(estimator: Any, label_name: str, summaries: list[ShardSummary]) ->
         raise ValueError(f"the rows of X have different numbers of features, such as {widths[0]} and {widths[1]}")
 
     if is_regressor(estimator):
-        encoding, label_options = None, []
+        encoding, positive, label_options = None, None, []
     else:
-        encoding, label_options = _plan_classes(estimator, summaries)
+        encoding, positive, label_options = _plan_classes(estimator, summaries)
 
     epochs = _options.resolve_epochs(estimator)
     options = [*_options.make_learning_options(estimator, _options.resolve_alpha(estimator), epochs), *label_options]
@@ -107,7 +114,9 @@ def make_plan(estimator: Any, label_name: str, summaries: list[ShardSummary]) ->
     ]
     key = base64.b64encode(secrets.token_bytes(32)) + b"\n"
     n_features = len(fields) if is_table else widths[0]
-    return Plan(options, key, encoding, label_name, _options.resolve_column_kinds(estimator), n_features, fields)
+    return Plan(
+        options, key, encoding, label_name, _options.resolve_column_kinds(estimator), n_features, fields, positive
+    )
 
 
 def name_features(model: Model, plan: Plan, summaries: list[ShardSummary]) -> dict[int, str]:

@@ -27,7 +27,7 @@ from engines import (
 from scipy import sparse
 
 from hogwild import HogwildClassifier, HogwildRegressor, HogwildWarning
-from support import LIMIT_SECONDS, wait_until
+from support import LIMIT_SECONDS, hogwild, wait_until
 
 pytestmark = pytest.mark.filterwarnings(
     "error::hogwild.HogwildWarning", "ignore:the labels are predicted almost", "ignore:.* they are clamped"
@@ -147,6 +147,18 @@ def test_automatic_features_find_a_pair_that_no_partition_shows(nodes, distribut
     model = HogwildRegressor(auto_features=True).fit(table.drop(columns="y"), table["y"])
     assert model.crosses_ == [("hour@24", "shop")]
     np.testing.assert_allclose(model.predict(frame), signal, atol=0.2)
+
+
+@engines
+def test_a_threshold_applies_to_the_positive_class_and_a_guess_is_saved_as_one(nodes, table, tmp_path):
+    features, y = table.drop(columns="status"), table["status"]
+    with pytest.raises(ValueError, match="add pos_label='leaves' or pos_label='stays'"):
+        HogwildClassifier(**SETTINGS, threshold=0.2).fit(features, y)
+
+    model = HogwildClassifier(**SETTINGS, threshold=0.2, pos_label="leaves").fit(features, y)
+    assert np.array_equal(model.predict(X) == "leaves", model.predict_proba(X)[:, 0] > 0.2)
+    HogwildClassifier(**SETTINGS).fit(features, y).save(tmp_path / "guessed.model")
+    assert "(guessed)" in hogwild("info", tmp_path / "guessed.model").stdout
 
 
 @engines

@@ -88,9 +88,10 @@ def fit(api, table, **parameters):
 @pytest.mark.oldest_spark
 def test_a_mixed_table_sorted_by_label_trains_and_predicts_on_the_executors(api, nodes, distribute):
     frame = X.assign(status=Y).sort_values("status")
-    model = fit(api, distribute(frame[:3000], frame[3000:]))
+    model = fit(api, distribute(frame[:3000], frame[3000:]), threshold=0.49, pos_label="leaves")
     assert len(nodes.list_started()) == EXECUTORS
     local = model.to_sklearn()
+    assert np.array_equal(local.predict(X) == "leaves", local.predict_proba(X)[:, 0] > 0.49)
     assert_as_good_as_one_machine(local)
 
     new = NEW_X[:300].assign(**{"row.id": range(300)})

@@ -75,7 +75,7 @@ def test_a_loaded_model_keeps_the_conventions_of_scikit_learn_whichever_class_is
     model = HogwildClassifier.load(path)
     assert model.classes_.tolist() == ["ill", "well"]
     assert model.coef_[0, 0] < 0
-    assert model.threshold == pytest.approx(0.8)
+    assert (model.threshold, model.pos_label) == (0.2, "ill")
     for _ in range(2):
         assert model.predict(X).tolist() == hogwild("predict", path, rows).stdout.split()
         assert ((model.predict_proba(X)[:, 1] > 0.8) == (model.predict(X) == "well")).all()

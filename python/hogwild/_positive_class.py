@@ -1,0 +1,96 @@
+"""Chooses the positive one of two classes by the program's rule (docs/reference/results.md, "Choose a threshold").
+
+The program trains on numbered labels, so it cannot apply the rule to the names of the classes during a fit. Instead, it
+is asked beforehand, with a table of two rows.
+"""
+
+import contextlib
+import json
+import tempfile
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import numpy as np
+
+from ._archive import read_archive
+from ._classes import ClassEncoding
+from ._messages import collect_warnings
+from ._model import Model
+from ._program import create_memory_file, get_path, run_program
+
+
+class PositiveClass(NamedTuple):
+    """The class that a threshold applies to, and that the program's metrics and charts describe."""
+
+    label: float  # see `ClassEncoding.labels`
+    is_guessed: bool  # True if neither the user nor the names of the classes have chosen it
+
+
+def choose_positive(
+    estimator: Any, encoding: ClassEncoding, totals: np.ndarray, initial_model: Model | None = None
+) -> PositiveClass | None:
+    """Return the positive class of a fit, or None if there are more than two classes.
+
+    `totals` has the total sample weight of each class. Raises ValueError if `pos_label` or `threshold` is invalid.
+    """
+    classes, threshold, pos_label = encoding.classes.tolist(), estimator.threshold, estimator.pos_label
+    if threshold is not None and (len(classes) != 2 or estimator.loss != "log_loss"):
+        raise ValueError(f'threshold={threshold!r} needs two classes and loss="log_loss"')
+    if pos_label is not None and (len(classes) != 2 or pos_label not in classes):
+        raise ValueError(f"pos_label={pos_label!r}; expected one of two classes, but the classes are {classes}")
+    if len(classes) != 2:
+        return None
+
+    if pos_label is not None:
+        positive = PositiveClass(float(encoding.labels[classes.index(pos_label)]), is_guessed=False)
+    elif initial_model is not None:
+        positive = PositiveClass(float(initial_model.labels[0]), _is_positive_guessed(initial_model))
+    elif encoding.names:
+        positive = _ask_program(encoding, totals)
+    else:
+        positive = PositiveClass(float(encoding.labels.max()), is_guessed=False)
+
+    if threshold is not None and positive.is_guessed:
+        raise ValueError(
+            f"it is unclear which class threshold={threshold!r} applies to; "
+            f"add pos_label={classes[0]!r} or pos_label={classes[1]!r}"
+        )
+    return positive
+
+
+def _is_positive_guessed(model: Model) -> bool:
+    return bool(read_archive(model.content).get("is_positive_guessed"))
+
+
+def _ask_program(encoding: ClassEncoding, totals: np.ndarray) -> PositiveClass:
+    """Return the positive class of a model that the program trains on one weighted row of each named class."""
+    # A declared class may have no rows yet, but the program needs both.
+    shares = np.maximum(totals / totals.sum(), 0.01)
+    rows = [
+        json.dumps({"index": index, "share": float(shares[index]), "label": encoding.names[int(label) - 1]}) + "\n"
+        for index, label in enumerate(encoding.labels)
+    ]
+
+    # The program rejects names that it cannot tell apart, such as "a" and "A". These imply no positive class.
+    with (
+        contextlib.suppress(ValueError),
+        tempfile.TemporaryDirectory(prefix="hogwild-") as directory,
+        create_memory_file() as output,
+        collect_warnings(),
+    ):
+        table, link = Path(directory, "classes.jsonl"), Path(directory, "model.bin")
+        table.write_text("".join(rows))
+        link.symlink_to(get_path(output))  # The program would sync a regular file, which takes longer than the fit.
+        options = ["--columns=index=numeric,share=weight", "--loss=logistic", "--lambda=1", "--threads=1"]
+        run_program(["train", str(table), "--label=label", f"--model={link}", *options], [output.fileno()])
+
+        # The score favours the positive class, so it rises with the index if that is the second class.
+        model = Model(link.read_bytes())
+        index = int(model.weights[0, 0] > 0)
+        return PositiveClass(float(encoding.labels[index]), _is_positive_guessed(model))
+    return PositiveClass(float(encoding.labels[1]), is_guessed=True)
+
+
+def record_guess(model: Model, positive: PositiveClass | None) -> Model:
+    """Return the trained `model` with a mark if its `positive` class was a guess. The program took that as given."""
+    return model.with_fields(is_positive_guessed=True) if positive and positive.is_guessed else model
