@@ -107,7 +107,8 @@ constexpr OptionSpec kOptions[] = {
      "been converted, the recipe is stored in the new model, so that the model accepts CSV or "
      "text input. To use such a model on converted data, you must pass this option again.",
      member_target<&LearnOptions::recipe, &InputOptions::recipe>()},
-    {"hash", "BITS", kRecipeFitting, "18", {},
+    {"hash", "BITS", kRecipeFitting,
+     {}, "18, or up to 22 if the data fills over half of these features",
      "Hash words into 2^BITS features. Categories that the recipe does not list and very large "
      "crosses are hashed into the same features. More bits mean fewer collisions, but larger "
      "models.",

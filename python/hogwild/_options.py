@@ -75,7 +75,7 @@ _CONSTRAINTS = {
         "None or a list of pairs of columns",
     ),
     "fit_intercept": (lambda value: isinstance(value, bool | np.bool_), "True or False"),
-    "hash_bits": (lambda value: _is_number(value, 1, 24, Integral), "an integer from 1 to 24"),
+    "hash_bits": (lambda value: value is None or _is_number(value, 1, 24, Integral), "None or an integer from 1 to 24"),
     "join": (lambda value: isinstance(value, str | None), "None or 'HOST:PORT'"),
     "key_file": (lambda value: isinstance(value, str | os.PathLike | None), "None or a path"),
     "l1_ratio": (lambda value: _is_number(value, 0, 1), "a number from 0 to 1"),
@@ -196,12 +196,12 @@ def make_recipe_options(estimator: Any) -> list[str]:
     options = [f"--{name.replace('_', '-')}" for name in names if getattr(estimator, name)]
     if estimator.ngrams is not None:
         options.append(f"--ngrams={estimator.ngrams}")
-    return [*options, f"--hash={estimator.hash_bits}", *_make_cross_options(estimator.crosses or ())]
+    return [*options, *_make_hash_options(estimator), *_make_cross_options(estimator.crosses or ())]
 
 
-def repeat_automatic_features(recipe: Recipe) -> list[str]:
+def repeat_automatic_features(estimator: Any, recipe: Recipe) -> list[str]:
     """Return the flags that give the features which `auto_features` has chosen for `recipe`, without a search."""
-    options = [f"--hash={recipe.fields['hash_bits']}", *_make_cross_options(recipe.crosses)]
+    options = [*_make_hash_options(estimator), *_make_cross_options(recipe.crosses)]
     if recipe.fields["has_splines"]:
         options.append("--splines")
     if any(column.kind == "text" for column in recipe.columns):
@@ -213,6 +213,10 @@ def warn_of_text_parameters(estimator: Any) -> None:
     """Warn if an estimator that is about to train on a matrix has a parameter for texts."""
     if estimator.char_ngrams or (estimator.ngrams or 1) > 1:
         warn(f"{'char_ngrams' if estimator.char_ngrams else 'ngrams'} has no effect, because X has only numbers")
+
+
+def _make_hash_options(estimator: Any) -> list[str]:
+    return [] if estimator.hash_bits is None else [f"--hash={estimator.hash_bits}"]
 
 
 def _make_cross_options(crosses: Sequence[Sequence]) -> list[str]:

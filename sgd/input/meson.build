@@ -35,6 +35,7 @@ sgd_input_sources = files(
   'table/fitting/distinct_values.cpp',
   'table/fitting/fit_column.cpp',
   'table/fitting/given_crosses.cpp',
+  'table/fitting/hash_bits.cpp',
   'table/fitting/nested_values.cpp',
   'table/fitting/recipe_fitter.cpp',
   'table/fitting/recipe_fitter_labels.cpp',

@@ -61,7 +61,7 @@ def _choose_features(estimator: Any, sample: Rows, options: list[str]) -> list[s
     # Only the recipe of this fit is used, so its training is as short as possible.
     options = [*_options.make_learning_options(estimator, None, epochs=1, solver="sgd", min_count=1), *options]
     with open_rows([sample], None, _options.resolve_column_kinds(estimator)) as data, collect_warnings():
-        return _options.repeat_automatic_features(train(data, options).model.recipe)
+        return _options.repeat_automatic_features(estimator, train(data, options).model.recipe)
 
 
 def _plan_classes(

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cmath>
 
+#include "sgd/input/table/fitting/hash_bits.hpp"
 #include "sgd/input/table/recipe/recipe.hpp"
 #include "sgd/job/stages/stop_rule.hpp"
 #include "sgd/job/update/update_check.hpp"
@@ -303,18 +304,15 @@ std::optional<std::string> suggest_more_hash_bits(const RunSpec& spec) {
 
   const unsigned bits = spec.recipe->hash_bits;
   const double used_share = static_cast<double>(count_used_buckets(spec)) / std::exp2(bits);
-  if (used_share <= 0.5) return std::nullopt;
+  // The recipe was fitted to an estimate of this share, which may have been slightly lower.
+  constexpr double kMaxUsedShare = 0.55;
+  if (used_share <= kMaxUsedShare) return std::nullopt;
 
-  // With n values per bucket, the fraction 1 − e⁻ⁿ of the buckets is in use. Aim for n ≤ 1/2. If
-  // the table is almost full, n cannot be estimated.
-  constexpr double kMaxMeasurableShare = 0.999;
-  const double values_per_bucket = -std::log1p(-std::min(used_share, kMaxMeasurableShare));
-  const auto more_bits = static_cast<unsigned>(std::ceil(std::log2(2 * values_per_bucket)));
   return fmt::format(
       "{:.0f}% of the hashed features are in use, which means that many words or categories share "
       "a weight; "
       "--hash {} may give a better model, but takes more time and memory",
-      100 * used_share, std::min(kMaxHashBits, bits + more_bits));
+      100 * used_share, std::min(kMaxHashBits, estimate_needed_hash_bits(bits, used_share)));
 }
 
 }  // namespace hogwild::sgd

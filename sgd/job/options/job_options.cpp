@@ -190,7 +190,8 @@ RecipeOptions resolve_recipe_options(const TableOptions& table) {
           .has_char_ngrams = table.has_char_ngrams.value_or(is_automatic),
           .has_auto_features = is_automatic,
           .may_omit_curves = is_automatic && !table.has_splines,
-          .text_option = text_option};
+          .text_option = text_option,
+          .may_raise_hash_bits = !table.hash_bits};
 }
 
 RecipeOptions resolve_recipe_options(const JobOptions& options) {

@@ -176,8 +176,7 @@ std::vector<std::string> describe_invalid_values(const Recipe& recipe, const Tab
   if (!hashed.empty()) {
     notes.push_back(
         fmt::format("some categories are hashed, and may share a weight: {}. A model stores only "
-                    "up to {} categories per column, sampled from its initial training data. "
-                    "Increase --hash to reduce collisions",
+                    "up to {} categories per column, sampled from its initial training data",
                     format_name_list(hashed), kMaxCategories));
   }
   return notes;

@@ -9,6 +9,7 @@
 
 #include "sgd/input/table/features/table_notes.hpp"
 #include "sgd/input/table/fitting/given_crosses.hpp"
+#include "sgd/input/table/fitting/hash_bits.hpp"
 #include "sgd/input/table/search/cross_search.hpp"
 #include "sgd/rows/dataset/labels.hpp"
 #include "sgd/rows/training/standardization.hpp"
@@ -151,6 +152,10 @@ Result<void> RecipeFitter::fit(const TableSample& sample, unsigned threads) {
     if (!must_repeat) break;
   }
 
+  if (raise_hash_bits()) {
+    if (auto observed = observe_sample(sample, threads); !observed) return observed;
+  }
+
   // Give recipe_ the means and deviations in stats_, with which it standardizes numbers.
   if (auto scaled = update_scales(/*is_forced=*/true); !scaled) {
     return std::unexpected(scaled.error());
@@ -166,7 +171,8 @@ Result<bool> RecipeFitter::confirm(const TableStats& stats) {
   if (!has_new_kinds) return has_new_kinds;
   const auto has_new_labels = update_labels(/*is_complete=*/true);
   if (!has_new_labels) return has_new_labels;
-  if (*has_new_kinds || *has_new_scales || *has_new_labels) return false;
+  const bool has_new_hash_bits = !*has_new_kinds && raise_hash_bits();
+  if (*has_new_kinds || *has_new_scales || *has_new_labels || has_new_hash_bits) return false;
 
   if (auto valid = validate_numbers(); !valid) return std::unexpected(valid.error());
   recipe_ = add_observations(recipe_, stats, /*is_complete=*/true);
@@ -428,6 +434,22 @@ void RecipeFitter::fit_parameters(const SampleSummary& summary) {
   }
   if (!is_shard_) choose_sparse_columns(summary, recipe_.columns);
   if (options_.has_auto_features) column_summaries_ = summary.columns;
+}
+
+/// Raises the number of hash bits if stats_ shows many collisions. Returns true if it has. The
+/// document frequencies must then be counted again. A shard leaves this to the common recipe.
+bool RecipeFitter::raise_hash_bits() {
+  if (!options_.may_raise_hash_bits || is_shard_) return false;
+
+  const std::size_t classes = std::max(recipe_.classes.size(), stats_.labels.size());
+  const std::size_t outputs = profile_.is_regression || classes <= 2 ? 1 : classes;
+  const unsigned needed =
+      estimate_needed_hash_bits(recipe_.hash_bits, stats_.buckets.estimate_used_share());
+  const unsigned bits = std::min(needed, limit_automatic_hash_bits(outputs));
+  if (bits <= recipe_.hash_bits) return false;
+
+  recipe_.hash_bits = bits;
+  return true;
 }
 
 /// Sets the mean and the deviation of all columns from stats_, if `is_forced` or if the scale of

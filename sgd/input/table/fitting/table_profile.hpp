@@ -39,6 +39,7 @@ struct TableProfile {
   bool is_regression = false;
   LabelOccurrences labels{};
   std::uint64_t rows = 0;  ///< The number of rows counted in `labels`.
+  BucketProbe buckets{};   ///< The hash buckets that these rows use.
 };
 
 /// Profiles a subset of rows spread across `sample`, leaving TableProfile::labels empty. `name` is

@@ -81,6 +81,8 @@ struct RecipeOptions {
   /// True if other nodes have additional rows, which may contain other keys.
   bool is_shard = false;
   std::vector<std::string> late_keys{};  ///< JSON Lines keys that an earlier sample missed.
+  /// True if the user has not given `hash_bits`, so that it may be raised to suit the data.
+  bool may_raise_hash_bits = false;
 
   /// Returns the declaration for the column `name`, or null.
   [[nodiscard]] const DeclaredColumn* find_declaration(std::string_view name) const;
