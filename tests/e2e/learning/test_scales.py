@@ -82,9 +82,11 @@ def test_rows_of_weight_zero_do_not_change_the_objective(swarm):
 def test_a_placeholder_and_counts_as_classes_are_reported_in_every_format(swarm):
     X = np.random.default_rng(3).uniform(0, 30, (400, 2))
     X[::10, 1] = -999
-    for source, name in zip(write_formats(swarm, X, X[:, 0] // 2), ['"x1"', 2, 2, 2]):
+    # Only a table can have missing values.
+    messages = ['-999 in column "x1"', *["the value -999 of feature 2 is far from all"] * 3]
+    for source, message in zip(write_formats(swarm, X, X[:, 0] // 2), messages):
         result = hogwild("train", *source)
-        assert f"the value -999 of feature {name} is far from all" in result.stderr
+        assert message in result.stdout + result.stderr
         assert "15 distinct numeric values, and each is treated as a class; use --loss squared" in result.stdout
 
 
@@ -102,8 +104,9 @@ def test_the_ids_of_sparse_columns_do_not_change_their_scales(swarm):
 def test_zeros_among_years_are_a_placeholder_unless_the_column_is_sparse(swarm, zeros, is_reported):
     X = np.random.default_rng(3).normal(2000, 10, (400, 2))
     X[:zeros, 1] = 0
-    for source in write_formats(swarm, X, X[:, 0]):
-        assert ("the value 0 of feature" in hogwild("train", *source).stderr) == is_reported
+    for source, message in zip(write_formats(swarm, X, X[:, 0]), ["0 in column", *["the value 0 of feature"] * 3]):
+        result = hogwild("train", *source)
+        assert (message in result.stdout + result.stderr) == is_reported
 
 
 def test_a_column_that_floats_blur_is_reported(swarm):
@@ -131,7 +134,7 @@ def test_data_info_tells_large_labels_apart(swarm):
 def test_a_placeholder_among_dates_is_reported_as_a_date(swarm):
     days = [f"2024-03-{1 + 7 * i % 29:02}" if i % 10 else "9999-12-31" for i in range(200)]
     table = swarm.write("rows.csv", ["end,label\n", *(f"{day},{i % 2}\n" for i, day in enumerate(days))])
-    assert 'the value 9999-12-31 of feature "end"' in hogwild("train", table).stderr
+    assert 'the value 9999-12-31 of feature "end"' in hogwild("train", table, "--columns", "end=date").stderr
 
 
 def test_init_keeps_the_lack_of_an_intercept(swarm):

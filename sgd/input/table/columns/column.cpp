@@ -160,7 +160,13 @@ std::vector<std::string> Column::list_levels() const {
 }
 
 std::vector<ScoreLine> Column::list_score_lines(const ColumnFeatures& first) const {
-  return HOGWILD_CALL_IF_PRESENT(std::vector<ScoreLine>, list_score_lines, first);
+  auto lines = HOGWILD_CALL_IF_PRESENT(std::vector<ScoreLine>, list_score_lines, first);
+  if (scale() == nullptr) return lines;
+
+  for (const double placeholder : scale()->placeholders) {
+    lines.push_back({'=' + format_exactly(placeholder), {{first.missing, 1.0}}});
+  }
+  return lines;
 }
 
 std::vector<ChartPlan> Column::plan_charts(const ColumnFeatures& first,

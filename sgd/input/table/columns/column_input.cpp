@@ -67,9 +67,13 @@ void ColumnInput::measure(std::span<const double> numbers, std::uint64_t calenda
   stats_.numbers[index_].merge(stats);
 }
 
-void ColumnInput::collect(std::span<const double> numbers, std::vector<double>& collected) const {
+void ColumnInput::collect(std::span<const double> numbers, bool keeps_all,
+                          ColumnValues& collected) const {
   for (std::size_t row = 0; row < numbers.size(); ++row) {
-    if (!std::isnan(numbers[row]) && is_trained(row)) collected.push_back(numbers[row]);
+    if (std::isnan(numbers[row]) || !is_trained(row)) continue;
+    // Adding 0 turns −0 into 0.
+    if (std::isfinite(numbers[row])) collected.extremes.add({numbers[row] + 0.0, 1.0});
+    if (keeps_all) collected.numbers.push_back(numbers[row]);
   }
 }
 

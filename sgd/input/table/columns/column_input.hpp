@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "sgd/base/error.hpp"
+#include "sgd/input/table/stats/column_sample.hpp"
 #include "sgd/input/table/stats/table_stats.hpp"
 #include "sgd/input/table/values/parse_values.hpp"
 #include "sgd/input/table/values/record_batch.hpp"
@@ -108,9 +109,9 @@ class ColumnInput {
   /// Adds `numbers`, which has one element per row, to the column's statistics. Rows for which
   /// is_trained() is false are skipped. See NumberStats::calendar for `calendar`.
   void measure(std::span<const double> numbers, std::uint64_t calendar = 0);
-  /// Appends `numbers` to `collected`, skipping missing values and rows for which is_trained() is
-  /// false.
-  void collect(std::span<const double> numbers, std::vector<double>& collected) const;
+  /// Adds `numbers` to the extremes of `collected`, and to its numbers if `keeps_all`. Skips
+  /// missing values, and rows for which is_trained() is false.
+  void collect(std::span<const double> numbers, bool keeps_all, ColumnValues& collected) const;
   /// Records that the category in `row` was hashed.
   void count_unlisted(std::size_t row) { stats_.unlisted[index_] += is_trained(row) ? 1U : 0U; }
   /// Records the value in `row` as one more occurrence in `occurrences`.

@@ -89,13 +89,16 @@ class DateEncoder final : public ColumnEncoder {
   void observe(ColumnInput& input, FeatureBlock& block, ColumnValues& values) const override {
     const std::span<double> days = input.make_numbers();
     convert(input, block, days);
-    if (setup_.collects_numbers) input.collect(days, values.numbers);
+    input.collect(days, setup_.collects_numbers, values);
   }
 
  private:
   /// Fills `days` from `input`, and adds their features to `block`.
   void convert(ColumnInput& input, FeatureBlock& block, std::span<double> days) const {
     if (!convert_typed(input.values(), days)) parse(input, days);
+    for (const double each : column_.scale.placeholders) {
+      std::ranges::replace(days, each, kMissingNumber);
+    }
 
     // One-hot encode the hour, the weekday and the month, each in a lane (one entry per row). All
     // hours, weekdays and months are numbered in one sequence, and the bit mask `calendar` records

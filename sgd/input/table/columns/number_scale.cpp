@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <cmath>
 
 #include "sgd/base/text_buffer.hpp"
@@ -44,6 +45,8 @@ void NumberScale::archive(Archive& archive) {
   archive.field("is_lenient", is_lenient);
   archive.field("has_mixed_types", has_mixed_types);
   if (archive.is_reading() || is_sparse) archive.field("is_sparse", is_sparse);
+  if (archive.is_reading() || !placeholders.empty()) archive.field("placeholders", placeholders);
+  archive.check(placeholders.size() <= 2 * ExtremeValues::kPerEnd);
   archive.field("range", range, archive_range);
 }
 
@@ -79,6 +82,18 @@ void NumberScale::reject(ColumnInput& input, std::size_t row, const std::string&
   input.count_misfit(&UnexpectedValues::invalid, row);
 }
 
+std::span<const double> NumberScale::hide_placeholders(std::span<const double> numbers,
+                                                       ColumnInput& input) const {
+  for (const double placeholder : placeholders) {
+    const std::span<double> hidden = input.make_numbers();  // It may be `numbers` itself.
+    for (std::size_t row = 0; row < numbers.size(); ++row) {
+      hidden[row] = numbers[row] == placeholder ? kMissingNumber : numbers[row];
+    }
+    numbers = hidden;
+  }
+  return numbers;
+}
+
 // Gives each row two features: the standardized number, and an indicator that it is missing (NaN).
 // Each feature is written to a lane of `block`, which is an array with one entry per row.
 void NumberScale::encode(std::span<const double> numbers, const EncoderSetup& setup,
@@ -89,7 +104,8 @@ void NumberScale::encode(std::span<const double> numbers, const EncoderSetup& se
 
   // Add the standardized values. Missing and huge numbers are irregular, and get the value 0.
   const std::span<FeatureEntry> values = block.add_lane(setup.features.value);
-  const NumberScale scale = *this;  // A local copy cannot alias the lane, so it stays in registers.
+  // A local copy cannot alias the lane, so it stays in registers.
+  const NumberScale scale{.mean = mean, .deviation = deviation};
   const std::uint32_t feature = setup.features.value;
   std::uint64_t irregular = 0;
   for (std::size_t row = 0; row < numbers.size(); ++row) {

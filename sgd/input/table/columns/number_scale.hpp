@@ -5,6 +5,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "sgd/input/table/columns/column_parts.hpp"
 
@@ -28,6 +29,8 @@ struct NumberScale {
   /// process has seen all training rows.
   std::optional<NumberRange> range{};
   bool is_sparse = false;  ///< See Column::is_sparse().
+  /// The ascending values that are read as missing, such as −999; see choose_placeholders().
+  std::vector<double> placeholders{};
 
   /// Returns the divisor for standardization. For a constant column it is 1, because the column's
   /// values may vary in later training data.
@@ -78,6 +81,9 @@ struct NumberScale {
   /// value is treated as missing. `found` is the value's type, if it has one.
   void reject(ColumnInput& input, std::size_t row, const std::string& found,
               const Expectation& expected) const;
+  /// Returns the `numbers` of `input` with each placeholder replaced by kMissingNumber.
+  [[nodiscard]] std::span<const double> hide_placeholders(std::span<const double> numbers,
+                                                          ColumnInput& input) const;
   /// Adds the value features and missing-value indicators for `numbers`, where NaN means missing.
   /// Also adds the CrossValues used by crosses. If `levels` is set, CrossValue::position is clamped
   /// to that range.

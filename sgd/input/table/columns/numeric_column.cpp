@@ -65,8 +65,7 @@ class NumericEncoder final : public ColumnEncoder {
   }
 
   void observe(ColumnInput& input, FeatureBlock& /*block*/, ColumnValues& values) const override {
-    const std::span<const double> numbers = read(input);
-    if (setup_.collects_numbers) input.collect(numbers, values.numbers);
+    input.collect(read(input), setup_.collects_numbers, values);
   }
 
  private:
@@ -75,7 +74,8 @@ class NumericEncoder final : public ColumnEncoder {
     const ValueArray& values = input.values();
     const bool has_own_type = column_.is_duration ? values.type == ValueArray::Type::kDurations
                                                   : values.has_plain_numbers();
-    const std::span<const double> numbers = has_own_type ? values.numbers : parse(input);
+    const std::span<const double> numbers =
+        column_.scale.hide_placeholders(has_own_type ? values.numbers : parse(input), input);
     input.measure(numbers);
     return numbers;
   }

@@ -433,6 +433,7 @@ void ColumnProfile::merge(const ColumnProfile& other) {
   values += other.values;
   missing.merge(other.missing);
   distinct.merge(other.distinct);
+  extremes.merge(other.extremes);
 
   merge_numbers(other.numbers, numbers);
   for (std::size_t i = 0; i < dates.size(); ++i) merge_dates(other.dates[i], dates[i]);
@@ -489,7 +490,9 @@ void code(Codec& codec, ColumnProfile& profile) {
   for (DateOrderCounts* const orders : {&profile.dotted_orders, &profile.other_orders}) {
     codec.counter(orders->day_first, orders->month_first);
   }
-  codec.flags(profile.do_orders_differ);
+  bool has_extremes = profile.extremes.numbers + profile.extremes.missing > 0;
+  codec.flags(profile.do_orders_differ, has_extremes);
+  if (has_extremes) code(codec, profile.extremes);
   code(codec, profile.words.distinct_terms);
 }
 

@@ -9,6 +9,7 @@
 
 #include "sgd/input/table/fitting/distinct_values.hpp"
 #include "sgd/input/table/fitting/nested_values.hpp"
+#include "sgd/input/table/stats/extreme_values.hpp"
 #include "sgd/input/table/stats/table_stats.hpp"
 #include "sgd/input/table/values/date_order.hpp"
 #include "sgd/input/table/values/parse_values.hpp"
@@ -123,6 +124,9 @@ struct ColumnProfile {
   WordProfile words{};
   Example first{};
   Example first_ambiguous_date{};
+  /// The extremes of the whole sample, which the fitter adds once it has read the column as numbers
+  /// or dates. They are never scaled, because a single outlier must not seem to repeat.
+  ExtremeValues extremes{};
 
   /// Returns the profile of `values`, which must be in input order. `rows` is the number of rows
   /// that the values represent. The caller may omit empty values. `order` is an additional

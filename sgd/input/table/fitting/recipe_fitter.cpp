@@ -10,6 +10,7 @@
 #include "sgd/input/table/features/table_notes.hpp"
 #include "sgd/input/table/fitting/given_crosses.hpp"
 #include "sgd/input/table/fitting/hash_bits.hpp"
+#include "sgd/input/table/fitting/placeholders.hpp"
 #include "sgd/input/table/search/cross_search.hpp"
 #include "sgd/rows/dataset/labels.hpp"
 #include "sgd/rows/training/standardization.hpp"
@@ -152,7 +153,10 @@ Result<void> RecipeFitter::fit(const TableSample& sample, unsigned threads) {
     if (!must_repeat) break;
   }
 
-  if (raise_hash_bits()) {
+  // Both of these decisions change what the sample shows.
+  const bool has_placeholders = find_placeholders();
+  const bool has_new_hash_bits = raise_hash_bits();
+  if (has_placeholders || has_new_hash_bits) {
     if (auto observed = observe_sample(sample, threads); !observed) return observed;
   }
 
@@ -402,6 +406,9 @@ Result<void> RecipeFitter::observe_sample(const TableSample& sample, unsigned th
   add_misfit_categories(recipe_, *summary);
   fit_parameters(*summary);
   stats_ = std::move(summary->stats);
+  for (std::size_t i = 0; i < decisions_.size(); ++i) {
+    profile_.columns[i].extremes = std::move(summary->columns[i].extremes);
+  }
   return {};
 }
 
@@ -434,6 +441,18 @@ void RecipeFitter::fit_parameters(const SampleSummary& summary) {
   }
   if (!is_shard_) choose_sparse_columns(summary, recipe_.columns);
   if (options_.has_auto_features) column_summaries_ = summary.columns;
+}
+
+/// Chooses the placeholders of all columns, and returns true if there are any. A shard leaves this
+/// to the common recipe.
+bool RecipeFitter::find_placeholders() {
+  if (is_shard_) return false;
+
+  bool has_any = false;
+  for (std::size_t i = 0; i < decisions_.size(); ++i) {
+    has_any |= choose_placeholders(profile_.columns[i].extremes, options_, recipe_.columns[i]);
+  }
+  return has_any;
 }
 
 /// Raises the number of hash bits if stats_ shows many collisions. Returns true if it has. The
@@ -514,6 +533,7 @@ std::vector<std::string> RecipeFitter::summary() const {
 std::vector<std::string> RecipeFitter::warnings() const {
   std::vector<std::string> notes = profile_.notes;
   std::ranges::move(list_column_notes(decisions_), std::back_inserter(notes));
+  if (auto note = describe_placeholders(recipe_.columns)) notes.push_back(std::move(*note));
   if (!options_.text_option.empty() && !recipe_.has_text()) {
     notes.push_back(fmt::format(
         "{} has no effect, because no column is a text; declare one with --columns 'NAME=text'",

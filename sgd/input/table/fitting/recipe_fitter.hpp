@@ -97,6 +97,7 @@ class RecipeFitter {
   void omit_curves();
   void add_misfit_categories(const Recipe& recipe, SampleSummary& summary) const;
   void fit_parameters(const SampleSummary& summary);
+  bool find_placeholders();
   bool raise_hash_bits();
   [[nodiscard]] Result<bool> update_scales(bool is_forced);
   [[nodiscard]] Result<bool> update_labels(bool is_complete);

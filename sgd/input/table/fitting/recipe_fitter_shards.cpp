@@ -26,6 +26,7 @@ ShardStatistics RecipeFitter::share_profile() const {
     // repeat.
     const Column& own = recipe_.columns[i];
     if (is_declared && !own.scale() && !own.traits().reads_lists) column = {};
+    if (is_declared) column.extremes = {};
     if (!decisions_[i].needs_hashes) {
       column.distinct.smallest.clear();
       column.words.distinct_terms.smallest.clear();
@@ -84,6 +85,7 @@ Result<RecipeFitter> RecipeFitter::adopt(const ShardStatistics& all) const {
   if (auto labeled = common.update_labels(/*is_complete=*/true); !labeled) {
     return std::unexpected(labeled.error());
   }
+  common.find_placeholders();
   common.raise_hash_bits();
   if (!all.sample) return common;
 
@@ -138,7 +140,10 @@ Result<SampleSummary> RecipeFitter::share_sample(const RecipeFitter& common,
     const std::size_t own_index = own_names.match(recipe.columns[i].name, common_names);
     if (own_index == kNoField) continue;  // Only other shards have this key.
     if (decisions_[own_index].column.reading == common.decisions_[i].column.reading) {
-      summary->stats.numbers[i] = stats_.numbers[own_index];
+      // The numbers of round 1 include the placeholders, so the sample has to represent them.
+      NumberStats& numbers = summary->stats.numbers[i];
+      numbers.scale(static_cast<double>(stats_.rows) / sampled_rows);
+      if (recipe.columns[i].scale()->placeholders.empty()) numbers = stats_.numbers[own_index];
       summary->stats.unexpected[i] = stats_.column(own_index).unexpected;
     } else if (profile_.columns[own_index].values > 0) {
       summary->is_complete = false;

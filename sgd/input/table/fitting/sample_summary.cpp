@@ -97,6 +97,7 @@ void append_column_values(const ColumnValues& later, ColumnValues& all) {
   all.numbers.insert(all.numbers.end(), later.numbers.begin(), later.numbers.end());
   for (const auto& [key, rows] : later.categories.counts()) all.categories.add(key, rows);
   merge_each(later.dimensions, all.dimensions);
+  all.extremes.merge(later.extremes);
 }
 
 /// Accumulates the converted chunks of a sample into a SampleSummary.
@@ -151,6 +152,11 @@ class SampleSummarizer {
       for (const std::vector<ColumnValues>& chunk : chunks_) parts.push_back(&chunk[i]);
       summary_.columns[i] = ColumnSample::from_values(parts, number_uses[i], folds_spellings_);
       summary_.columns[i].terms = terms_[i];
+
+      ExtremeValues& extremes = summary_.columns[i].extremes;
+      extremes.numbers = summary_.stats.numbers[i].count;
+      extremes.zeros = summary_.stats.numbers[i].zeros;
+      extremes.missing = summary_.stats.rows - extremes.numbers;
     });
     return std::move(summary_);
   }

@@ -7,6 +7,7 @@
 
 #include "sgd/input/table/fitting/fit_column.hpp"
 #include "sgd/input/table/fitting/given_crosses.hpp"
+#include "sgd/input/table/fitting/placeholders.hpp"
 #include "sgd/input/table/fitting/sample_summary.hpp"
 #include "sgd/input/table/fitting/table_profile.hpp"
 
@@ -66,7 +67,9 @@ std::expected<FittedColumn, std::string> decide_again(Column column, ColumnProfi
 /// the indices of these columns, which were ignored so far and have just got a kind.
 Result<void> fit_newly_used_columns(const std::vector<std::size_t>& newly_used,
                                     const TableSample& sample, const RecipeOptions& options,
-                                    unsigned threads, Recipe& recipe) {
+                                    unsigned threads, ExtendedRecipe& extended) {
+  Recipe& recipe = extended.recipe;
+
   // Summarize the sample with a recipe of only these columns.
   Recipe part = recipe;
   part.columns.clear();
@@ -76,8 +79,18 @@ Result<void> fit_newly_used_columns(const std::vector<std::size_t>& newly_used,
                                      .skips_unlabeled = true,
                                      .is_regression = is_regression(options.label_kind),
                                      .number_uses = list_number_uses(part)};
-  const auto summary = summarize_sample(sample, part, conversion, options.holdout, threads);
+  auto summary = summarize_sample(sample, part, conversion, options.holdout, threads);
   if (!summary) return std::unexpected(summary.error());
+
+  // If there are placeholders, summarize the sample again without them.
+  for (std::size_t i = 0; i < newly_used.size(); ++i) {
+    choose_placeholders(summary->columns[i].extremes, options, part.columns[i]);
+  }
+  if (auto note = describe_placeholders(part.columns)) {
+    extended.notes.push_back(std::move(*note));
+    summary = summarize_sample(sample, part, conversion, options.holdout, threads);
+    if (!summary) return std::unexpected(summary.error());
+  }
 
   for (std::size_t i = 0; i < newly_used.size(); ++i) {
     Column& column = part.columns[i];
@@ -157,8 +170,7 @@ Result<ExtendedRecipe> take_up_columns(const Recipe& recipe, const TableSample& 
   }
 
   if (!newly_used.empty()) {
-    if (auto done = fit_newly_used_columns(newly_used, sample, options, threads, extended.recipe);
-        !done) {
+    if (auto done = fit_newly_used_columns(newly_used, sample, options, threads, extended); !done) {
       return std::unexpected(done.error());
     }
   }

@@ -109,6 +109,9 @@ void write_recipe_field(Archive& archive, const Recipe& recipe) {
 }  // namespace
 
 bool DeclaredColumn::matches(const Column& column) const {
+  // A declared column keeps all of its values.
+  if (column.scale() != nullptr && !column.scale()->placeholders.empty()) return false;
+
   const auto* const dates = std::get_if<DateColumn>(&column.reading);
   if (dates == nullptr) return kind == column.kind() || column.is_undecided();
 

@@ -217,7 +217,10 @@ ColumnSample ColumnSample::from_values(std::span<const ColumnValues* const> chun
   }
   if (folds_spellings) categories.merge_spellings();
   ColumnSample sample{.categories = choose_categories(categories)};
-  for (const ColumnValues* chunk : chunks) merge_each(chunk->dimensions, sample.dimensions);
+  for (const ColumnValues* chunk : chunks) {
+    merge_each(chunk->dimensions, sample.dimensions);
+    sample.extremes.merge(chunk->extremes);
+  }
 
   const ValueSketch numbers = count_numbers(chunks);
   if (uses.has_knots) sample.quantiles = choose_quantiles(numbers);
@@ -253,10 +256,7 @@ void ColumnSample::scale(double factor) {
     for (WeightedValue& each : this->*sketch) each.weight *= factor;
   }
   for (CategoryCount& category : categories) category.rows *= factor;
-  for (NumberStats& numbers : dimensions) {
-    numbers.count = static_cast<std::uint64_t>(static_cast<double>(numbers.count) * factor);
-    numbers.squares *= factor;
-  }
+  for (NumberStats& numbers : dimensions) numbers.scale(factor);
 }
 
 // This function is static, because Codec would not find it in an unnamed namespace.

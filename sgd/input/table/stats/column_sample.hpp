@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "sgd/input/table/stats/extreme_values.hpp"
 #include "sgd/input/table/stats/table_stats.hpp"
 #include "sgd/rows/training/value_sketch.hpp"
 
@@ -61,6 +62,7 @@ class CategoryCounter {
 /// The values collected from one column of a sample chunk, used to fit the column's parameters.
 struct ColumnValues {
   std::vector<double> numbers{};
+  ExtremeValues extremes{};  ///< Without the counts of rows.
   CategoryCounter categories{};
   std::vector<std::uint32_t> terms{};      ///< The hash buckets of all texts, with repeats.
   std::vector<std::uint32_t> term_ends{};  ///< The end offset of each text in `terms`.
@@ -82,6 +84,8 @@ struct ColumnSample {
   ValueSketch histogram{};
   ValueSketch frequent_values{};  ///< Up to kMaxCategories sorted numbers, with their row counts.
   std::vector<NumberStats> dimensions{};  ///< Statistics for each dimension of an embedding.
+  /// Not serialized, merged or scaled, because shards exchange it in their ColumnProfile.
+  ExtremeValues extremes{};
 
   /// Computes the statistics of one column from its `chunks`. The terms are not counted. If
   /// `folds_spellings` is true, categories with the same fold_value() get their first spelling.

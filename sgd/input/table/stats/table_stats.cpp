@@ -75,6 +75,12 @@ void NumberStats::merge(const NumberStats& other) {
   calendar |= other.calendar;
 }
 
+void NumberStats::scale(double factor) {
+  count = static_cast<std::uint64_t>(static_cast<double>(count) * factor);
+  zeros = static_cast<std::uint64_t>(static_cast<double>(zeros) * factor);
+  squares *= factor;
+}
+
 void merge_each(std::span<const NumberStats> later, std::vector<NumberStats>& all) {
   all.resize(std::max(all.size(), later.size()));
   for (std::size_t i = 0; i < later.size(); ++i) all[i].merge(later[i]);

@@ -86,6 +86,8 @@ struct NumberStats {
   [[nodiscard]] static NumberStats measure(std::span<const double> values);
   /// Adds the values of `other`. Source: Chan, Golub and LeVeque (1979).
   void merge(const NumberStats& other);
+  /// Makes each value count `factor` times.
+  void scale(double factor);
   /// Returns the largest absolute value, or −∞ if there are no values.
   [[nodiscard]] double largest_magnitude() const { return std::max(-range.min, range.max); }
   /// Returns the population standard deviation, or 0 if there are no values.

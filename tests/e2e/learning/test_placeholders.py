@@ -1,0 +1,160 @@
+"""A repeated value far from all others, such as −999, is read as missing."""
+
+import csv
+
+import pytest
+
+from support import hogwild, trained
+from support.model_file import read_model
+from support.routes import ROUTES, predict_numbers, train_by_route
+
+np = pytest.importorskip("numpy")
+pd = pytest.importorskip("pandas")
+
+NOTE = "these values are read as missing"
+AGES = list(range(18, 81)) * 8
+
+
+def make_people(unknown=-999, seed=4, rows=2000):
+    """Returns rows whose label is the age plus noise with the deviation 10. In 3 % of them, the age is `unknown`."""
+    rng = np.random.default_rng(seed)
+    ages = rng.integers(18, 81, rows)
+    return pd.DataFrame({"age": np.where(rng.random(rows) < 0.03, unknown, ages), "label": rng.normal(ages, 10)})
+
+
+def write(swarm, rows, name="rows.csv"):
+    return swarm.write(name, rows.to_csv(index=False))
+
+
+def read_placeholders(model):
+    return list(read_model(model)["recipe"]["columns"][0].get("placeholders", []))
+
+
+@pytest.mark.parametrize("options", [[], ["--splines"], ["--auto-features"]], ids=str)
+def test_a_placeholder_gives_the_result_of_an_empty_field(swarm, options):
+    filled, blank = (trained(write(swarm, make_people(each)), "--test", "25%", *options) for each in (-999, np.nan))
+    assert filled["result"]["test_rmse"] == pytest.approx(blank["result"]["test_rmse"], rel=1e-6)
+    (note,) = filled["train"]["data_warnings"]
+    assert NOTE in note
+    assert """-999 in column "age"; use --columns 'age=numeric'""" in note
+
+
+@pytest.mark.filterwarnings(f"ignore:.*{NOTE}")
+@pytest.mark.parametrize("route", ROUTES)
+def test_every_route_finds_a_placeholder_that_repeats_only_across_the_parts(swarm, route):
+    parts = [make_people(50, seed, rows=200) for seed in (1, 2)]
+    for part in parts:
+        part.loc[0, "age"] = -999
+    model = train_by_route(swarm, route, parts, "squared")
+    assert read_placeholders(model) == [-999]
+
+    new = pd.DataFrame({"age": [20, 80, -999], "other": 0})
+    predicted = predict_numbers(swarm, model, new)
+    blank = train_by_route(swarm, "train", [part.replace(-999, np.nan) for part in parts], "squared")
+    assert predicted == pytest.approx(predict_numbers(swarm, blank, new.replace(-999, np.nan)), rel=1e-3)
+
+
+COLUMNS = {
+    "codes at both ends": ([*AGES, *[-999, 998, 999] * 2], [-999, 998, 999]),
+    "a code in most rows": ([*AGES, *[9999] * 900], [9999]),
+    "a code with a fraction": ([*AGES, *[-999.9] * 2], [-999.9]),
+    "a code beside empty fields": ([*AGES, *[999, np.nan] * 9], [999]),
+    "a negative code near a long tail": ([*AGES, 5000, *[-99] * 9], [-99]),
+    "a code among ratings": ([*[1, 2, 3, 4, 5] * 90, *[99] * 4], [99]),
+    "zeros among years": ([*(1940 + age for age in AGES), *[0] * 50], [0]),
+    "zeros and empty fields among years": ([*(1940 + age for age in AGES), *[0, np.nan] * 50], []),
+    "mostly zeros beside large values": ([*(1940 + age for age in AGES), *[0] * 900], []),
+    "a large value among mostly zeros": ([*AGES, *[0] * 900, *[700] * 9], []),
+    "a top code near the largest values": ([*(500 * age for age in AGES), *[0] * 900, *[99999] * 9], []),
+    "two values": ([0, 1000] * 200, []),
+    "a code and one other value": ([1, -999] * 200, []),
+    "three levels": ([212, 215, 215, 718] * 100, []),
+    "a rare large count": ([*[0, 1, 2, 3] * 90, *[9] * 5], []),
+    "a scale from -1": ([-1, 0, 1] * 100, []),
+    "a second cluster": ([*AGES, *[1000, 1001, 1002] * 9], []),
+    "a single outlier": ([*AGES, 99999], []),
+    "an outlier in a duplicated row": ([*AGES, 12345, 12345], []),
+}
+
+
+@pytest.mark.parametrize("name", COLUMNS)
+def test_only_repeated_and_isolated_values_are_placeholders(swarm, name):
+    values, expected = COLUMNS[name]
+    rng, model = np.random.default_rng(1), swarm.directory / "model"
+    rows = pd.DataFrame({"x": rng.permutation(values), "label": rng.normal(size=len(values))})
+    completed = hogwild("train", write(swarm, rows), "--model", model)
+    assert read_placeholders(model) == expected
+    assert (NOTE in completed.stdout) == bool(expected)
+
+
+def test_a_top_code_keeps_its_own_effect(swarm):
+    rows, model = make_people(999), swarm.directory / "model"
+    rows.loc[rows.age == 999, "label"] += 100
+    hogwild("train", write(swarm, rows), "--model", model)
+    new = pd.DataFrame({"age": [20, 80, 999]})
+    assert predict_numbers(swarm, model, new) == pytest.approx([20, 80, rows.label[rows.age == 999].mean()], abs=2)
+
+
+def test_a_declared_column_keeps_its_values(swarm):
+    table, model = write(swarm, make_people()), swarm.directory / "model"
+    assert NOTE not in hogwild("train", table, "--columns", "age=numeric", "--model", model).stdout
+    assert read_model(model)["recipe"]["columns"][0]["range"]["min"] == "-999"
+
+    hogwild("train", table, "--model", model)
+    assert "different --columns" in hogwild("train", table, "--init", model, "--columns=age=numeric", code=2).stderr
+
+
+def test_rows_of_weight_zero_show_no_placeholder(swarm):
+    rows, model = make_people().assign(weight=lambda rows: (rows.age > 0).astype(int)), swarm.directory / "model"
+    hogwild("train", write(swarm, rows), "--columns", "weight=weight", "--model", model)
+    assert read_placeholders(model) == []
+
+
+def test_test_files_and_updates_read_the_placeholder_as_missing(swarm):
+    def update(unknown):
+        first, new, test = (write(swarm, make_people(unknown, seed), f"{seed}.csv") for seed in (1, 2, 3))
+        hogwild("train", first, "--model", swarm.directory / "first")
+        return trained(new, "--init", swarm.directory / "first", "--test", test)
+
+    filled, blank = update(-999), update(np.nan)
+    assert filled["result"]["test_rmse"] == pytest.approx(blank["result"]["test_rmse"], rel=1e-6)
+    assert filled["train"]["data_warnings"] == []
+
+
+def test_a_column_that_an_update_takes_up_has_placeholders(swarm):
+    rows, first, model = make_people().assign(x=range(0, 6000, 3)), swarm.directory / "first", swarm.directory / "model"
+    rows = rows.sample(frac=1, random_state=1)
+    hogwild("train", write(swarm, rows.assign(age=np.nan)), "--model", first)
+    assert NOTE in hogwild("train", write(swarm, rows), "--init", first, "--model", model).stdout
+    assert read_placeholders(model) == [-999]
+
+
+def test_the_server_and_the_weight_table_read_the_placeholder_as_missing(swarm):
+    model, weights = swarm.directory / "model", swarm.directory / "weights.csv"
+    hogwild("train", write(swarm, make_people()), "--model", model, "--weights-csv", weights)
+    number, text, missing = swarm.serve(model).predict([{"age": -999}, {"age": "-999.0"}, {"age": None}])["predictions"]
+    assert number == text == missing
+
+    lines = {line["name"]: float(line["weight"]) for line in csv.DictReader(weights.read_text().splitlines())}
+    assert lines["age=-999"] == lines["age="]
+
+
+def test_python_warns_and_can_keep_the_value():
+    package, rows = pytest.importorskip("hogwild"), make_people()
+    with pytest.warns(UserWarning, match=f"{NOTE}.*column_kinds"):
+        model = package.HogwildRegressor().fit(rows[["age"]], rows.label)
+    assert model.get_weights()["age"] == pytest.approx(1, abs=0.05)
+    assert len(set(model.predict(pd.DataFrame({"age": [-999, np.nan]})))) == 1
+
+    with pytest.warns(UserWarning, match="used unchanged"):
+        kept = package.HogwildRegressor(column_kinds={"age": "numeric"}).fit(rows[["age"]], rows.label)
+    assert kept.get_weights()["age"] < 0.1
+
+
+def test_a_placeholder_among_dates_leaves_their_trend(swarm):
+    days, model = [1 + 7 * i % 29 if i % 10 else None for i in range(400)], swarm.directory / "model"
+    ends = [f"2024-03-{day:02}" if day else "9999-12-31" for day in days]
+    rows = pd.DataFrame({"end": ends, "label": [(day or 100) + i % 3 / 10 for i, day in enumerate(days)]})
+    assert '9999-12-31 in column "end"' in hogwild("train", write(swarm, rows), "--model", model).stdout
+    new = pd.DataFrame({"end": ["2024-03-02", "2024-03-23", "9999-12-31"]})
+    assert predict_numbers(swarm, model, new) == pytest.approx([2, 23, 100], abs=1)
