@@ -225,6 +225,7 @@ def list_text_jobs() -> dict[str, Job]:
 def list_series() -> dict[str, Job]:
     """Return series of updates. A model with over 512 weights, or with a loss like the hinge, inherits its penalty."""
     living = Job(read_living)
+    topics = Job(keep_classes(read_topics, 3000, MAX_SOURCE_ROWS))
     lecturers = on("lecturers", "d").using("--columns=d=categorical")
     films = on("film-ratings", "movieId").using("--columns=movieId=categorical")
     flights = on("flights", "carrier", "origin", "dest", "distance", "dep_delay", "time_hour", "month")
@@ -244,20 +245,29 @@ def list_series() -> dict[str, Job]:
         "weak-signal/aircraft": on("flights", "tailnum").divided(large_first_file),
         "weak-signal/lecturers": lecturers._replace(source=weaken(lecturers.source, 0.7)).divided(large_first_file),
         "weak-signal/living": Job(weaken(read_living, 0.9)).divided(in_files(10_000, 5000, 5000)),
+        "weak-signal/living-noisy": Job(weaken(read_living, 0.5)).divided(in_files(3000, 3000)),
         "late-signal/lecturers": lecturers.divided(late_signal(3000, 12_000, 12_000)),
         "late-signal/films": films.divided(late_signal(3000, 20_000)),
         "late-signal/living": living.divided(late_signal(1000, 4000, 4000)),
         "late-signal/wives-hinge": on("wives").divided(late_signal(1000, 4000)).using(HINGE),
         "late-signal/computers": on("computers").divided(late_signal(500, 3000)),
+        "late-signal/computers-huber": on("computers").divided(late_signal(500, 3000)).using(HUBER),
+        "late-signal/living-svm": living.divided(late_signal(2000, 6000)).using(SQUARED_HINGE),
+        "late-signal/topics": topics.divided(late_signal(1000, 3000, 3000)),
         "growing-class/telecom": rare(on("telecom"), "Yes", growing),
         "growing-class/wives": rare(on("wives"), "yes", growing),
         "growing-class/credit": rare(on("credit"), "bad", growing),
         "growing-class/spam-hinge": rare(on("spam"), "y", growing).using(HINGE),
         "growing-class/telecom-svm": rare(on("telecom"), "Yes", growing).using(SQUARED_HINGE),
         "growing-class/living": rare(living, "1", [(3000, 30), (500, 100)]),
+        "growing-class/elections": rare(on("elections"), "Labour", growing),
+        "growing-class/credit-wide": rare(on("credit"), "bad", growing).using(f"{WEIGHTED},Price=categorical"),
+        "steady-class/spam-by-class": rare(on("spam"), "y", [(500, 150), (1000, 0), (0, 150), (500, 0)]),
+        "steady-class/telecom-tiny": rare(on("telecom"), "Yes", [(60, 3), *[(20, 0), (0, 1)] * 8]),
         "steady-class/telecom": rare(on("telecom"), "Yes", [(1000, 30), (1000, 0), (1000, 30)]),
         "resent/credit": on("credit").divided(resent(1000, 2)),
         "resent/lecturers": lecturers.divided(resent(5000, 4)),
+        "resent/lecturers-few": lecturers.divided(resent(2000, 3)),
         "resent/living": living.divided(resent(3000, 2)),
         "resent/films-overlapping": films.divided(overlapping(6000, 4)),
     }
