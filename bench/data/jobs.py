@@ -1,6 +1,7 @@
 """Draws training jobs: a sample of a real table, and a combination of options."""
 
 import functools
+from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -20,6 +21,7 @@ MAX_TEST_ROWS = 3000
 MIN_CLASS_ROWS = 12  # Each file of a job then has each class.
 RARE_SHARE = 0.02
 MIN_GROUPS = 30
+MAX_SPLIT_ATTEMPTS = 200
 UPDATED_FILES = 3
 MIN_SAMPLED_ROWS = 100  # Downsampling keeps at least this many rows of the most frequent class.
 LABEL, WEIGHT = "the label", "the weight"  # No table has columns of these names.
@@ -39,6 +41,10 @@ class Job:
         The options of `hogwild train`, without files and --lambda.
     train, test : DataFrame
         The rows, with the columns LABEL and WEIGHT.
+    size : int
+        The number of training rows that was asked for.
+    sampling_factor : int
+        The training rows keep one in this many rows of the most frequent class.
     """
 
     table: str
@@ -47,6 +53,8 @@ class Job:
     options: list[str]
     train: pd.DataFrame
     test: pd.DataFrame
+    size: int
+    sampling_factor: int = 1
 
     def write(self, directory: Path) -> list[Path]:
         """Write test.csv and the training files, and return the latter. Each file after the first is an update."""
@@ -162,13 +170,9 @@ def list_options(traits: list[str], labels: pd.Series, random: np.random.Generat
     return options
 
 
-def try_table(name: str, random: np.random.Generator) -> Job | None:
-    """Return a job on the table `name`, or None if that leaves too few rows or classes."""
-    if len(read_table(name)) < MIN_ROWS + MIN_TEST_ROWS:
-        return None
-    loss, traits, size = draw_loss(name, random), draw_traits(name, random), random.choice(SAMPLE_SIZES)
+def draw_rows(name: str, traits: list[str], size: int, random: np.random.Generator) -> list[pd.DataFrame] | None:
+    """Return the training and the test rows of a job, or None if there are too few rows or classes."""
     group = find_group_column(name) if "groups" in traits else None
-
     train, test = split_rows(read_table(name), group, random)
     train, test = make_class_rare(train, test, size) if "rare class" in traits else (train.head(size), test)
     if TABLES[name].loss == "logistic":
@@ -178,26 +182,42 @@ def try_table(name: str, random: np.random.Generator) -> Job | None:
         return None
     if "row weights" in traits:
         train = train.assign(**{WEIGHT: random.lognormal(sigma=0.75, size=len(train)).round(3)})
+    return [train, test]
+
+
+def try_table(name: str, random: np.random.Generator) -> Job | None:
+    """Return a job on the table `name`, or None if that leaves too few rows or classes."""
+    if len(read_table(name)) < MIN_ROWS + MIN_TEST_ROWS:
+        return None
+    loss, traits, size = draw_loss(name, random), draw_traits(name, random), random.choice(SAMPLE_SIZES)
+    rows = draw_rows(name, traits, size, random)
+    if rows is None:
+        return None
+    train, test = rows
 
     kinds = dict.fromkeys(list_mixed_columns(name), "categorical") | {WEIGHT: "weight"}
-    if group:
-        kinds[group] = "group"
+    if "groups" in traits:
+        kinds[find_group_column(name)] = "group"
     columns = ",".join(f"{column}={kind}" for column, kind in kinds.items())
     options = [f"--label={LABEL}", f"--columns={columns}", f"--loss={loss}"]
-    return Job(name, loss, traits, options + list_options(traits, train[LABEL], random), train, test)
+    return Job(name, loss, traits, options + list_options(traits, train[LABEL], random), train, test, size)
+
+
+def keep_one_in(k: int, train: pd.DataFrame) -> pd.DataFrame:
+    """Return `train` with one in `k` rows of its most frequent class, and with weights that make up for that."""
+    if k == 1:
+        return train
+    is_frequent = train[LABEL] == train[LABEL].value_counts().index[0]
+    train = train.assign(**{WEIGHT: train[WEIGHT] * np.where(is_frequent, k, 1)})
+    return train[~is_frequent | (is_frequent.cumsum() % k == 0)]
 
 
 def downsample(job: Job, random: np.random.Generator) -> Job:
-    """Return `job` with one in k rows of its most frequent class, and with weights that make up for that."""
-    counts = job.train[LABEL].value_counts()
-    k = min(random.choice([5, 20, 50]), counts.iloc[0] // MIN_SAMPLED_ROWS)
+    """Return `job` with a sample of its most frequent class, if that class is large enough."""
+    k = min(random.choice([5, 20, 50]), job.train[LABEL].value_counts().iloc[0] // MIN_SAMPLED_ROWS)
     if k < 2:
         return job
-
-    is_frequent = job.train[LABEL] == counts.index[0]
-    train = job.train.assign(**{WEIGHT: job.train[WEIGHT] * np.where(is_frequent, k, 1)})
-    is_kept = ~is_frequent | (is_frequent.cumsum() % k == 0)
-    return replace(job, traits=[*job.traits, "downsampling"], train=train[is_kept])
+    return replace(job, traits=[*job.traits, "downsampling"], train=keep_one_in(k, job.train), sampling_factor=k)
 
 
 def add_practices(job: Job, random: np.random.Generator) -> Job:
@@ -220,3 +240,17 @@ def draw_job(seed: int, names: list[str]) -> Job:
         if job := try_table(str(name), random):
             return add_practices(job, random)
     raise RunError(f"none of these tables has {MIN_ROWS} training rows and {MIN_TEST_ROWS} test rows: {names}")
+
+
+def redraw_splits(job: Job, seed: int) -> Iterator[Job]:
+    """Yield `job` repeatedly, each time with other training and test rows of its table."""
+    random = np.random.default_rng([seed, 1])
+    for _ in range(MAX_SPLIT_ATTEMPTS):
+        rows = draw_rows(job.table, job.traits, job.size, random)
+        if rows is None:
+            continue
+        train, test = rows
+        # --class-weight may name a class, which a split must then contain.
+        names = (option.split("=")[1] for option in job.options if option.startswith("--class-weight"))
+        if all(name == "balanced" or name in train[LABEL].astype(str).values for name in names):
+            yield replace(job, train=keep_one_in(job.sampling_factor, train), test=test)
