@@ -4,7 +4,9 @@
 #include <utility>
 
 #include "sgd/model/initial_model.hpp"
+#include "sgd/rows/training/feature_index.hpp"
 #include "sgd/rows/training/feature_totals.hpp"
+#include "sgd/rows/training/standardization.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -38,6 +40,13 @@ ColumnSummary restore_columns(const DataProfile& profile, std::span<const std::u
         to_finite_float(std::sqrt(columns.entries[j].mean_square()));
   }
   return columns;
+}
+
+/// Sets the counts in `columns` for the given number of `rows` like those of `profile`.
+void set_row_count(const DataProfile& profile, double rows, ColumnSummary& columns) {
+  rows = std::clamp(rows, 1.0, double{kMaxRunRows});
+  columns.rows = columns.sampled_rows = static_cast<std::uint64_t>(rows);
+  columns.nonzeros = static_cast<std::uint64_t>(std::min(rows * profile.row_length, 0x1p62));
 }
 
 /// Rebuilds the label statistics from the `profile` of `model`, for the given number of `rows` and
@@ -135,8 +144,7 @@ DataSummary summarize_earlier_rows(const InitialModel& initial, const DataSummar
     columns.features.push_back({.id = id, .count = FeatureSize::kMaxCount});
   }
 
-  columns.rows = columns.sampled_rows = static_cast<std::uint64_t>(rows);
-  columns.nonzeros = static_cast<std::uint64_t>(std::min(rows * profile.row_length, 0x1p62));
+  set_row_count(profile, rows, columns);
   columns.mean_weight = total_weight / rows;
   columns.scale_exponent = new_rows.columns.scale_exponent;
   return summary;
@@ -146,6 +154,34 @@ std::vector<std::uint32_t> to_present_ids(std::vector<std::uint32_t> features,
                                           const LinearModel& model, const SharedRecipe& recipe) {
   if (!model.recipe || !recipe) return features;
   return translate_features(std::move(features), *model.recipe, *recipe);
+}
+
+double measure_scale_growth(const RunSpec& spec) {
+  // Only numeric rows with few features can be scaled either as a table or as text.
+  const LinearModel& model = spec.initial->model;
+  const bool is_matrix = !model.recipe || model.recipe->is_plain_matrix();
+  if (!is_matrix || !model.state || model.state->features.size() > kMaxSparseTableColumns) {
+    return 1.0;
+  }
+
+  // Repeat the standardization of the earlier rows.
+  const DataProfile& profile = model.state->profile;
+  ColumnSummary columns = restore_columns(profile, model.state->features);
+  set_row_count(profile, profile.rows, columns);
+  const Standardization earlier =
+      fit_standardization(columns, {.has_intercept = !model.intercept.empty()});
+
+  const RunConstants& constants = spec.constants;
+  const auto indices = FeatureIndex::make_compact(constants.feature_ids)
+                           .to_indices(to_present_ids(model.state->features, model, spec.recipe));
+  ValueSketch ratios;
+  for (std::size_t i = 0; i < profile.sizes.size(); ++i) {
+    if (indices[i] == FeatureIndex::kNoIndex) continue;
+    const double before = earlier.changes_rows() ? earlier.factor[i] / earlier.common_factor : 1.0;
+    const double now = constants.is_standardized() ? constants.feature_scale[indices[i]] : 1.0;
+    if (std::isnormal(now / before)) ratios.push_back({now / before, 1.0});
+  }
+  return ratios.empty() ? 1.0 : find_weighted_median(ratios);
 }
 
 const LossExpansion* find_expansion(const RunSpec& spec) {

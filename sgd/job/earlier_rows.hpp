@@ -44,6 +44,10 @@ namespace hogwild::sgd {
 /// Returns the sample weight of the new rows as a fraction of the combined weight of the earlier
 /// and new rows.
 [[nodiscard]] double compute_new_share(const RunSpec& spec);
+/// Returns the median factor by which the scales of the initial model's features grow in `spec`. It
+/// is far from 1 if the earlier rows were scaled as a table and all rows are scaled as text, or the
+/// reverse.
+[[nodiscard]] double measure_scale_growth(const RunSpec& spec);
 /// Returns true if the refinement has enough information to choose a new λ for the combined data
 /// (the earlier rows and the new rows).
 [[nodiscard]] bool can_revise_lambda(const RunSpec& spec);
