@@ -250,8 +250,7 @@ std::optional<std::string> advise(const RunSpec& spec, const EvaluationReport& r
     add(describe_early_end(spec.settings, *result.solution));
   }
 
-  // The advice ends with at most one remedy. An inherited penalty takes precedence, and then the
-  // length of training.
+  // The advice ends with at most one remedy. The length of training takes precedence.
   const bool is_cut_short =
       spec.settings.solver == SolverKind::kAuto && reason == StopReason::kMaxTime;
   std::string remedy = is_cut_short ? suggest_more_time(spec)
@@ -260,11 +259,6 @@ std::optional<std::string> advise(const RunSpec& spec, const EvaluationReport& r
     remedy =
         "SGD ended early, because its gradient sums reached their limit. Use a smaller penalty to "
         "allow more updates, or --solver auto to finish the model with exact passes";
-  }
-  if (spec.initial && result.solution && is_penalty_too_large(spec, *result.solution)) {
-    remedy =
-        "the rows show a signal that is held back by the large penalty that an update inherits; "
-        "training from scratch on all rows may give a much better model";
   }
   if (remedy.empty() && spec.settings.class_weight.is_balanced && has_tiny_classes(spec)) {
     remedy = fmt::format("with --class-weight balanced, {}", kTinyClassAdvice);

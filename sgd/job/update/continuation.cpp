@@ -134,6 +134,22 @@ void import_expansion(const LossExpansion& saved, const RunSpec& spec, double un
   }
 }
 
+/// Gives each weight of a small model at least the curvature that cancels its slope within one
+/// unit.
+///
+/// A hinge has no curvature until its rows reach the margin, which is about that far away. Without
+/// this minimum, the earlier rows would promise unlimited gains once the penalty is lowered.
+/// A wide model has too few rows per weight for that, and the minimum would only hide its signals.
+void limit_hinge_slopes(const LossExpansion& saved, LaplacePrior& prior) {
+  if (saved.head_size < saved.spreads.size()) return;
+
+  for (Eigen::Index i = 0; i < prior.slopes.size(); ++i) {
+    const int row = prior.head_index.data()[i];
+    const double in_head = row == LaplacePrior::kNotInHead ? 0.0 : prior.head(row, row);
+    prior.diagonal[i] = std::max(prior.diagonal[i], std::abs(prior.slopes[i]) - in_head);
+  }
+}
+
 /// Guesses the slopes and a minimum curvature of the earlier rows' loss, and stores them in
 /// `prior`. This is for an initial model that has saved no expansion of its loss.
 void guess_expansion(const RunSpec& spec, const Problem& problem, LaplacePrior& prior) {
@@ -203,6 +219,32 @@ void separate_score_factor(const RunSpec& spec, Weights& weights, Problem& probl
   if (spec.settings.is_lambda_automatic && problem.loss == model.loss) {
     problem.score_factor = factor;
   }
+}
+
+/// Returns the factor by which the new rows raise the Gini impurity of the classes, or 1. The
+/// earlier rows lack that much curvature, so the weights then grow even without a signal.
+double measure_impurity_growth(const RunSpec& spec) {
+  const LinearModel& model = spec.initial->model;
+  if (!model.state || model.is_regression() || model.is_multilabel) return 1.0;
+
+  const auto compute_impurity = [](const DataProfile& profile) {
+    double impurity = 0.0;
+    for (const double share : profile.label_shares) impurity += share * (1 - share);
+    return impurity;
+  };
+  const double before = compute_impurity(model.state->profile);
+  return before > 0 ? std::max(1.0, compute_impurity(spec.constants.profile) / before) : 1.0;
+}
+
+/// Returns the factor by which unequal sample weights raise the dispersion of the classes. They
+/// count as fewer rows (Kish), unless they are exposures, which reduce the noise.
+double compute_weight_dispersion(const RunSpec& spec) {
+  if (spec.recipe && spec.recipe->has_column(&ColumnTraits::needs_counts)) return 1.0;
+
+  const RunConstants& constants = spec.constants;
+  const double kish = std::max(compute_kish_dispersion(spec),
+                               constants.mean_squared_weight / std::pow(constants.mean_weight, 2));
+  return kish / compute_class_dispersion(spec);
 }
 
 /// Returns TrainingState::is_few_shot. It also covers downsampled rows, because the weights of a
@@ -303,6 +345,7 @@ void add_earlier_rows(const RunSpec& spec, Weights& weights, Problem& problem) {
   const Eigen::VectorXd zeros = Eigen::VectorXd::Zero(std::ssize(weights.bias) + count);
   LaplacePrior prior{
       .rows = spec.constants.profile.rows - static_cast<double>(spec.constants.rows),
+      .extra_dispersion = compute_weight_dispersion(spec) * measure_impurity_growth(spec),
       .origin = zeros,
       .slopes = zeros,
       .diagonal = zeros,
@@ -318,6 +361,7 @@ void add_earlier_rows(const RunSpec& spec, Weights& weights, Problem& problem) {
   if (const LossExpansion* saved = find_expansion(spec)) {
     import_expansion(scale_loss(restore_expansion(spec.initial->model), 1.0 / rate), spec, unit,
                      prior);
+    if (!traits(problem.loss).is_smooth) limit_hinge_slopes(*saved, prior);
     problem.scales = inherit_penalty_scales(saved->penalty_scales, spec);
 
     // The saved expansion holds for one width of the loss's quadratic zone, so keep that width. For

@@ -5,8 +5,6 @@
 #include <vector>
 
 #include "sgd/job/class_dispersion.hpp"
-#include "sgd/job/defaults.hpp"
-#include "sgd/job/refinement.hpp"
 #include "sgd/model/initial_model.hpp"
 
 namespace hogwild::sgd {
@@ -132,13 +130,6 @@ UpdateTest compare_regression(const Metrics& metrics, Loss loss) {
     test.best_constant.loss = errors.null_rmse * errors.null_rmse / 2;
   }
   return test;
-}
-
-/// Returns true if the initial model is at least 1 % better than a constant on the new rows.
-bool beats_constant(const UpdateTest& test) {
-  const PredictionQuality &model = test.model, &constant = test.best_constant;
-  return model.loss < 0.99 * constant.loss || model.rmse < 0.99 * constant.rmse ||
-         model.accuracy > 1.01 * constant.accuracy;
 }
 
 /// Estimates the number of rows in each class of `profile`, which records only shares of the total
@@ -267,59 +258,6 @@ bool is_skewed_update(const RunSpec& spec) {
     }
   }
   return false;
-}
-
-// This is a score test. At the minimum, the slope g of the loss along each weight cancels that of
-// the penalty. If the labels were noise, g² would have the mean φ·h/n, for the curvature h, the
-// dispersion φ and n rows. A signal that the penalty holds back makes the slopes larger.
-// Test: test_update_properties.py.
-bool is_penalty_too_large(const RunSpec& spec, const Solution& solution) {
-  constexpr double kMaxDampingFactor = 16;  // chosen on the grid of that test
-  const bool is_revised = plan_selection(spec) == L2Selection::kEvidence;
-  if (!spec.settings.is_lambda_automatic || is_revised || !solution.expansion) return false;
-  // The test assumes independent rows, so with groups it cannot overrule a model that works.
-  if (spec.constants.has_groups && beats_constant(spec.update_test)) return false;
-
-  const LossExpansion& loss = *solution.expansion;
-  const auto curvature = [&](std::size_t i) {
-    return i < loss.head_size ? loss.head[i * (i + 3) / 2] : std::pow(loss.spreads[i], 2);
-  };
-
-  // Unequal weights count as fewer rows (Kish), unless they are exposures, which reduce the noise.
-  const RunConstants& constants = spec.constants;
-  const bool has_exposures = spec.recipe && spec.recipe->has_column(&ColumnTraits::needs_counts);
-  const double weight_dispersion =
-      constants.mean_squared_weight / std::pow(constants.mean_weight, 2);
-  const double dispersion =
-      has_exposures ? 1.0 : std::max(compute_kish_dispersion(spec), weight_dispersion);
-
-  // The mean curvature of a row is that of the intercept. Without one, use a feature's instead.
-  const std::size_t outputs = solution.weights.output_count();
-  const double row_curvature = spec.settings.bias || constants.preconditioner.empty()
-                                   ? curvature(0)
-                                   : curvature(outputs) / std::pow(constants.preconditioner[0], 2);
-  const double noise = loss.squared_slope / row_curvature * dispersion / constants.profile.rows;
-
-  const double l2 = make_problem(spec, spec.rule()).l2;
-  const double large_l2 = l2 * compute_large_lambda(spec) / spec.settings.lambda;
-  const std::vector<std::uint32_t> groups = list_penalty_groups(spec);
-  double observed = 0.0, expected = 0.0, variance = 0.0;
-  for (std::size_t i = 0; i < solution.weights.w.size(); ++i) {
-    const std::uint32_t group = groups.empty() ? 0 : groups[i / outputs];
-    const double scale = group < loss.penalty_scales.size() ? loss.penalty_scales[group] : 1.0;
-    const double penalty = l2 * solution.lambda_ratio / (scale * scale);
-    if (!(penalty > large_l2)) continue;
-
-    // Each weight gets a vote of h/(h + damping), so that rare features cannot dominate.
-    const double damping = std::min(penalty, kMaxDampingFactor * large_l2);
-    const double slope = penalty * solution.weights.w[i] / (loss.unit * solution.score_factor);
-    const double h = curvature(outputs + i);
-    observed += slope * slope / noise / (h + damping);
-    expected += h / (h + damping);
-    variance += 2 * std::pow(h / (h + damping), 2);
-  }
-  // The excess must be three standard deviations, and a tenth, because φ is only an estimate.
-  return observed > expected + std::max(3 * std::sqrt(variance), 0.1 * expected);
 }
 
 std::string describe_refused_update(const RunSpec& spec) {

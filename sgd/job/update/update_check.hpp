@@ -36,11 +36,6 @@ namespace hogwild::sgd {
 /// After such an update, the model would predict that class far too often.
 [[nodiscard]] bool is_skewed_update(const RunSpec& spec);
 
-/// Returns true if the update `spec` has inherited a large λ that keeps its `solution` from
-/// learning a signal. That happens if the first rows had a much weaker signal. Takes O(weights)
-/// time.
-[[nodiscard]] bool is_penalty_too_large(const RunSpec& spec, const Solution& solution);
-
 /// Returns a message that explains why the update `spec` was refused and what to do about it. The
 /// message contains no values from the data.
 [[nodiscard]] std::string describe_refused_update(const RunSpec& spec);

@@ -1,11 +1,13 @@
 #include "sgd/refinement/solver/evidence.hpp"
 
 #include <algorithm>
+#include <array>
 #include <cmath>
 #include <utility>
 #include <vector>
 
 #include "sgd/learn/rule/solution.hpp"
+#include "sgd/refinement/methods/laplace_prior.hpp"
 #include "sgd/refinement/solver/lambda_search.hpp"
 #include "sgd/refinement/solver/plan.hpp"
 
@@ -107,6 +109,27 @@ double estimate_dispersion(const Problem& problem, const LossPoint& point, doubl
                   2.0 * estimate_squared_loss(point) + l2 * point.weights.squared_norm);
 }
 
+/// Returns the dispersion φ of all rows of an update. Unlike estimate_dispersion(), this also
+/// covers the hinges, and LaplacePrior::extra_dispersion.
+double estimate_update_dispersion(const Problem& problem, const LossPoint& point, double l2) {
+  const LaplacePrior& prior = *problem.prior;
+  if (!is_regression(problem.loss) && !traits(problem.loss).has_probabilities()) {
+    // φ = mean(ℓ′²)/mean(ℓ″), as for a regression. The curvature of a hinge depends on the rows in
+    // its corner, so this needs the same mixture of earlier and new rows as the Hessian.
+    const Eigen::Index outputs = point.mean_curvatures.size();
+    double earlier_curvature = prior.diagonal.head(outputs).sum();
+    if (prior.head.rows() >= outputs) {
+      earlier_curvature += prior.head.diagonal().head(outputs).sum();
+    }
+    const double curvature =
+        std::lerp(earlier_curvature, point.mean_curvatures.sum(), problem.new_share);
+    return prior.extra_dispersion * problem.class_dispersion *
+           (point.mean_squared_gradient / std::max(0.1, curvature) +
+            l2 * point.weights.squared_norm);
+  }
+  return prior.extra_dispersion * estimate_dispersion(problem, point, l2);
+}
+
 /// Weights that share the L2 strength l2/scale².
 /// Their evidence is stationary if `squares` equals `effective_weights`.
 struct PenaltyGroup {
@@ -190,40 +213,96 @@ void limit_wide_scales(std::vector<PenaltyGroup>& groups) {
   }
 }
 
-/// Sums over the weights of one penalty group that have about the same effective share γ.
-struct EffectiveShareBin {
-  double count = 0.0;
+/// The two sides of MacKay's condition Σ γ_j = precision·Σ w_j² for one penalty group.
+struct EvidenceSums {
   double shares = 0.0;   ///< Σ γ_j
-  double squares = 0.0;  ///< Σ w_j²
+  double squares = 0.0;  ///< precision·Σ w_j²
+  double variance = 0.0;  ///< 2·Σ γ_j², which is the variance of `squares` if the penalty is right.
 };
 
-constexpr std::size_t kShareBinsPerGroup = 32;
+/// Predicts the EvidenceSums of each penalty group for other penalties, without a pass.
+///
+/// The Hessian is treated as diagonal, so a weight with the curvature h has the effective share
+/// γ = h/(h + λ). If λ grows by the factor r, both the weight and γ are divided by
+/// (h + r·λ)/(h + λ) = γ + r·(1 − γ). That shrinkage depends only on γ, so a small histogram of γ
+/// can stand in for all weights.
+class ShareHistogram {
+ public:
+  /// `precision` is the inverse variance of the weights' prior. Omits weights with the share 0.
+  ShareHistogram(const Problem& problem, const Eigen::VectorXd& weights,
+                 const Eigen::VectorXd& effective_shares, double precision) {
+    const std::vector<std::uint32_t>& groups = problem.penalty_groups;
+    bins_.resize(groups.empty() ? 1 : std::ranges::max(groups) + 1);
 
-/// Returns a histogram (group_count, kShareBinsPerGroup) of the weights of `point`, by their
-/// penalty group (features with a common L2 strength) and their element of `effective_shares`. That
-/// share says how far the rows, and not the penalty, determine a weight, from 0 to 1. Weights
-/// with 0 are omitted.
-std::vector<EffectiveShareBin> bin_weights_by_share(const Problem& problem, const LossPoint& point,
-                                                    const Eigen::VectorXd& effective_shares,
-                                                    std::size_t group_count) {
-  const std::size_t outputs = problem.size.outputs;
-  std::vector<EffectiveShareBin> bins(group_count * kShareBinsPerGroup);
+    for (std::size_t feature = 0; feature < problem.size.features; ++feature) {
+      auto& bins = bins_[groups.empty() ? 0 : groups[feature]];
+      const WeightPattern::Row row = problem.size.pattern.row(feature, problem.size.outputs);
+      for (std::size_t i = row.first; i < row.first + row.size; ++i) {
+        const double share = std::min(effective_shares.data()[i], 1.0);
+        if (!(share > 0.0)) continue;
 
-  for (std::size_t feature = 0; feature < problem.penalty_groups.size(); ++feature) {
-    const std::size_t first_bin = problem.penalty_groups[feature] * kShareBinsPerGroup;
-    const WeightPattern::Row row = problem.size.pattern.row(feature, outputs);
-    for (std::size_t i = row.first; i < row.first + row.size; ++i) {
-      const double share = effective_shares.data()[i];
-      if (!(share > 0.0)) continue;
-
-      EffectiveShareBin& bin =
-          bins[first_bin + static_cast<std::size_t>(share * (kShareBinsPerGroup - 1))];
-      bin.count += 1.0;
-      bin.shares += share;
-      bin.squares += std::pow(point.parameters[outputs + i], 2);  // The intercepts come first.
+        const double weight = weights.data()[i];
+        Bin& bin = bins[static_cast<std::size_t>(share * (kBinsPerGroup - 1))];
+        bin.count += 1.0;
+        bin.sums.shares += share;
+        bin.sums.squares += precision * weight * weight;
+        bin.sums.variance += 2 * share * share;
+      }
     }
   }
-  return bins;
+
+  [[nodiscard]] std::size_t group_count() const { return bins_.size(); }
+
+  /// Returns the sums of `group` after its penalty is multiplied by `penalty_growth`. Each weight
+  /// counts with its predicted γ, raised to `vote_exponent`.
+  [[nodiscard]] EvidenceSums predict(std::size_t group, double penalty_growth,
+                                     double vote_exponent = 0.0) const {
+    EvidenceSums total;
+    for (const auto& [count, sums] : bins_[group]) {
+      if (count == 0.0) continue;
+      const double shrinkage = std::lerp(penalty_growth, 1.0, sums.shares / count);
+      const double vote = std::pow(sums.shares / count / shrinkage, vote_exponent);
+      total.shares += vote * sums.shares / shrinkage;
+      total.squares += vote * penalty_growth * sums.squares / (shrinkage * shrinkage);
+      total.variance += vote * vote * sums.variance / (shrinkage * shrinkage);
+    }
+    return total;
+  }
+
+ private:
+  static constexpr std::size_t kBinsPerGroup = 32;
+
+  /// The weights of one penalty group that have about the same effective share.
+  struct Bin {
+    double count = 0.0;
+    EvidenceSums sums{};
+  };
+
+  std::vector<std::array<Bin, kBinsPerGroup>> bins_;
+};
+
+/// Tests the penalty of one `group`. A signal counts only if the evidence prefers at most
+/// `max_factor` times the penalty. See ShareHistogram::predict() for `vote_exponent`.
+PenaltyReview review_penalty(const ShareHistogram& histogram, std::size_t group,
+                             double vote_exponent, double max_factor) {
+  constexpr int kSteps = 30;
+  // The weights are not really independent, so the model must be refitted before a larger change.
+  constexpr double kMinFactor = 1.0 / 16;
+  const EvidenceSums present = histogram.predict(group, 1.0, vote_exponent);
+  if (!std::isnormal(present.squares) || !std::isnormal(present.variance)) return {};
+
+  // The excess must be three standard deviations, and a tenth, because φ is only an estimate.
+  const double min_excess = std::max(3 * std::sqrt(present.variance), 0.1 * present.shares);
+  const bool is_significant = present.squares > present.shares + min_excess;
+
+  // MacKay's iteration: λ ← λ·Σ γ_j/(precision·Σ w_j²).
+  PenaltyReview review;
+  for (int step = 0; step < kSteps; ++step) {
+    const EvidenceSums sums = histogram.predict(group, review.factor, vote_exponent);
+    review.factor = std::clamp(review.factor * sums.shares / sums.squares, kMinFactor, 1.0);
+  }
+  review.shows_signal = is_significant && review.factor <= max_factor;
+  return review;
 }
 
 /// The quadratic approximation of the objective in the intercepts and in the linear terms of the
@@ -434,10 +513,6 @@ ScaleEstimate revise_scales(const Problem& problem, const LossPoint& point,
 // Returns better `scales`, which give each group of features the L2 strength λ = l2/scale², for a
 // model that is too large for a full Hessian. Treats the Hessian as diagonal, and runs MacKay's
 // iteration towards Σ γ_j = precision·Σ w_j² in each group.
-//
-// A weight with the curvature h then has the effective share γ = h/(h + λ). If λ grows by the
-// factor r, both the weight and γ are divided by (h + r·λ)/(h + λ) = γ + r·(1 − γ). That shrinkage
-// depends only on γ, so the iteration can work on a small histogram of γ in place of all weights.
 ScaleEstimate revise_wide_scales(const Problem& problem, const LossPoint& point,
                                  const Eigen::VectorXd& shares, double l2, double sample_size,
                                  std::span<const double> scales) {
@@ -446,23 +521,17 @@ ScaleEstimate revise_wide_scales(const Problem& problem, const LossPoint& point,
   limit_wide_scales(groups);
 
   const std::vector<PenaltyGroup> initial_groups = groups;
-  const std::vector<EffectiveShareBin> bins =
-      bin_weights_by_share(problem, point, shares, groups.size());
   const double prior_precision = sample_size * l2 / estimate_dispersion(problem, point, l2);
+  const ShareHistogram histogram(problem, to_eigen(point.parameters).tail(shares.size()), shares,
+                                 prior_precision);
 
   ScaleEstimate estimate{.scales = {scales.begin(), scales.end()}};
   for (int step = 0; step < kMaxSteps; ++step) {
-    // Predict Σ γ_j and precision·Σ w_j² of each group for its present scale.
-    for (std::size_t i = 0; i < bins.size(); ++i) {
-      const EffectiveShareBin& bin = bins[i];
-      if (bin.count == 0.0) continue;
-
-      PenaltyGroup& group = groups[i / kShareBinsPerGroup];
-      const double initial_scale = initial_groups[i / kShareBinsPerGroup].scale;
-      const double penalty_growth = std::pow(initial_scale / group.scale, 2);  // r
-      const double shrinkage = std::lerp(penalty_growth, 1.0, bin.shares / bin.count);
-      group.effective_weights += bin.shares / shrinkage;
-      group.squares += prior_precision * penalty_growth * bin.squares / (shrinkage * shrinkage);
+    for (std::size_t i = 0; i < groups.size(); ++i) {
+      const double penalty_growth = std::pow(initial_groups[i].scale / groups[i].scale, 2);
+      const EvidenceSums sums = histogram.predict(i, penalty_growth);
+      groups[i].effective_weights = sums.shares;
+      groups[i].squares = sums.squares;
     }
 
     // Move the scales in `groups` and `estimate` to balance the two sums, and clear the sums.
@@ -470,6 +539,41 @@ ScaleEstimate revise_wide_scales(const Problem& problem, const LossPoint& point,
     if (!should_continue) break;
   }
   return estimate;
+}
+
+std::vector<PenaltyReview> review_penalties(const Problem& problem, const LossPoint& point,
+                                            const Eigen::VectorXd& shares, double l2,
+                                            double sample_size) {
+  // The diagonal overrates the shares of rare words, because they often occur in the same rows.
+  // Their many small weights would hide a signal, so a second test lets the best determined weights
+  // decide. The exponent is judged by the `late-signal` and `weak-signal` jobs of `bench table`.
+  constexpr double kSharpVoteExponent = 8;
+  // Rows that repeat earlier rows look like a moderate signal, so only a large excess counts. These
+  // limits are judged by the `resent` jobs.
+  constexpr double kMaxPlainFactor = 0.2;
+  constexpr double kMaxSharpFactor = 0.3;
+
+  // A huge penalty leaves so little to gain that the minimizer may not have moved. The weights
+  // then have their minimum at −slope/λ, unless an L1 term accounts for the slope.
+  constexpr double kNegligibleShare = 0.01;
+  Eigen::VectorXd weights = to_eigen(point.parameters).tail(shares.size());
+  if (problem.l1 == 0.0 && shares.maxCoeff() < kNegligibleShare) {
+    weights = -to_eigen(point.gradient).tail(shares.size()) / l2;
+  }
+
+  const double prior_precision = sample_size * l2 / estimate_update_dispersion(problem, point, l2);
+  const ShareHistogram histogram(problem, weights, shares, prior_precision);
+  std::vector<PenaltyReview> reviews;
+  for (std::size_t group = 0; group < histogram.group_count(); ++group) {
+    const PenaltyReview plain =
+        review_penalty(histogram, group, /*vote_exponent=*/0.0, kMaxPlainFactor);
+    const PenaltyReview sharp =
+        review_penalty(histogram, group, kSharpVoteExponent, kMaxSharpFactor);
+    const bool is_sharp_stronger =
+        sharp.shows_signal && (!plain.shows_signal || sharp.factor < plain.factor);
+    reviews.push_back(is_sharp_stronger ? sharp : plain);
+  }
+  return reviews;
 }
 
 // Solves λ = φ·Σ γ_j/(n·‖w‖²) for n.

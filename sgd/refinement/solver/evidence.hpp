@@ -76,6 +76,21 @@ struct ScaleEstimate {
                                                const Eigen::VectorXd& shares, double l2,
                                                double sample_size, std::span<const double> scales);
 
+/// The verdict of review_penalties() on one penalty group.
+struct PenaltyReview {
+  /// True if the weights are significantly larger than their penalty expects.
+  bool shows_signal = false;
+  double factor = 1.0;  ///< The evidence prefers the penalty times this factor, which is at most 1.
+};
+
+/// Tests for each penalty group of an update whether its penalty is too large. A problem without
+/// groups gets one result. The arguments are the same as for revise_wide_scales().
+/// REQUIRES: Problem::prior is set.
+[[nodiscard]] std::vector<PenaltyReview> review_penalties(const Problem& problem,
+                                                          const LossPoint& point,
+                                                          const Eigen::VectorXd& shares, double l2,
+                                                          double sample_size);
+
 /// Returns the sample size at which revise_wide_scales() would leave the common `l2` unchanged.
 /// Using this size makes the evidence consistent with the `l2` that was chosen by validation, so
 /// that only the ratios between the groups change.

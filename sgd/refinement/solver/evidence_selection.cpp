@@ -1,7 +1,11 @@
 #include "sgd/refinement/solver/evidence_selection.hpp"
 
 #include <algorithm>
+#include <cmath>
+#include <utility>
+#include <vector>
 
+#include "sgd/refinement/methods/laplace_prior.hpp"
 #include "sgd/refinement/solver/evidence.hpp"
 #include "sgd/refinement/solver/hidden_signal.hpp"
 #include "sgd/refinement/solver/width_schedule.hpp"
@@ -40,6 +44,48 @@ void rebalance_dependent_columns(Fit& fit) {
   fit.newton().forget_steps();
 }
 
+/// Returns true if lower_inherited_penalties() has already lowered the penalty of `group`. The
+/// answer follows from the SolverState, so it survives a resume.
+bool has_penalty_fallen(const Fit& fit, std::size_t group) {
+  const auto get_scale = [group](const std::vector<double>& scales) {
+    return group < scales.size() ? scales[group] : 1.0;
+  };
+  return fit.state().l2 < fit.problem().l2 ||
+         get_scale(fit.state().scales) > get_scale(fit.problem().scales);
+}
+
+/// Returns a factor for the penalty of each group, or nothing if no change is worth another fit.
+std::vector<double> propose_penalty_factors(Fit& fit, double sample_size) {
+  // Once a signal has started the fall of a penalty, any change beyond this factor continues it.
+  constexpr double kMaxLaterFactor = 0.7;
+
+  const Eigen::VectorXd shares = fit.direction().estimate_effective_shares(fit.point());
+  std::vector<double> factors;
+  for (const auto [shows_signal, factor] :
+       review_penalties(fit.problem(), fit.point(), shares, fit.state().l2, sample_size)) {
+    const bool should_fall =
+        has_penalty_fallen(fit, /*group=*/factors.size()) ? factor < kMaxLaterFactor : shows_signal;
+    factors.push_back(should_fall ? factor : 1.0);
+  }
+  if (std::ranges::min(factors) == 1.0) factors.clear();
+  return factors;
+}
+
+/// Multiplies the penalty of each group by its element of `factors`.
+void multiply_penalties(Fit& fit, const std::vector<double>& factors) {
+  if (fit.problem().penalty_groups.empty()) {
+    fit.set_l2(fit.state().l2 * factors[0]);
+    return;
+  }
+
+  std::vector<double> scales = fit.state().scales;
+  scales.resize(std::max(scales.size(), factors.size()), 1.0);
+  for (std::size_t group = 0; group < factors.size(); ++group) {
+    scales[group] = std::min(kMaxPenaltyScale, scales[group] / std::sqrt(factors[group]));
+  }
+  fit.set_scales(std::move(scales));
+}
+
 }  // namespace
 
 void select_common_penalty(Fit& fit) {
@@ -71,6 +117,28 @@ void select_group_penalties(Fit& fit) {
     if (gain_nats < min_gain_nats) return;
 
     fit.minimizer().minimize(fit.plan().trial);
+  }
+}
+
+void lower_inherited_penalties(Fit& fit) {
+  // The rows of a group share their noise, which the evidence would take for a signal.
+  const Problem& problem = fit.problem();
+  if (fit.plan().selection != L2Selection::kInherited || problem.has_groups) return;
+  const double rows = problem.prior->rows + static_cast<double>(problem.size.rows);
+
+  for (int i = 0; i < kMaxRevisions; ++i) {
+    settle_robust_width(fit);
+    fit.minimizer().minimize(fit.plan().trial);
+
+    // Most updates end at the first test, and save the pass that counts the duplicate rows.
+    if (propose_penalty_factors(fit, rows).empty()) return;
+    const std::vector<double> factors =
+        propose_penalty_factors(fit, std::min(rows, fit.effective_sample_size()));
+    if (factors.empty()) return;
+
+    multiply_penalties(fit, factors);
+    fit.state().score_factor = 1.0;  // The inherited factor suits only the inherited penalties.
+    fit.direction().reset();
   }
 }
 

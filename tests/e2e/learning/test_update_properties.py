@@ -1,7 +1,7 @@
 """Two properties of `--init`, on a grid of signals, sizes and models. They decide which λ an update may use.
 
 1. More rows of the same kind do not make a model worse.
-2. A first file with little or no signal does not silently keep the model from learning a later one.
+2. A first file with little or no signal does not keep the model from learning a later one.
 """
 
 import itertools
@@ -17,7 +17,6 @@ from support import trained
 # The standard deviation of the effects of the shops. That of the noise is 1.
 ABSENT, WEAK, STRONG = 0.0, 0.15, 1.0
 SMALL, LARGE = 50, 2000  # shops; only a small model stores its Hessian
-ADVICE = "from scratch"
 
 
 class Cell(NamedTuple):
@@ -47,7 +46,6 @@ class Outcome(NamedTuple):
     first_loss: float
     updated_loss: float
     best_loss: float  # of a model that is trained on all rows at once
-    is_advised: bool  # True if any update has recommended such a model
 
 
 def read_loss(result):
@@ -79,34 +77,32 @@ def run_series(directory, cell, first_signal, later_signal, seed):
         updates.append(trained(rows, *files, "--threads=1")["result"])
 
     best = trained(directory / "day-*.csv", *options)["result"]
-    is_advised = any(ADVICE in (update["advice"] or "") for update in updates)
-    return Outcome(*map(read_loss, (first, updates[-1], best)), is_advised)
+    return Outcome(*map(read_loss, (first, updates[-1], best)))
 
 
 @pytest.mark.extended(except_for=["20000-1-squared-2000-weak"])
 @pytest.mark.parametrize("signal", [ABSENT, WEAK, STRONG], ids=["absent", "weak", "strong"])
 @make_grid(["squared", "logistic"])
-def test_more_rows_of_the_same_kind_neither_raise_the_loss_nor_cause_advice(tmp_path, cell, signal):
+def test_more_rows_of_the_same_kind_do_not_raise_the_loss(tmp_path, cell, signal):
     outcomes = [run_series(tmp_path, cell, signal, signal, seed) for seed in cell.seeds]
     assert fmean(each.updated_loss / each.first_loss for each in outcomes) <= 1.003
-    assert not any(each.is_advised for each in outcomes)
 
 
-def assert_learned_or_advised(outcome):
+def assert_learned(outcome):
     """Requires half of the improvement that all rows at once achieve, less an allowance for chance."""
-    assert outcome.is_advised or outcome.updated_loss < 1.02 * (outcome.first_loss + outcome.best_loss) / 2
+    assert outcome.updated_loss < 1.02 * (outcome.first_loss + outcome.best_loss) / 2
 
 
 @pytest.mark.extended(except_for=["6000-1-squared-2000-weak", "6000-1-squared-50-absent"])
 @pytest.mark.parametrize("signal", [ABSENT, WEAK], ids=["absent", "weak"])
 @make_grid(["squared", "logistic", "huber", "hinge"])
-def test_a_later_signal_is_learned_or_the_update_advises_a_new_model(tmp_path, cell, signal):
+def test_a_later_signal_is_learned(tmp_path, cell, signal):
     for seed in range(2):
-        assert_learned_or_advised(run_series(tmp_path, cell, signal, STRONG, seed))
+        assert_learned(run_series(tmp_path, cell, signal, STRONG, seed))
 
 
-def test_a_later_signal_is_noticed_even_if_each_update_is_tiny(tmp_path):
-    assert_learned_or_advised(run_series(tmp_path, Cell(6000, 60, "squared", LARGE), ABSENT, STRONG, seed=0))
+def test_a_later_signal_is_learned_even_if_each_update_is_tiny(tmp_path):
+    assert_learned(run_series(tmp_path, Cell(6000, 60, "squared", LARGE), ABSENT, STRONG, seed=0))
 
 
 def test_unequal_weights_are_not_taken_for_a_signal(swarm):
@@ -117,8 +113,9 @@ def test_unequal_weights_are_not_taken_for_a_signal(swarm):
         return swarm.write(name, ["shop,w,label\n", *rows])
 
     model = swarm.directory / "first.model"
-    trained(write("first.csv"), "--columns=shop=categorical,w=weight", "--model", model)
-    assert ADVICE not in (trained(write("second.csv"), "--init", model)["result"]["advice"] or "")
+    first = trained(write("first.csv"), "--columns=shop=categorical,w=weight", "--model", model)["settings"]
+    second = trained(write("second.csv"), "--init", model)["settings"]
+    assert second["lambda"] == pytest.approx(first["lambda"] / 2, rel=0.05)
 
 
 @pytest.mark.parametrize("later_signal", [ABSENT, STRONG], ids=["absent", "strong"])
@@ -130,7 +127,7 @@ def test_unequal_weights_are_not_taken_for_a_signal(swarm):
         pytest.param(["--columns=shop=categorical,x=exposure", "--loss=poisson"], id="with_exposures"),
     ],
 )
-def test_other_models_get_the_advice_only_if_a_signal_appears(swarm, options, later_signal):
+def test_other_models_learn_a_later_signal_but_no_noise(swarm, options, later_signal):
     rng = random.Random(1)
     effects = [rng.gauss(0, 1) for _ in range(1000)]
 
@@ -148,7 +145,7 @@ def test_other_models_get_the_advice_only_if_a_signal_appears(swarm, options, la
     def write(name, signal):
         return swarm.write(name, ["shop,x,label\n", *(draw_row(signal) for _ in range(6000))])
 
-    model = swarm.directory / "first.model"
-    trained(write("first.csv", ABSENT), *options, "--model", model)
-    advice = trained(write("second.csv", later_signal), "--init", model)["result"]["advice"] or ""
-    assert (ADVICE in advice) == (later_signal == STRONG)
+    model, test = swarm.directory / "first.model", ["--test", write("test.csv", later_signal)]
+    first = trained(write("first.csv", ABSENT), *options, *test, "--model", model)["result"]
+    updated = trained(write("second.csv", later_signal), "--init", model, *test)["result"]
+    assert updated["test_loss"] < (0.8 if later_signal == STRONG else 1.003) * first["test_loss"]

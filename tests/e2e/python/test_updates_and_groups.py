@@ -9,7 +9,6 @@ pytest.importorskip("pandas")
 
 import numpy as np
 import pandas as pd
-from sklearn.exceptions import ConvergenceWarning
 from sklearn.metrics import log_loss
 
 from hogwild import HogwildClassifier, HogwildRegressor
@@ -32,7 +31,7 @@ def test_a_batch_in_another_unit_is_refused_and_leaves_the_estimator_as_it_was()
 def test_many_samples_of_a_small_class_are_refused_unless_forced():
     y = np.repeat([1, 2, 0], [30, 30, 85])
     X = np.random.default_rng(1).normal(2 * np.eye(3)[y])
-    model = HogwildClassifier().partial_fit(X[:65], y[:65])
+    model = HogwildClassifier(loss="hinge").partial_fit(X[:65], y[:65])
     with pytest.raises(ValueError, match="new rows together, or use force=True"):
         model.partial_fit(X[65:], y[65:])
     model.partial_fit(X[65:], y[65:], force=True)
@@ -82,7 +81,7 @@ def test_a_loaded_model_keeps_the_conventions_of_scikit_learn_whichever_class_is
         model.partial_fit(X, y).save(path)
 
 
-def test_partial_fit_warns_if_the_inherited_penalty_holds_back_a_signal():
+def test_partial_fit_learns_a_signal_that_the_first_rows_lacked():
     rng = np.random.default_rng(1)
     effects, model = rng.normal(size=1000), HogwildRegressor(column_kinds={"shop": "categorical"})
 
@@ -91,8 +90,8 @@ def test_partial_fit_warns_if_the_inherited_penalty_holds_back_a_signal():
         model.partial_fit(pd.DataFrame({"shop": shops}), signal * effects[shops] + rng.normal(size=len(shops)))
 
     update(signal=0)
-    with pytest.warns(ConvergenceWarning, match="from scratch"):
-        update(signal=1)
+    update(signal=1)
+    assert model.score(pd.DataFrame({"shop": range(len(effects))}), effects) > 0.5
 
 
 def test_a_small_update_keeps_the_importances_of_correlated_columns():
