@@ -150,6 +150,57 @@ void limit_hinge_slopes(const LossExpansion& saved, LaplacePrior& prior) {
   }
 }
 
+/// Returns the share of each class in the loss of the rows of `profile`.
+Eigen::ArrayXd list_class_shares(const DataProfile& profile, const RunSpec& spec) {
+  const std::vector<ClassWeight> class_weights = spec.class_weights();
+  std::vector<double> shares(profile.label_shares.begin(), profile.label_shares.end());
+  if (class_weights.size() == 1) {
+    shares[0] *= class_weights[0].negative;
+    shares[1] *= class_weights[0].positive;
+  } else {
+    for (std::size_t k = 0; k < class_weights.size(); ++k) shares[k] *= class_weights[k].positive;
+  }
+  const auto weighted = Eigen::ArrayXd::Map(shares.data(), std::ssize(shares));
+  return weighted / weighted.sum();
+}
+
+/// Raises the curvature in `prior` if the new rows make a rare class more frequent.
+///
+/// The logistic curvature between two classes is proportional to the product of their
+/// probabilities. If the new rows multiply the product of their shares by f, the curvature of the
+/// earlier rows grows by f too, and on the way there it is on average (f − 1)/ln f times as large.
+/// REQUIRES: follows_class_shares(spec).
+void follow_class_shares(const RunSpec& spec, LaplacePrior& prior) {
+  // Smaller factors are mostly chance, and a series of tiny updates would accumulate them. The
+  // limit is judged by the `growing-class` and `steady-class` jobs of `bench table`.
+  constexpr double kMinGrowth = 1.2;
+  const Eigen::ArrayXd before = list_class_shares(spec.initial->model.state->profile, spec);
+  const Eigen::ArrayXd after = list_class_shares(spec.constants.profile, spec);
+  const Eigen::ArrayXd growth = (before > 0).select(after / before, 1.0);
+  const auto mean_growth = [&](Eigen::Index k, Eigen::Index l) {
+    const double f = growth[k] * growth[l];
+    return f > kMinGrowth ? (f - 1) / std::log(f) : 1.0;
+  };
+
+  const auto outputs = static_cast<Eigen::Index>(spec.layout().outputs());
+  if (outputs == 1) {
+    prior.head *= mean_growth(0, 1);
+    return;
+  }
+
+  // The Hessian of the softmax is a sum over the pairs of classes. Its rows must still add up to 0.
+  for (Eigen::Index b = 0; b < prior.head.cols(); ++b) {
+    for (Eigen::Index a = 0; a < prior.head.rows(); ++a) {
+      const Eigen::Index k = a % outputs;
+      const Eigen::Index l = b % outputs;
+      if (k == l) continue;
+      const double change = (mean_growth(k, l) - 1) * prior.head(a, b);
+      prior.head(a, b) += change;
+      prior.head(a, b - l + k) -= change;
+    }
+  }
+}
+
 /// Guesses the slopes and a minimum curvature of the earlier rows' loss, and stores them in
 /// `prior`. This is for an initial model that has saved no expansion of its loss.
 void guess_expansion(const RunSpec& spec, const Problem& problem, LaplacePrior& prior) {
@@ -335,6 +386,20 @@ Weights import_weights(const RunSpec& spec) {
   return weights;
 }
 
+bool follows_class_shares(const RunSpec& spec) {
+  const LinearModel& model = spec.initial->model;
+  const LossExpansion* const saved = find_expansion(spec);
+  if (saved == nullptr || !traits(model.loss).has_probabilities() || model.is_multilabel) {
+    return false;
+  }
+
+  // A wide model fits the new rows with their own features, which leaves the earlier rows alone.
+  // With balanced class weights, the earlier rows would need other weights, not another curvature.
+  const bool is_small = saved->head_size == saved->spreads.size();
+  return is_small && !spec.settings.class_weight.is_balanced &&
+         model.state->profile.labels == spec.constants.profile.labels;
+}
+
 void add_earlier_rows(const RunSpec& spec, Weights& weights, Problem& problem) {
   separate_score_factor(spec, weights, problem);
 
@@ -362,6 +427,7 @@ void add_earlier_rows(const RunSpec& spec, Weights& weights, Problem& problem) {
     import_expansion(scale_loss(restore_expansion(spec.initial->model), 1.0 / rate), spec, unit,
                      prior);
     if (!traits(problem.loss).is_smooth) limit_hinge_slopes(*saved, prior);
+    if (follows_class_shares(spec)) follow_class_shares(spec, prior);
     problem.scales = inherit_penalty_scales(saved->penalty_scales, spec);
 
     // The saved expansion holds for one width of the loss's quadratic zone, so keep that width. For

@@ -33,6 +33,9 @@ namespace hogwild::sgd {
 
 /// Returns the initial model's weights, converted to the run's feature order and units.
 [[nodiscard]] Weights import_weights(const RunSpec& spec);
+/// Returns true if add_earlier_rows() adapts the summary of the earlier rows to a change of the
+/// class shares. That is possible for a small logistic model.
+[[nodiscard]] bool follows_class_shares(const RunSpec& spec);
 /// Adds the summary of the initial model's rows to `problem`. `weights` is the result of
 /// import_weights(). The penalty groups keep their relative penalties from the initial model,
 /// unless λ is chosen automatically by maximizing the evidence. Removes the model's score factor

@@ -4,8 +4,11 @@
 #include <cmath>
 #include <vector>
 
+#include "sgd/input/table/recipe/recipe.hpp"
 #include "sgd/job/class_dispersion.hpp"
+#include "sgd/job/update/continuation.hpp"
 #include "sgd/model/initial_model.hpp"
+#include "sgd/rows/training/standardization.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -152,6 +155,19 @@ std::vector<double> estimate_class_rows(const DataProfile& profile, const RunSpe
   return rows;
 }
 
+/// Returns true if the update `spec` has two classes, and a growing class harms it even while that
+/// class is still small. Only a logistic model of text is safe, because its rare words can fit the
+/// new rows without moving the scores of the earlier rows.
+bool is_fragile_binary_model(const RunSpec& spec) {
+  if (!spec.constants.labels.is_binary()) return false;
+  if (!traits(spec.settings.loss).has_probabilities()) return true;
+  if (!spec.recipe) return spec.layout().features() <= kMaxSparseTableColumns;
+
+  return std::ranges::none_of(spec.recipe->columns, [](const Column& column) {
+    return column.find_hashed_role() == FeatureRole::kWord;
+  });
+}
+
 /// Compares the class sizes before and after an update. A size is a total sample weight.
 ///
 /// The limits were found by trial, on about 900 updates of classifiers of real texts and tables.
@@ -166,13 +182,20 @@ class ClassGrowth {
         rows_before_(estimate_class_rows(before_, spec)),
         rows_after_(estimate_class_rows(after_, spec)),
         is_balanced_(spec.settings.class_weight.is_balanced),
-        is_downsampled_(infer_class_sampling(spec).is_downsampled) {}
+        is_downsampled_(infer_class_sampling(spec).is_downsampled),
+        is_fragile_(is_fragile_binary_model(spec)) {}
 
   /// Returns true if class `k` had too few rows to settle its boundaries. With balanced class
   /// weights, no number of rows is enough, because the earlier rows keep their outdated weights.
   [[nodiscard]] bool is_vulnerable(std::size_t k) const {
     constexpr double kMaxRows = 100;
     return is_balanced_ || std::round(rows_before_[k]) <= kMaxRows;
+  }
+
+  /// Returns true if class `k` had rows, and the update raises its share p so that the logistic
+  /// curvature p·(1 − p) grows.
+  [[nodiscard]] bool gains_curvature(std::size_t k) const {
+    return size_before(k) > 0 && before_.label_shares[k] + after_.label_shares[k] < 1;
   }
 
   /// Returns true if the share of class `k` rises by more than chance explains. The null hypothesis
@@ -216,7 +239,7 @@ class ClassGrowth {
 
     // After balancing or downsampling, the size of a rare class understates its influence.
     return growth(k) > kMaxRelativeGrowth * growth(other) &&
-           (is_large || is_balanced_ || is_downsampled_);
+           (is_large || is_balanced_ || is_downsampled_ || is_fragile_);
   }
 
   [[nodiscard]] double size_before(std::size_t k) const {
@@ -234,11 +257,12 @@ class ClassGrowth {
   std::vector<double> rows_after_;
   bool is_balanced_;
   bool is_downsampled_;
+  bool is_fragile_;
 };
 
-}  // namespace
-
-bool is_skewed_update(const RunSpec& spec) {
+/// Returns true if the update `spec` adds a disproportionate number of rows to a rare or new class.
+/// If `is_curvature_adapted`, ignores the classes whose growth follow_class_shares() allows for.
+bool floods_class(const RunSpec& spec, bool is_curvature_adapted) {
   const LinearModel& model = spec.initial->model;
   if (!model.state || model.is_regression() || model.is_multilabel) return false;
   const DataProfile& before = model.state->profile;
@@ -253,6 +277,7 @@ bool is_skewed_update(const RunSpec& spec) {
 
   const ClassGrowth growth(spec);
   for (std::size_t k = 0; k < before.labels.size(); ++k) {
+    if (is_curvature_adapted && growth.gains_curvature(k)) continue;
     if (growth.is_vulnerable(k) && growth.is_significant(k) && growth.overwhelms_others(k)) {
       return true;
     }
@@ -260,8 +285,18 @@ bool is_skewed_update(const RunSpec& spec) {
   return false;
 }
 
+}  // namespace
+
+bool is_skewed_update(const RunSpec& spec) {
+  // After downsampling, a few heavy rows carry the curvature, and its growth is hard to predict.
+  const bool is_curvature_adapted =
+      follows_class_shares(spec) && !infer_class_sampling(spec).is_downsampled;
+  return floods_class(spec, is_curvature_adapted);
+}
+
 std::string describe_refused_update(const RunSpec& spec) {
-  if (is_skewed_update(spec)) {
+  // A flood also explains why the new rows contradict the model.
+  if (floods_class(spec, /*is_curvature_adapted=*/false)) {
     return "the update was refused, because the new rows are concentrated in a class that was rare "
            "or absent. Training on them could make the model forget the other classes. Train a new "
            "model on the earlier and the new rows together, or use --force to update anyway";
