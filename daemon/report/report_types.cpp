@@ -11,6 +11,7 @@
 #include "sgd/input/table/recipe/recipe.hpp"
 #include "sgd/job/advice/advice.hpp"
 #include "sgd/job/refinement.hpp"
+#include "sgd/model/initial_model.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -79,6 +80,15 @@ void add_update_test(const sgd::UpdateTest& test, http::ResultInfo& result) {
   set_if_known(result.init_baseline_rmse, test.best_constant.rmse);
 }
 
+/// Adds the number of training rows of the --init `model` to `result`, if the model records it.
+void add_initial_rows(const sgd::LinearModel& model, http::ResultInfo& result) {
+  // LinearModel::rows counts each row with its sample weight, so prefer the profile.
+  const std::uint64_t rows =
+      model.state ? static_cast<std::uint64_t>(std::min(model.state->profile.rows, 0x1p62))
+                  : model.rows;
+  if (rows > 0) result.init_rows = rows;
+}
+
 /// Returns the fields of report.json's `result` that are derived from the final `evaluation`.
 http::ResultInfo to_reported_result(const sgd::RunSpec& spec, std::uint64_t updates,
                                     const sgd::EvaluationReport& evaluation) {
@@ -97,6 +107,7 @@ http::ResultInfo to_reported_result(const sgd::RunSpec& spec, std::uint64_t upda
   result.metrics = make_metrics_report(evaluation.metrics, spec.constants.labels.labels,
                                        sgd::list_class_names(spec.recipe));
   add_update_test(evaluation.update_test, result);
+  if (spec.initial) add_initial_rows(spec.initial->model, result);
 
   result.objective = if_finite(evaluation.objective);
   result.train_loss = if_finite(evaluation.train_loss);

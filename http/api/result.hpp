@@ -118,6 +118,8 @@ struct ResultInfo {
   Omissible<double> init_accuracy, init_rmse, init_loss;
   // The metrics of the best constant prediction on those new rows, for comparison.
   Omissible<double> init_baseline_accuracy, init_baseline_rmse, init_baseline_loss;
+  /// The number of rows that the --init model was trained on. Absent if that is unknown.
+  Omissible<std::uint64_t> init_rows;
 
   // The work.
   std::optional<std::uint64_t> updates;  ///< The number of rows that SGD trained on, on all nodes.
@@ -147,12 +149,12 @@ struct ResultInfo {
 BOOST_DESCRIBE_STRUCT(ResultInfo, (),
                       (test_accuracy, test_rmse, test_loss, micro_f1, macro_f1, train_accuracy,
                        train_rmse, train_loss, objective, init_accuracy, init_rmse, init_loss,
-                       init_baseline_accuracy, init_baseline_rmse, init_baseline_loss, digest,
-                       nonzero_weights, outcome, outcome_reason, stop_reason, advice, diverged,
-                       updates, epochs, exact_passes, convergence, far_from_optimum, optimality_gap,
-                       score_factor, reading_seconds, sgd_seconds, exact_seconds, elapsed_seconds,
-                       state_digest, sampling, nodes, lost, may_differ, rows_missing, shards,
-                       metrics, is_accuracy_misleading))
+                       init_baseline_accuracy, init_baseline_rmse, init_baseline_loss, init_rows,
+                       digest, nonzero_weights, outcome, outcome_reason, stop_reason, advice,
+                       diverged, updates, epochs, exact_passes, convergence, far_from_optimum,
+                       optimality_gap, score_factor, reading_seconds, sgd_seconds, exact_seconds,
+                       elapsed_seconds, state_digest, sampling, nodes, lost, may_differ,
+                       rows_missing, shards, metrics, is_accuracy_misleading))
 
 /// One line of the summary of a result. Its wording may change, so programs should read ResultInfo.
 struct SummaryRow {

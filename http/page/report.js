@@ -77,7 +77,10 @@ function toReportedRun(report) {
 const getMetrics = ({ result, train }) => result.metrics ?? train?.cross_validation?.metrics ?? undefined;
 
 /// Returns the sentences that say from which data the model and its test results come.
-function describeSources({ run, result: { metrics, shards }, train: details }, { train, test, model }) {
+function describeSources(
+  { run, result: { metrics, shards, init_rows: earlierRows }, train: details },
+  { train, test, model },
+) {
   const describeRows = (rows, source) =>
     formatCountOf(rows, "row") + (source ? ` of ${source === "-" ? "standard input" : source}` : "");
   const isHoldout = test?.endsWith("%"); // as in --test 10%
@@ -89,7 +92,8 @@ function describeSources({ run, result: { metrics, shards }, train: details }, {
   const source = shards.length > 1 ? `${shards.length} shards` : train;
   const isCrossValidated = Boolean(details?.cross_validation?.metrics);
   const evaluation = tested ? `, and tested on ${tested}` : isCrossValidated && ", and cross-validated on them";
-  return run && `Trained on ${describeRows(run.rows, source)}${evaluation || ""}.`;
+  const earlier = earlierRows ? `${formatCountOf(earlierRows, "row")}, updated with ` : "";
+  return run && `Trained on ${earlier}${describeRows(run.rows, source)}${evaluation || ""}.`;
 }
 
 /// Returns the deviance tiles for the final model, with a constant prediction as the baseline.

@@ -21,6 +21,10 @@
 //
 // The covariances are summed over all partitions, because one node's rows may not be
 // representative.
+//
+// An update cannot read the earlier rows. It averages their stored shares and the shares of the new
+// rows, weighted by the rows. The difference between the mean contributions of both parts counts as
+// variance too, so a column that is constant within each file, such as its month, gets a share.
 
 #include <cstdint>
 #include <optional>
@@ -51,11 +55,17 @@ class ColumnContributions {
   void add_moments(const TrainingRows& rows, RowSpan span, double span_weight, unsigned threads,
                    std::span<double> moments) const;
   /// Returns the shares in descending order, or an empty vector if `moments` do not match this
-  /// model.
-  [[nodiscard]] std::vector<ColumnShare> compute_shares(std::span<const double> moments) const;
+  /// model. `feature_sums` is the total of MomentAccumulator::sums(), and `means` covers all rows
+  /// so far. Only an update uses these two arguments.
+  [[nodiscard]] std::vector<ColumnShare> compute_shares(std::span<const double> moments,
+                                                        std::span<const float> feature_sums,
+                                                        const RowMoments& means) const;
 
  private:
   [[nodiscard]] std::vector<double> compute_centring() const;
+  [[nodiscard]] std::vector<double> measure_drift(std::span<const float> feature_sums,
+                                                  const RowMoments& means,
+                                                  std::span<const double> output_weights) const;
   [[nodiscard]] double find_cutoff(RowSpan span, double relative_weight) const;
   [[nodiscard]] std::vector<double> sum_sampled_rows(const TrainingRows& rows, RowSpan span,
                                                      double span_weight, RowSpan range) const;

@@ -187,7 +187,7 @@ class Finalizer {
     if (!total) return std::nullopt;
 
     terms.shares = ColumnContributions(spec_, model_->weights, &terms)
-                       .compute_shares(total->training.column_moments);
+                       .compute_shares(total->training.column_moments, sums->moments, moments);
     if (model_->expansion) terms.moments = std::move(moments);
     report_.terms = std::make_shared<const TermStatistics>(std::move(terms));
     return total;
