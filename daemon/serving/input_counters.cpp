@@ -1,11 +1,20 @@
 #include "daemon/serving/input_counters.hpp"
 
+#include <algorithm>
+
+#include "sgd/input/table/columns/shrunk_unit.hpp"
+
 namespace hogwild::daemon {
 
 void InputCounters::add_values(const sgd::Recipe& recipe, const sgd::TableStats& stats) {
   for (const auto& [index, values] : stats.unexpected) {
+    const sgd::Column& column = recipe.columns[index];
+    const sgd::NumberScale* const scale = column.scale();
+    const bool has_shrunk = scale != nullptr && sgd::has_shrunk(*scale, stats.column(index));
+
     const std::lock_guard lock(mutex_);
-    unknown_values_[recipe.columns[index].name] += values.count_unknown();
+    unknown_values_[column.name] +=
+        std::max(values.count_unknown(), has_shrunk ? values.small.count : 0);
   }
 }
 

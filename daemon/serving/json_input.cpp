@@ -106,26 +106,6 @@ std::expected<std::vector<std::string>, std::string> audit_keys(std::span<const 
   return warnings;
 }
 
-/// Returns warnings like sgd::describe_novel_values(), without the ranges and the means of the
-/// training rows. They quote only the request.
-std::vector<std::string> describe_novel_in_public(const sgd::Recipe& recipe,
-                                                  const sgd::TableStats& stats) {
-  std::vector<std::string> warnings;
-  for (const auto& [index, values] : stats.unexpected) {
-    const sgd::Column& column = recipe.columns[index];
-    const auto warn = [&](const sgd::Occurrences& found, std::string_view problem) {
-      if (found.count == 0) return;
-      warnings.push_back(sgd::describe_values(column.name, found, stats.rows, problem));
-    };
-
-    warn(values.out_of_reach(), column.traits().lists_values
-                                    ? "did not occur in training"
-                                    : "are far outside the training range");
-    warn(values.novel_missing, "are missing, which the model has not learnt to handle");
-  }
-  return warnings;
-}
-
 /// Appends ` ID:VALUE` to `line`, unless the value is null.
 std::expected<void, std::string> append_svmlight_entry(std::string_view id, const JsonField& field,
                                                        std::string_view text, std::string& line) {
@@ -211,11 +191,13 @@ std::expected<JsonInput, std::string> convert_json_records(sgd::JsonRows rows,
   sgd::JsonBatchReader reader(std::move(rows), describe_request(recipe, inputs));
   auto converted = converter.convert(reader, keeps_terms);
   if (!converted) return row_error(converted.error().line - 1, converted.error().reason);
-  const auto describe_novel =
-      audience == http::Audience::kTrusted ? sgd::describe_novel_values : describe_novel_in_public;
-  for (const auto describe : {sgd::describe_invalid_values, describe_novel}) {
-    std::ranges::move(describe(recipe, converted->stats), std::back_inserter(*warnings));
-  }
+  const sgd::Disclosure disclosure = audience == http::Audience::kTrusted
+                                         ? sgd::Disclosure::kTrainingValues
+                                         : sgd::Disclosure::kOnlyInput;
+  std::ranges::move(sgd::describe_invalid_values(recipe, converted->stats),
+                    std::back_inserter(*warnings));
+  std::ranges::move(sgd::describe_novel_values(recipe, converted->stats, disclosure),
+                    std::back_inserter(*warnings));
   return JsonInput{std::move(converted->rows), std::move(*warnings), std::move(converted->stats)};
 }
 

@@ -20,6 +20,7 @@ sgd_input_sources = files(
   'table/columns/ignored_column.cpp',
   'table/columns/number_scale.cpp',
   'table/columns/numeric_column.cpp',
+  'table/columns/shrunk_unit.cpp',
   'table/columns/text_column.cpp',
   'table/columns/weight_column.cpp',
   'table/crosses/cross.cpp',

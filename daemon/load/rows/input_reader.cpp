@@ -38,6 +38,13 @@ sgd::SourceOptions InputReader::make_options(sgd::SharedRecipe recipe,
   if (is_train() && options_.learn.job.init) {
     source_options.initial_recipe = options_.given_recipe();
     source_options.extension = extension;
+
+    // This pointer to the recipe shares the whole model, and so keeps its features alive.
+    const auto& initial = options_.inputs.initial;
+    if (initial && initial->model.recipe) {
+      source_options.initial_recipe = sgd::SharedRecipe(initial, initial->model.recipe.get());
+      source_options.model_features = initial->model.feature;
+    }
   }
   return source_options;
 }

@@ -70,7 +70,7 @@ DataResult<void> ShardInput::publish_summary(sgd::DataSummary summary,
   rows_.warn_of_held_out_outliers(selection, description_.recipe);
   description_.shard = {summary.fingerprint, summary.rows()};
 
-  const auto scanned = test_.scan(description_.recipe, rows_.schema(), /*is_partial=*/true);
+  const auto scanned = test_.scan(description_.recipe, rows_.schema(), /*features=*/std::nullopt);
   if (!scanned) return scanned;
   description_.test_fingerprint = test_.fingerprint();
   return record_summary(std::move(summary), options_, description_);

@@ -47,7 +47,7 @@ DataResult<void> SplitInput::open() {
   adopt_findings();
 
   const auto scanned =
-      test_.scan(description_.recipe, options_.initial_schema(), /*is_partial=*/true);
+      test_.scan(description_.recipe, options_.initial_schema(), /*features=*/std::nullopt);
   description_.test_fingerprint = test_.fingerprint();
   return scanned;
 }

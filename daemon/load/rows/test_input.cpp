@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <numeric>
 #include <utility>
 #include <vector>
@@ -81,8 +82,15 @@ DataResult<void> TestInput::validate_header(const sgd::SharedRecipe& recipe,
 }
 
 DataResult<InputRows> TestInput::read(const sgd::SharedRecipe& recipe,
-                                      const std::optional<sgd::InputSchema>& trained) {
-  auto source = reader_.open(reader_.make_options(recipe), trained);
+                                      const std::optional<sgd::InputSchema>& trained,
+                                      std::optional<std::vector<std::uint32_t>> features) {
+  sgd::SourceOptions source_options = reader_.make_options(recipe);
+  if (recipe && features) {
+    std::ranges::sort(*features);
+    source_options.model_features = *features;
+  }
+
+  auto source = reader_.open(source_options, trained);
   if (!source) return std::unexpected(source.error());
   return reader_.read(std::move(*source));
 }
@@ -94,13 +102,18 @@ void TestInput::keep(InputRows rows) {
 }
 
 DataResult<void> TestInput::scan(const sgd::SharedRecipe& recipe,
-                                 const std::optional<sgd::InputSchema>& trained, bool is_partial) {
+                                 const std::optional<sgd::InputSchema>& trained,
+                                 std::optional<std::vector<std::uint32_t>> features) {
   if (!exists()) return {};
 
   // Test rows are clamped to the dates and categories of all training rows. A node with only a part
-  // of a table hashes the test rows without clamping, and encode() reads them again.
-  const bool is_provisional = is_partial && recipe && recipe->format == sgd::InputFormat::kTable;
-  auto rows = read(is_provisional ? sgd::copy_without_ranges(recipe) : recipe, trained);
+  // of a table hashes the test rows without clamping, and encode() reads them again. Texts need
+  // the second read only for their warnings, so a pipe goes without it.
+  const bool is_provisional =
+      !features && recipe &&
+      (recipe->format == sgd::InputFormat::kTable || reader_.located().is_repeatable());
+  auto rows = read(is_provisional ? sgd::copy_without_ranges(recipe) : recipe, trained,
+                   std::move(features));
   if (!rows) return std::unexpected(rows.error());
 
   fingerprint_ = sgd::compute_fingerprint(rows->batches, options_.learn.threads);
@@ -115,11 +128,13 @@ DataResult<sgd::TrainingRows> TestInput::encode(const sgd::RunSpec& spec,
 
   // A node without training rows has had no recipe so far, and so has not read the files.
   if (fingerprint_ == 0) {
-    const auto done = scan(spec.recipe, trained, spec.is_read_in_parts());
+    const auto done =
+        scan(spec.recipe, trained,
+             spec.is_read_in_parts() ? std::nullopt : std::optional(spec.constants.feature_ids));
     if (!done) return std::unexpected(done.error());
   }
   if (batches_.empty()) {
-    auto rows = read(spec.recipe, trained);
+    auto rows = read(spec.recipe, trained, spec.constants.feature_ids);
     if (!rows) return std::unexpected(rows.error());
     keep(std::move(*rows));
   }

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <vector>
 
 #include "daemon/load/rows/input_reader.hpp"
 #include "sgd/rows/training/encoding.hpp"
@@ -37,17 +38,19 @@ class TestInput {
   [[nodiscard]] DataResult<void> validate_header(const sgd::SharedRecipe& recipe,
                                                  const sgd::Source& training);
   /// Reads the files, if there are any, and sets fingerprint(). `recipe` and `trained` describe the
-  /// training rows, and `is_partial` is true if this process has read only some of those.
+  /// training rows. `features` lists the ids that occur in those rows, in any order. It is unset if
+  /// this process has read only some of them.
   [[nodiscard]] DataResult<void> scan(const sgd::SharedRecipe& recipe,
                                       const std::optional<sgd::InputSchema>& trained,
-                                      bool is_partial);
+                                      std::optional<std::vector<std::uint32_t>> features);
   /// Validates the rows, and encodes them for the run `spec`. REQUIRES: exists().
   [[nodiscard]] DataResult<sgd::TrainingRows> encode(const sgd::RunSpec& spec,
                                                      const sgd::Encoding& encoding);
 
  private:
   [[nodiscard]] DataResult<InputRows> read(const sgd::SharedRecipe& recipe,
-                                           const std::optional<sgd::InputSchema>& trained);
+                                           const std::optional<sgd::InputSchema>& trained,
+                                           std::optional<std::vector<std::uint32_t>> features);
   void keep(InputRows rows);
 
   const LoadOptions& options_;

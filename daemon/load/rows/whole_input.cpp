@@ -1,13 +1,35 @@
 #include "daemon/load/rows/whole_input.hpp"
 
 #include <array>
+#include <cstdint>
 #include <utility>
+#include <vector>
 
 #include "sgd/base/mix64.hpp"
 #include "sgd/job/stages/plan.hpp"
 #include "sgd/job/update/update_check.hpp"
 
 namespace hogwild::daemon {
+namespace {
+
+/// Returns the ids of the features that occur in the training rows of `summary`, or in the --init
+/// model of `data`. Returns none if the rows have no recipe.
+std::vector<std::uint32_t> list_known_features(const sgd::DataSummary& summary,
+                                               const sgd::LocalData& data) {
+  std::vector<std::uint32_t> features;
+  if (!data.recipe) return features;
+
+  if (data.initial && data.initial->model.recipe) {
+    const sgd::LinearModel& model = data.initial->model;
+    features = sgd::translate_features(model.feature, *model.recipe, *data.recipe);
+  }
+  for (const sgd::FeatureSize& feature : summary.columns.features) {
+    if (feature.count > 0) features.push_back(feature.id);
+  }
+  return features;
+}
+
+}  // namespace
 
 WholeInput::WholeInput(const LoadOptions& options, const MemoryBudget& budget, TestInput& test,
                        LoadNotes& notes)
@@ -65,7 +87,9 @@ DataResult<void> WholeInput::summarize() {
   rows_.warn_of_held_out_outliers(selection, description_.recipe);
 
   // Held-out rows need not be hashed: they follow from the input and the number of remaining rows.
-  const auto scanned = test_.scan(description_.recipe, rows_.schema(), /*is_partial=*/false);
+  auto features =
+      test_.exists() ? list_known_features(*summary, description_) : std::vector<std::uint32_t>();
+  const auto scanned = test_.scan(description_.recipe, rows_.schema(), std::move(features));
   if (!scanned) return scanned;
   description_.test_fingerprint =
       options_.holdout() ? sgd::mix64(summary->fingerprint + summary->rows()) : test_.fingerprint();

@@ -78,7 +78,8 @@ class TableSource final : public Source {
       init_model_converter_.emplace(
           *options_.initial_recipe,
           ConversionOptions{.use = TableUse::kPredict,
-                            .skips_unlabeled = options_.fitting.needs_labels});
+                            .skips_unlabeled = options_.fitting.needs_labels,
+                            .model_features = options_.model_features});
     }
 
     if (may_extend_recipe()) return extend_recipe();
@@ -229,9 +230,9 @@ class TableSource final : public Source {
     if (!converted) return std::unexpected(locate_error(origin, converted.error()));
     converted->rows.first_byte = origin.first;
 
-    // A run with --init first tests the old model on the new rows. Values that this model has not
-    // seen get other features in prediction than in training, so such a chunk is converted twice.
-    if (init_model_converter_ && has_new_values(converted->stats)) {
+    // A run with --init first tests the old model on the new rows. That test has the features
+    // and the checks of prediction, so the chunk is converted twice.
+    if (init_model_converter_) {
       const Result<void> added = add_rows_as_predicted(chunk, find_order, *converted);
       if (!added) return std::unexpected(locate_error(origin, added.error()));
     }
@@ -273,9 +274,17 @@ class TableSource final : public Source {
     if (!predicted) return std::unexpected(predicted.error());
     assert(predicted->rows.row_count() == converted.rows.row_count());
 
-    converted.rows.rows_as_predicted = std::move(predicted->rows.rows);
+    if (has_new_values(converted.stats)) {
+      converted.rows.rows_as_predicted = std::move(predicted->rows.rows);
+    }
+
+    // Values that are merely clamped are left out, because the update extends the ranges to them.
     for (auto& [column, values] : predicted->stats.unexpected) {
-      converted.stats.unexpected[column].novel = std::move(values.novel);
+      UnexpectedValues& unexpected = converted.stats.unexpected[column];
+      unexpected.novel = std::move(values.novel);
+      unexpected.novel_missing = std::move(values.novel_missing);
+      unexpected.empty = std::move(values.empty);
+      unexpected.small = std::move(values.small);
       converted.rows.has_clamped_outliers |= values.clamped_outliers.count > 0;
     }
     return {};
@@ -344,9 +353,10 @@ class TableSource final : public Source {
     // The ranges do not cover the segments of other nodes yet, so they must not clamp any value.
     recipe_ = options_.is_divided ? copy_without_ranges(recipe) : recipe;
 
+    const auto features = init_model_converter_ ? std::nullopt : options_.model_features;
     const ConversionOptions given{.use = options_.is_divided ? TableUse::kTrainShare : options_.use,
                                   .skips_unlabeled = options_.fitting.needs_labels,
-                                  .model_features = options_.model_features,
+                                  .model_features = features,
                                   .keeps_records = options_.keeps_records,
                                   .kept_columns = options_.kept_columns};
     converter_.emplace(*recipe_, fitter_ ? fitter_->conversion_options() : given);
@@ -535,12 +545,15 @@ class TableSource final : public Source {
       add_warnings(prefix, describe_novel_values(recipe, stats));
       return;
     }
-    if (is_test) add_warnings(prefix, describe_novel_values(recipe, stats));
-    // A run with --init also tests the old model on these training rows.
-    if (init_model_converter_) {
+    if (is_test) {
+      add_warnings(prefix, describe_novel_values(recipe, stats));
+    } else if (init_model_converter_) {
+      // A run with --init also tests the old model on these training rows.
       for (const std::string& line : describe_novel_values(*options_.initial_recipe, stats)) {
         findings().suspicious_values.push_back(prefix + "when testing the old model, " + line);
       }
+    } else if (const auto hashed = describe_hashed_categories(recipe, stats)) {
+      add_warnings(prefix, {*hashed});
     }
 
     const bool needs_labels = options_.fitting.needs_labels;

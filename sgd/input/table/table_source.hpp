@@ -63,7 +63,8 @@ struct SourceOptions {
   /// buffered because fitting reads it more than once.
   StorageLimits storage{};
   ProgressMeter* progress = nullptr;  ///< Reports progress while a pipe is being copied.
-  std::optional<std::span<const std::uint32_t>> model_features{};  ///< See ConversionOptions.
+  /// See ConversionOptions. If `initial_recipe` is set, these are the features of its model.
+  std::optional<std::span<const std::uint32_t>> model_features{};
   /// A recipe that the caller has already fitted on this input. It is used only if `recipe` is
   /// null. Unlike `recipe`, it does not require the input to have any particular keys.
   SharedRecipe fitted_recipe{};

@@ -19,7 +19,7 @@ ORDINARY = {
 AWKWARD_ROWS = {
     "ordinary": (ORDINARY, None),
     "next year": (ORDINARY | {"year": "2016"}, None),
-    "other case": (ORDINARY | {"region": "R1", "purpose": "NEW CAR"}, None),
+    "other case": (ORDINARY | {"purpose": "NEW CAR"}, None),
     "usual gaps": (ORDINARY | {"debt": "", "purpose": ""}, None),
     "missing rate": (ORDINARY | {"rate": ""}, '"rate": 1 of 1 values are missing'),
     "larger rate": (ORDINARY | {"rate": "1350"}, '"rate": 1 of 1 values are far outside'),

@@ -91,6 +91,9 @@ class CategoricalEncoder final : public ColumnEncoder {
     const auto presence = column_.is_sparse ? block.add_lane(first) : std::span<FeatureEntry>();
     const std::span<FeatureEntry> listed = block.add_lane(first);
     encode_one_hot(input, listed, block, names);
+    if (setup_.weighted_features && std::ranges::all_of(input.texts(), &std::string_view::empty)) {
+      input.count_all_empty();
+    }
 
     // In a sparse column, the indicator of the empty category is lowered by 1.
     for (std::size_t row = 0; row < presence.size(); ++row) {

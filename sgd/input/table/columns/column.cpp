@@ -65,14 +65,21 @@ bool Column::ignores_empty_values() const {
   return is_sparse() || HOGWILD_CALL_IF_PRESENT(bool, ignores_empty_values);
 }
 
-bool Column::is_mostly_empty(const ColumnSample& sample, const ColumnStats& stats) const {
-  // A curve has features even for a missing number.
-  if (scale() != nullptr) return list_knots().empty() && 2 * stats.numbers.count < stats.rows;
+double Column::count_empty(const ColumnSample& sample, const ColumnStats& stats) const {
+  if (scale() != nullptr) {
+    return static_cast<double>(stats.rows) - static_cast<double>(stats.numbers.count);
+  }
 
   // The categories are sorted, so the empty one comes first.
-  return kind() == ColumnKind::kCategorical && !sample.categories.empty() &&
-         sample.categories.front().key.empty() &&
-         2 * sample.categories.front().rows > static_cast<double>(stats.rows);
+  const bool has_empty_category = kind() == ColumnKind::kCategorical &&
+                                  !sample.categories.empty() &&
+                                  sample.categories.front().key.empty();
+  return has_empty_category ? sample.categories.front().rows : 0.0;
+}
+
+bool Column::is_mostly_empty(const ColumnSample& sample, const ColumnStats& stats) const {
+  // A curve has features even for a missing number.
+  return list_knots().empty() && 2 * count_empty(sample, stats) > static_cast<double>(stats.rows);
 }
 
 void Column::set_sparse(bool is_sparse) {
@@ -128,6 +135,7 @@ bool Column::has_dropped_categories() const {
 }
 
 void Column::forget_range() {
+  is_rarely_empty = false;
   if (NumberScale* const number_scale = scale()) number_scale->range.reset();
   HOGWILD_CALL_IF_PRESENT(void, forget_range);
 }
@@ -216,6 +224,9 @@ void archive_column(Archive& archive, Column& column) {
   ColumnReading& reading = column.reading;
   if (archive.is_reading()) reading = make_reading(stored);
   HOGWILD_CALL_IF_PRESENT(void, archive, archive);
+  if (archive.is_reading() || column.is_rarely_empty) {
+    archive.field("is_rarely_empty", column.is_rarely_empty);
+  }
 }
 
 #undef HOGWILD_CALL_IF_PRESENT

@@ -73,6 +73,9 @@ inline constexpr auto kColumnKindNames = [] {
 struct Column {
   std::string name{};
   ColumnReading reading = IgnoredColumn();
+  /// True if some of the training values were empty, but fewer than half. Like the ranges, it only
+  /// serves warnings, and hash_recipe() ignores it.
+  bool is_rarely_empty = false;
 
   [[nodiscard]] ColumnKind kind() const { return static_cast<ColumnKind>(reading.index()); }
   [[nodiscard]] const ColumnTraits& traits() const { return kColumnTraits[reading.index()]; }
@@ -98,6 +101,9 @@ struct Column {
 
   /// Fits the column's parameters to `sample`. `documents` is the number of rows in the sample.
   void fit(const ColumnSample& sample, std::uint64_t documents);
+  /// Returns the number of empty values in the `sample` that has these `stats`. Returns 0 unless
+  /// the column has numbers, dates or categories.
+  [[nodiscard]] double count_empty(const ColumnSample& sample, const ColumnStats& stats) const;
   /// Returns true if the column can be made sparse, and is empty in most rows of the `sample` that
   /// has these `stats`.
   [[nodiscard]] bool is_mostly_empty(const ColumnSample& sample, const ColumnStats& stats) const;

@@ -85,6 +85,13 @@ void ColumnInput::describe_first(std::size_t row, Occurrences& occurrences) cons
   occurrences.value = format_text(row);
 }
 
+void ColumnInput::count_all_empty() {
+  if (size() == 0) return;
+  Occurrences& empty = stats_.unexpected[index_].empty;
+  count(empty, /*row=*/0);
+  empty.count += size() - 1;
+}
+
 void ColumnInput::count_misfit(Occurrences UnexpectedValues::*member, std::size_t row) {
   UnexpectedValues& unexpected = stats_.unexpected[index_];
   count(unexpected.*member, row);

@@ -122,6 +122,8 @@ class ColumnInput {
   void count(Occurrences UnexpectedValues::*member, std::size_t row) {
     count(stats_.unexpected[index_].*member, row);
   }
+  /// Records all values of the batch as UnexpectedValues::empty.
+  void count_all_empty();
   /// Like count(), but also increments UnexpectedValues::misfits.
   void count_misfit(Occurrences UnexpectedValues::*member, std::size_t row);
   /// Reports an error in `row`. Only the first error in the earliest row is kept.

@@ -194,14 +194,14 @@ struct EncoderSetup {
   bool is_crossed;        ///< If true, the encoder calls FeatureBlock::add_cross_values().
   bool collects_numbers;  ///< If true, ColumnEncoder::observe() collects numbers.
   const TermWeights& term_weights;
-  /// Two sorted feature lists, used only for prediction. `weighted_features` lists the features
+  /// Two sorted feature lists, for rows that a model scores. `weighted_features` lists the features
   /// that have a weight in the model. `unweighted_features` lists the features that occurred in
   /// training but have no weight. If the lists are set, the encoder reports novel values.
   std::optional<std::span<const std::uint32_t>> weighted_features;
   std::span<const std::uint32_t> unweighted_features;
 
   /// Returns true if `feature` did not occur in the model's training rows. Always returns false
-  /// except during prediction.
+  /// for the training rows themselves.
   [[nodiscard]] bool is_unseen(std::uint32_t feature) const {
     return weighted_features && !std::ranges::binary_search(*weighted_features, feature) &&
            !std::ranges::binary_search(unweighted_features, feature);

@@ -19,9 +19,10 @@ constexpr double kMaxDays = 4e6;
 bool has_bit(std::uint64_t bits, unsigned index) { return (bits >> index & 1U) != 0; }
 
 /// Returns the hour, the weekday and the month that all dates share, where they do, as a bit mask.
-/// `calendar` is the mask of all calendar values that occur.
-std::uint64_t find_calendar_baseline(std::uint64_t calendar) {
-  std::uint64_t baseline = 0;
+/// `calendar` is the mask of all calendar values that occur. Months keep their omitted weekdays.
+std::uint64_t find_calendar_baseline(const DateColumn& column, std::uint64_t calendar) {
+  const std::uint64_t weekdays = column.calendar_baseline & DateColumn::kAllWeekdays;
+  std::uint64_t baseline = weekdays == DateColumn::kAllWeekdays ? weekdays : 0;
   for (const auto [first, count] : kCalendarParts) {
     const std::uint64_t part_mask = ((std::uint64_t{1} << count) - 1) << first;
     const std::uint64_t values = calendar & part_mask;
@@ -228,6 +229,10 @@ class DateEncoder final : public ColumnEncoder {
 
   /// Reports the `days` that lie well outside the training range.
   void count_novel(std::span<const double> days, ColumnInput& input) const {
+    if (std::ranges::all_of(days, [](double day) { return std::isnan(day); })) {
+      input.count_all_empty();
+    }
+
     // Even after a few hours of training rows, tomorrow is an ordinary date.
     constexpr double kMinMarginDays = 3.0;
     NumberRange range = *column_.scale.range;
@@ -302,12 +307,12 @@ std::unique_ptr<ColumnEncoder> DateColumn::make_encoder(const EncoderSetup& setu
 
 bool DateColumn::is_scale_off(const NumberStats& numbers, bool /*has_intercept*/) const {
   return scale.is_far_off(numbers, numbers.mean) ||
-         find_calendar_baseline(numbers.calendar) != calendar_baseline;
+         find_calendar_baseline(*this, numbers.calendar) != calendar_baseline;
 }
 
 void DateColumn::fit_scale(const NumberStats& numbers, bool /*has_intercept*/) {
   scale.fit(numbers, numbers.mean);
-  calendar_baseline = find_calendar_baseline(numbers.calendar);
+  calendar_baseline = find_calendar_baseline(*this, numbers.calendar);
 }
 
 void DateColumn::record(const ColumnStats& stats) {

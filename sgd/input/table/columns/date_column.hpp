@@ -17,6 +17,8 @@ namespace hogwild::sgd {
 /// See Column for the documentation of the methods.
 struct DateColumn {
   static constexpr ColumnTraits kTraits{.name = "date", .can_cross = true};
+  /// The bit mask of the seven weekdays among the calendar values.
+  static constexpr std::uint64_t kAllWeekdays = std::uint64_t{0x7f} << kCalendarParts[1].first;
 
   NumberScale scale{};
   /// The order of the training dates. It applies to a file whose own dates show no order.
@@ -33,7 +35,8 @@ struct DateColumn {
   std::optional<TimeZone> zone{};
   /// The calendar values that all dates shared when the recipe was fitted, such as hour 0. Their
   /// indicators would be constant, so they are omitted. All other calendar values keep their
-  /// features, so that continued training can learn weights for them.
+  /// features, so that continued training can learn weights for them. In a column of months, the
+  /// baseline includes kAllWeekdays.
   std::uint64_t calendar_baseline = 0;
   /// A bit mask in which bit i is set if a training date had the calendar value i. It is valid only
   /// if `scale` has a range.

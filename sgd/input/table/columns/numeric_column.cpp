@@ -8,6 +8,7 @@
 
 #include "sgd/base/decimal.hpp"
 #include "sgd/base/spline.hpp"
+#include "sgd/input/table/columns/shrunk_unit.hpp"
 #include "sgd/rows/io/archive.hpp"
 
 namespace hogwild::sgd {
@@ -128,6 +129,11 @@ class NumericEncoder final : public ColumnEncoder {
 
   /// Reports the `numbers` that lie far outside the training range, or beyond the reach of a curve.
   void count_novel(std::span<const double> numbers, ColumnInput& input) const {
+    if (std::ranges::all_of(numbers, [](double number) { return std::isnan(number); })) {
+      input.count_all_empty();
+    }
+    count_small_numbers(numbers, column_.scale, input);
+
     const NumberRange range = *column_.scale.range;
     const NumberRange plausible = range.widen(kFarRangeWidths * range.width());
     const bool has_novel_values =

@@ -76,10 +76,14 @@ class TextEncoder final : public ColumnEncoder {
       if (names.needs_name(bucket)) names.add(bucket, setup_.index, {setup_.name, colon, name...});
     };
 
-    for (const std::string_view text : input.texts()) {
+    const std::span<const std::string_view> texts = input.texts();
+    for (std::size_t row = 0; row < texts.size(); ++row) {
       terms.clear();
-      hasher.for_each(text, add_term);
+      hasher.for_each(texts[row], add_term);
       sorter.sort_and_sum(terms);
+      if (setup_.weighted_features && !has_known_term(terms)) {
+        input.count(texts[row].empty() ? &UnexpectedValues::empty : &UnexpectedValues::novel, row);
+      }
       setup_.term_weights.weigh(terms, min_norm_);
 
       lists.entries.insert(lists.entries.end(), terms.begin(), terms.end());
@@ -101,6 +105,14 @@ class TextEncoder final : public ColumnEncoder {
   }
 
  private:
+  /// Returns true if one of the hashed `terms` occurred in training.
+  [[nodiscard]] bool has_known_term(std::span<const FeatureEntry> terms) const {
+    return std::ranges::any_of(terms, [this](const FeatureEntry& term) {
+      return setup_.term_weights.is_sampled(term.feature) ||
+             !setup_.is_unseen(setup_.first_hashed + term.feature);
+    });
+  }
+
   const EncoderSetup setup_;
   const float min_norm_;
   const bool keeps_digits_;
@@ -114,7 +126,8 @@ TermWeights::TermWeights(const DocumentFrequencies& frequencies, std::uint64_t d
   const auto compute_idf = [texts = static_cast<double>(documents)](double frequency) {
     return static_cast<float>(std::log((1.0 + texts) / (1.0 + frequency)) + 1.0);
   };
-  idf_.assign(std::size_t{1} << hash_bits, compute_idf(0.0));
+  unseen_idf_ = compute_idf(0.0);
+  idf_.assign(std::size_t{1} << hash_bits, unseen_idf_);
   max_common_idf_ = compute_idf(kMinCommonFrequency);
 
   // mean_square_ = Σ df·idf² / Σ df, where only common terms count in the numerator.

@@ -42,12 +42,15 @@ class TermWeights {
   /// Returns the lower bound on a text's norm, for a column that averages `mean_terms` distinct
   /// terms per text.
   [[nodiscard]] float compute_min_norm(double mean_terms) const;
+  /// Returns true if a text of the sample has a term in `bucket`.
+  [[nodiscard]] bool is_sampled(std::uint32_t bucket) const { return idf_[bucket] < unseen_idf_; }
   /// Converts term counts to normalized tf-idf values in place. `terms` holds the distinct terms of
   /// one text.
   void weigh(std::span<FeatureEntry> terms, float min_norm) const;
 
  private:
   std::vector<float> idf_;
+  float unseen_idf_ = 0.0F;
   float max_common_idf_ = 0.0F;
   /// The expected squared idf of a term in a text, with rare terms counted as 0.
   double mean_square_ = 0.0;
@@ -72,6 +75,9 @@ struct TextColumn {
   }
   void archive(Archive& archive);
   [[nodiscard]] static bool ignores_empty_values() { return true; }
+  /// Returns true if the training texts average at least half a term.
+  /// Only then are empty texts counted for a warning.
+  [[nodiscard]] bool counts_empty_texts() const { return mean_terms >= 0.5; }
   [[nodiscard]] static std::optional<FeatureRole> find_hashed_role() { return FeatureRole::kWord; }
 
   friend bool operator==(const TextColumn&, const TextColumn&) = default;

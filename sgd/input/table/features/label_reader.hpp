@@ -23,8 +23,8 @@ struct ConversionOptions {
   std::vector<NumberUses> number_uses{};
   /// If true, no features are produced, and ConvertedChunk::positions is filled in.
   bool lists_positions = false;
-  /// The model's sorted feature ids, used only for kPredict. If set, a category is recorded as
-  /// novel if its feature is neither in this list nor in Recipe::unweighted_features.
+  /// The model's sorted feature ids, used only for kTest and kPredict. If set, a value is recorded
+  /// as novel if its feature is neither in this list nor in Recipe::unweighted_features.
   std::optional<std::span<const std::uint32_t>> model_features{};
   bool keeps_records = false;  ///< If true, RowBatch::kept is filled in for a TableChunk.
   /// The columns to store in RowBatch::kept. If empty, all columns are stored.

@@ -177,9 +177,12 @@ class RowConverter::Conversion {
       const Column& column = recipe_.columns[columns_[i]];
       const bool is_only_observed =
           options_.is_sample && (column.scale() != nullptr || column.traits().lists_values);
+      const auto* const text = std::get_if<TextColumn>(&column.reading);
+      const bool needs_empty_values =
+          converter_.is_crossed_[columns_[i]] ||
+          (options_.model_features && text != nullptr && text->counts_empty_texts());
       batch_.columns[i + 1].may_be_compact =
-          is_only_observed ||
-          (column.ignores_empty_values() && !converter_.is_crossed_[columns_[i]]);
+          is_only_observed || (column.ignores_empty_values() && !needs_empty_values);
     }
   }
 

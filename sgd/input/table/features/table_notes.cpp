@@ -7,6 +7,7 @@
 
 #include "sgd/base/strings.hpp"
 #include "sgd/base/text_buffer.hpp"
+#include "sgd/input/table/columns/shrunk_unit.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -150,6 +151,84 @@ std::optional<std::string> describe_separated_tags(std::span<const std::string> 
       classes.size(), roles.size(), quote_value(lists.front()));
 }
 
+// ── Values unlike the training data ──
+
+/// Returns true if `column` is empty in all rows, and these are too many for that to be chance.
+bool has_become_empty(const Column& column, const ColumnStats& stats) {
+  constexpr std::uint64_t kMinRows = 20;
+  if (stats.unexpected.empty.count < std::max(stats.rows, kMinRows)) return false;
+
+  // The share of empty texts in training is unknown, so expect as many terms as five long sentences
+  // have.
+  constexpr double kMinExpectedTerms = 100.0;
+  const auto* const text = std::get_if<TextColumn>(&column.reading);
+  if (text == nullptr) return column.is_rarely_empty;
+  return text->counts_empty_texts() &&
+         text->mean_terms * static_cast<double>(stats.rows) >= kMinExpectedTerms;
+}
+
+/// Returns the warning about the texts of `column` that have no known word, if there are any. An
+/// empty text counts only if it `is_only_input`, because an optional comment may well be empty.
+std::optional<std::string> describe_unknown_texts(const Column& column, const ColumnStats& stats,
+                                                  bool is_only_input) {
+  Occurrences unknown = stats.unexpected.novel;
+  if (is_only_input) unknown.merge(stats.unexpected.empty);
+  if (unknown.count == 0) return std::nullopt;
+
+  const std::string place = column.name.empty() ? "" : fmt::format(R"(column "{}": )", column.name);
+  return fmt::format("{}{} of {} texts have no known word, {}", place, unknown.count, stats.rows,
+                     unknown.format_example());
+}
+
+/// Returns the warning about the new categories or the far numbers of `column`, if there are any.
+std::optional<std::string> describe_far_values(const Column& column, const ColumnStats& stats,
+                                               Disclosure disclosure) {
+  const Occurrences& values = stats.unexpected.out_of_reach();
+  if (values.count == 0) return std::nullopt;
+  if (disclosure == Disclosure::kTrainingValues || column.traits().lists_values) {
+    return column.describe_novel(stats);
+  }
+  return describe_values(column.name, values, stats.rows, "are far outside the training range");
+}
+
+/// Returns a warning if the numbers of `column` have shrunk, unless they count as far values too.
+std::optional<std::string> describe_small_values(const Column& column, const ColumnStats& stats,
+                                                 Disclosure disclosure) {
+  const NumberScale* const scale = column.scale();
+  const Occurrences& small = stats.unexpected.small;
+  if (scale == nullptr || !has_shrunk(*scale, stats)) return std::nullopt;
+  if (stats.unexpected.out_of_reach().count >= small.count) return std::nullopt;
+
+  const bool are_outside = are_small_numbers_outside(*scale);
+  std::string problem =
+      are_outside ? "are far outside the training range" : "are far below the training mean";
+  if (disclosure == Disclosure::kTrainingValues) {
+    problem += are_outside
+                   ? fmt::format(" of {:.7g} to {:.7g}", scale->range->min, scale->range->max)
+                   : " of " + column.format_number(scale->mean);
+  }
+  return describe_values(column.name, small, stats.rows, problem) +
+         "; check whether the unit has changed";
+}
+
+/// Returns the warning about the missing values of `column`, if the model cannot expect them.
+std::optional<std::string> describe_missing_values(const Column& column, const ColumnStats& stats,
+                                                   Disclosure disclosure) {
+  const Occurrences& missing = stats.unexpected.novel_missing;
+  if (missing.count == 0) {
+    if (!has_become_empty(column, stats)) return std::nullopt;
+    return fmt::format(R"(column "{}": all {} values are missing, unlike in training)", column.name,
+                       stats.rows);
+  }
+
+  const bool shows_mean = disclosure == Disclosure::kTrainingValues && column.scale() != nullptr;
+  return fmt::format(
+      "{}; the model has not learnt how to handle missing values in this column, so they count as "
+      "{}",
+      describe_values(column.name, missing, stats.rows, "are missing"),
+      shows_mean ? column.format_number(column.scale()->mean) : "an average value");
+}
+
 }  // namespace
 
 std::vector<std::string> describe_invalid_values(const Recipe& recipe, const TableStats& stats) {
@@ -165,7 +244,11 @@ std::vector<std::string> describe_invalid_values(const Recipe& recipe, const Tab
         "--quoting none if these lines are rows, or --quoting standard if they are not",
         stats.joined.count, stats.joined.format_place()));
   }
+  return notes;
+}
 
+std::optional<std::string> describe_hashed_categories(const Recipe& recipe,
+                                                      const TableStats& stats) {
   std::vector<std::string> hashed;
   for (std::size_t i = 0; i < stats.unlisted.size(); ++i) {
     if (stats.unlisted[i] > 0) {
@@ -173,29 +256,33 @@ std::vector<std::string> describe_invalid_values(const Recipe& recipe, const Tab
           fmt::format("{} ({} of {} rows)", recipe.columns[i].name, stats.unlisted[i], stats.rows));
     }
   }
-  if (!hashed.empty()) {
-    notes.push_back(
-        fmt::format("some categories are hashed, and may share a weight: {}. A model stores only "
-                    "up to {} categories per column, sampled from its initial training data",
-                    format_name_list(hashed), kMaxCategories));
-  }
-  return notes;
+  if (hashed.empty()) return std::nullopt;
+  return fmt::format(
+      "some categories are hashed, and may share a weight: {}. A model stores only up to {} "
+      "categories per column, sampled from its initial training data",
+      format_name_list(hashed), kMaxCategories);
 }
 
-std::vector<std::string> describe_novel_values(const Recipe& recipe, const TableStats& stats) {
+std::vector<std::string> describe_novel_values(const Recipe& recipe, const TableStats& stats,
+                                               Disclosure disclosure) {
   std::vector<std::string> notes;
+  const auto add = [&notes](std::optional<std::string> note) {
+    if (note) notes.push_back(std::move(*note));
+  };
+  const auto has_features = [](const Column& column) { return column.traits().has_features(); };
+  const bool has_one_input = std::ranges::count_if(recipe.columns, has_features) == 1;
+
   for (const auto& [index, values] : stats.unexpected) {
     const Column& column = recipe.columns[index];
-    if (values.out_of_reach().count > 0) {
-      notes.push_back(column.describe_novel(stats.column(index)));
+    const ColumnStats column_stats = stats.column(index);
+    if (column.kind() == ColumnKind::kText) {
+      add(describe_unknown_texts(column, column_stats, has_one_input));
+      if (has_one_input) continue;
+    } else {
+      add(describe_far_values(column, column_stats, disclosure));
+      add(describe_small_values(column, column_stats, disclosure));
     }
-    if (values.novel_missing.count > 0) {
-      notes.push_back(fmt::format(
-          "{}; the model has not learnt how to handle missing values in this column, so they count "
-          "as {}",
-          describe_values(column.name, values.novel_missing, stats.rows, "are missing"),
-          column.scale() ? column.format_number(column.scale()->mean) : "an average value"));
-    }
+    add(describe_missing_values(column, column_stats, disclosure));
   }
 
   // With a fitted recipe, `stats` counts only the labels that are not among its classes.

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <optional>
 #include <span>
 #include <string>
@@ -10,14 +11,23 @@
 namespace hogwild::sgd {
 
 /// Returns one warning for each column with unparsable values. Also warns if stray quotes may have
-/// merged rows, and if categories in the training rows were hashed.
+/// merged rows.
 [[nodiscard]] std::vector<std::string> describe_invalid_values(const Recipe& recipe,
                                                                const TableStats& stats);
 
+/// Returns a warning if categories in the training rows were hashed.
+[[nodiscard]] std::optional<std::string> describe_hashed_categories(const Recipe& recipe,
+                                                                    const TableStats& stats);
+
+/// Selects what a warning may quote besides the input: the ranges and the means of the training
+/// rows, or nothing.
+enum class Disclosure : std::uint8_t { kTrainingValues, kOnlyInput };
+
 /// Returns a warning for each column whose values differ from the training data, and a warning for
-/// unknown labels.
-[[nodiscard]] std::vector<std::string> describe_novel_values(const Recipe& recipe,
-                                                             const TableStats& stats);
+/// unknown labels. Every command that scores rows takes its warnings from here.
+[[nodiscard]] std::vector<std::string> describe_novel_values(
+    const Recipe& recipe, const TableStats& stats,
+    Disclosure disclosure = Disclosure::kTrainingValues);
 
 /// Returns a warning if the `classes` look like lists of tags, such as "news,sport".
 [[nodiscard]] std::optional<std::string> describe_tag_lists(std::span<const std::string> classes);

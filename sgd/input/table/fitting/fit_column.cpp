@@ -458,6 +458,12 @@ class ColumnFitter {
     // The column holds times of day, such as 14:30, if fewer than half of its values have a date.
     column.is_time_of_day = 2 * dates.dated < dates.valid;
 
+    // A month is read as its first day, whose weekday means nothing.
+    constexpr double kMinMonthDays = 28.0;
+    if (dates.are_all_first_of_month && measure_extent(dates) >= kMinMonthDays) {
+      column.calendar_baseline = DateColumn::kAllWeekdays;
+    }
+
     // The column gets a zone if most values have an offset.
     // Several zones give an empty name, for UTC.
     std::string note;

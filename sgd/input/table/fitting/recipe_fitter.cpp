@@ -237,12 +237,16 @@ Result<void> RecipeFitter::decide_columns() {
 /// Returns the recipe's column for decisions_[index].
 ///
 /// Stored checkpoints identify a shard by the hash of its own recipe, and by the rows that this
-/// recipe gives. So a shard's own recipe does not fold spellings, has no sparse columns, and never
-/// calls a date order unknown, which other shards may still show. The common recipe does all that.
+/// recipe gives. So a shard's own recipe does not fold spellings, has no sparse columns, keeps the
+/// weekdays of months, and never calls a date order unknown, which other shards may still show. The
+/// common recipe differs in all these points.
 Column RecipeFitter::make_column(std::size_t index) const {
   Column column = decisions_[index].column;
   auto* const dates = std::get_if<DateColumn>(&column.reading);
-  if (is_shard_ && dates != nullptr) dates->is_order_unknown = false;
+  if (is_shard_ && dates != nullptr) {
+    dates->is_order_unknown = false;
+    dates->calendar_baseline = 0;
+  }
   return column;
 }
 
@@ -434,7 +438,10 @@ void RecipeFitter::fit_parameters(const SampleSummary& summary) {
   recipe_.document_count = std::max<std::uint64_t>(1, summary.documents);
   recipe_.document_frequency = summary.frequencies;
   for (std::size_t i = 0; i < recipe_.columns.size(); ++i) {
-    recipe_.columns[i].fit(summary.columns[i], recipe_.document_count);
+    Column& column = recipe_.columns[i];
+    column.fit(summary.columns[i], recipe_.document_count);
+    const double empty = column.count_empty(summary.columns[i], summary.stats.column(i));
+    column.is_rarely_empty = empty > 0 && 2 * empty < static_cast<double>(summary.stats.rows);
   }
   for (Cross& cross : recipe_.crosses) {
     for (Factor& factor : cross.factors) factor.fit(summary.columns[factor.column]);

@@ -115,6 +115,8 @@ void UnexpectedValues::merge(UnexpectedValues later) {
   clamped.merge(later.clamped);
   clamped_outliers.merge(later.clamped_outliers);
   novel_missing.merge(later.novel_missing);
+  empty.merge(later.empty);
+  small.merge(later.small);
   other_offset.merge(later.other_offset);
   has_day_first |= later.has_day_first;
   has_month_first |= later.has_month_first;

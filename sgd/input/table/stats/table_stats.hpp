@@ -126,8 +126,8 @@ struct UnexpectedValues {
   std::uint64_t misfits = 0;  ///< The number of values counted in `invalid` or `other_type`.
   std::vector<std::string> examples{};  ///< The first misfits. Only collected while fitting.
   MissingSpellings missing{};  ///< The spellings of missing values. Only collected while fitting.
-  /// New categories, and numbers or dates far outside the training range. Only counted during
-  /// prediction.
+  /// New categories, texts without a known word, and numbers or dates far outside the training
+  /// range. Only counted during prediction.
   Occurrences novel{};
   /// Values that were clamped by a significant amount during prediction, because they lie beyond
   /// the range of a curve or date trend. In such a column, this count includes the `novel` values.
@@ -138,6 +138,12 @@ struct UnexpectedValues {
   /// Missing values in a numeric or date column that had no missing values in training. Only
   /// counted during prediction.
   Occurrences novel_missing{};
+  /// Empty texts, and the values of batches in which another column is entirely empty. Only counted
+  /// during prediction.
+  Occurrences empty{};
+  /// Numbers that are much smaller than in training; see has_shrunk(). Only counted during
+  /// prediction.
+  Occurrences small{};
   /// Local times whose UTC offset differs from the column's fixed offset. Only counted if the
   /// column has no named time zone.
   Occurrences other_offset{};
