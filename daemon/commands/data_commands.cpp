@@ -126,9 +126,6 @@ void print_info(const std::string& name, const RowFacts& facts, bool as_json) {
   // In sparse form, there are rows + 1 offsets of 8 bytes, and an index and a value of 4 bytes each
   // per nonzero.
   const std::uint64_t sparse_bytes = 8 * (rows + 1 + nonzeros);
-  // `labels` maps each label to its number of rows. Of two labels, the larger is the positive one.
-  const auto positive_rows =
-      labels.size() == 2 ? boost::json::value(labels.rbegin()->second) : nullptr;
 
   boost::json::object info = {
       {"name", name},
@@ -136,7 +133,6 @@ void print_info(const std::string& name, const RowFacts& facts, bool as_json) {
       {"nonzeros", nonzeros},
       {"features", facts.schema.feature_count},
       {"labels", labels.size()},
-      {"positive", positive_rows},
       {"nonzeros_per_row", static_cast<double>(nonzeros) / static_cast<double>(rows)},
       {"nonzeros_max", facts.max_row_nonzeros},
       {"empty_rows", facts.empty},
