@@ -24,6 +24,7 @@
 #include "sgd/base/strings.hpp"
 #include "sgd/input/data_source.hpp"
 #include "sgd/input/table/recipe/recipe.hpp"
+#include "sgd/model/incomplete_model.hpp"
 #include "sgd/model/positive_class.hpp"
 #include "sgd/model/prediction_table.hpp"
 #include "sgd/model/predictor.hpp"
@@ -46,6 +47,8 @@ NodeReport make_prediction_report(const PredictOptions& options, const sgd::Pred
   report.link = sgd::to_string(sgd::traits(model.loss).link);
   report.settings = boost::json::object{{"loss", sgd::to_string(model.loss)},
                                         {"threshold", http::to_json(model.threshold)}};
+  const bool has_class_weights = model.settings && !model.settings->class_weight.empty();
+  if (model.threshold || has_class_weights) report.result.is_accuracy_misleading = true;
 
   report.result.metrics = make_metrics_report(metrics, model.ascending_labels(), classes);
   if (!report.result.metrics) return report;
@@ -216,8 +219,10 @@ std::string describe_swapped_arguments(const PredictOptions& options) {
 
 /// Loads the model, and applies --positive and --threshold to it.
 DataResult<sgd::LinearModel> load_prediction_model(const PredictOptions& options) {
-  auto model = read_with_retries(
-      [&] { return sgd::load_model(options.model.string(), sgd::ModelFields::kWithoutState); });
+  // The charts of a web page need the distributions of the columns, which are part of the state.
+  const sgd::ModelFields fields =
+      is_html_path(options.report) ? sgd::ModelFields::kAll : sgd::ModelFields::kWithoutState;
+  auto model = read_with_retries([&] { return sgd::load_model(options.model.string(), fields); });
   if (!model) {
     return data_failure(to_exit_code(model.error()),
                         model.error().message() + describe_swapped_arguments(options));
@@ -225,6 +230,9 @@ DataResult<sgd::LinearModel> load_prediction_model(const PredictOptions& options
 
   if (const auto set = sgd::set_decision(options.positive, options.threshold, *model); !set) {
     return data_failure(kBadData, set.error());
+  }
+  if (!model->shortfall.empty()) {
+    report_data_warning(options.model.string() + ": " + sgd::describe_incomplete_model(*model));
   }
   return std::move(*model);
 }

@@ -9,6 +9,7 @@
 
 #include "daemon/options/feature_options.hpp"
 #include "sgd/job/advice/advice.hpp"
+#include "sgd/model/incomplete_model.hpp"
 #include "sgd/model/initial_model.hpp"
 
 namespace hogwild::daemon {
@@ -122,6 +123,10 @@ std::vector<DataNote> list_notes_on_run(const sgd::RunSpec& spec, const sgd::Tab
         {.text = *hint, .is_warning = spec.recipe->hash_bits >= sgd::RecipeOptions().hash_bits});
   }
 
+  if (spec.initial && !spec.initial->model.shortfall.empty()) {
+    notes.push_back({.text = "--init: " + sgd::describe_incomplete_model(spec.initial->model),
+                     .is_warning = true});
+  }
   if (spec.initial && !spec.initial->model.state) {
     notes.push_back({.text = "the --init model has no summary of its training rows, so those rows "
                              "are assumed to resemble the new rows. This happens if the model was "

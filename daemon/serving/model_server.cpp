@@ -14,6 +14,7 @@
 #include "daemon/os/clocks.hpp"
 #include "daemon/os/task.hpp"
 #include "daemon/os/version.hpp"
+#include "sgd/model/incomplete_model.hpp"
 #include "sgd/model/model_file.hpp"
 #include "sgd/model/positive_class.hpp"
 
@@ -101,7 +102,7 @@ int ModelServer::run() {
               {"http", options_.http_url()},
               {"version", version()},
               {"pid", ::getpid()}});
-  warn_of_shifted_probabilities();
+  warn_of_model();
 
   wait_for_signal();
   notify_systemd("READY=1\nSTATUS=" + options_.http_url());
@@ -214,7 +215,7 @@ void ModelServer::finish_model_reload(sgd::Result<LoadedModel> loaded) {
     // Freeing a large model takes time, so an empty task takes the old one to the loader thread.
     post_task(loader_, [old = std::exchange(model_, std::move(*loaded))] {});
     log_.event(LogLevel::kMinimal, "model_reloaded", {{"digest", *model_.summary.digest}});
-    warn_of_shifted_probabilities();
+    warn_of_model();
   } else {
     ++failed_reloads_total_;
     // The reason may quote the file, which clients may not read.
@@ -229,8 +230,12 @@ void ModelServer::finish_model_reload(sgd::Result<LoadedModel> loaded) {
 }
 
 // Only JSON responses have room for warnings, so the log has this one too.
-void ModelServer::warn_of_shifted_probabilities() {
-  if (sgd::has_shifted_probabilities(model_.served->model())) {
+void ModelServer::warn_of_model() {
+  const sgd::LinearModel& model = model_.served->model();
+  if (!model.shortfall.empty()) {
+    log_.warning("model_incomplete", {{"reason", sgd::describe_incomplete_model(model)}});
+  }
+  if (sgd::has_shifted_probabilities(model)) {
     log_.warning("probabilities_shifted", {{"reason", sgd::kShiftedProbabilitiesWarning}});
   }
 }

@@ -69,7 +69,7 @@ class ModelServer final : public http::PredictionBackend {
   void reload_files();
   void start_model_reload();
   void finish_model_reload(sgd::Result<LoadedModel> loaded);
-  void warn_of_shifted_probabilities();
+  void warn_of_model();
 
   ServeOptions options_;
   Logging& log_;

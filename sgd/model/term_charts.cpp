@@ -5,11 +5,14 @@
 #include <cmath>
 #include <functional>
 #include <limits>
+#include <numeric>
+#include <ranges>
 #include <set>
 #include <tuple>
 #include <utility>
 
 #include "sgd/model/contributions.hpp"
+#include "sgd/rows/training/value_sketch.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -19,6 +22,73 @@ constexpr std::size_t kMaxCharts = 40;
 /// No more outputs are added beyond this many scores, which take about a megabyte of JSON.
 constexpr std::size_t kMaxChartScores = 50'000;
 constexpr std::size_t kMaxChartOutputs = 100;
+
+// ── The range of an axis ──
+
+/// Returns the standardized values of `feature` in ascending order, with their shares of the rows.
+/// Omits 0, which also stands for a missing value. The result is empty if `state` has no sketch.
+ValueSketch read_sketch(std::uint32_t feature, const TrainingState& state) {
+  const DataProfile& profile = state.profile;
+  const auto sketched = std::span(state.features).first(profile.sizes.size());
+  const auto index = std::ranges::find(sketched, feature) - sketched.begin();
+  if (index == std::ssize(sketched)) return {};
+
+  const auto size = profile.sizes.begin() + index;
+  const std::size_t first = std::accumulate(profile.sizes.begin(), size, std::size_t{0});
+  ValueSketch sketch;
+  for (std::size_t i = first; i < first + *size; ++i) {
+    if (profile.values[i] == 0.0F) continue;
+    sketch.push_back({.value = profile.values[i], .weight = profile.shares[i]});
+  }
+  std::ranges::sort(sketch, {}, &WeightedValue::value);
+  return sketch;
+}
+
+/// Returns the first of `values` at which their shares add up to over `tail_share`, or else 0.
+double skip_tail(const std::ranges::range auto& values, double tail_share) {
+  double share = 0.0;
+  for (const WeightedValue& each : values) {
+    share += each.weight;
+    if (share > tail_share) return each.value;
+  }
+  return 0.0;
+}
+
+/// Returns NumberScale::find_chart_range() of a column, without the few training values that lie
+/// far from all others. `feature` is the id of the column's value, whose distribution `state` has.
+NumberRange find_range_without_far_values(const NumberScale& scale, std::uint32_t feature,
+                                          const TrainingState& state) {
+  NumberRange range = scale.find_chart_range();
+  const ValueSketch sketch = read_sketch(feature, state);
+  if (sketch.empty()) return range;
+
+  // The bulk leaves out half a percent of the values at each end, and at least one row.
+  constexpr double kTailShare = 0.005;
+  constexpr double kMinTailRows = 1.5;
+  double total_share = 0.0;
+  for (const WeightedValue& each : sketch) total_share += each.weight;
+  const double tail_share = std::max(kTailShare * total_share, kMinTailRows / state.profile.rows);
+  NumberRange bulk{.min = skip_tail(sketch, tail_share),
+                   .max = skip_tail(std::views::reverse(sketch), tail_share)};
+  if (bulk.width() <= 0.0) return range;
+
+  // A value is far if it would more than double the length of the axis.
+  const NumberRange near = bulk.widen(bulk.width());
+  for (const WeightedValue& each : sketch) {
+    if (!near.excludes(each.value)) bulk.merge({.min = each.value, .max = each.value});
+  }
+
+  // A column that is not centred may be mostly 0.
+  if (scale.mean == 0.0) bulk.merge({.min = 0.0, .max = 0.0});
+
+  // An end without far values stays exact.
+  const auto to_number = [&](double value) {
+    return range.clamp(scale.mean + (value * scale.divisor()));
+  };
+  if (sketch.front().value < bulk.min) range.min = to_number(bulk.min);
+  if (sketch.back().value > bulk.max) range.max = to_number(bulk.max);
+  return range;
+}
 
 // ── All that a chart could show ──
 
@@ -85,7 +155,10 @@ class ChartPlanner {
  public:
   /// `model` and `info` must outlive this object.
   ChartPlanner(const LinearModel& model, const FeatureInfo& info)
-      : info_(info), index_(FeatureIndex::make_compact(model.feature)), terms_(model, index_) {}
+      : model_(model),
+        info_(info),
+        index_(FeatureIndex::make_compact(model.feature)),
+        terms_(model, index_) {}
 
   /// Calls `visit` with the chart for each lane of each column, and then with each pair's chart.
   void for_each_chart(const std::function<void(FullChart)>& visit) const {
@@ -106,6 +179,15 @@ class ChartPlanner {
     return columns_[column].plan_charts(layout_.features().columns[column], numbers);
   }
 
+  /// Returns the range to plot for `column`, which has a scale. A curve keeps its whole range,
+  /// because its knots show the reader where the rows lie.
+  [[nodiscard]] NumberRange find_range(std::size_t column) const {
+    const NumberScale& scale = *columns_[column].scale();
+    if (!model_.state || !columns_[column].list_knots().empty()) return scale.find_chart_range();
+    return find_range_without_far_values(scale, layout_.features().columns[column].value,
+                                         *model_.state);
+  }
+
   /// Returns the values of a numeric `column` at which its chart needs a point, because the line
   /// has a corner or a step there. If each distinct value has its own weight, returns only these
   /// values.
@@ -114,7 +196,7 @@ class ChartPlanner {
     const NumberScale* const scale = columns_[column].scale();
     if (scale == nullptr) return {};
 
-    const auto [min, max] = scale->find_chart_range();
+    const auto [min, max] = find_range(column);
     std::set<double> corners{min, max};
     for (const double knot : columns_[column].list_knots()) corners.insert(knot);
 
@@ -209,7 +291,7 @@ class ChartPlanner {
 
     // Without bins, reuse the axis of the column's own chart; a date has one chart per part (lane).
     // A plain number (a slope) has a linear effect, so the two ends of its range suffice.
-    const NumberRange range = side.is_slope ? source.scale()->find_chart_range() : NumberRange();
+    const NumberRange range = side.is_slope ? find_range(side.column()) : NumberRange();
     const ChartPlan plan = plan_column(side.column(), std::array{range.min, range.max})[side.lane];
     SideAxis result{{plan.axis.name, plan.axis.kind, plan.axis.unit}};
     for (std::size_t i = 0; i < plan.points.size(); ++i) {
@@ -248,6 +330,7 @@ class ChartPlanner {
     return chart;
   }
 
+  const LinearModel& model_;
   const FeatureInfo& info_;
   const FeatureIndex index_;
   const ModelTerms terms_;
