@@ -139,6 +139,7 @@ struct TrainJob {
   TrainingData data{};
   sgd::RunSpec spec;  ///< The settings and the constants of the run.
   std::optional<CrossValidationReport> cross_validation{};
+  std::vector<sgd::PredictedValue> fold_predictions{};  ///< A sample, if --cv tests a regression.
   double reading_s = 0;  ///< The wall time for loading the data and planning the job.
 };
 
@@ -465,7 +466,10 @@ StageResult cross_validate(TrainJob& job) {
     ::malloc_trim(0);  // The next training must find this fold's memory available.
   }
 
-  job.cross_validation = summarize_folds(results);
+  sgd::Metrics pooled = pool_folds(results);
+  job.cross_validation = summarize_folds(results, pooled, job.spec.constants.labels.labels,
+                                         sgd::list_class_names(job.spec.recipe));
+  job.fold_predictions = std::move(pooled.predictions);
   return {};
 }
 
@@ -499,6 +503,11 @@ NodeReport make_train_report(const TrainJob& job, const sgd::TrainedModel& train
   report.result.outcome_reason = outcome.reason();
   report.result.reading_seconds = job.reading_s;
 
+  if (!report.result.metrics) {
+    for (const auto& [actual, predicted] : job.fold_predictions) {
+      report.data->predictions.push_back({actual, predicted});
+    }
+  }
   if (job.cross_validation && job.cross_validation->warning) {
     auto& advice = report.result.advice;
     const std::string warning = "on the folds, " + *job.cross_validation->warning;

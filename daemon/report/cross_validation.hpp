@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "http/api/result.hpp"
 #include "sgd/learn/metrics/evaluation_report.hpp"
 
 namespace hogwild::daemon {
@@ -27,12 +28,22 @@ struct CrossValidationReport {
   std::optional<FoldScores> deviance{};  ///< Only under the log link.
   std::optional<FoldScores> log_loss{};  ///< Only with probabilities.
   std::optional<std::string> warning{};  ///< Lists metrics that do not beat the baseline.
+  /// All that --test reports, for the rows of all folds. Unset in the reports of older versions.
+  std::optional<http::MetricsReport> metrics{};
 };
 BOOST_DESCRIBE_STRUCT(CrossValidationReport, (),
-                      (loss, accuracy, rmse, deviance, log_loss, warning))
+                      (loss, accuracy, rmse, deviance, log_loss, warning, metrics))
 
-/// Summarizes the final evaluations of two or more folds.
-/// REQUIRES: the mean targets of all folds are relative to the same offset.
-[[nodiscard]] CrossValidationReport summarize_folds(std::span<const sgd::EvaluationReport> folds);
+/// Returns the metrics of the test rows of two or more `folds` together. The ROC AUC and the
+/// average precision are the means over the folds that have them, because each fold has its own
+/// model. REQUIRES: the mean targets of all folds are relative to the same offset.
+[[nodiscard]] sgd::Metrics pool_folds(std::span<const sgd::EvaluationReport> folds);
+
+/// Summarizes `folds`, whose pool_folds() is `pooled`. See make_metrics_report() for `labels` and
+/// `names`.
+[[nodiscard]] CrossValidationReport summarize_folds(std::span<const sgd::EvaluationReport> folds,
+                                                    const sgd::Metrics& pooled,
+                                                    std::span<const float> labels,
+                                                    std::span<const std::string> names);
 
 }  // namespace hogwild::daemon

@@ -48,19 +48,38 @@ std::vector<http::ThresholdReport> list_thresholds(const sgd::Metrics& metrics,
   return thresholds;
 }
 
-/// Returns the predicted and the observed share of the class `positive`, for each tenth of the
-/// range of probabilities that has rows. The `bins` hold probabilities of class 1.
-std::vector<http::CalibrationReport> list_calibration(std::span<const sgd::ProbabilityBin> bins,
-                                                      std::size_t positive) {
-  std::array<sgd::ProbabilityBin, 10> tenths;
-  for (std::size_t i = 0; i < bins.size(); ++i) {
-    tenths[static_cast<std::size_t>(10 * sgd::kProbabilityBinEdges[i])] += bins[i];
+double count_rows(const sgd::ProbabilityBin& bin) { return bin.rows[0] + bin.rows[1]; }
+
+/// Merges neighbouring `bins` into at most `count` groups with about equally many rows. A bin is
+/// never split, so there are fewer groups if one bin has a large share of the rows.
+std::vector<sgd::ProbabilityBin> merge_to_quantiles(std::span<const sgd::ProbabilityBin> bins,
+                                                    std::size_t count) {
+  double total_rows = 0;
+  for (const sgd::ProbabilityBin& bin : bins) total_rows += count_rows(bin);
+
+  // Each bin joins the quantile in which its middle row lies.
+  std::vector<sgd::ProbabilityBin> groups(count);
+  double rows_before = 0;
+  for (const sgd::ProbabilityBin& bin : bins) {
+    if (count_rows(bin) == 0) continue;
+    const double middle = (rows_before + count_rows(bin) / 2) / total_rows;
+    const auto quantile = static_cast<std::size_t>(middle * static_cast<double>(count));
+    groups[std::min(quantile, count - 1)] += bin;
+    rows_before += count_rows(bin);
   }
 
+  std::erase_if(groups, [](const sgd::ProbabilityBin& group) { return count_rows(group) == 0; });
+  return groups;
+}
+
+/// Returns the predicted and the observed share of the class `positive`, for each tenth of the
+/// rows. The `bins` hold probabilities of class 1.
+std::vector<http::CalibrationReport> list_calibration(std::span<const sgd::ProbabilityBin> bins,
+                                                      std::size_t positive) {
+  constexpr std::size_t kMaxPoints = 10;
   std::vector<http::CalibrationReport> points;
-  for (const sgd::ProbabilityBin& bin : tenths) {
-    const double rows = bin.rows[0] + bin.rows[1];
-    if (rows == 0) continue;
+  for (const sgd::ProbabilityBin& bin : merge_to_quantiles(bins, kMaxPoints)) {
+    const double rows = count_rows(bin);
     const double mean = bin.probability_sum / rows;
     points.push_back({.rows = rows,
                       .probability = positive == 1 ? mean : 1 - mean,

@@ -49,6 +49,32 @@ std::string join_to_fit(std::span<const std::string> names, std::size_t columns)
 
 // ── The rows of the summary ──
 
+/// Returns the result of --cv in `report`. Its metrics are unset if there was none.
+CrossValidationReport find_folds(const NodeReport& report) {
+  return http::from_json<CrossValidationReport>(http::get_member(report.train, "cross_validation"));
+}
+
+/// Returns the row on how well each class is found, if `metrics` call for one.
+std::optional<http::SummaryRow> describe_classes(const NodeReport& report,
+                                                 const http::MetricsReport& metrics) {
+  if (metrics.positive) {
+    return http::SummaryRow{
+        '"' + name_class(report, *metrics.positive) + '"',
+        fmt::format("precision {}, recall {}, average precision {}; ROC AUC {}",
+                    format_fixed(metrics.precision, 3), format_fixed(metrics.recall, 3),
+                    format_fixed(metrics.average_precision, 3), format_fixed(metrics.roc_auc, 3))};
+  }
+  if (metrics.labels && !metrics.majority_accuracy) {
+    return http::SummaryRow{
+        "labels", fmt::format("micro-F1 {}, macro-F1 {}", format_fixed(metrics.micro_f1, 4),
+                              format_fixed(metrics.macro_f1, 4))};
+  }
+  if (!metrics.balanced_accuracy || !report.result.is_accuracy_misleading) return std::nullopt;
+  return http::SummaryRow{"classes", fmt::format("balanced accuracy {}, macro-F1 {}",
+                                                 format_percent(metrics.balanced_accuracy),
+                                                 format_fixed(metrics.macro_f1, 4))};
+}
+
 /// Adds the main test metric to `summary`, together with the baseline of a constant prediction. The
 /// metric is the deviance for counts, the RMSE for other numbers, or the accuracy.
 /// REQUIRES: the result has metrics.
@@ -73,14 +99,11 @@ void add_test_metrics(const NodeReport& report, http::Summary& summary) {
     return;
   }
 
-  // A multilabel model has no largest class to compare with, and shows its F1 scores instead.
+  // A multilabel model has no largest class to compare with.
   std::string text = fmt::format("{} on {}", format_percent(report.result.test_accuracy), rows);
   if (metrics.majority_accuracy) {
     text += fmt::format(" (always \"{}\": {})", name_class(report, metrics.majority.value_or(0)),
                         format_percent(metrics.majority_accuracy));
-  } else {
-    text += fmt::format("; micro-F1 {}, macro-F1 {}", format_fixed(metrics.micro_f1, 4),
-                        format_fixed(metrics.macro_f1, 4));
   }
   summary.push_back({"accuracy", text});
 
@@ -90,14 +113,6 @@ void add_test_metrics(const NodeReport& report, http::Summary& summary) {
         {"log loss", fmt::format("{} (best constant: {})", format_fixed(metrics.log_loss, 4),
                                  format_fixed(metrics.null_log_loss, 4))});
   }
-
-  // With two classes, the positive class is shown in its own row.
-  if (!metrics.positive) return;
-  summary.push_back(
-      {'"' + name_class(report, *metrics.positive) + '"',
-       fmt::format("precision {}, recall {}, average precision {}; ROC AUC {}",
-                   format_fixed(metrics.precision, 3), format_fixed(metrics.recall, 3),
-                   format_fixed(metrics.average_precision, 3), format_fixed(metrics.roc_auc, 3))});
 }
 
 /// Compares the --init model with the best constant, using the metrics that `predict` prints.
@@ -114,15 +129,21 @@ std::string describe_update_test(const NodeReport& report) {
                        format_rounded(2 * *result.init_baseline_loss));
   }
 
+  // Class weights also distort the log loss, so then no constant is a fair comparison.
+  const bool has_class_weights = !http::get_member(report.settings, "class-weight").is_null();
+  const auto compare = [&](const std::string& baseline) {
+    return has_class_weights ? "" : fmt::format(" (best constant: {})", baseline);
+  };
+  const std::string log_loss = "log loss " + format_fixed(result.init_loss, 4);
+  const std::string constant_log_loss = compare(format_fixed(result.init_baseline_loss, 4));
+  if (result.init_baseline_loss && report.result.is_accuracy_misleading) {
+    return log_loss + " on the new rows" + constant_log_loss;
+  }
+
   std::string text =
       fmt::format("accuracy {} on the new rows", format_percent(result.init_accuracy));
-  if (result.init_baseline_accuracy) {
-    text += fmt::format(" (best constant: {})", format_percent(result.init_baseline_accuracy));
-  }
-  if (result.init_baseline_loss) {
-    text += fmt::format("; log loss {} (best constant: {})", format_fixed(result.init_loss, 4),
-                        format_fixed(result.init_baseline_loss, 4));
-  }
+  if (result.init_baseline_accuracy) text += compare(format_percent(result.init_baseline_accuracy));
+  if (result.init_baseline_loss) text += "; " + log_loss + constant_log_loss;
   return text;
 }
 
@@ -145,7 +166,9 @@ void add_fold_metrics(const CrossValidationReport& folds, http::Summary& summary
     summary.push_back(
         {"deviance", describe_fold_scores(*folds.deviance, "always the mean", as_number)});
   } else if (folds.rmse) {
-    summary.push_back({"RMSE", describe_fold_scores(*folds.rmse, "always the mean", as_number)});
+    const std::string r2 = folds.metrics ? "; R2 " + format_fixed(folds.metrics->r2, 4) : "";
+    summary.push_back(
+        {"RMSE", describe_fold_scores(*folds.rmse, "always the mean", as_number) + r2});
   } else if (folds.accuracy) {
     summary.push_back(
         {"accuracy", describe_fold_scores(*folds.accuracy, "best constant", as_percent)});
@@ -161,11 +184,21 @@ void add_fold_metrics(const CrossValidationReport& folds, http::Summary& summary
 void add_quality(const NodeReport& report, http::Summary& summary) {
   const std::string metric(report.link == "log" ? "deviance"
                                                 : http::primary_metric_name(report.task));
+  // The row on the classes follows the other rows of its test, unless the accuracy would mislead.
+  const auto add_classes = [&](const std::optional<http::MetricsReport>& metrics,
+                               std::ptrdiff_t first_row) {
+    const auto row = metrics ? describe_classes(report, *metrics) : std::nullopt;
+    if (!row) return;
+    summary.insert(
+        report.result.is_accuracy_misleading ? summary.begin() + first_row : summary.end(), *row);
+  };
   if (report.result.metrics) add_test_metrics(report, summary);
+  add_classes(report.result.metrics, /*first_row=*/0);
 
-  const auto folds =
-      http::from_json<CrossValidationReport>(http::get_member(report.train, "cross_validation"));
+  const CrossValidationReport folds = find_folds(report);
+  const std::ptrdiff_t test_rows = std::ssize(summary);
   add_fold_metrics(folds, summary);
+  add_classes(folds.metrics, test_rows);
 
   if (report.result.init_loss) {
     summary.push_back({"old model", "had " + describe_update_test(report)});
@@ -176,8 +209,9 @@ void add_quality(const NodeReport& report, http::Summary& summary) {
   }
 }
 
-/// Names the leading columns of a table, or else the leading words of the first two classes.
-std::string list_leading_effects(std::span<const http::FeatureEffect> effects) {
+/// Names the leading columns of a table, or else the leading words of two classes. Returns nothing
+/// for the words of more classes, since any two of these classes would be arbitrary.
+std::optional<std::string> list_leading_effects(std::span<const http::FeatureEffect> effects) {
   // Group the names by the class that they favour. Whole columns come first, and have no class.
   std::vector<std::pair<std::string, std::vector<std::string>>> groups;
   for (const http::FeatureEffect& effect : effects) {
@@ -188,6 +222,8 @@ std::string list_leading_effects(std::span<const http::FeatureEffect> effects) {
   if (groups[0].first.empty() || groups.size() == 1) {
     return join_to_fit(groups[0].second, kSummaryTextColumns);
   }
+
+  if (groups.size() > 2) return std::nullopt;
 
   // Each class gets half of the line. A long class name makes the line wrap.
   const auto describe_class = [&groups](std::size_t index) {
@@ -329,7 +365,9 @@ http::Summary summarize_result(const NodeReport& report, const ResultPaths& path
   if (!report.run) return summary;
 
   if (report.data && !report.data->effects.empty()) {
-    summary.push_back({"relies on", list_leading_effects(report.data->effects)});
+    if (auto effects = list_leading_effects(report.data->effects)) {
+      summary.push_back({"relies on", std::move(*effects)});
+    }
   }
   if (result.elapsed_seconds) summary.push_back({"time", describe_time(result)});
   if (result.digest) summary.push_back({"model", describe_model(result, paths.model)});
@@ -373,8 +411,8 @@ std::string format_details(const NodeReport& report) {
                         to_display(result.nonzero_weights));
   }
 
-  if (result.metrics) {
-    text += format_class_tables(report, *result.metrics) + format_other_metrics(*result.metrics);
+  if (const auto metrics = result.metrics ? result.metrics : find_folds(report).metrics) {
+    text += format_class_tables(report, *metrics) + format_other_metrics(*metrics);
   }
 
   if (!report.data) return text;

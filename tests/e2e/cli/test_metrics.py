@@ -89,11 +89,14 @@ def test_a_logistic_model_has_probabilities_and_its_metrics_match_scikit_learn(s
     for row in reported["thresholds"]:
         above = [label for label, probability in zip(labels, probabilities) if probability > row["threshold"]]
         assert (row["precision"], row["recall"]) == (above.count(1) / len(above), above.count(1) / labels.count(1))
-    curve = pytest.importorskip("sklearn.calibration").calibration_curve(
-        labels, probabilities, n_bins=10, strategy="uniform"
-    )
-    for name, values in zip(["observed", "probability"], curve):
-        assert [point[name] for point in reported["calibration"]] == pytest.approx(list(values))
+    ranked = sorted(zip(probabilities, labels))
+    for point in reported["calibration"]:
+        group, ranked = ranked[: int(point["rows"])], ranked[int(point["rows"]) :]
+        is_one_bin = group[-1][0] <= 0.001 or group[0][0] > 0.999  # These probabilities are not told apart.
+        assert len(group) < 400 or is_one_bin
+        assert point["probability"] == pytest.approx(sum(probability for probability, _ in group) / len(group))
+        assert point["observed"] == pytest.approx(sum(label == 1 for _, label in group) / len(group))
+    assert ranked == []
 
 
 @pytest.mark.parametrize("model", ["m.model", "m.bin"])

@@ -12,7 +12,6 @@ from support import hogwild, trained
 np = pytest.importorskip("numpy")
 special = pytest.importorskip("scipy.special")
 metrics = pytest.importorskip("sklearn.metrics")
-calibration = pytest.importorskip("sklearn.calibration")
 package = pytest.importorskip("hogwild")
 
 TASKS = ["rare first", "rare second", "multiclass", "multilabel", "regression"]
@@ -42,7 +41,7 @@ def predict(swarm, model, path, *arguments):
     return lines, json.loads(report.read_text())
 
 
-def measure_binary(y, probability, thresholds):
+def measure_binary(y, probability, reported):
     rare = np.bincount(y).argmin()
     is_rare = y == rare
 
@@ -52,18 +51,18 @@ def measure_binary(y, probability, thresholds):
         return [threshold, predicted.sum(), hits / predicted.sum(), hits / is_rare.sum()]
 
     scores = metrics.precision_recall_fscore_support(y, probability.argmax(axis=1), pos_label=rare, average="binary")
-    observed, mean = calibration.calibration_curve(is_rare, probability[:, rare], n_bins=10, strategy="uniform")
-    counts = np.histogram(probability[:, rare], range=(0, 1))[0]
+    ends = np.cumsum([point["rows"] for point in reported["calibration"]], dtype=int)
+    groups = np.split(probability[:, rare].argsort(), ends[:-1])
     return dict(zip(["precision", "recall", "f1"], scores)) | {
         "positive": rare,
         "roc_auc": metrics.roc_auc_score(is_rare, probability[:, rare]),
         "average_precision": metrics.average_precision_score(is_rare, probability[:, rare]),
-        "thresholds": [measure_at(row["threshold"]) for row in thresholds],
-        "calibration": np.column_stack([counts[counts > 0], mean, observed]),
+        "thresholds": [measure_at(row["threshold"]) for row in reported["thresholds"]],
+        "calibration": [[len(rows), probability[rows, rare].mean(), is_rare[rows].mean()] for rows in groups],
     }
 
 
-def measure(swarm, model, X, y, weights, thresholds=()):
+def measure(swarm, model, X, y, weights, reported=None):
     """Returns scikit-learn's metrics for `model`, with each row repeated by its weight."""
     X, y = X.repeat(weights, axis=0), y.repeat(weights, axis=0)
     path = write_svmlight(swarm, "repeated.svm", X, y)
@@ -91,7 +90,7 @@ def measure(swarm, model, X, y, weights, thresholds=()):
         "majority_accuracy": np.bincount(y).max() / len(y),
         "confusion": metrics.confusion_matrix(y, predicted),
     }
-    return expected | (measure_binary(y, probability, thresholds) if y.max() == 1 else {})
+    return expected | (measure_binary(y, probability, reported) if reported and y.max() == 1 else {})
 
 
 @pytest.mark.extended(except_for=["rare second-train", "multiclass---shard", "multilabel-train", "regression---split"])
@@ -111,7 +110,7 @@ def test_a_row_of_weight_three_is_three_rows(swarm, task, route):
     else:
         nodes = swarm.start_together(*([route, "--train", file, *options] for file in files))
         result, model = swarm.assert_same_result(nodes, accuracy=None)["result"], nodes[0].out / "model.bin"
-    expected = measure(swarm, model, X, y, weights, result["metrics"].get("thresholds"))
+    expected = measure(swarm, model, X, y, weights, result["metrics"])
     reports = [predict(swarm, model, path)[1] for path in [test, swarm.directory / "repeated.svm"]]
     for report in [result | {"accuracy": result["test_accuracy"]}, *reports]:
         for name, value in (expected | {"weight": weights.sum()}).items():
