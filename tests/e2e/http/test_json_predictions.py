@@ -104,7 +104,7 @@ def test_an_expected_count_is_the_exposure_times_the_rate(swarm, model):
 
 def test_doubtful_rows_get_warnings_and_invalid_rows_get_errors(swarm, model):
     server = serve_customers(swarm, model)
-    row = next(make_customers(1)) | {"note": "a\nb\nc"}
+    row = next(make_customers(1)) | {"note": "good\nb\nc"}
     misspelled = {key.replace("amount", "amuont"): value for key, value in row.items()}
     unknown, absent = server.predict([misspelled | {"extra": [1], "meta": {"a": 1}}])["warnings"]
     assert re.search("were ignored: .amuont., .extra.$", unknown)

@@ -102,7 +102,7 @@ def test_further_training_learns_a_new_category_and_says_that_it_is_hashed(swarm
     before = predict_lead()
     more = swarm.write("more.csv", ["shop,x,sales\n", *["new,0,16\n", "shop 2,0,14\n"] * 2000])
     trained = hogwild("train", more, "--init", model.rename(swarm.directory / "old.model"), "--model", model)
-    assert "hashed, and may share a weight: shop (2000 of 4000 rows)" in trained.stdout + trained.stderr
+    assert '"shop": 2000 of 4000 values did not occur in training' in trained.stdout + trained.stderr
     assert predict_lead() > before
     assert not read_model(model)["recipe"]["columns"][0]["has_all_categories"]
 

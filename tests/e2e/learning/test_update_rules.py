@@ -111,7 +111,7 @@ def test_divided_rows_give_the_update_of_one_machine(swarm, write, route):
 
 @CASES
 @pytest.mark.extended
-@pytest.mark.filterwarnings("ignore:some categories are hashed")
+@pytest.mark.filterwarnings("ignore:when testing the old model")
 def test_python_gives_the_update_of_the_program(swarm, write):
     pd, package = pytest.importorskip("pandas"), pytest.importorskip("hogwild")
     write(swarm)

@@ -273,7 +273,9 @@ class TestTableOfNumbers:
         expected = model.predict(gaps.fillna(self.table.mean()))
         with pytest.warns(HogwildWarning, match="1 of 200 values are missing"):
             np.testing.assert_allclose(model.predict(gaps), expected, atol=1e-3)
-        assert model.partial_fit(gaps, self.price).score(self.table, self.price) > 0.99
+        with pytest.warns(HogwildWarning, match="old model.*1 of 200 values are missing"):
+            model.partial_fit(gaps, self.price)
+        assert model.score(self.table, self.price) > 0.99
 
     def test_stays_sparse(self):
         table = self.table.astype(pd.SparseDtype(float, 0))
@@ -359,7 +361,7 @@ def test_partial_fit_learns_new_classes_of_the_list_and_new_categories():
     model = HogwildClassifier(class_weight={"a,b": 2}, random_state=0)
     model.partial_fit(pd.DataFrame({"x": ["p", "q"] * 100}), ["a,b", "c"] * 100, classes=["a,b", "c", " d"])
     table = pd.DataFrame({"x": ["p", "q", "r"] * 300})
-    with pytest.warns(HogwildWarning, match=r"hashed, and may share a weight: x \(300 of 900 rows\)"):
+    with pytest.warns(HogwildWarning, match='"x": 300 of 900 values did not occur in training'):
         model.partial_fit(table, ["a,b", "c", " d"] * 300)
     assert model.predict(table[:3]).tolist() == ["a,b", "c", " d"]
     assert sorted(model.coef_names_) == ["x=p", "x=q", "x=r"]
@@ -400,6 +402,7 @@ def test_the_names_of_words_are_parsed_only_on_request(monkeypatch):
     assert set(model.coef_names_) == {"note:bad", "note:good"}
 
 
+@pytest.mark.filterwarnings("ignore:.* texts have no known word")
 def test_names_that_nobody_has_read_survive_an_update_and_a_pickle():
     pickled = pickle.dumps(fit_words("bad", "good").partial_fit(*make_notes("bad", "fine")))
     assert set(pickle.loads(pickled).coef_names_) == {"note:bad", "note:good", "note:fine"}

@@ -157,6 +157,7 @@ std::optional<std::string> describe_separated_tags(std::span<const std::string> 
 bool has_become_empty(const Column& column, const ColumnStats& stats) {
   constexpr std::uint64_t kMinRows = 20;
   if (stats.unexpected.empty.count < std::max(stats.rows, kMinRows)) return false;
+  if (stats.unexpected.invalid.count > 0) return false;  // These have their own warning.
 
   // The share of empty texts in training is unknown, so expect as many terms as five long sentences
   // have.
