@@ -307,8 +307,15 @@ def test_the_report_shows_folds_and_the_log_loss_beside_a_constant(swarm, browse
     file = swarm.directory / "rain.html"
     hogwild("train", REPOSITORY / "docs/examples/bikes.csv", "--label", "rain", "--cv", 2, *test, "--report", file)
     report = open_tab(browser, file.as_uri())
-    assert "best constant: 90." in report.text("#folds-accuracy-tile")
-    assert "best constant: 0.3" in report.text("#log-loss-tile" if test else "#folds-log_loss-tile")
+    assert "always predicting “no”: 90." in report.text("#accuracy-tile")
+    assert "best constant: 0.3" in report.text("#log-loss-tile")
+    assert report.text("#recall-tile h2") == "Recall of “yes”"
+    assert report.page.is_visible("#thresholds canvas")
+    assert report.page.is_visible("#calibration canvas")
+    if test:
+        assert "best constant: 90." in report.text("#folds-accuracy-tile")
+    else:
+        assert report.text("#sources").endswith("and cross-validated on them.")
     assert_no_errors_or_external_requests(report, file.as_uri())
 
 

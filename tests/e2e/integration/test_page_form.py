@@ -8,6 +8,7 @@ import re
 import pytest
 
 from support import ENDLESS, REPOSITORY, hogwild
+from support.awkward_rows import AWKWARD_ROWS, ask_predict, strip_place, train_model
 from support.browser import new_context, open_tab, save_screenshots
 
 BIKES = REPOSITORY / "docs/examples/bikes.csv"
@@ -29,6 +30,30 @@ def predict_file(swarm, model, text, delimiter=","):
 
 def ask_number(page, fields):
     return float(page.ask(fields).locator(".figure").inner_text().replace(",", ""))
+
+
+def test_awkward_rows_get_the_answers_and_the_warnings_of_predict(swarm, browser):
+    model = train_model(swarm)
+    page = open_tab(browser, f"http://{swarm.serve(model).http}/")
+    columns = page.evaluate("formModel.columns.map((column) => column.name)")
+
+    for name, (row, warning) in AWKWARD_ROWS.items():
+        # A menu has no entry for an unknown category, unless the page has brought one from another node.
+        page.page.evaluate("(texts) => writeFields(texts)", [row[column] for column in columns])
+        answer, expected = page.ask({}), ask_predict(swarm, model, row)
+        percent = re.search(r"default\s+([\d.]+) %", answer.locator(".bars").inner_text())[1]
+        assert float(percent) == pytest.approx(100 * expected.probability, abs=0.051), name
+        shown = [strip_place(each) for each in answer.locator(".warning").all_text_contents()]
+        assert shown == expected.warnings, name
+        assert warning is None or warning in shown[0], name
+
+
+def test_a_text_without_a_known_word_gets_a_warning(swarm, browser):
+    lines = [f"{word}\ta {word} film number {i % 9}\n" for i in range(100) for word in ["good", "bad"]]
+    _, page = serve_form(swarm, browser, swarm.write("reviews.txt", lines), "--from", "text")
+    for text in ["", "!!!", "wunderbar"]:
+        assert "no known word" in page.ask({"text": text}).inner_text(), text
+    assert page.ask({"text": "good, wunderbar"}).locator(".warning").count() == 0
 
 
 def test_numbers_are_read_in_the_notation_of_the_training_file(swarm, browser):
