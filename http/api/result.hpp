@@ -32,7 +32,7 @@ struct ThresholdReport {
 };
 BOOST_DESCRIBE_STRUCT(ThresholdReport, (), (threshold, predicted, precision, recall))
 
-/// One point of a calibration plot: the rows in one tenth of the range of probabilities.
+/// One point of a calibration plot: about a tenth of the rows, with similar probabilities.
 struct CalibrationReport {
   double rows = 0;
   double probability = 0;  ///< The mean probability of the positive class.

@@ -402,9 +402,9 @@ def test_the_names_of_words_are_parsed_only_on_request(monkeypatch):
     assert set(model.coef_names_) == {"note:bad", "note:good"}
 
 
-@pytest.mark.filterwarnings("ignore:.* texts have no known word")
 def test_names_that_nobody_has_read_survive_an_update_and_a_pickle():
-    pickled = pickle.dumps(fit_words("bad", "good").partial_fit(*make_notes("bad", "fine")))
+    with pytest.warns(HogwildWarning, match="20 of 40 texts have no known word"):
+        pickled = pickle.dumps(fit_words("bad", "good").partial_fit(*make_notes("bad", "fine")))
     assert set(pickle.loads(pickled).coef_names_) == {"note:bad", "note:good", "note:fine"}
     assert b"id,weight" not in pickled  # the header of the weight table, which is much larger than the names
 
