@@ -29,6 +29,7 @@
 #include "daemon/secrets/http_token.hpp"
 #include "http/tls_context.hpp"
 #include "http/util/strings.hpp"
+#include "sgd/rows/training/feature_index.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -111,7 +112,7 @@ void warn_of_unused_options(const CommonOptions& options, const LearnOptions& le
 }
 
 /// Reduces --threads to the number that the host can afford. Says so if the user has set the
-/// option.
+/// option. Also limits the memory that only buys speed.
 void apply_thread_limits(Options& options) {
   unsigned* const option = find_thread_option(options);
   unsigned threads = option != nullptr ? *option : available_cpu_count();
@@ -129,6 +130,7 @@ void apply_thread_limits(Options& options) {
   }
   if (option != nullptr) *option = threads;
   limit_malloc_arenas(threads, headroom);
+  sgd::FeatureIndex::limit_spare_memory(headroom.memory_bytes);
 }
 
 /// Runs the command that `options` name, and returns its exit code.

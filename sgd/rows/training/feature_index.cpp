@@ -1,6 +1,7 @@
 #include "sgd/rows/training/feature_index.hpp"
 
 #include <algorithm>
+#include <atomic>
 #include <bit>
 #include <boost/sort/spreadsort/integer_sort.hpp>
 #include <numeric>
@@ -15,30 +16,38 @@ std::size_t count_ids(FeatureIndex::Features features) {
   return features.empty() ? 0 : std::size_t{std::ranges::max(features)} + 1;
 }
 
-// The size limits below are heuristics that trade memory for lookup speed.
+/// The limit that FeatureIndex::limit_spare_memory() has set.
+std::atomic<std::size_t> max_spare_bytes = SIZE_MAX;
 
-/// Returns the memory that the table or the bitmap of from_features() may take.
-std::size_t find_max_lookup_bytes(FeatureIndex::Features features) {
+/// Returns the memory that from_features() may spend on a table or a bitmap, to speed up lookups.
+/// The sizes are heuristics.
+std::size_t find_spare_bytes(FeatureIndex::Features features) {
   constexpr std::size_t kMaxBytesPerFeature = 128;
-  constexpr std::size_t kAlwaysAcceptableBytes = std::size_t{16} << 20U;
-  return std::max(kAlwaysAcceptableBytes, kMaxBytesPerFeature * features.size());
+  constexpr std::size_t kSmallBytes = std::size_t{16} << 20U;
+  return std::min(max_spare_bytes.load(),
+                  std::max(kSmallBytes, kMaxBytesPerFeature * features.size()));
 }
 
 }  // namespace
 
+void FeatureIndex::limit_spare_memory(std::uint64_t available_bytes) {
+  // A run holds up to three indices at a time, so they take under 5 % of the memory for speed.
+  constexpr std::uint64_t kAvailablePerSpareByte = 64;
+  max_spare_bytes = available_bytes / kAvailablePerSpareByte;
+}
+
 FeatureIndex FeatureIndex::from_features(Features features, unsigned threads) {
-  return build(features, find_max_lookup_bytes(features), threads);
+  return build(features, find_spare_bytes(features), threads);
 }
 
 FeatureIndex FeatureIndex::make_compact(Features features) {
-  constexpr std::size_t kMaxBytesPerFeature = 16;
-  return build(features, kMaxBytesPerFeature * features.size(), /*threads=*/1);
+  return build(features, /*spare_bytes=*/0, /*threads=*/1);
 }
 
 std::size_t FeatureIndex::estimate_bytes(Features features) {
   const std::size_t table_size = count_ids(features);
   const std::size_t list_bytes = features.size_bytes();
-  switch (choose_layout(table_size, find_max_lookup_bytes(features))) {
+  switch (choose_layout(table_size, features.size(), find_spare_bytes(features))) {
     case Layout::kTable:  // features_ and the table
       return list_bytes + table_size * sizeof(std::uint32_t);
     case Layout::kBitmap:  // features_, ids_, indices_ and the bitmap
@@ -49,18 +58,22 @@ std::size_t FeatureIndex::estimate_bytes(Features features) {
   std::unreachable();
 }
 
-FeatureIndex::Layout FeatureIndex::choose_layout(std::size_t table_size, std::size_t max_bytes) {
-  if (table_size * sizeof(std::uint32_t) <= max_bytes) return Layout::kTable;
-  if (table_size / kWordBits * sizeof(BitmapWord) <= max_bytes) return Layout::kBitmap;
+FeatureIndex::Layout FeatureIndex::choose_layout(std::size_t table_size, std::size_t feature_count,
+                                                 std::size_t spare_bytes) {
+  // The ranges take up to 16 bytes per feature. A table replaces all of these, and a bitmap 8.
+  const std::size_t table_bytes = table_size * sizeof(std::uint32_t);
+  const std::size_t bitmap_bytes = table_size / kWordBits * sizeof(BitmapWord);
+  if (table_bytes <= std::max(spare_bytes, 16 * feature_count)) return Layout::kTable;
+  if (bitmap_bytes <= std::max(spare_bytes, 8 * feature_count)) return Layout::kBitmap;
   return Layout::kRanges;
 }
 
-FeatureIndex FeatureIndex::build(Features features, std::size_t max_bytes, unsigned threads) {
+FeatureIndex FeatureIndex::build(Features features, std::size_t spare_bytes, unsigned threads) {
   FeatureIndex result;
   result.features_ = Array<std::uint32_t>::copy_of(features);
 
   const std::size_t table_size = count_ids(features);
-  switch (choose_layout(table_size, max_bytes)) {
+  switch (choose_layout(table_size, features.size(), spare_bytes)) {
     case Layout::kTable:
       result.build_table(table_size, threads);
       break;
@@ -155,8 +168,9 @@ std::vector<std::pair<std::uint32_t, std::uint32_t>> FeatureIndex::list_partitio
 }
 
 Array<std::uint32_t> FeatureIndex::to_indices(Features features) const {
-  if (bitmap_.size() > 0) {
-    Array<std::uint32_t> slots = find_bitmap_slots(features);
+  if (!ids_.empty()) {
+    Array<std::uint32_t> slots =
+        bitmap_.size() > 0 ? find_bitmap_slots(features) : find_range_slots(features);
     for (std::uint32_t& slot : slots.span()) slot = slot < size() ? indices_[slot] : kNoIndex;
     return slots;
   }
@@ -189,6 +203,30 @@ Array<std::uint32_t> FeatureIndex::find_bitmap_slots(Features features) const {
     const std::size_t ahead = features[std::min(i + kPrefetchDistance, features.size() - 1)];
     __builtin_prefetch(&bitmap_[std::min(ahead / kWordBits, bitmap_.size() - 1)]);
     slots[i] = find_bitmap_slot(features[i]);
+  }
+  return slots;
+}
+
+Array<std::uint32_t> FeatureIndex::find_range_slots(Features features) const {
+  // Each step has its own loop, so that it can prefetch what the previous step has located.
+  const auto find_ahead = [&](std::size_t i) {
+    return std::min(i + kPrefetchDistance, features.size() - 1);
+  };
+  const auto find_range = [&](std::size_t i) {
+    return &range_starts_[std::min(features[i], ids_.back()) >> range_shift_];
+  };
+
+  Array<std::uint32_t> slots(features.size());
+  for (std::size_t i = 0; i < features.size(); ++i) {
+    __builtin_prefetch(find_range(find_ahead(i)));
+    slots[i] = *find_range(i);
+  }
+
+  for (std::size_t i = 0; i < features.size(); ++i) {
+    __builtin_prefetch(&ids_[slots[find_ahead(i)]]);
+    if (ids_[slots[i]] != features[i]) {
+      slots[i] = static_cast<std::uint32_t>(find_slot(features[i]));
+    }
   }
   return slots;
 }

@@ -24,11 +24,15 @@ class FeatureIndex {
   /// A list of 0-based feature ids from the input data.
   using Features = std::span<const std::uint32_t>;
 
-  /// Returns the mapping in which features[i] has index i. REQUIRES: the features are distinct.
+  /// Limits the memory that each later from_features() in this process spends only on speed, to a
+  /// small part of `available_bytes`. No result depends on the limit.
+  static void limit_spare_memory(std::uint64_t available_bytes);
+  /// Returns the mapping in which features[i] has index i. It needs 20 bytes per feature. If memory
+  /// is plentiful, scattered ids get up to 140 bytes for faster lookups.
+  /// REQUIRES: the features are distinct.
   [[nodiscard]] static FeatureIndex from_features(Features features, unsigned threads = 1);
   /// Returns the same mapping as from_features(), optimized for callers that look up each feature
-  /// only about once. It uses at most 32 bytes per feature instead of 144, but lookups may be
-  /// slower for scattered ids.
+  /// only about once. It uses at most 20 bytes per feature.
   [[nodiscard]] static FeatureIndex make_compact(Features features);
   /// Returns about how much memory the result of from_features() holds.
   [[nodiscard]] static std::size_t estimate_bytes(Features features);
@@ -72,11 +76,12 @@ class FeatureIndex {
   /// and a binary search within ranges for very sparse ids.
   enum class Layout : std::uint8_t { kTable, kBitmap, kRanges };
 
-  /// Returns the fastest layout for the ids below `table_size` whose table or bitmap takes at most
-  /// `max_bytes`.
-  [[nodiscard]] static Layout choose_layout(std::size_t table_size, std::size_t max_bytes);
-  /// Builds the mapping in the layout that choose_layout() returns for `max_bytes`.
-  [[nodiscard]] static FeatureIndex build(Features features, std::size_t max_bytes,
+  /// Returns the fastest layout for the ids below `table_size` that takes no more memory than
+  /// the ranges, or whose table or bitmap takes at most `spare_bytes`.
+  [[nodiscard]] static Layout choose_layout(std::size_t table_size, std::size_t feature_count,
+                                            std::size_t spare_bytes);
+  /// Builds the mapping in the layout that choose_layout() returns for `spare_bytes`.
+  [[nodiscard]] static FeatureIndex build(Features features, std::size_t spare_bytes,
                                           unsigned threads);
 
   // Each of the following functions builds one lookup structure for features_. All ids must be less
@@ -91,6 +96,8 @@ class FeatureIndex {
   [[nodiscard]] std::uint32_t find_bitmap_slot(std::uint32_t feature) const;
   /// Calls find_bitmap_slot() for each element of `features`, and returns the results.
   [[nodiscard]] Array<std::uint32_t> find_bitmap_slots(Features features) const;
+  /// Returns find_slot() for each element of `features`, in the layout with ranges.
+  [[nodiscard]] Array<std::uint32_t> find_range_slots(Features features) const;
 
   Array<std::uint32_t> features_;  ///< The source feature for each index.
   /// The ids of the indexed features, in ascending order. Filled in only if a direct lookup table

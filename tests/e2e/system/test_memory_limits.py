@@ -53,6 +53,15 @@ def test_the_page_cache_of_a_nested_cgroup_counts_as_available(swarm):
         train(rows, enter, swarm.directory)
 
 
+@pytest.mark.parametrize("bits", [24, 26, 28, 31])
+def test_scattered_ids_train_in_the_same_memory_whatever_their_range(swarm, bits):
+    rng, width = random.Random(1), 2**bits // 20 - 1
+    entries = ("".join(f" {1 + j * width + rng.randrange(width)}:1" for j in range(20)) for _ in range(28_000))
+    rows = swarm.write("rows.svm", (f"{i % 2}{row}\n" for i, row in enumerate(entries)))
+    with memory_limit(110 * MEBIBYTE) as enter:
+        hogwild("train", rows, "--threads", 1, "--model", swarm.directory / "model", preexec_fn=enter)
+
+
 @pytest.mark.parametrize(("memory", "count"), [(450, 2_000_000), (330, 1_500_000)])
 def test_runs_that_share_a_limit_all_finish(swarm, memory, count):
     rows = swarm.write("rows.csv", [HEADER, make_rows(count)])
