@@ -25,10 +25,8 @@ namespace {
 using http::ApiError;
 using http::RowFormat;
 
-/// Bounds the response size: a row of two bytes can produce one score per class.
-constexpr std::size_t kMaxScoresPerRequest = std::size_t{1} << 19U;
 /// Bounds the time of a request with ?top, which computes more scores than it returns.
-constexpr std::size_t kMaxRankedScoresPerRequest = 16 * kMaxScoresPerRequest;
+constexpr std::size_t kMaxRankedScoresPerRequest = 16 * sgd::kMaxReportedScores;
 /// Bounds the memory of a CSV header: a column takes one byte to send, and over 1 KiB to read.
 constexpr std::size_t kMaxExtraColumns = 16'384;
 /// Bounds the memory of the converted rows, at 8 bytes per feature or repeated field.
@@ -315,13 +313,11 @@ ServedModel::Answer ServedModel::predict_lines(const http::PredictionQuery& quer
 // Limits the size of a response, which has rows × outputs × (1 + contributions) scores.
 std::expected<void, std::string> ServedModel::validate_row_count(
     std::size_t rows, const http::PredictionQuery& query) const {
-  const std::size_t parts = query.with_contributions ? predictor_.contribution_names().size() : 0;
-  const std::size_t scores_per_row = model_.output_count() * (1 + parts);
-  std::size_t max_rows = kMaxScoresPerRequest / scores_per_row;
-  if (query.top && *query.top < scores_per_row && !query.with_contributions) {
-    max_rows =
-        std::min(kMaxScoresPerRequest / *query.top, kMaxRankedScoresPerRequest / scores_per_row);
-  }
+  const bool has_parts = query.with_contributions;
+  const std::size_t scores_per_row = predictor_.count_reported_scores(has_parts, /*top=*/{});
+  const std::size_t max_rows =
+      std::min(sgd::kMaxReportedScores / predictor_.count_reported_scores(has_parts, query.top),
+               kMaxRankedScoresPerRequest / scores_per_row);
   if (rows <= max_rows) return {};
   return std::unexpected(fmt::format("expected at most {} rows, since each has {} scores; got {}",
                                      max_rows, scores_per_row, rows));

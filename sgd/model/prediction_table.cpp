@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <set>
@@ -39,7 +40,7 @@ bool may_run_in_spreadsheet(std::string_view cell) {
 }
 
 /// Appends predictions to the kept columns of a table, as new columns.
-/// Thread safety: join() may be called concurrently.
+/// Thread safety: all methods are const, and may be called concurrently.
 class TableJoiner {
  public:
   /// Creates a joiner that writes the format `table`, with the columns of the batch `first`.
@@ -98,10 +99,11 @@ class TableJoiner {
     return line;
   }
 
-  /// Appends the records of `batch` to `out`, each extended by its prediction, until `out` exceeds
-  /// `max_bytes`.
-  [[nodiscard]] Result<PredictionStats> join(const RowBatch& batch, std::string& out,
-                                             std::size_t max_bytes = SIZE_MAX) const {
+  /// Returns a visitor that appends the records of `batch` from `first_row` on to `out`, each
+  /// extended by its prediction, until `out` exceeds `max_bytes`.
+  [[nodiscard]] Predictor::Visitor make_writer(const RowBatch& batch, std::size_t first_row,
+                                               std::string& out,
+                                               std::size_t max_bytes = SIZE_MAX) const {
     const KeptValues& kept = *batch.kept;
 
     // Find each output column in this batch, whose file may have other columns than the first.
@@ -112,8 +114,8 @@ class TableJoiner {
                                          : kept.file().match_field(name, first_->file().fields));
     }
 
-    std::size_t row = 0;
-    const auto append_record = [&](const RowPrediction& prediction) {
+    return [this, &kept, &out, max_bytes, columns = std::move(columns),
+            row = first_row](const RowPrediction& prediction) mutable {
       if (out.size() > max_bytes) return;
       for (const std::size_t column : columns) {
         append_copy(column == kNoField ? std::string_view() : kept.at(row, column), out);
@@ -121,7 +123,6 @@ class TableJoiner {
       append_prediction(prediction, out);
       ++row;
     };
-    return predictor_.predict(batch, format_, append_record, top_);
   }
 
  private:
@@ -175,6 +176,33 @@ class TableJoiner {
   bool fits_float_ = predictor_.model().find_label_offset() == 0.0;
 };
 
+/// A step that predicts a range of a batch, and writes the output in the given turn.
+using RangeWriter = std::function<Result<void>(RowRange range, const OrderedTicket& turn)>;
+
+/// Calls `write_range` for all rows of `batch`, in the order of the input.
+///
+/// A batch is bounded by its input, but its output has rows × outputs scores. If those are too many
+/// to hold, the batch waits for its `turn`, and then all threads share it in small ranges.
+Result<void> write_in_ranges(const RowBatch& batch, const Predictor& predictor,
+                             const PredictionOptions& options, const OrderedTicket& turn,
+                             const RangeWriter& write_range) {
+  constexpr std::size_t kMinRangesPerBatch = 16;
+  const auto write_rows = [&](std::size_t first, std::size_t last, const OrderedTicket& ticket) {
+    return write_range({.first = first, .count = static_cast<std::uint32_t>(last - first)}, ticket);
+  };
+
+  const bool has_one_label =
+      options.format == PredictionFormat::kLabels && !predictor.model().is_multilabel;
+  const std::size_t max_rows =
+      kMaxReportedScores / predictor.count_reported_scores(batch.term_entries != nullptr,
+                                                           has_one_label ? 1 : options.top);
+  if (batch.row_count() <= max_rows) return write_rows(0, batch.row_count(), turn);
+
+  if (!turn.wait()) return {};
+  return parallel_for_ranges_ordered(batch.row_count(), 1 + max_rows / kMinRangesPerBatch,
+                                     options.reading.threads, write_rows);
+}
+
 }  // namespace
 
 Result<std::string> predict_batch(const RowBatch& batch, const Predictor& predictor,
@@ -184,8 +212,11 @@ Result<std::string> predict_batch(const RowBatch& batch, const Predictor& predic
     joiner.emplace(predictor, format, top, batch, TableFormat::kCsv);
   }
   std::string lines = joiner ? joiner->format_header(*predictor.model().recipe) : "";
-  const auto stats = joiner ? joiner->join(batch, lines, max_bytes)
-                            : predictor.predict_lines(batch, format, lines, top, max_bytes);
+  const auto stats =
+      predictor.predict(batch, format,
+                        joiner ? joiner->make_writer(batch, 0, lines, max_bytes)
+                               : predictor.make_line_writer(batch, format, lines, max_bytes),
+                        top);
   if (!stats) return std::unexpected(stats.error());
   return lines;
 }
@@ -203,11 +234,31 @@ Result<PredictionStats> predict_source(Source& source, const std::string& name,
   PredictionStats sum;
   InputSchema given;
 
+  const auto write_range = [&](const RowBatch& batch, RowRange range, const OrderedTicket& turn) {
+    std::string lines;
+    const PredictionStats stats =
+        predictor.predict_range(batch, range, options.format,
+                                joiner ? joiner->make_writer(batch, range.first, lines)
+                                       : predictor.make_line_writer(batch, options.format, lines),
+                                options.top);
+
+    // Wait for all earlier rows, so that the output has the order of the input.
+    if (!turn.wait()) return Result<void>();
+    if (joiner && !has_header) {
+      lines.insert(0, joiner->format_header(*recipe));
+      has_header = true;
+    }
+    sum.add(stats, options.reading.threads);
+    const WriteResult written = write(lines);
+    return written ? Result<void>() : file_error(name, written.error());
+  };
+
   // Several threads call this concurrently, each with its own batch.
   const auto predict = [&](RowBatch batch, const OrderedTicket& turn) -> Result<void> {
     const auto valid = validate_input(trained, InputSchema::from_rows({&batch, 1}),
                                       recipe || options.is_converted);
     if (!valid) return file_error(name, valid.error());
+    if (auto has_valid_rows = predictor.validate(batch); !has_valid_rows) return has_valid_rows;
 
     // The first batch sets the columns of the output. Files are read one at a time, so that batch
     // is from the first file with columns, whichever thread comes first.
@@ -216,21 +267,11 @@ Result<PredictionStats> predict_source(Source& source, const std::string& name,
         joiner.emplace(predictor, options.format, options.top, batch, *options.table);
       }
     });
-    std::string lines;
-    auto stats = joiner ? joiner->join(batch, lines)
-                        : predictor.predict_lines(batch, options.format, lines, options.top);
-    if (!stats) return std::unexpected(stats.error());
 
-    // Wait for all earlier batches, so that the output has the order of the input.
-    if (!turn.wait()) return {};
-    if (joiner && !has_header) {
-      lines.insert(0, joiner->format_header(*recipe));
-      has_header = true;
-    }
-    sum.add(*stats, options.reading.threads);
-    given.add(batch);
-    const WriteResult written = write(lines);
-    return written ? Result<void>() : file_error(name, written.error());
+    auto written = write_in_ranges(batch, predictor, options, turn,
+                                   std::bind_front(write_range, std::cref(batch)));
+    if (written && turn.wait()) given.add(batch);
+    return written;
   };
 
   const auto done = stream_rows(source, name, options.reading, predict);

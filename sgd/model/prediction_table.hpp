@@ -38,8 +38,9 @@ struct PredictionOptions {
 };
 
 /// Predicts every row of `source` and passes exactly one result per row to `write`, in input order.
-/// `name` identifies the input in error messages. Each thread holds only one batch in memory.
-/// Warnings are added to Source::findings().
+/// `name` identifies the input in error messages. Each thread holds only one batch in memory,
+/// and the output of at most kMaxReportedScores scores, or of one row. Warnings are added to
+/// Source::findings().
 ///
 /// Returns an error if the input is invalid, is incompatible with the model, or has neither rows
 /// nor columns. Also returns an error if `write` fails.

@@ -26,6 +26,7 @@
 #include <string>
 #include <vector>
 
+#include "sgd/base/row_range.hpp"
 #include "sgd/learn/metrics/metric_sums.hpp"
 #include "sgd/model/contributions.hpp"
 #include "sgd/model/model_file.hpp"
@@ -56,6 +57,10 @@ enum class PredictionFormat : std::uint8_t { kLabels, kScores, kProbabilities, k
 /// How many of the most likely labels to report per row (at least 1). If unset, all labels are
 /// reported without ranking.
 using TopCount = std::optional<std::size_t>;
+
+/// The most scores whose output is held in memory at once, for a request to the server or for a
+/// batch of `hogwild predict`. A row of two bytes can produce one score per class.
+inline constexpr std::size_t kMaxReportedScores = std::size_t{1} << 19U;
 
 /// Returns an error message if `model` cannot predict probabilities. Probabilities require a model
 /// that was trained with the logistic loss.
@@ -119,20 +124,28 @@ class Predictor {
   explicit Predictor(const LinearModel& model, std::span<const std::string> names = {});
   Predictor(const Predictor&) = delete;  // `terms_` refers to a member.
 
-  /// Predicts `rows` on the calling thread, and compares the results with their labels. Fails if
-  /// the rows are incompatible with the model, or if a weight or a count is invalid. Takes
-  /// O(nonzeros·outputs) time.
-  /// REQUIRES: if `format` is kProbabilities, validate_probability_support() succeeds; otherwise,
-  /// `top` is unset.
+  /// Fails if `rows` are incompatible with the model, or if a weight or a count is invalid.
+  [[nodiscard]] Result<void> validate(const RowBatch& rows) const;
+  /// Predicts a `range` of `rows` on the calling thread, and compares the results with their
+  /// labels. Takes O(nonzeros·outputs) time. REQUIRES: validate() succeeds. If `format` is
+  /// kProbabilities, validate_probability_support() succeeds; otherwise, `top` is unset.
+  [[nodiscard]] PredictionStats predict_range(const RowBatch& rows, RowRange range,
+                                              PredictionFormat format, const Visitor& visit,
+                                              TopCount top = {}) const;
+  /// Calls validate(), and then predict_range() for all `rows`.
   [[nodiscard]] Result<PredictionStats> predict(const RowBatch& rows, PredictionFormat format,
                                                 const Visitor& visit, TopCount top = {}) const;
-  /// Appends a line for each result of predict() to `lines`, until that exceeds `max_bytes`.
-  [[nodiscard]] Result<PredictionStats> predict_lines(const RowBatch& rows, PredictionFormat format,
-                                                      std::string& lines, TopCount top = {},
-                                                      std::size_t max_bytes = SIZE_MAX) const;
+  /// Returns a visitor that appends a line for each prediction of `rows` to `lines`, until that
+  /// exceeds `max_bytes`.
+  [[nodiscard]] Visitor make_line_writer(const RowBatch& rows, PredictionFormat format,
+                                         std::string& lines,
+                                         std::size_t max_bytes = SIZE_MAX) const;
   /// Calls `visit` with the prediction for each of `rows`, including probabilities if the model
   /// supports them. The labels and weights of the rows are ignored.
   void for_each_prediction(const RowBatch& rows, const Visitor& visit, TopCount top = {}) const;
+
+  /// Returns how many scores or probabilities and contributions are reported for each row.
+  [[nodiscard]] std::size_t count_reported_scores(bool with_contributions, TopCount top) const;
 
   [[nodiscard]] const LinearModel& model() const { return model_; }
   /// Returns the text that is written for model().labels[index].

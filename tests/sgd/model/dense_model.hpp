@@ -27,6 +27,22 @@ inline LinearModel dense(LinearModel model) {
   return model;
 }
 
+/// Returns `model`, whose pattern is full, with a pattern that lists only its nonzero weights.
+inline LinearModel without_zeros(LinearModel model) {
+  const std::vector<double> weight = std::exchange(model.weight, {});
+  WeightPattern::Lists lists;
+  for (std::size_t i = 0; i < model.feature.size(); ++i) {
+    model.row(i).for_each([&](std::size_t position, std::uint32_t output) {
+      if (weight[position] == 0.0) return;
+      lists.outputs.push_back(static_cast<std::uint16_t>(output));
+      model.weight.push_back(weight[position]);
+    });
+    lists.end_row();
+  }
+  model.pattern = WeightPattern(std::move(lists));
+  return model;
+}
+
 struct Predictions {
   std::string lines{};
   Result<PredictionStats> stats{};
@@ -38,7 +54,9 @@ struct Predictions {
 inline Predictions predict(const LinearModel& model, PredictionFormat format,
                            const RowBatch& rows) {
   Predictions outcome;
-  outcome.stats = Predictor(model).predict_lines(rows, format, outcome.lines);
+  const Predictor predictor(model);
+  outcome.stats =
+      predictor.predict(rows, format, predictor.make_line_writer(rows, format, outcome.lines));
   return outcome;
 }
 
