@@ -48,17 +48,6 @@ def read_archive(content: bytes) -> dict[str, Any]:
     return json.loads(header, object_hook=load_if_array)
 
 
-def to_doubles(field: np.ndarray | dict[str, Any]) -> np.ndarray:
-    """Return an array of `read_archive` as float64. A masked array, which is a dict, gets its zeros back."""
-    if not isinstance(field, dict):
-        return field.astype(np.float64, copy=False)
-
-    is_nonzero = np.unpackbits(field["mask"].view(np.uint8), count=field["size"], bitorder="little").view(bool)
-    array = np.zeros(field["size"])
-    array[is_nonzero] = field["values"]
-    return array
-
-
 def write_archive(fields: dict[str, Any]) -> bytes:
     """Return the model file from which `read_archive` reads `fields`."""
     arrays = bytearray()

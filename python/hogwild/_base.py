@@ -8,11 +8,13 @@ import os
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass
+from functools import cached_property
 from importlib.util import find_spec
 from typing import TYPE_CHECKING, Any, ClassVar, TypeVar
 
 import numpy as np
 from numpy.typing import ArrayLike
+from scipy import sparse
 from sklearn.base import BaseEstimator
 from sklearn.exceptions import ConvergenceWarning
 from sklearn.utils.validation import check_is_fitted
@@ -150,12 +152,30 @@ class LinearModel(BaseEstimator):
     def _set_model(self, model: Model, feature_names: FeatureNames) -> None:
         """Keep `model`, whose labels have no names, and derive the public attributes from it."""
         self._model, self._feature_names = model, feature_names
-        self.coef_, self.intercept_ = self._extract_coefficients(model)
+        self.intercept_ = self._extract_intercepts()
         self.alpha_ = model.alpha
 
-    def _extract_coefficients(self, model: Model) -> tuple[np.ndarray, np.ndarray]:
-        """Return the values of `coef_` and `intercept_` for `model`."""
-        return model.to_coefficients(getattr(self, "n_features_in_", model.n_features))
+        # NumPy needs `coef_` to score a matrix with dense weights. All other models predict without it.
+        self.__dict__.pop("coef_", None)
+        if model.recipe is None and not sparse.issparse(model.weights):
+            self.coef_ = self._extract_coefficients()
+
+    @cached_property
+    def coef_(self) -> np.ndarray:
+        """The weights, which are built on first use because many classes make them far larger than the model."""
+        check_is_fitted(self)
+        return self._extract_coefficients()
+
+    def _count_columns(self) -> int:
+        return getattr(self, "n_features_in_", self._model.n_features)
+
+    def _extract_coefficients(self) -> np.ndarray:
+        """Return the model's value of `coef_`."""
+        return self._order_outputs(self._model.to_coefficients(self._count_columns()).T).T
+
+    def _extract_intercepts(self) -> np.ndarray:
+        """Return the model's value of `intercept_`."""
+        return self._order_outputs(self._model.to_intercepts()[np.newaxis])[0]
 
     def _insert_coefficients(self, coef: np.ndarray, intercept: np.ndarray) -> Model:
         """Return the model with the values of `coef_` and `intercept_`, as arrays of 2 and 1 dimensions."""
@@ -163,8 +183,8 @@ class LinearModel(BaseEstimator):
 
     def _has_edited_coefficients(self) -> bool:
         """Return True if the user has changed `coef_` or `intercept_`."""
-        coef, intercept = self._extract_coefficients(self._model)
-        return not (np.array_equal(coef, self.coef_) and np.array_equal(intercept, self.intercept_))
+        has_edited_coef = "coef_" in vars(self) and not np.array_equal(self._extract_coefficients(), self.coef_)
+        return has_edited_coef or not np.array_equal(self._extract_intercepts(), self.intercept_)
 
     def _get_model(self) -> Model:
         """Return the model, with any changes that the user has made to `coef_` and `intercept_`."""
@@ -172,7 +192,7 @@ class LinearModel(BaseEstimator):
         if not self._has_edited_coefficients():
             return self._model
 
-        coef, intercept = self._extract_coefficients(self._model)
+        coef, intercept = self._extract_coefficients(), self._extract_intercepts()
         if np.shape(self.coef_) != coef.shape:
             raise ValueError(f"coef_ was changed to the shape {np.shape(self.coef_)}; expected {coef.shape}")
         return self._insert_coefficients(np.atleast_2d(self.coef_), np.broadcast_to(self.intercept_, intercept.shape))
@@ -185,7 +205,7 @@ class LinearModel(BaseEstimator):
     def coef_names_(self) -> np.ndarray:
         """The name of each weight in `coef_`."""
         check_is_fitted(self)
-        features = self._model.list_coefficient_features(np.shape(self.coef_)[-1]).tolist()
+        features = self._model.list_coefficient_features(self._count_columns()).tolist()
         if self._model.recipe is None:
             return np.array(getattr(self, "feature_names_in_", name_positions(len(features))), dtype=object)
 
@@ -306,10 +326,13 @@ class LinearModel(BaseEstimator):
         if rows.is_table:
             return self._order_outputs(score_table(self._get_model(), rows.X, _options.resolve_threads(self)))
 
-        coef = np.atleast_2d(self.coef_)
         # A loaded model has no weights beyond the last feature seen in training.
-        matrix = rows.X[:, : coef.shape[1]] if rows.X.shape[1] > coef.shape[1] else rows.X
-        scores = score_matrix(matrix, coef) + self.intercept_
+        matrix = rows.X[:, : self._count_columns()] if rows.X.shape[1] > self._count_columns() else rows.X
+        if "coef_" in vars(self) or not sparse.issparse(self._model.weights):
+            scores = score_matrix(matrix, np.atleast_2d(self.coef_).T)
+        else:
+            scores = self._order_outputs(score_matrix(matrix, self._model.sparse_weights_by_column))
+        scores = scores + self.intercept_
         return np.exp(scores) if self._model.link == "log" else scores
 
     def predict_contributions(self, X: Features) -> dict[str, np.ndarray]:

@@ -147,7 +147,7 @@ class ClassEncoding:
 
     def match_outputs(self, model: Model) -> tuple[np.ndarray, float]:
         """Return the output of `model` for each row of ``coef_``, and the sign by which their scores differ."""
-        if model.weights.shape[1] == 1:
+        if model.n_outputs == 1:
             return np.zeros(1, int), 1.0 if model.labels[0] == self.labels[1] else -1.0
         return np.searchsorted(model.labels, self.labels), 1.0
 

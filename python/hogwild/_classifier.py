@@ -209,11 +209,6 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
     def _get_label_names(self) -> tuple[str, ...]:
         return self._encoding.names
 
-    def _extract_coefficients(self, model: Model) -> tuple[np.ndarray, np.ndarray]:
-        coef, intercept = super()._extract_coefficients(model)
-        outputs, sign = self._encoding.match_outputs(model)
-        return sign * coef[outputs], sign * intercept[outputs]
-
     def _insert_coefficients(self, coef: np.ndarray, intercept: np.ndarray) -> Model:
         outputs, sign = self._encoding.match_outputs(self._model)
         return super()._insert_coefficients(sign * coef[outputs.argsort()], sign * intercept[outputs.argsort()])

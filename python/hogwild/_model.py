@@ -2,12 +2,14 @@
 
 import re
 from collections.abc import Mapping, Sequence
+from functools import cached_property
 from typing import Any, NamedTuple
 from urllib.parse import unquote
 
 import numpy as np
+from scipy import sparse
 
-from ._archive import escape, read_archive, to_doubles, write_archive
+from ._archive import escape, read_archive, write_archive
 from ._recipe import Recipe, Term
 
 
@@ -51,8 +53,10 @@ class Model:
         Size of the feature space.
     features : ndarray of shape (n_used,)
         Ascending zero-based indices of the features that have weights.
-    weights : ndarray of shape (n_used, n_outputs)
-        Weights of these features.
+    n_outputs : int
+        Number of scores per row.
+    weights : {ndarray, CSR matrix} of shape (n_used, n_outputs)
+        Weights of these features. They are sparse if the file lists only some pairs of a feature and an output.
     intercept : ndarray of shape (n_outputs,) or None
         Intercepts.
     threshold : float or None
@@ -79,8 +83,8 @@ class Model:
 
         self.n_features = fields["feature_count"]
         self.features = fields["features"].astype(np.int64)
-        n_outputs = len(self.labels) if self.is_multilabel or len(self.labels) > 2 else 1
-        self.weights = to_doubles(fields["weights"]).reshape(-1, n_outputs)
+        self.n_outputs = len(self.labels) if self.is_multilabel or len(self.labels) > 2 else 1
+        self.weights = _read_weights(fields, self.n_outputs)
         self.intercept = fields["intercepts"] if len(fields["intercepts"]) else None
 
         self.threshold = fields["threshold"] and float(fields["threshold"])
@@ -149,24 +153,48 @@ class Model:
         end = np.searchsorted(self.features, scaled.max(initial=-1), side="right")
         return np.append(np.union1d(scaled, self.features[:end]), self.features[end:])
 
-    def to_coefficients(self, n_columns: int) -> tuple[np.ndarray, np.ndarray]:
-        """Return the coefficients, of shape (n_outputs, n_coefficients), and the intercepts, in the units of X."""
-        if self.recipe is None:
-            coef = np.zeros((self.weights.shape[1], n_columns))
-            coef[:, self.features] = self.weights.T
-        else:
+    def to_coefficients(self, n_columns: int) -> np.ndarray:
+        """Return the coefficients, of shape (n_outputs, n_coefficients), in the units of X."""
+        n_coefficients, positions = n_columns, self.features
+        if self.recipe is not None:
             features = self.list_coefficient_features(n_columns)
-            coef = np.zeros((self.weights.shape[1], len(features)))
-            coef[:, np.searchsorted(features, self.features)] = self.weights.T
+            n_coefficients, positions = len(features), np.searchsorted(features, self.features)
+
+        coef = np.zeros((self.n_outputs, n_coefficients))
+        if sparse.issparse(self.weights):
+            pairs = self.weights.tocoo()
+            coef[pairs.col, positions[pairs.row]] = pairs.data
+        else:
+            coef[:, positions] = self.weights.T
 
         # Undo the standardization: w·(x − mean)/deviation = coef·x − coef·mean, where coef = w/deviation.
-        scaled, means, deviations = self._locate_scales(n_columns)
+        scaled, _, deviations = self._locate_scales(n_columns)
         coef[:, scaled] /= deviations
-        intercept = 0.0 if self.intercept is None else self.intercept
-        return coef, intercept - coef[:, scaled] @ means
+        return coef
+
+    def to_intercepts(self) -> np.ndarray:
+        """Return the intercepts that go with `to_coefficients`."""
+        intercept = np.zeros(self.n_outputs) if self.intercept is None else self.intercept.copy()
+        if self.recipe is None:
+            return intercept
+
+        scaled, means, deviations = self.recipe.scales
+        has_weights = np.isin(scaled, self.features[: np.searchsorted(self.features, scaled.max(initial=-1)) + 1])
+        weights = self.weights[np.searchsorted(self.features, scaled[has_weights])]
+        coef = np.zeros((len(scaled), self.n_outputs))
+        coef[has_weights] = weights.toarray() if sparse.issparse(weights) else weights
+        return intercept - (coef.T / deviations) @ means
+
+    @cached_property
+    def sparse_weights_by_column(self) -> sparse.csr_matrix:
+        """The sparse `weights` of a model of a matrix, with a row for each column up to the last that has weights."""
+        row_sizes = np.zeros(self.features.max(initial=-1) + 1, np.int64)
+        row_sizes[self.features] = np.diff(self.weights.indptr)
+        starts = np.append(0, row_sizes.cumsum())
+        return sparse.csr_matrix((self.weights.data, self.weights.indices, starts), (len(row_sizes), self.n_outputs))
 
     def with_coefficients(self, coef: np.ndarray, intercept: np.ndarray) -> "Model":
-        """Return the model for which `to_coefficients` gives `coef` and `intercept`."""
+        """Return the model for which `to_coefficients` gives `coef`, and `to_intercepts` gives `intercept`."""
         # Standardize the numbers: coef·x = w·(x − mean)/deviation + coef·mean, where w = coef·deviation.
         scaled, means, deviations = self._locate_scales(coef.shape[1])
         weights = coef.T.astype(np.float64)
@@ -180,13 +208,18 @@ class Model:
         fields = {
             "feature_count": max(self.n_features, int(features.max(initial=-1)) + 1),
             "features": features.astype("<u4"),
+            "pattern": None,
             "weights": weights[is_used].astype("<f8"),
             "intercepts": np.asarray(intercept if has_intercept else [], "<f8"),
         }
 
+        # The pattern of the state may borrow its outputs from the pattern of the weights, which is dropped.
+        stored = read_archive(self.content)
+        if (pattern := stored.get("state_pattern")) and len(pattern["outputs"]) < pattern["starts"][-1]:
+            fields["state_pattern"] = pattern | {"outputs": stored["pattern"]["outputs"]}
+
         # The statistics of the terms hold only for the trained weights.
-        trained_coef, _ = self.to_coefficients(coef.shape[1])
-        if not np.array_equal(coef, trained_coef):
+        if not np.array_equal(coef, self.to_coefficients(coef.shape[1])):
             fields |= {"term_means": None, "column_shares": None}
         return self.with_fields(**fields)
 
@@ -196,6 +229,22 @@ class Model:
             return np.zeros(0, np.int64), np.zeros(0), np.ones(0)
         features, means, divisors = self.recipe.scales
         return np.searchsorted(self.list_coefficient_features(n_columns), features), means, divisors
+
+
+def _read_weights(fields: dict[str, Any], n_outputs: int) -> np.ndarray | sparse.csr_matrix:
+    """Return `Model.weights` for the `fields` of a model file."""
+    weights, shape = fields["weights"], (len(fields["features"]), n_outputs)
+    if pattern := fields.get("pattern"):
+        return sparse.csr_matrix((weights, pattern["outputs"], pattern["starts"]), shape, dtype=np.float64)
+    if not isinstance(weights, dict):
+        return weights.astype(np.float64, copy=False).reshape(shape)
+
+    # An older pickle may hold a file with a mask, which has one bit per pair. Most of its bytes are 0.
+    mask = weights["mask"].view(np.uint8)
+    used_bytes = np.flatnonzero(mask)
+    byte, bit = np.nonzero(np.unpackbits(mask[used_bytes, np.newaxis], axis=1, bitorder="little"))
+    pairs = np.divmod(8 * used_bytes[byte] + bit, n_outputs)
+    return sparse.csr_matrix((weights["values"], pairs), shape, dtype=np.float64)
 
 
 def _has_term_penalties(fields: dict[str, Any]) -> bool:

@@ -39,7 +39,8 @@ def export_state(estimator: "LinearModel") -> dict[str, Any]:
 
     # The weights are in the model file, unless the user has changed them.
     if not estimator._has_edited_coefficients():
-        del attributes["coef_"], attributes["intercept_"]
+        attributes.pop("coef_", None)
+        del attributes["intercept_"]
 
     encoding = getattr(estimator, "_encoding", None)
     fitted = {

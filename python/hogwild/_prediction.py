@@ -16,22 +16,25 @@ from ._npy import iterate_blocks
 from ._program import create_memory_file, get_path, run_program
 
 
-def score_matrix(X: Any, coef: np.ndarray) -> np.ndarray:
-    """Return ``X @ coef.T`` for the values of X as float32, as the program reads them.
+def score_matrix(X: Any, weights: np.ndarray | sparse.csr_matrix) -> np.ndarray:
+    """Return ``X @ weights`` for the values of X as float32, as the program reads them.
 
-    An array is converted and checked block by block. Raises ValueError for infinity and for a missing value.
+    Columns of X beyond the rows of `weights` have the weight 0. An array is converted and checked block by block.
+    Raises ValueError for infinity and for a missing value.
     """
+    n_columns, n_outputs = weights.shape
     if sparse.issparse(X):
-        return X @ coef.T
+        product = (X[:, :n_columns] if X.shape[1] > n_columns else X) @ weights
+        return product.toarray() if sparse.issparse(product) else product
 
-    scores = [np.empty((0, len(coef)))]
+    scores = [np.empty((0, n_outputs))]
     for block in iterate_blocks(X):
         with np.errstate(over="ignore"):
             rounded = block.astype(np.float32, copy=False)
         if not np.isfinite(rounded).all():
             reject_missing_values(rounded)
             assert_all_finite(rounded, input_name="X")
-        scores.append(rounded @ coef.T)
+        scores.append(rounded[:, :n_columns] @ weights)
     return np.concatenate(scores)
 
 
@@ -41,8 +44,8 @@ def score_table(model: Model, table: Any, threads: int = 1) -> np.ndarray:
     `model` must have a recipe, and no names for its labels. The program may warn, for example of unknown categories.
     """
     if len(table) == 0:
-        return np.zeros((0, model.weights.shape[1]))
-    return _reshape_rows(_run_predict(model, table, threads), len(table), model.weights.shape[1])
+        return np.zeros((0, model.n_outputs))
+    return _reshape_rows(_run_predict(model, table, threads), len(table), model.n_outputs)
 
 
 def split_table_scores(model: Model, table: Any, threads: int = 1) -> dict[str, np.ndarray]:
@@ -53,7 +56,7 @@ def split_table_scores(model: Model, table: Any, threads: int = 1) -> dict[str, 
         names = json.loads(Path(get_path(report)).read_bytes())["contributions"]
 
     # Each row has the scores of all outputs, followed by the contributions to each output.
-    n_outputs = model.weights.shape[1]
+    n_outputs = model.n_outputs
     rows = _reshape_rows(numbers, len(table), n_outputs * (1 + len(names)))
     contributions = rows[:, n_outputs:].reshape(len(table), n_outputs, len(names))
     return {name: contributions[:, :, i] for i, name in enumerate(names)}

@@ -9,7 +9,6 @@ from sklearn.utils.validation import check_is_fitted
 
 from ._base import LinearModel, generate_init, warn_if_unconverged
 from ._cluster.dispatch import import_dask_engine, is_dask, per_partition, reject_distributed_groups
-from ._model import Model
 from ._validation import Features, unwrap_labels
 
 
@@ -130,9 +129,8 @@ class HogwildRegressor(RegressorMixin, LinearModel):
 
     _losses = {"squared_error": "squared", "huber": "huber", "poisson": "poisson"}
 
-    def _extract_coefficients(self, model: Model) -> tuple[np.ndarray, np.ndarray]:
-        coef, intercept = super()._extract_coefficients(model)
-        return coef[0], intercept
+    def _extract_coefficients(self) -> np.ndarray:
+        return super()._extract_coefficients()[0]
 
     def fit(
         self, X: Features, y: ArrayLike, sample_weight: ArrayLike | None = None, groups: ArrayLike | None = None

@@ -102,7 +102,7 @@ void ModelTerms::assign_marks() {
 
 double ModelTerms::find_weight(std::uint32_t feature, std::size_t output) const {
   const std::uint32_t index = index_.to_index(feature);
-  return index == FeatureIndex::kNoIndex ? 0.0 : model_.weight[index * outputs_ + output];
+  return index == FeatureIndex::kNoIndex ? 0.0 : model_.find_weight(index, output);
 }
 
 bool ModelTerms::is_known(std::uint32_t feature) const {
@@ -154,9 +154,9 @@ void ModelTerms::split(const RowBatch& rows, std::size_t row, DecodedRow& scratc
     for (const auto [feature, value] : entries.row(row)) {
       const std::uint32_t index = index_.to_index(feature);
       if (index == FeatureIndex::kNoIndex) continue;
-      for (std::size_t c = 0; c < outputs_; ++c) {
-        add(term, c, double{value} * model_.weight[index * outputs_ + c]);
-      }
+      model_.row(index).for_each([&](std::size_t position, std::size_t c) {
+        add(term, c, double{value} * model_.weight[position]);
+      });
     }
   }
 

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <boost/container/small_vector.hpp>
 #include <cmath>
 #include <cstddef>
 #include <cstdint>
@@ -41,28 +42,28 @@ std::string output_name(const LinearModel& model, std::size_t label, const Featu
   return format_label(model.labels[label], info.classes);
 }
 
-/// Holds the effect (weight times spread) of each named feature on each output. A category's weight
-/// is taken relative to the mean of its column; otherwise all categories could favour one label.
+/// One number per output. A model with few outputs needs no allocation.
+using OutputRow = boost::container::small_vector<double, 8>;
+
+/// Returns the weights of model.feature[i], zeros included.
+OutputRow expand_weights(const LinearModel& model, std::size_t i) {
+  OutputRow weights(model.output_count(), boost::container::default_init);
+  model.expand_row(i, {weights.data(), weights.size()});
+  return weights;
+}
+
+/// Computes the effect (weight times spread) of each named feature on each output, one feature at a
+/// time. A category's weight is taken relative to the mean of its column; otherwise all categories
+/// could favour one label.
 class EffectMatrix {
  public:
   /// `model` and `info` must outlive this object.
-  EffectMatrix(const LinearModel& model, const FeatureInfo& info)
-      : info_(info),
-        recipe_(model.recipe.get()),
-        outputs_(model.output_count()),
-        effects_(info.features.size() * outputs_) {
+  EffectMatrix(const LinearModel& model, const FeatureInfo& info) : model_(model), info_(info) {
     if (info.spread.empty()) return;
 
-    std::copy_n(model.weight.data(), effects_.size(), effects_.data());
-    if (!model.term_means.empty()) add_effects_of_pairs(model);
-    centre_categories();
-
-    const std::vector<double> spreads = cap_word_spreads();
-    for (std::size_t i = 0; i < info.features.size(); ++i) {
-      for (std::size_t k = i * outputs_; k < (i + 1) * outputs_; ++k) {
-        effects_[k] = has_effect(i) ? effects_[k] * spreads[i] : 0.0;
-      }
-    }
+    if (!model.term_means.empty()) find_effects_of_pairs();
+    average_categories();
+    spreads_ = cap_word_spreads();
   }
 
   /// Returns false if the spread of feature `i` is unknown, or if it is a part of a curve, which
@@ -80,8 +81,17 @@ class EffectMatrix {
   }
 
   /// Returns the effects of feature `i`, one per output.
-  [[nodiscard]] std::span<const double> row(std::size_t i) const {
-    return std::span(effects_).subspan(i * outputs_, outputs_);
+  [[nodiscard]] OutputRow row(std::size_t i) const {
+    if (!has_effect(i)) return OutputRow(outputs_, 0.0);
+
+    OutputRow effects = add_effects_of_pairs(i);
+    if (info_.features[i].role == FeatureRole::kCategory) {
+      const std::vector<double>& means = category_means_.at(info_.features[i].term);
+      for (std::size_t c = 0; c < outputs_; ++c) effects[c] -= means[c];
+    }
+    const double spread = spreads_[i];
+    for (double& effect : effects) effect *= spread;
+    return effects;
   }
 
   /// Returns the name of feature `i`. A number gets a prefix such as "higher" if it `is_rising`.
@@ -92,19 +102,30 @@ class EffectMatrix {
   }
 
  private:
-  /// Credits each number and category with its average effect in the crosses of two columns
+  /// Returns the weights of feature `i` plus its average effects in the crosses of two columns
   /// (pairs). For example, if all features of city × plan with city=Rome raise the score, that
   /// common part is added to the effect of city=Rome, whose weight alone may even have the wrong
   /// sign.
-  void add_effects_of_pairs(const LinearModel& model) {
+  [[nodiscard]] OutputRow add_effects_of_pairs(std::size_t i) const {
+    OutputRow effects = expand_weights(model_, i);
+    const auto [first, last] = pair_slots_.equal_range(i);
+    for (auto pair = first; pair != last; ++pair) {
+      const double* const means = &model_.term_means[pair->second * outputs_];
+      for (std::size_t c = 0; c < outputs_; ++c) effects[c] += means[c];
+    }
+    return effects;
+  }
+
+  /// Sets `pair_slots_` for each number and category.
+  void find_effects_of_pairs() {
     const TermLayout layout(*recipe_);
     for (std::size_t i = 0; i < info_.features.size(); ++i) {
       // The ids ascend, and from `first_cell` on, all belong to crosses or are hashed.
-      if (model.feature[i] >= layout.features().first_cell) break;
+      if (model_.feature[i] >= layout.features().first_cell) break;
 
       // `position` says which category of `column` the feature indicates. `lane` is the part of a
       // date, such as its weekday, and is 0 for other columns.
-      const auto [kind, lane, column, position] = layout.locate(model.feature[i]);
+      const auto [kind, lane, column, position] = layout.locate(model_.feature[i]);
       if (kind != FeatureOrigin::Kind::kNumber && kind != FeatureOrigin::Kind::kIndicator) continue;
 
       // Find the pairs that have this column as one of their two sides.
@@ -118,37 +139,30 @@ class EffectMatrix {
           // Training has stored the average effect of each category (level) of the side in a row of
           // `term_means`. A plain number has a single level, whose effect is its slope.
           const SideLevel level = side.find_level({.position = static_cast<double>(position)});
-          const std::size_t effect_row = side.level_slot(level.index);
-          for (std::size_t c = 0; c < outputs_; ++c) {
-            effects_[i * outputs_ + c] += model.term_means[effect_row * outputs_ + c];
-          }
+          pair_slots_.emplace(i, side.level_slot(level.index));
         }
       }
     }
   }
 
-  /// Centres each column's category effects by subtracting their mean, Σ frequency·effect.
-  void centre_categories() {
-    std::map<std::optional<std::uint32_t>, std::vector<std::size_t>> categories;
+  /// Sets `category_means_` to the mean effect of each column's categories, Σ frequency·effect.
+  void average_categories() {
+    std::map<std::optional<std::uint32_t>, double> total_frequencies;
     for (std::size_t i = 0; i < info_.features.size(); ++i) {
       const auto& [name, role, term] = info_.features[i];
-      if (role == FeatureRole::kCategory) categories[term].push_back(i);
+      if (role != FeatureRole::kCategory) continue;
+
+      const OutputRow effects = add_effects_of_pairs(i);
+      std::vector<double>& sums = category_means_[term];
+      sums.resize(outputs_);
+      for (std::size_t c = 0; c < outputs_; ++c) sums[c] += info_.frequency[i] * effects[c];
+      total_frequencies[term] += info_.frequency[i];
     }
 
-    for (const auto& [column, features] : categories) {
-      for (std::size_t c = 0; c < outputs_; ++c) {
-        double sum = 0.0;
-        double total_frequency = 0.0;
-        for (const std::size_t i : features) {
-          sum += info_.frequency[i] * effects_[i * outputs_ + c];
-          total_frequency += info_.frequency[i];
-        }
-
-        // The frequencies add up to less than 1 if some categories have no weight, and count as 0.
-        for (const std::size_t i : features) {
-          effects_[i * outputs_ + c] -= sum / std::max(1.0, total_frequency);
-        }
-      }
+    // The frequencies add up to less than 1 if some categories have no weight, and count as 0.
+    for (auto& [term, sums] : category_means_) {
+      const double divisor = std::max(1.0, total_frequencies[term]);
+      for (double& sum : sums) sum /= divisor;
     }
   }
 
@@ -178,23 +192,26 @@ class EffectMatrix {
     return spreads;
   }
 
+  const LinearModel& model_;
   const FeatureInfo& info_;
-  const Recipe* recipe_;
-  std::size_t outputs_;
-  std::vector<double> effects_;  ///< (features, outputs)
+  const Recipe* recipe_ = model_.recipe.get();
+  std::size_t outputs_ = model_.output_count();
+  /// Maps a feature to the rows of LinearModel::term_means that hold its effects in pairs.
+  std::multimap<std::size_t, std::size_t> pair_slots_;
+  /// For each categorical column, one mean effect per output.
+  std::map<std::optional<std::uint32_t>, std::vector<double>> category_means_;
+  std::vector<double> spreads_;  ///< The result of cap_word_spreads().
 };
 
 /// Returns the sum that `line` describes, for each output of `model`.
-std::vector<double> compute_scores(const LinearModel& model, const ScoreLine& line) {
-  const std::size_t outputs = model.output_count();
-  std::vector<double> scores(outputs);
+OutputRow compute_scores(const LinearModel& model, const ScoreLine& line) {
+  OutputRow scores(model.output_count(), 0.0);
   for (const auto [feature, value] : line.parts) {
     const auto found = std::ranges::equal_range(model.feature, feature);
     if (found.empty()) continue;
     const auto row = static_cast<std::size_t>(found.begin() - model.feature.begin());
-    for (std::size_t c = 0; c < outputs; ++c) {
-      scores[c] += value * model.weight[row * outputs + c];
-    }
+    model.row(row).for_each(
+        [&](std::size_t position, std::size_t c) { scores[c] += value * model.weight[position]; });
   }
   return scores;
 }
@@ -285,9 +302,9 @@ class WeightsCsvFormatter {
   /// A feature, an intercept or a derived score. It gets one line per output.
   struct Entry {
     std::optional<std::uint32_t> id{};  ///< One-based. Unset for a derived score.
-    const double* weights = nullptr;    ///< One per output.
+    OutputRow weights{};
     std::string_view name{};
-    const double* effects = nullptr;      ///< One per output, or null if unknown.
+    OutputRow effects{};                  ///< Empty if unknown.
     std::optional<FeatureScale> scale{};  ///< Set if the feature is a standardized number.
   };
 
@@ -298,10 +315,10 @@ class WeightsCsvFormatter {
     for (std::size_t i = 0; i < model_.feature.size(); ++i) {
       // Quoting can double the length of a name.
       const std::size_t name_bytes = is_named_ ? 2 * info_.features[i].name.size() : 0;
-      for (std::size_t c = 0; c < outputs_; ++c) {
-        const bool has_line = model_.weight[i * outputs_ + c] != 0.0;
+      model_.row(i).for_each([&](std::size_t position, std::size_t c) {
+        const bool has_line = model_.weight[position] != 0.0;
         if (has_line) bytes += number_bytes + name_bytes + label_fields_[c].size();
-      }
+      });
     }
     return bytes;
   }
@@ -336,7 +353,7 @@ class WeightsCsvFormatter {
     append_field(escape_formula(entry.name), text);
     text += label_fields_[output];
     text += ',';
-    if (entry.effects != nullptr) append_number(entry.effects[output], text);
+    if (!entry.effects.empty()) append_number(entry.effects[output], text);
     text += ',';
     if (entry.scale) append_number(entry.scale->mean, text);
     text += ',';
@@ -354,7 +371,8 @@ class WeightsCsvFormatter {
       if (turn.wait()) out_ += text;
       return Result<void>();
     };
-    parallel_for_ranges_ordered(count, 1 + kLinesPerTask / outputs_, threads_, append_range)
+    const std::size_t lines_per_entry = 1 + model_.weight.size() / (model_.feature.size() + 1);
+    parallel_for_ranges_ordered(count, 1 + kLinesPerTask / lines_per_entry, threads_, append_range)
         .value();
   }
 
@@ -367,14 +385,14 @@ class WeightsCsvFormatter {
       }
     }
 
-    std::vector<double> intercept = compute_scores(model_, lowering);
+    OutputRow intercept = compute_scores(model_, lowering);
     for (std::size_t c = 0; c < model_.intercept.size(); ++c) intercept[c] += model_.intercept[c];
-    append({.id = 0, .weights = intercept.data()});
+    append({.id = 0, .weights = intercept});
   }
 
   void append_features_by_id() {
     append_entries(model_.feature.size(), [&](std::size_t i) {
-      return Entry{.id = model_.feature[i] + 1, .weights = &model_.weight[i * outputs_]};
+      return Entry{.id = model_.feature[i] + 1, .weights = expand_weights(model_, i)};
     });
   }
 
@@ -395,9 +413,9 @@ class WeightsCsvFormatter {
     append_entries(order.size(), [&](std::size_t rank) {
       const std::size_t i = order[rank].second;
       return Entry{.id = model_.feature[i] + 1,
-                   .weights = &model_.weight[i * outputs_],
+                   .weights = expand_weights(model_, i),
                    .name = info_.features[i].name,
-                   .effects = effects.has_effect(i) ? effects.row(i).data() : nullptr,
+                   .effects = effects.has_effect(i) ? effects.row(i) : OutputRow(),
                    .scale = find_feature_scale(i, effects)};
     });
   }
@@ -417,14 +435,14 @@ class WeightsCsvFormatter {
 
   /// Appends the number columns without a weight. Crosses and curves need their mean and deviation.
   void append_unweighted_numbers() {
-    const std::vector<double> zeros(outputs_);
+    const OutputRow zeros(outputs_, 0.0);
     const std::vector<const Column*> numbers = list_number_columns(model_.recipe);
     for (std::uint32_t feature = 0; feature < numbers.size(); ++feature) {
       if (std::ranges::binary_search(model_.feature, feature)) continue;
       append({.id = feature + 1,
-              .weights = zeros.data(),
+              .weights = zeros,
               .name = numbers[feature]->name,
-              .effects = info_.spread.empty() ? nullptr : zeros.data(),
+              .effects = info_.spread.empty() ? OutputRow() : zeros,
               .scale = numbers[feature]->scale()->to_feature_scale()});
     }
   }
@@ -437,19 +455,18 @@ class WeightsCsvFormatter {
       if (!model_.term_means.empty() && averages_unseen_categories(column)) {
         // The mean of a sparse column includes its lowered indicator, unlike the other lines.
         const double lowering = column.is_sparse() ? 1.0 : 0.0;
-        std::vector<double> scores =
+        OutputRow scores =
             compute_scores(model_, {.parts = {{layout.features().columns[i].listed, lowering}}});
         for (std::size_t c = 0; c < outputs_; ++c) {
           scores[c] += model_.term_means[layout.first_slot(i) * outputs_ + c];
         }
         const std::string name = column.name + "@unseen";
-        append({.weights = scores.data(), .name = name});
+        append({.weights = scores, .name = name});
       }
 
       for (const ScoreLine& line : column.list_score_lines(layout.features().columns[i])) {
-        const std::vector<double> scores = compute_scores(model_, line);
         const std::string name = column.name + line.suffix;
-        append({.weights = scores.data(), .name = name});
+        append({.weights = compute_scores(model_, line), .name = name});
       }
     }
   }

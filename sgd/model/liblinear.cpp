@@ -157,7 +157,9 @@ WriteResult write_liblinear(const LinearModel& model, const ByteSink& write) {
   for (std::uint32_t id = 0; id < feature_count; ++id) {
     weights.clear();
     if (row < model.feature.size() && model.feature[row] == id) {
-      add_amounts(std::span(model.weight).subspan(row * outputs, outputs), weights);
+      weights.resize(outputs);
+      model.row(row).for_each(
+          [&](std::size_t position, std::size_t c) { weights[c] += model.weight[position]; });
       ++row;
     }
     if (const auto shift = shifts.features.find(id); shift != shifts.features.end()) {

@@ -13,6 +13,7 @@ sgd_model_sources = files(
   'predictor.cpp',
   'term_charts.cpp',
   'term_layout.cpp',
+  'zero_pairs.cpp',
 )
 
 sgd_model_lib = static_library('hogwild_sgd_model', sgd_model_sources, dependencies: sgd_model_deps)

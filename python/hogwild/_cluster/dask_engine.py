@@ -299,7 +299,7 @@ def _make_empty_output(estimator: Any, method: str) -> np.ndarray:
     if method == "predict":
         is_multilabel = estimator._model.is_multilabel
         return np.zeros((0, len(estimator.classes_)), int) if is_multilabel else estimator.classes_[:0]
-    has_one_score = method == "decision_function" and len(estimator.coef_) == 1
+    has_one_score = method == "decision_function" and estimator._model.n_outputs == 1
     return np.zeros(0 if has_one_score else (0, len(estimator.classes_)))
 
 

@@ -23,7 +23,7 @@ namespace hogwild::sgd {
 namespace {
 
 constexpr unsigned kModelVersion = 10;
-/// The oldest version that users may have stored. Later versions only add fields and masked arrays.
+/// The oldest version that users may have stored.
 constexpr unsigned kOldestModelVersion = 8;
 constexpr std::size_t kMaskWordBits = 32;
 constexpr std::size_t kCrcBytes = 4;
@@ -109,52 +109,34 @@ std::string encode_archived_array(const std::vector<Number>& numbers) {
   return bytes;
 }
 
-/// Returns true if `numbers` are many, and mostly 0.
-template <typename Number>
-bool is_worth_mask(const std::vector<Number>& numbers) {
-  constexpr std::size_t kMinSize = 500'000;
-  return numbers.size() >= kMinSize &&
-         2 * std::ranges::count(numbers, Number{0}) > std::ssize(numbers);
+/// Sets the positions of `sparse` to the set bits of `mask`. Returns false if the mask contradicts
+/// the size or the values.
+bool list_mask_positions(std::span<const std::uint32_t> mask, SparseArray& sparse) {
+  if (sparse.size > kMaskWordBits * mask.size() || !std::in_range<std::uint32_t>(sparse.size)) {
+    return false;
+  }
+
+  sparse.positions.reserve(sparse.values.size());
+  for (std::size_t word = 0; word < mask.size(); ++word) {
+    for (std::uint32_t bits = mask[word]; bits != 0; bits &= bits - 1) {
+      const std::size_t i = kMaskWordBits * word + static_cast<unsigned>(std::countr_zero(bits));
+      if (i >= sparse.size || sparse.positions.size() == sparse.values.size()) return false;
+      sparse.positions.push_back(static_cast<std::uint32_t>(i));
+    }
+  }
+  return sparse.positions.size() == sparse.values.size();
 }
 
-/// The nonzero `values` of an array, and a `mask` with one bit for each of its `size` elements.
-/// Unlike a list of indices, a mask keeps the array in proportion to the size of the file.
-template <typename Number>
-struct MaskedArray {
-  std::uint64_t size = 0;
-  std::vector<std::uint32_t> mask{};
-  std::vector<Number> values{};
-
-  static MaskedArray from(const std::vector<Number>& numbers) {
-    MaskedArray masked{.size = numbers.size()};
-    masked.mask.resize((numbers.size() + kMaskWordBits - 1) / kMaskWordBits);
-    for (std::size_t i = 0; i < numbers.size(); ++i) {
-      if (numbers[i] == 0) continue;
-      masked.mask[i / kMaskWordBits] |= 1U << (i % kMaskWordBits);
-      masked.values.push_back(numbers[i]);
-    }
-    return masked;
-  }
-
-  /// Sets `numbers` to the whole array. Returns false if the members contradict each other.
-  [[nodiscard]] bool expand(std::vector<Number>& numbers) const {
-    if (size > kMaskWordBits * mask.size()) return false;
-    reserve_large(numbers, size);
-    numbers.assign(size, 0);
-
-    auto value = values.begin();
-    for (std::size_t word = 0; word < mask.size(); ++word) {
-      for (std::uint32_t bits = mask[word]; bits != 0; bits &= bits - 1) {
-        const std::size_t i = kMaskWordBits * word + static_cast<unsigned>(std::countr_zero(bits));
-        if (i >= size || value == values.end()) return false;
-        numbers[i] = *value++;
-      }
-    }
-    return value == values.end();
-  }
-};
-
 }  // namespace
+
+std::vector<float> SparseArray::to_floats() const {
+  constexpr double kMax = std::numeric_limits<float>::max();
+  std::vector<float> numbers(size);
+  for (std::size_t i = 0; i < positions.size(); ++i) {
+    numbers[positions[i]] = static_cast<float>(std::clamp(values[i], -kMax, kMax));
+  }
+  return numbers;
+}
 
 /// The JSON header, and the path from its root to the value that is being written or read.
 struct Archive::Tree {
@@ -203,8 +185,8 @@ std::string Archive::to_file(unsigned version) && {
   return file;
 }
 
-void Archive::check(bool is_valid) {
-  if (!is_valid && !error_) error_ = fmt::format("the model has an invalid field \"{}\"", field_);
+void Archive::check(bool is_valid, std::string_view name) {
+  if (!is_valid && !error_) error_ = fmt::format("the model has an invalid field \"{}\"", name);
 }
 
 bool Archive::enter_field(std::string_view name) {
@@ -327,36 +309,52 @@ void Archive::transfer_array(std::vector<Number>& numbers, std::string_view dtyp
   check(std::ranges::all_of(numbers, [](Number number) { return std::isfinite(number); }));
 }
 
-template <typename Number, typename... Format>
-bool Archive::transfer_masked(std::vector<Number>& numbers, Format... format) {
+std::optional<SparseArray> Archive::read_masked() {
   const boost::json::object* const description = tree_->current().if_object();
-  const bool is_masked = is_reading_ ? description != nullptr && description->contains("mask")
-                                     : is_worth_mask(numbers);
-  if (!is_masked) return false;
+  if (description == nullptr || !description->contains("mask")) return std::nullopt;
 
   const std::string_view name = field_;
-  auto masked = is_reading_ ? MaskedArray<Number>() : MaskedArray<Number>::from(numbers);
-  field("size", masked.size);
-  field("mask", masked.mask);
-  field("values", masked.values, format...);
+  SparseArray sparse;
+  std::vector<std::uint32_t> mask;
+  field("size", sparse.size);
+  field("mask", mask);
+  field("values", sparse.values, Compact());
   field_ = name;
 
-  if (is_reading_ && !error_) check(masked.expand(numbers));
-  return true;
+  check(error_ || list_mask_positions(mask, sparse));
+  return error_ ? std::nullopt : std::optional(std::move(sparse));
 }
 
+std::optional<SparseArray> Archive::take_masked(std::string_view path) {
+  boost::system::error_code ignored;
+  boost::json::value* const found = tree_->root.find_pointer(path, ignored);
+  if (found == nullptr || error_) return std::nullopt;
+
+  field_ = path.substr(path.rfind('/') + 1);
+  tree_->path.push_back(found);
+  std::optional<SparseArray> sparse = read_masked();
+  leave();
+  if (sparse) *found = nullptr;
+  return sparse;
+}
+
+void Archive::transfer(std::vector<std::uint16_t>& numbers) {
+  transfer_array<std::uint16_t>(numbers, "<u2");
+}
 void Archive::transfer(std::vector<std::uint32_t>& numbers) {
   transfer_array<std::uint32_t>(numbers, "<u4");
 }
 void Archive::transfer(std::vector<float>& numbers) {
-  if (!transfer_masked(numbers)) transfer_array<float>(numbers, "<f4");
+  if (const std::optional<SparseArray> masked = read_masked()) {
+    numbers = masked->to_floats();
+  } else {
+    transfer_array<float>(numbers, "<f4");
+  }
 }
 void Archive::transfer(std::vector<double>& numbers) { transfer_array<double>(numbers, "<f8"); }
 
 /// Writes `numbers` as floats if that loses nothing, and otherwise as doubles. Reads either form.
-void Archive::transfer(std::vector<double>& numbers, Compact format) {
-  if (transfer_masked(numbers, format)) return;
-
+void Archive::transfer(std::vector<double>& numbers, Compact /*format*/) {
   const auto is_float = [](double number) {
     return std::abs(number) <= std::numeric_limits<float>::max() &&
            static_cast<float>(number) == number;

@@ -12,8 +12,8 @@
 // are stored as strings, because Boost.JSON 1.81 parses a tenth of all doubles inexactly. JSON must
 // be valid UTF-8, but user-supplied names may not be, so invalid bytes and '%' are escaped as %NN.
 //
-// A long array of floats that are mostly 0 is *masked*: {"size":…,"mask":…,"values":…} stores one
-// bit per element, plus the nonzero values.
+// In the versions 9 and 10, a long array of floats that are mostly 0 is *masked*:
+// {"size":…,"mask":…,"values":…} stores one bit per element, plus the nonzero values.
 
 #include <algorithm>
 #include <cstddef>
@@ -29,6 +29,16 @@
 #include <vector>
 
 namespace hogwild::sgd {
+
+/// The nonzero elements of an array.
+struct SparseArray {
+  std::uint64_t size = 0;                  ///< The number of all elements.
+  std::vector<std::uint32_t> positions{};  ///< Ascending, and below `size`.
+  std::vector<double> values{};            ///< Parallel to `positions`.
+
+  /// Returns all elements, rounded to finite floats.
+  [[nodiscard]] std::vector<float> to_floats() const;
+};
 
 /// Writes or reads the named fields of a model file. As with Codec, a single list of fields is used
 /// for both writing and reading. Both directions apply the same checks. The output is
@@ -67,8 +77,13 @@ class Archive {
     leave();
     field_ = name;  // Nested fields have overwritten the name that check() reports.
   }
+  /// If the JSON pointer `path`, such as "/state/scales", leads to a masked array, reads the array
+  /// without expanding it and removes its field. REQUIRES: is_reading().
+  [[nodiscard]] std::optional<SparseArray> take_masked(std::string_view path);
   /// Reports the most recent field as invalid if `is_valid` is false.
-  void check(bool is_valid);
+  void check(bool is_valid) { check(is_valid, field_); }
+  /// Reports the field `name` as invalid if `is_valid` is false.
+  void check(bool is_valid, std::string_view name);
 
  private:
   struct Tree;
@@ -83,6 +98,7 @@ class Archive {
   void transfer(double& number);
   void transfer(std::uint32_t& number);
   void transfer(std::uint64_t& number);
+  void transfer(std::vector<std::uint16_t>& numbers);
   void transfer(std::vector<std::uint32_t>& numbers);
   void transfer(std::vector<float>& numbers);
   void transfer(std::vector<double>& numbers);
@@ -120,11 +136,9 @@ class Archive {
   /// Writes or reads `numbers` as an array of the type Stored, whose NumPy name is `dtype`.
   template <typename Stored, typename Number>
   void transfer_array(std::vector<Number>& numbers, std::string_view dtype);
-  /// Writes or reads `numbers` as a masked array whose values use the given `format`. Does nothing
-  /// and returns false if the array should not be masked (when writing) or is not masked in the
-  /// file (when reading).
-  template <typename Number, typename... Format>
-  bool transfer_masked(std::vector<Number>& numbers, Format... format);
+  /// Reads the current value if it is a masked array. Returns nullopt otherwise, or if it is
+  /// invalid.
+  [[nodiscard]] std::optional<SparseArray> read_masked();
   /// When writing, sets the current value to a list of `size` elements. When reading, ignores
   /// `size`. In both cases, returns the length of the list.
   std::size_t transfer_size(std::size_t size);

@@ -107,7 +107,7 @@ def test_a_large_model_of_many_classes_omits_negligible_weights(swarm, solver):
     result = swarm.assert_same_result(nodes, accuracy=0.95)["result"]
 
     model = nodes[0].out / "model.bin"
-    assert model.stat().st_size < 3 * read_model(model)["weights"]["size"]
+    assert model.stat().st_size < 3 * 300 * len(read_model(model)["features"])
     report = swarm.directory / "predicted.json"
     hogwild("predict", model, test, "--report", report)
     assert json.loads(report.read_text())["metrics"]["log_loss"] == pytest.approx(result["test_loss"], rel=1e-5)

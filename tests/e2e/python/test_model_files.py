@@ -133,7 +133,8 @@ def test_a_table_of_numbers_has_the_same_predictions_and_ranges_everywhere(n_row
 
 def test_a_changed_model_keeps_the_fields_that_python_does_not_know():
     model = HogwildClassifier().fit(X, TARGETS["two classes"])._model.with_fields(later={"values": np.arange(3.0)})
-    changed = model.with_label_names(["a", "b"]).with_coefficients(*model.to_coefficients(X.shape[1]))
+    coef, intercept = model.to_coefficients(X.shape[1]), model.to_intercepts()
+    changed = model.with_label_names(["a", "b"]).with_coefficients(coef, intercept)
     assert read_archive(changed.content)["later"]["values"].tolist() == [0, 1, 2]
 
 
@@ -280,7 +281,7 @@ def test_the_lines_in_the_guide_read_a_model():
     assert variables["model"]["weights"].tolist() == fitted.coef_.tolist()
 
 
-def test_a_threshold_is_for_the_second_class_even_if_the_program_has_guessed_the_first():
+def test_a_threshold_needs_pos_label_if_the_program_has_guessed_the_positive_class():
     rows = pd.DataFrame({"size": MATRIX[:, 0]})
     findings = np.where(MATRIX[:, 0] + MATRIX[:, 1] > -0.7, "malignant", "benign")
     rows.assign(label=findings).to_csv("rows.csv", index=False)
@@ -289,5 +290,8 @@ def test_a_threshold_is_for_the_second_class_even_if_the_program_has_guessed_the
     HogwildClassifier.load("guessed.model").partial_fit(rows, findings).save("updated.model")
     assert '"benign" (guessed)' in hogwild("info", "updated.model").stdout
 
-    model = HogwildClassifier.load("guessed.model").set_params(threshold=0.1).partial_fit(rows, findings)
+    model = HogwildClassifier.load("guessed.model").set_params(threshold=0.1)
+    with pytest.raises(ValueError, match="unclear which class"):
+        model.partial_fit(rows, findings)
+    model.set_params(pos_label="malignant").partial_fit(rows, findings)
     assert np.array_equal(model.predict(rows) == "malignant", model.predict_proba(rows)[:, 1] > 0.1)

@@ -193,12 +193,12 @@ def test_printed_arrays_in_csv_are_embeddings(tmp_path, to_text, unit):
 
 
 @pytest.mark.extended
-def test_a_pruned_model_has_the_same_scores_in_python_and_in_the_program(tmp_path):
+def test_a_model_of_many_classes_has_the_same_scores_in_python_and_in_the_program(tmp_path):
     rows = 4000
     matrix, labels = sparse.identity(rows, format="csr"), np.arange(rows) % 300
-    path = tmp_path / "pruned.model"
+    path = tmp_path / "classes.model"
     HogwildClassifier(alpha=1e-5).fit(matrix, labels).save(path)
-    assert b'"mask"' in path.read_bytes().split(b"\n")[1]
+    assert b'"pattern"' in path.read_bytes().split(b"\n")[1]
 
     scores = hogwild("predict", path, "-", "--binary-scores", input=b"0 3000:1", text=False).stdout
     assert HogwildClassifier.load(path).decision_function(matrix[2999])[0] == pytest.approx(np.frombuffer(scores))

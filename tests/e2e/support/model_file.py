@@ -4,7 +4,7 @@ import json
 import struct
 import zlib
 
-_CODES = {"<u4": "I", "<f4": "f", "<f8": "d"}
+_CODES = {"<u2": "H", "<u4": "I", "<f4": "f", "<f8": "d"}
 
 
 def read_model(path):

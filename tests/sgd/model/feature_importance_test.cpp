@@ -71,6 +71,17 @@ BOOST_AUTO_TEST_CASE(categories_are_compared_with_the_average_of_their_column) {
       "what predicts \"leaves\" (weight times spread):\n   3.0000  higher age\n"));
 }
 
+BOOST_AUTO_TEST_CASE(a_pair_without_a_weight_has_the_effect_of_the_weight_zero) {
+  using enum FeatureRole;
+  const FeatureInfo info{.features = {{"a=x", kCategory, 0}, {"a=y", kCategory, 0}},
+                         .spread = {0.5, 0.5},
+                         .frequency = {0.5, 0.5}};
+  const LinearModel full = dense({.labels = {1, 2, 3}, .weight = {4, 0, 0, 0, 0, -8}});
+  BOOST_TEST((rank_features(without_zeros(full), info) ==
+              std::vector<FeatureImportance>{{"a=x", "1", 1.0}, {"a=x", "3", 2.0}}));
+  BOOST_TEST(to_weights_csv(without_zeros(full), info) == to_weights_csv(full, info));
+}
+
 BOOST_AUTO_TEST_CASE(frequent_words_do_not_head_the_list) {
   // By weight times spread, "the" would have 4 and "superb" 2.
   FeatureInfo info{.features = {{"the"}, {"that"}, {"superb"}}, .spread = {8.0, 4.0, 0.5}};
