@@ -77,7 +77,7 @@ class LinearModel(BaseEstimator):
     splines: bool = False
     ngrams: int | None = None
     char_ngrams: bool = False
-    hash_bits: int = 18
+    hash_bits: int | None = None
     min_count: int = 1
     penalty: str | None = "l2"
     alpha: float | str = "auto"

@@ -105,8 +105,9 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
         None means 1, or 2 with `auto_features`.
     char_ngrams : bool, default=False
         Whether to also use character n-grams of length 3 and 4 as features of text columns.
-    hash_bits : int, default=18
+    hash_bits : int, default=None
         Words are hashed into ``2**hash_bits`` features, from 1 to 24. More bits give fewer collisions.
+        None means 18, or up to 22 if the data fills over half of these features.
     min_count : int, default=1
         Features that are nonzero in fewer training rows get no weight. With millions of features, 2 often halves
         the model and saves much time. `partial_fit` keeps the features that the model already has.
