@@ -23,6 +23,11 @@ sgd::WriteResult export_to(OutputFile& file, const sgd::LinearModel& model, unsi
           "model stores words, unlisted categories and very large crosses only as hashes",
           unnamed, model.feature.size()));
     }
+    if (model.max_rate && !model.recipe) {
+      report_data_warning(fmt::format(
+          "the table has only the weights; to reproduce the predictions, limit them to {}",
+          *model.max_rate));
+    }
     return file.commit(sgd::to_weights_csv(model, sgd::make_feature_info(model), threads));
   }
 

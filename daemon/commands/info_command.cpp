@@ -104,6 +104,9 @@ std::string describe_training(const sgd::LinearModel& model) {
 /// Returns the labelled lines that `hogwild info` prints.
 http::Summary summarize_model(const sgd::LinearModel& model, const http::ModelSummary& interface) {
   http::Summary summary{{"predicts", describe_output(interface, model.loss)}};
+  if (model.max_rate) {
+    summary.push_back({"bound", fmt::format("the predicted rate is at most {}", *model.max_rate)});
+  }
   if (interface.positive_class) {
     std::string text = fmt::format("\"{}\"", http::to_printable(*interface.positive_class));
     if (model.threshold) text += fmt::format(", if its probability exceeds {}", *model.threshold);

@@ -37,13 +37,10 @@ std::optional<std::string> describe_task(const sgd::RunSpec& spec, bool is_loss_
            "model";
   }
 
-  // Without curves, a Poisson model grows exponentially along a skewed column. Only tables have
-  // them.
-  const bool is_table = spec.recipe && spec.recipe->format == sgd::InputFormat::kTable;
-  return fmt::format(
-      "the labels are many different numbers, so this is a regression with the squared loss. You "
-      "can also use --loss poisson {}, or --loss logistic for classes",
-      is_table ? "--splines for counts, prices and amounts" : "for counts");
+  return "the labels are many different numbers, so this is a regression with the squared loss. "
+         "You "
+         "can also use --loss poisson for counts, prices and amounts, or --loss logistic for "
+         "classes";
 }
 
 }  // namespace

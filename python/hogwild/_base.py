@@ -333,7 +333,10 @@ class LinearModel(BaseEstimator):
         else:
             scores = self._order_outputs(score_matrix(matrix, self._model.sparse_weights_by_column))
         scores = scores + self.intercept_
-        return np.exp(scores) if self._model.link == "log" else scores
+        if self._model.link != "log":
+            return scores
+        with np.errstate(over="ignore"):
+            return np.minimum(np.exp(scores), self._get_model().max_rate or np.inf)
 
     def predict_contributions(self, X: Features) -> dict[str, np.ndarray]:
         """Split the score of each sample into the parts of the columns, the pairs and the intercept.
@@ -350,7 +353,8 @@ class LinearModel(BaseEstimator):
         Returns
         -------
         contributions : dict of str to ndarray of shape (n_samples,) or (n_samples, n_classes)
-            Part of each column and each pair, then ``"exposure"`` if the model has one, and ``"intercept"``.
+            Part of each column and each pair, then ``"bound"`` and ``"exposure"`` if the model has them, and
+            ``"intercept"``. The bound has the part 0, unless it lowers a Poisson model's rate to `max_rate_`.
             With one score per sample, ``pandas.DataFrame(contributions)`` shows them as a table.
 
         Raises

@@ -61,6 +61,8 @@ class Model:
         Intercepts.
     threshold : float or None
         Probability above which ``labels[0]``, the positive one of two labels, is predicted.
+    max_rate : float or None
+        Upper bound on the predicted rate under the log link.
     recipe : Recipe or None
         Conversion of tables or text to features.
     settings : Settings or None
@@ -88,6 +90,7 @@ class Model:
         self.intercept = fields["intercepts"] if len(fields["intercepts"]) else None
 
         self.threshold = fields["threshold"] and float(fields["threshold"])
+        self.max_rate = float(fields["max_rate"]) if fields.get("max_rate") else None
         self.recipe = fields["recipe"] and Recipe(fields["recipe"])
         self.settings = fields["objective"] and Settings.from_fields(fields["objective"])
         self.class_names = tuple(map(unquote, fields["class_names"]))
@@ -217,6 +220,9 @@ class Model:
         stored = read_archive(self.content)
         if (pattern := stored.get("state_pattern")) and len(pattern["outputs"]) < pattern["starts"][-1]:
             fields["state_pattern"] = pattern | {"outputs": stored["pattern"]["outputs"]}
+
+        if self.max_rate:  # The bound suits only the scale of the trained model.
+            fields["max_rate"] = None
 
         # The statistics of the terms hold only for the trained weights.
         if not np.array_equal(coef, self.to_coefficients(coef.shape[1])):

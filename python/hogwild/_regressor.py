@@ -23,7 +23,7 @@ class HogwildRegressor(RegressorMixin, LinearModel):
     ----------
     loss : {"squared_error", "huber", "poisson"}, default="squared_error"
         Loss function. "huber" is less sensitive to outliers in y. "poisson" is for counts, and predicts
-        ``exp(X @ coef_ + intercept_)``, times the exposure if `column_kinds` names one.
+        ``minimum(exp(X @ coef_ + intercept_), max_rate_)``, times the exposure if `column_kinds` names one.
     penalty : {"l2", "l1", "elasticnet", None}, default="l2"
         Regularisation term. "l1" and "elasticnet" can set weights to exactly zero.
     alpha : float or "auto", default="auto"
@@ -106,6 +106,9 @@ class HogwildRegressor(RegressorMixin, LinearModel):
         Name of the predicted column of a table.
     intercept_ : ndarray of shape (1,)
         Intercept.
+    max_rate_ : float
+        Upper bound on the rates that a Poisson model predicts: about four times the largest training rate. It is
+        infinite for other losses, and after a change to `coef_` or `intercept_`.
     n_iter_ : int
         Number of epochs of the last training run, without the exact passes.
     n_features_in_ : int
@@ -132,6 +135,11 @@ class HogwildRegressor(RegressorMixin, LinearModel):
 
     def _extract_coefficients(self) -> np.ndarray:
         return super()._extract_coefficients()[0]
+
+    @property
+    def max_rate_(self) -> float:
+        """The upper bound on the rates that a Poisson model predicts, or infinity if there is none."""
+        return self._get_model().max_rate or np.inf
 
     def fit(
         self, X: Features, y: ArrayLike, sample_weight: ArrayLike | None = None, groups: ArrayLike | None = None

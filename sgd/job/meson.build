@@ -21,6 +21,7 @@ sgd_job_sources = files(
   'options/job_options.cpp',
   'options/setting_values.cpp',
   'options/settings.cpp',
+  'rate_bound.cpp',
   'refinement.cpp',
   'repeated_work.cpp',
   'run_spec.cpp',

@@ -300,7 +300,7 @@ static void code(Codec& codec, RunConstants& constants) {
   codec.zigzag(constants.scale_exponent, kMaxScaleExponent);
   codec.fixed(constants.train_fingerprint, constants.test_fingerprint);
   codec.flags(constants.labels.is_multilabel, constants.has_groups, constants.is_positive_guessed,
-              constants.may_have_counts);
+              constants.may_have_counts, constants.max_rate);
 
   // The labels and the sample weights.
   codec.bounded(constants.positive, 1);
@@ -308,6 +308,10 @@ static void code(Codec& codec, RunConstants& constants) {
   codec.raw(constants.positive_shares, constants.labels.output_count());
   codec.array(constants.class_rows, kMaxOutputs);
   code(codec, constants.target_stats);
+  if (constants.max_rate) {
+    codec.fixed(*constants.max_rate);
+    codec.check([&] { return *constants.max_rate > 0 && std::isfinite(*constants.max_rate); });
+  }
   codec.fixed(constants.labels.offset, constants.mean_weight, constants.mean_squared_weight);
   codec.array(constants.sample_weight_by_class, kMaxOutputs);
 

@@ -30,6 +30,7 @@
 #include <cstdint>
 #include <expected>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -124,6 +125,7 @@ struct RunConstants {
   std::uint64_t single_row_features = 0;
   /// The pairs of a feature index and an output that have a weight; see stages/pattern_rule.hpp.
   WeightPattern pattern{};
+  std::optional<double> max_rate{};  ///< see LinearModel::max_rate
 
   [[nodiscard]] double total_weight() const { return mean_weight * static_cast<double>(rows); }
   /// Returns true if the run centres or scales individual features before training on them.

@@ -14,6 +14,7 @@
 #include "sgd/input/table/recipe/recipe.hpp"
 #include "sgd/job/data_summary.hpp"
 #include "sgd/job/earlier_rows.hpp"
+#include "sgd/job/rate_bound.hpp"
 #include "sgd/model/initial_model.hpp"
 #include "sgd/model/positive_class.hpp"
 
@@ -456,6 +457,10 @@ std::expected<RunConstants, std::string> merge_summaries(
   if (!valid) return std::unexpected(valid.error());
 
   set_distributions(all, *encoding, settings, recipe, constants);
+  if (kind == LabelKind::kCounts) {
+    constants.max_rate =
+        choose_max_rate(all.labels.targets, initial != nullptr ? &initial->model : nullptr);
+  }
   constants.class_rows = count_rows_by_class(new_classes, *encoding);
   set_sample_weight_by_class(std::move(new_classes), constants);
   if (!constants.has_valid_scales()) return impossible;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cmath>
 #include <functional>
+#include <numeric>
 #include <set>
 #include <utility>
 
@@ -65,6 +66,7 @@ void ModelTerms::name_contributions() {
     }
   }
 
+  if (model_.max_rate) add_name("bound");
   if (recipe.has_column(&ColumnTraits::needs_counts)) add_name("exposure");
   add_name("intercept");
 }
@@ -160,17 +162,25 @@ void ModelTerms::split(const RowBatch& rows, std::size_t row, DecodedRow& scratc
     }
   }
 
-  // The exposure comes just before the intercept. A model of counts has only one output.
-  if (!rows.exposure.empty()) contributions[names_.size() - 2] = std::log(rows.exposure[row]);
-
   // Give values that training has not seen the average score of their column. Then move the part of
   // each two-column cross that one column explains alone to that column.
   const bool should_impute = may_have_unseen_value(rows.rows, row);
   const bool has_column_pairs = layout_.pair_moment_count() != 0;
-  if (!should_impute && !has_column_pairs) return;
-  decode(rows.rows, row, scratch);
-  if (should_impute) decomposition_.impute(scratch, add);
-  decomposition_.move_effects(scratch, add);
+  if (should_impute || has_column_pairs) {
+    decode(rows.rows, row, scratch);
+    if (should_impute) decomposition_.impute(scratch, add);
+    decomposition_.move_effects(scratch, add);
+  }
+
+  // A model of counts has only one output. Its last contributions are the bound, the exposure and
+  // the intercept.
+  const bool has_exposure = !rows.exposure.empty();
+  if (model_.max_rate) {
+    const double log_rate = std::accumulate(contributions.begin(), contributions.end(), 0.0);
+    const std::size_t bound = names_.size() - (has_exposure ? 3 : 2);
+    contributions[bound] = std::min(0.0, std::log(*model_.max_rate) - log_rate);
+  }
+  if (has_exposure) contributions[names_.size() - 2] = std::log(rows.exposure[row]);
 }
 
 }  // namespace hogwild::sgd

@@ -21,9 +21,9 @@ namespace hogwild::sgd {
 /// a recipe.
 ///
 /// A row's score is the sum of its *contributions*, in this order: one for each column that has
-/// features, one for each pair, the logarithm of the exposure (if the recipe has an exposure), and
-/// the intercept.
-/// Thread safety: all methods are const, and may be called concurrently with separate `scratch`.
+/// features, one for each pair, the reduction by LinearModel::max_rate (if it is set), the
+/// logarithm of the exposure (if the recipe has an exposure), and the intercept. Thread safety: all
+/// methods are const, and may be called concurrently with separate `scratch`.
 class ModelTerms {
  public:
   /// `index` must be built from the features of `model`. Both arguments must outlive this object.

@@ -449,6 +449,10 @@ class WeightsCsvFormatter {
 
   /// Appends the scores that belong to no single feature, such as the score of an unseen category.
   void append_derived_scores() {
+    if (model_.max_rate) {
+      append({.weights = {std::log(*model_.max_rate)}, .name = "(max score)"});
+    }
+
     const TermLayout layout(*model_.recipe);
     for (std::size_t i = 0; i < model_.recipe->columns.size(); ++i) {
       const Column& column = model_.recipe->columns[i];

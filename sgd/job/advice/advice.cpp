@@ -125,11 +125,10 @@ std::string suggest_for_negative_predictions(const RunSpec& spec, const Metrics&
   const double share = static_cast<double>(negatives) / static_cast<double>(sample.size());
   if (share < kMinNegativeShare) return {};
 
-  const bool is_table = spec.recipe && spec.recipe->format == InputFormat::kTable;
   return fmt::format(
       "{:.0f}% of the test predictions are negative, although the labels are positive; --loss "
-      "poisson{} may give a better model",
-      100 * share, is_table ? " --splines" : "");
+      "poisson may give a better model",
+      100 * share);
 }
 
 /// Returns true if the model's log loss is no better than predicting constant probabilities.

@@ -188,6 +188,7 @@ LinearModel to_linear_model(const Weights& weights, const RunSpec& spec, const F
 
   // Add the settings that prediction needs.
   model.threshold = spec.settings.threshold;
+  model.max_rate = constants.max_rate;
   model.is_positive_guessed = constants.is_positive_guessed;
   model.recipe = spec.recipe;
   if (model.recipe) {

@@ -211,12 +211,15 @@ MetricSums sum_test_metrics(const Weights& weights, const RunSpec& spec, const U
                         .decision = spec.decision_rule(),
                         .is_detailed = is_final};
 
-  // Treat the values that training has not seen as prediction would.
+  // Treat the values that training has not seen, and excessive rates, as prediction would.
   std::optional<RunTerms> imputer;
-  if (terms != nullptr) {
-    imputer.emplace(spec, weights, *terms);
-    options.adjust_scores = std::bind_front(&RunTerms::impute, &*imputer);
-  }
+  if (terms != nullptr) imputer.emplace(spec, weights, *terms);
+  options.adjust_scores = [&](const TrainingRows& rows, RowSpan span, std::span<double> scores) {
+    if (imputer) imputer->impute(rows, span, scores);
+    if (!spec.constants.max_rate) return;
+    const double max_score = std::log(*spec.constants.max_rate);
+    for (double& score : scores) score = std::min(score, max_score);
+  };
 
   MetricSums sums;
   const auto add = [&](const TrainingRows& segment, RowSpan span) {

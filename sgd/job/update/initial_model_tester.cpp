@@ -108,7 +108,9 @@ Result<TrainingSums> InitialModelTester::measure_batch(RowBatch& batch,
   LossAccumulator model_loss(loss_, *labels, visit);
   LossAccumulator zero_loss(loss_, *labels);
   std::vector<double> scores(zero_scores_.size());
+  bool has_bounded_rate = false;  // Like clamping, the bound can hide an erroneous value.
   const auto add_row = [&](const RowPrediction& prediction) {
+    has_bounded_rate |= model_.max_rate && prediction.scores[0] >= *model_.max_rate;
     std::ranges::transform(prediction.scores, scores.begin(),
                            [this](double score) { return to_training_score(score); });
     model_loss.add(scores);
@@ -129,7 +131,7 @@ Result<TrainingSums> InitialModelTester::measure_batch(RowBatch& batch,
   metrics.loss = model_loss.finish();
   return TrainingSums{.metrics = std::move(metrics),
                       .zero_loss = zero_loss.finish(),
-                      .has_clamped_outliers = batch.has_clamped_outliers};
+                      .has_clamped_outliers = batch.has_clamped_outliers || has_bounded_rate};
 }
 
 double InitialModelTester::to_training_score(double prediction) const {

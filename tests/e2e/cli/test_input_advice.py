@@ -151,7 +151,7 @@ def write_cars(swarm, smallest_price=1):
 def test_negative_prices_get_advice_that_halves_the_error(swarm, route):
     job = [write_cars(swarm), "--test", "20%", *route]
     result = trained(*job)["result"]
-    options = re.search(r"predictions are negative.*; (--loss poisson --splines) may", result["advice"])[1].split()
+    options = re.search(r"predictions are negative.*; (--loss poisson) may", result["advice"])[1].split()
     better = trained(*job, *options)["result"]
     assert better["test_rmse"] < result["test_rmse"] / 2
     assert "negative" not in (better["advice"] or "")

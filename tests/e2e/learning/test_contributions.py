@@ -125,7 +125,7 @@ def test_the_exposure_contributes_its_logarithm(swarm):
     model, _ = train(table, "--loss", "poisson", "--columns", "size=exposure")
     for row in explain_rows(model, table):
         parts = get_parts(row)
-        assert list(parts) == ["age", "shop", "sold", "note", "exposure", "intercept"]
+        assert list(parts) == ["age", "shop", "sold", "note", "bound", "exposure", "intercept"]
         assert math.exp(parts["exposure"]) == pytest.approx(float(row["size"]))
         assert math.exp(sum(parts.values())) == pytest.approx(float(row["predicted_label"]), rel=1e-5)
 

@@ -39,9 +39,10 @@ def test_the_model_is_that_of_sklearn_at_equal_lambda(rate, fit_intercept):
     matrix, settings = X.drop(columns="years").to_numpy(), {"alpha": rate / 100, "fit_intercept": fit_intercept}
     reference = PoissonRegressor(solver="newton-cholesky", tol=1e-6 * rate, **settings)
     rates = reference.fit(matrix, y / X.years, X.years).predict(matrix)
-    np.testing.assert_allclose(make_regressor(**settings).fit(X, y).predict(X), X.years * rates, rtol=0.005)
+    model = make_regressor(**settings).fit(X, y)
+    np.testing.assert_allclose(model.predict(X), X.years * np.minimum(rates, model.max_rate_), rtol=0.005)
     on_arrays = HogwildRegressor("poisson", **settings).fit(matrix, y / X.years, X.years)
-    np.testing.assert_allclose(on_arrays.predict(matrix), rates, rtol=0.005)
+    np.testing.assert_allclose(on_arrays.predict(matrix), np.minimum(rates, model.max_rate_), rtol=0.005)
 
 
 @pytest.mark.parametrize("rate", [0.01, 3, 1e9])
