@@ -195,7 +195,8 @@ sgd::Result<sgd::DataSummary> SplitSegments::count_rows(std::span<const std::uin
 
 sgd::Result<sgd::DataSummary> SplitSegments::summarize(std::span<const std::uint32_t> indices,
                                                        std::span<const std::uint64_t> starts,
-                                                       sgd::LabelKind kind) {
+                                                       sgd::LabelKind kind,
+                                                       bool needs_class_pairs) {
   // The segments may not all fit at the same time, so summarize_in_rounds() reads a few at a time
   // into `kept_`, and calls this function with the indices that it has `added`.
   const auto summarize_kept = [&](std::span<const std::uint32_t> added) {
@@ -213,16 +214,25 @@ sgd::Result<sgd::DataSummary> SplitSegments::summarize(std::span<const std::uint
     for (const std::uint32_t index : added) {
       for (sgd::RowBatch& batch : kept_[index].batches) batch = std::move(batches[next++]);
     }
-    if (!summary || starts.empty()) return summary;
+    if (!summary) return summary;
 
-    // The held-out rows must not count for --min-count. They can be identified only if the caller
-    // has passed `starts`, the number of each segment's first row in the whole input.
-    std::vector<sgd::RowSelection> held_out;
-    for (const std::uint32_t index : added) {
-      held_out.emplace_back(kept_[index].batches, holdout_, sgd::DataSplit::kTest, starts[index],
-                            threads_, store_.share(compute_byte_fraction({&index, 1})));
+    // The held-out rows must not count for --min-count or for the class pairs. They can be
+    // identified only if the caller has passed `starts`, the number of each segment's first row in
+    // the whole input.
+    const auto select = [&](sgd::DataSplit split) {
+      std::vector<sgd::RowSelection> selections;
+      for (const std::uint32_t index : added) {
+        selections.emplace_back(kept_[index].batches, starts.empty() ? std::nullopt : holdout_,
+                                split, starts.empty() ? 0 : starts[index], threads_,
+                                store_.share(compute_byte_fraction({&index, 1})));
+      }
+      return selections;
+    };
+    if (!starts.empty())
+      sgd::subtract_counts(select(sgd::DataSplit::kTest), threads_, summary->columns);
+    if (needs_class_pairs) {
+      summary->class_pairs = sgd::count_class_pairs(select(sgd::DataSplit::kTrain), threads_);
     }
-    sgd::subtract_counts(held_out, threads_, summary->columns);
     return summary;
   };
   return summarize_in_rounds(indices, summarize_kept);

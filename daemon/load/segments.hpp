@@ -43,10 +43,12 @@ class SplitSegments : public std::enable_shared_from_this<SplitSegments> {
   [[nodiscard]] sgd::Result<sgd::DataSummary> count_rows(std::span<const std::uint32_t> indices);
   /// Returns the summary of the segments `indices`. It includes the rows that will be held out,
   /// because their numbers in the whole input are usually not known yet. If `starts` has the number
-  /// of the first row of each segment, the counts of the features exclude these rows.
+  /// of the first row of each segment, the counts of the features and the class pairs exclude
+  /// these rows.
   [[nodiscard]] sgd::Result<sgd::DataSummary> summarize(std::span<const std::uint32_t> indices,
                                                         std::span<const std::uint64_t> starts,
-                                                        sgd::LabelKind kind);
+                                                        sgd::LabelKind kind,
+                                                        bool needs_class_pairs);
   /// Returns the rows of all segments in the run `spec`. Other nodes' segments are loaded on first
   /// access. They use at most `memory_bytes` of memory, and the rest is stored on disk.
   [[nodiscard]] sgd::Result<sgd::EncodedRows> encode(const sgd::RunSpec& spec,

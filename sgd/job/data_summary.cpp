@@ -115,32 +115,6 @@ void code_features(Codec& codec, std::vector<FeatureSize>& features) {
   if (codec.is_reading() && codec.ok()) features = decompress_features(compressed);
 }
 
-/// Returns the statistics of the labels of all `parts` together.
-LabelSummary combine_labels(Summaries parts) {
-  LabelSummary all;
-  std::map<double, ClassCount> classes;
-  for (const DataSummary* part : parts) {
-    const LabelSummary& labels = part->labels;
-    all.may_be_classes &= labels.may_be_classes;
-    all.may_be_targets &= labels.may_be_targets;
-    all.is_multilabel |= labels.is_multilabel;
-
-    for (const ClassCount& count : labels.classes) {
-      ClassCount& total = classes[count.label];
-      total.label = count.label;
-      total.add(count);
-    }
-    std::ranges::copy(labels.targets, std::back_inserter(all.targets));
-  }
-
-  all.may_be_classes &= classes.size() <= kMaxOutputs;
-  if (all.may_be_classes) {
-    for (const auto& [label, count] : classes) all.classes.push_back(count);
-  }
-  if (parts.size() > 1) all.targets = compress_values(std::move(all.targets), kTargetResolution);
-  return all;
-}
-
 }  // namespace
 
 // These functions are static, because Codec would not find them in an unnamed namespace.
@@ -188,6 +162,8 @@ void code(Codec& codec, DataSummary& summary) {
   codec.list(summary.ranges, kMaxFeatures);
   code(codec, summary.shard_statistics);
   codec.array(summary.groups, kMinGroups);
+  codec.flags(summary.class_pairs);
+  if (summary.class_pairs) code(codec, *summary.class_pairs);
 
   // Unlike a shard, a segment may have no rows.
   codec.check([&] {
@@ -211,8 +187,42 @@ void DataSummary::add_group(std::uint32_t group) {
   if (groups.size() > kMinGroups) groups.pop_back();
 }
 
+LabelSummary combine_labels(Summaries parts) {
+  LabelSummary all;
+  std::map<double, ClassCount> classes;
+  for (const DataSummary* part : parts) {
+    const LabelSummary& labels = part->labels;
+    all.may_be_classes &= labels.may_be_classes;
+    all.may_be_targets &= labels.may_be_targets;
+    all.is_multilabel |= labels.is_multilabel;
+
+    for (const ClassCount& count : labels.classes) {
+      ClassCount& total = classes[count.label];
+      total.label = count.label;
+      total.add(count);
+    }
+    std::ranges::copy(labels.targets, std::back_inserter(all.targets));
+  }
+
+  all.may_be_classes &= classes.size() <= kMaxOutputs;
+  if (all.may_be_classes) {
+    for (const auto& [label, count] : classes) all.classes.push_back(count);
+  }
+  if (parts.size() > 1) all.targets = compress_values(std::move(all.targets), kTargetResolution);
+  return all;
+}
+
+std::optional<ClassPairs> combine_class_pairs(Summaries parts) {
+  std::vector<const ClassPairs*> pairs;
+  for (const DataSummary* part : parts) {
+    if (!part->class_pairs) return std::nullopt;
+    pairs.push_back(&*part->class_pairs);
+  }
+  return combine_class_pairs(pairs);
+}
+
 DataSummary combine_summaries(std::span<const DataSummary* const> parts) {
-  DataSummary all{.labels = combine_labels(parts)};
+  DataSummary all{.labels = combine_labels(parts), .class_pairs = combine_class_pairs(parts)};
   std::vector<const ColumnSummary*> columns;
   for (const DataSummary* part : parts) {
     all.array_columns = std::max(all.array_columns, part->array_columns);

@@ -13,6 +13,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <expected>
+#include <optional>
 #include <span>
 #include <string>
 #include <vector>
@@ -21,6 +22,7 @@
 #include "sgd/input/table/recipe/input_schema.hpp"
 #include "sgd/input/table/recipe/recipe.hpp"
 #include "sgd/job/run_spec.hpp"
+#include "sgd/rows/training/class_pairs.hpp"
 #include "sgd/rows/training/column_summary.hpp"
 #include "sgd/rows/training/encoding.hpp"
 
@@ -97,6 +99,8 @@ struct DataSummary {
   /// The kMinGroups smallest values of RowBatch::group (or all values, if there are fewer),
   /// including those from held-out rows. Used to check that the data has enough groups.
   std::vector<std::uint32_t> groups{};
+  /// Set only if the job needs them; see stages/pattern_rule.hpp.
+  std::optional<ClassPairs> class_pairs{};
 
   [[nodiscard]] std::uint64_t rows() const { return columns.rows; }
   [[nodiscard]] InputSchema schema() const;
@@ -125,6 +129,18 @@ void code(Codec& codec, DataSummary& summary);
 /// Merges the statistics in `parts` into one summary. The order of `parts` affects only rounding
 /// and the order of the rare features. The fingerprints of the result are not set.
 [[nodiscard]] DataSummary combine_summaries(std::span<const DataSummary* const> parts);
+
+/// Returns the statistics of the labels of all `parts` together.
+[[nodiscard]] LabelSummary combine_labels(std::span<const DataSummary* const> parts);
+
+/// Returns the ClassPairs of all `parts` together, or nullopt unless every part has them.
+[[nodiscard]] std::optional<ClassPairs> combine_class_pairs(
+    std::span<const DataSummary* const> parts);
+
+/// Returns the number of classes in the `summaries`, or 0 if their labels are regression targets,
+/// or a row has several.
+[[nodiscard]] std::size_t count_exclusive_classes(std::span<const DataSummary* const> summaries,
+                                                  LabelKind kind);
 
 /// Returns the number of the first row of each segment, counted over the whole input.
 /// REQUIRES: the `summaries` cover each segment exactly once.

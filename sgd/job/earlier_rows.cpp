@@ -172,8 +172,7 @@ double measure_scale_growth(const RunSpec& spec) {
       fit_standardization(columns, {.has_intercept = !model.intercept.empty()});
 
   const RunConstants& constants = spec.constants;
-  const auto indices = FeatureIndex::make_compact(constants.feature_ids)
-                           .to_indices(to_present_ids(model.state->features, model, spec.recipe));
+  const auto indices = find_indices_in_run(model.state->features, spec);
   ValueSketch ratios;
   for (std::size_t i = 0; i < profile.sizes.size(); ++i) {
     if (indices[i] == FeatureIndex::kNoIndex) continue;
@@ -182,6 +181,12 @@ double measure_scale_growth(const RunSpec& spec) {
     if (std::isnormal(now / before)) ratios.push_back({now / before, 1.0});
   }
   return ratios.empty() ? 1.0 : find_weighted_median(ratios);
+}
+
+Array<std::uint32_t> find_indices_in_run(const std::vector<std::uint32_t>& features,
+                                         const RunSpec& spec) {
+  return FeatureIndex::make_compact(spec.constants.feature_ids)
+      .to_indices(to_present_ids(features, spec.initial->model, spec.recipe));
 }
 
 const LossExpansion* find_expansion(const RunSpec& spec) {

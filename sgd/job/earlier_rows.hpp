@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <limits>
 
+#include "sgd/base/array.hpp"
 #include "sgd/job/data_summary.hpp"
 #include "sgd/model/model_file.hpp"
 
@@ -32,6 +33,11 @@ namespace hogwild::sgd {
 [[nodiscard]] std::vector<std::uint32_t> to_present_ids(std::vector<std::uint32_t> features,
                                                         const LinearModel& model,
                                                         const SharedRecipe& recipe);
+
+/// Returns the index in the run `spec` of each of the `features` of its initial model, or
+/// FeatureIndex::kNoIndex for a feature that is not in the run.
+[[nodiscard]] Array<std::uint32_t> find_indices_in_run(const std::vector<std::uint32_t>& features,
+                                                       const RunSpec& spec);
 
 /// Computes TrainingState::guessed_share over both the earlier and the new rows of `spec`.
 [[nodiscard]] double compute_guessed_share(const RunSpec& spec);

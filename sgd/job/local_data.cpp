@@ -4,6 +4,10 @@
 
 namespace hogwild::sgd {
 
+LabelKind LocalData::label_kind(const RunSettings& settings) const {
+  return guesses_task ? LabelKind::kGuess : to_label_kind(settings.loss);
+}
+
 bool LocalData::shares_shard_statistics() const { return summary && summary->shard_statistics; }
 
 }  // namespace hogwild::sgd

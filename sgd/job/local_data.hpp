@@ -47,6 +47,8 @@ struct LocalData {
   std::vector<std::uint64_t> segment_starts{};
   UpdateTest update_test{};  ///< Becomes RunSpec::update_test if this process creates the run.
 
+  /// Returns how the labels of a job with these `settings` are interpreted.
+  [[nodiscard]] LabelKind label_kind(const RunSettings& settings) const;
   /// Returns true for a shard that must agree on a recipe with the other shards.
   [[nodiscard]] bool shares_shard_statistics() const;
 };

@@ -203,6 +203,21 @@ std::expected<void, std::string> validate_settings(const RunSettings& settings,
   return {};
 }
 
+bool allows_partial_pattern(const RunSpec& spec) {
+  const RunConstants& constants = spec.constants;
+  const std::uint64_t features = constants.feature_ids.size();
+  const std::uint64_t outputs = constants.labels.output_count();
+  return outputs > kManyClasses && outputs <= kMaxOutputs && !constants.labels.is_multilabel &&
+         !is_small_model(features, outputs) &&
+         !is_dense_enough(spec.nonzeros, constants.rows, features);
+}
+
+std::expected<void, std::string> validate_model_size(const RunSpec& spec) {
+  const RunConstants& constants = spec.constants;
+  if (!constants.pattern.is_full()) return {};  // Its builder and its decoder limit its size.
+  return validate_model_size(constants.preconditioner.size(), constants.labels.output_count());
+}
+
 std::expected<void, std::string> validate_run_spec(const RunSpec& spec) {
   if (!is_refinement_possible(spec)) {
     return std::unexpected("the exact passes do not match the run");
@@ -224,9 +239,7 @@ std::expected<void, std::string> validate_run_spec(const RunSpec& spec) {
   }
 
   const LabelEncoding& labels = spec.constants.labels;
-  const auto valid =
-      validate_model_size(spec.constants.preconditioner.size(), labels.output_count());
-  if (!valid) return valid;
+  if (auto valid = validate_model_size(spec); !valid) return valid;
 
   if (spec.initial && (spec.initial->model.is_multilabel != labels.is_multilabel ||
                        spec.initial->model.ascending_labels() != labels.labels)) {
@@ -245,7 +258,8 @@ std::expected<void, std::string> validate_run_spec(const RunSpec& spec) {
 
 /// Returns true if a spec from another member has an id, and settings that match its data.
 static bool is_consistent(const RunSpec& spec) {
-  return spec.id != 0 && spec.settings.recipe == hash_recipe(spec.recipe) &&
+  const bool fits_solver = spec.constants.pattern.is_full() || allows_partial_pattern(spec);
+  return spec.id != 0 && fits_solver && spec.settings.recipe == hash_recipe(spec.recipe) &&
          spec.constants.labels.is_regression() == is_regression(spec.settings.loss) &&
          std::ranges::is_sorted(spec.initial_members) && validate_run_spec(spec).has_value();
 }
@@ -321,7 +335,12 @@ static void code(Codec& codec, RunConstants& constants) {
   code_feature_constants(codec, constants.preconditioner, features);
   codec.bounded(constants.array_columns, kMaxFeatures);
   bool is_standardized = constants.is_standardized();
-  codec.flags(is_standardized);
+  bool has_partial_pattern = !constants.pattern.is_full();
+  codec.flags(is_standardized, has_partial_pattern);
+  if (has_partial_pattern) {
+    code(codec, constants.pattern, features, constants.labels.output_count());
+    codec.check([&] { return !constants.pattern.lists().outputs.empty(); });
+  }
   if (is_standardized) {
     code_feature_constants(codec, constants.feature_scale, features);
     code_feature_constants(codec, constants.feature_mean, features);

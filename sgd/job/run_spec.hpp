@@ -255,6 +255,13 @@ struct RunSpec {
   [[nodiscard]] UpdateRule rule() const;
 };
 
+/// Returns true if `spec` has a large multiclass model of sparse rows. Only the solver for such a
+/// model supports a partial RunConstants::pattern.
+[[nodiscard]] bool allows_partial_pattern(const RunSpec& spec);
+
+/// Checks that the numbers of outputs and weights of `spec` are within their limits.
+[[nodiscard]] std::expected<void, std::string> validate_model_size(const RunSpec& spec);
+
 /// Checks that a run with these settings and constants can be trained. Returns a message for the
 /// user if --split does not match the data, the model is too large, or a class weight does not
 /// match the labels.

@@ -453,8 +453,6 @@ std::expected<RunConstants, std::string> merge_summaries(
   // Decide the task, and with it the outputs of the model.
   const auto encoding = choose_encoding(all, settings, recipe, kind);
   if (!encoding) return std::unexpected(encoding.error());
-  valid = validate_model_size(all.columns.features.size(), encoding->output_count());
-  if (!valid) return std::unexpected(valid.error());
 
   set_distributions(all, *encoding, settings, recipe, constants);
   if (kind == LabelKind::kCounts) {
@@ -478,6 +476,11 @@ std::expected<RunConstants, std::string> merge_summaries(
     }
   }
   return constants;
+}
+
+std::size_t count_exclusive_classes(std::span<const DataSummary* const> summaries, LabelKind kind) {
+  const LabelSummary labels = combine_labels(summaries);
+  return labels.is_multilabel || are_targets(labels, kind) ? 0 : labels.classes.size();
 }
 
 std::vector<std::uint64_t> find_segment_starts(
@@ -509,7 +512,8 @@ Encoding make_encoding(const RunConstants& constants, unsigned threads) {
           .scales = std::move(scales),
           .mean_weight = constants.mean_weight,
           .mean_squared_weight = constants.mean_squared_weight,
-          .drops_features = constants.dropped.features > 0};
+          .drops_features = constants.dropped.features > 0,
+          .must_be_sparse = !constants.pattern.is_full()};
 }
 
 std::uint64_t estimate_encoding_bytes(const RunConstants& constants) {
@@ -527,6 +531,7 @@ std::uint64_t hash_encoding(const RunConstants& constants) {
       std::array{static_cast<double>(constants.rows), static_cast<double>(constants.scale_exponent),
                  constants.mean_weight, constants.labels.offset,
                  constants.labels.is_multilabel ? 1.0 : 0.0});
+  if (!constants.pattern.is_full()) hash = mix64(hash);  // See Encoding::must_be_sparse.
   return hash | 1U;
 }
 

@@ -14,6 +14,7 @@ sgd_rows_sources = files(
   'io/line_reader.cpp',
   'io/progress.cpp',
   'io/storage_call.cpp',
+  'training/class_pairs.cpp',
   'training/column_scale.cpp',
   'training/column_summary.cpp',
   'training/encoding.cpp',

@@ -436,6 +436,45 @@ BOOST_AUTO_TEST_CASE(in_every_split_seed_with_slow_nodes_connected_nodes_end_wit
   });
 }
 
+// The seeds take turns: all rows on each node, --split, and --shard. A lost shard would pause its
+// run, so shards suffer only from the network.
+BOOST_AUTO_TEST_CASE(in_every_seed_with_many_classes_nodes_agree_on_a_partial_pattern) {
+  for_each_seed(seeds_to_run(30), [](FaultInjector& faults) {
+    SimOptions options = faults.bad_network();
+    options.task = SimTask::kManyClasses;
+    options.features = 5'000;
+    options.rows = 1'000;
+    options.epochs = 4;
+    options.updates_per_second = 500;
+    options.is_sync = faults.random_below(2) == 0;
+    options.is_split = faults.seed % 3 == 1;
+    options.text_segments = options.is_split ? 8 : 0;
+    options.is_sharded = faults.seed % 3 == 2;
+    options.expect = static_cast<std::uint32_t>(2 + faults.random_below(3));
+    if (faults.random_below(2) == 0) {
+      options.configure = [](sgd::JobOptions& job) {
+        job.solver = sgd::SolverKind::kAuto;
+        job.loss = sgd::Loss::kLogistic;
+        job.lambda = sgd::LambdaOption{1e-2};
+      };
+    }
+
+    StartedCluster cluster(options);
+    if (!options.is_sharded) {
+      faults.inject(cluster);
+      if (faults.random_below(3) == 0) faults.restart_all_nodes(cluster);
+      repair_as_operator(cluster);
+    }
+    const bool is_single = require_agreement(cluster);
+    for (const std::size_t node : cluster.up_nodes()) {
+      const sgd::RunSpec& spec = *cluster.run(node).spec();
+      BOOST_TEST(!spec.constants.pattern.is_full());
+      BOOST_TEST(spec.layout().sum_count() < 16 * spec.constants.rows + 256 * 256);
+    }
+    return is_single;
+  });
+}
+
 // StandbyCheck applies the rules. Even seeds are synchronous.
 // Seed 4200401: a member was still reading a segment whose owner had returned from a stall.
 // Seed 4201277: a member returned before it had repaired its deltas, and so seemed slow again.

@@ -10,6 +10,7 @@
 
 #include "sgd/base/mix64.hpp"
 #include "sgd/job/data_summary.hpp"
+#include "sgd/job/stages/pattern_rule.hpp"
 #include "sgd/job/stages/plan.hpp"
 
 namespace hogwild::sim {
@@ -32,6 +33,16 @@ float generate_row(const SimFile& file, std::uint64_t row, std::span<std::uint32
   auto random = [state = sgd::mix64(file.seed << 32U | row)]() mutable {
     return sgd::mix64(++state);
   };
+  if (file.task == SimTask::kManyClasses) {
+    constexpr std::uint32_t kClasses = 256;
+    const auto range = static_cast<std::uint32_t>((file.features - kClasses) / entries.size());
+    for (std::uint32_t i = 1; i < entries.size(); ++i) {
+      entries[i] = kClasses + i * range + static_cast<std::uint32_t>(random() % range);
+    }
+    entries.front() = static_cast<std::uint32_t>(row % kClasses);
+    return static_cast<float>(entries.front());
+  }
+
   const auto octaves = static_cast<std::uint64_t>(std::bit_width(file.features - 1));
   const bool is_positive = random() % 3 == 0;
 
@@ -159,14 +170,29 @@ SimData::SimData(const SimFiles& files, const sgd::RunSettings& settings) : file
   description_.summary = std::make_shared<const sgd::DataSummary>(summary);
   if (settings.is_sharded) {
     description_.shard = {summary.fingerprint, summary.rows()};
-  } else if (const auto spec =
-                 sgd::derive_spec(settings, description_, std::array{description_.summary})) {
-    encode(*spec);
+    return;
   }
+  if (sgd::needs_class_pairs(settings, description_, std::array{description_.summary.get()})) {
+    add_class_pairs();
+  }
+  const auto spec = sgd::derive_spec(settings, description_, std::array{description_.summary});
+  if (spec) encode(*spec);
 }
 
-void SimData::summarize(const std::vector<std::uint32_t>& indices,
-                        const std::vector<std::uint64_t>& starts) {
+void SimData::add_class_pairs() {
+  const sgd::RowBatch rows = read_rows(files_.train.value(), 0, files_.train->rows);
+  sgd::DataSummary summary = *description_.summary;
+  summary.class_pairs = sgd::count_class_pairs(std::array{sgd::RowSelection({&rows, 1})}, 1);
+  description_.summary = std::make_shared<const sgd::DataSummary>(std::move(summary));
+}
+
+void SimData::summarize(const sgd::command::ComputeStatistics& command) {
+  const std::vector<std::uint32_t>& indices = command.segments;
+  if (indices.empty()) {
+    add_class_pairs();
+    return;
+  }
+
   sgd::Batches batches;
   std::vector<sgd::SegmentSummary> segments;
   for (const std::uint32_t i : indices) {
@@ -179,8 +205,11 @@ void SimData::summarize(const std::vector<std::uint32_t>& indices,
   summary.fingerprint = indices.front();
   summary.test_fingerprint = description_.test_fingerprint;
   summary.segments = std::move(segments);
+  if (command.needs_class_pairs) {
+    summary.class_pairs = sgd::count_class_pairs(std::array{sgd::RowSelection(batches)}, 1);
+  }
 
-  description_.segment_starts = starts;
+  description_.segment_starts = command.segment_starts;
   description_.summary = std::make_shared<const sgd::DataSummary>(std::move(summary));
 }
 

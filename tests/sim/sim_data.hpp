@@ -5,6 +5,7 @@
 #include <optional>
 
 #include "sgd/cluster/member/local_member.hpp"
+#include "sgd/cluster/messages/events.hpp"
 #include "sgd/job/stages/finalize.hpp"
 #include "sgd/rows/training/training_rows.hpp"
 
@@ -26,6 +27,9 @@ enum class SimTask : std::uint8_t {
   /// Row i is positive and has only feature i. With a large λ and no intercept, each visit adds the
   /// same gradient, so the weights show how often each row counted. It needs one feature per row.
   kOneFeaturePerRow,
+  /// 256 classes, each with a word of its own, and further words that are equally frequent. With
+  /// 5,000 features and 1,000 rows, the run gets a partial WeightPattern.
+  kManyClasses,
 };
 
 /// Describes a file of generated rows. The rows depend only on these fields, so simulations with
@@ -76,11 +80,10 @@ class SimData {
   /// Loads `files` for a process with `settings`.
   SimData(const SimFiles& files, const sgd::RunSettings& settings);
 
-  /// Computes the statistics of the segments `indices`, and copies `starts` to description().
-  /// Segments grow in size, and the first may be empty. For example, 900 rows in three segments are
-  /// divided into 100, 300 and 500 rows.
-  void summarize(const std::vector<std::uint32_t>& indices,
-                 const std::vector<std::uint64_t>& starts);
+  /// Computes the statistics that `command` asks for, and copies its segment starts to
+  /// description(). Segments grow in size, and the first may be empty. For example, 900 rows in
+  /// three segments are divided into 100, 300 and 500 rows.
+  void summarize(const sgd::command::ComputeStatistics& command);
   /// Encodes the rows for the run `spec`. Changes nothing if the training rows do not fit it.
   void encode(const sgd::RunSpec& spec);
 
@@ -93,6 +96,9 @@ class SimData {
   }
 
  private:
+  /// Adds the class pairs of the whole training file to the summary.
+  void add_class_pairs();
+
   SimFiles files_;
   sgd::LocalData description_;
   std::optional<sgd::TrainingRows> train_;

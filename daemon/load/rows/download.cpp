@@ -33,7 +33,8 @@ DataResult<sgd::TrainingRows> load_download(const std::string& path, sgd::DataSp
           sgd::make_consecutive_features(constants.feature_ids.size()).span()),
       .labels = {constants.labels.labels, constants.labels.is_multilabel},
       .mean_weight = constants.mean_weight,
-      .mean_squared_weight = constants.mean_squared_weight};
+      .mean_squared_weight = constants.mean_squared_weight,
+      .must_be_sparse = !constants.pattern.is_full()};
   auto encoded = sgd::encode_rows(std::move(*batches), identity, store,
                                   {.split = split,
                                    .is_shuffled = true,

@@ -1,5 +1,6 @@
 #include "daemon/load/rows/raw_rows.hpp"
 
+#include <array>
 #include <utility>
 
 #include "sgd/job/advice/outlier_warning.hpp"
@@ -21,7 +22,9 @@ DataResult<sgd::SourceFindings> RawRows::read(std::unique_ptr<sgd::Source> sourc
   return std::move(rows->findings);
 }
 
-DataResult<void> RawRows::read_again(const sgd::SharedRecipe& recipe) {
+/// Reads the rows again if encode() has consumed them.
+DataResult<void> RawRows::restore(const sgd::SharedRecipe& recipe) {
+  if (!batches_.empty()) return {};
   auto source = reader_.open(reader_.make_options(recipe), options_.initial_schema());
   if (!source) return std::unexpected(source.error());
   auto rows = reader_.read(std::move(*source));
@@ -64,6 +67,11 @@ DataResult<sgd::DataSummary> RawRows::summarize(const sgd::RowSelection& selecti
   return std::move(*summary);
 }
 
+DataResult<sgd::ClassPairs> RawRows::count_class_pairs(const sgd::SharedRecipe& recipe) {
+  if (const auto done = restore(recipe); !done) return std::unexpected(done.error());
+  return sgd::count_class_pairs(std::array{select_training_rows()}, options_.learn.threads);
+}
+
 void RawRows::warn_of_held_out_outliers(const sgd::RowSelection& selection,
                                         const sgd::SharedRecipe& recipe) const {
   if (!options_.holdout()) return;
@@ -92,9 +100,7 @@ DataResult<std::shared_ptr<const sgd::TrainingSums>> RawRows::test_initial_model
 DataResult<sgd::EncodedRows> RawRows::encode(const sgd::RunSpec& spec,
                                              const sgd::Encoding& encoding,
                                              const sgd::SharedRecipe& recipe) {
-  if (batches_.empty()) {
-    if (const auto done = read_again(recipe); !done) return std::unexpected(done.error());
-  }
+  if (const auto done = restore(recipe); !done) return std::unexpected(done.error());
 
   // The --init model can only read unencoded rows.
   const auto initial_sums = test_initial_model(spec);

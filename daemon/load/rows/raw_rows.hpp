@@ -50,6 +50,9 @@ class RawRows {
   /// yet.
   [[nodiscard]] DataResult<sgd::DataSummary> summarize(const sgd::RowSelection& selection,
                                                        std::optional<sgd::Loss> loss) const;
+  /// Returns the class pairs of the rows that are not held out. If the rows must be read again,
+  /// they are converted with `recipe`.
+  [[nodiscard]] DataResult<sgd::ClassPairs> count_class_pairs(const sgd::SharedRecipe& recipe);
   /// Warns about held-out values that lie far from the values of `selection`.
   void warn_of_held_out_outliers(const sgd::RowSelection& selection,
                                  const sgd::SharedRecipe& recipe) const;
@@ -62,7 +65,7 @@ class RawRows {
 
  private:
   [[nodiscard]] std::uint64_t compute_fingerprint(const sgd::Batches& batches) const;
-  [[nodiscard]] DataResult<void> read_again(const sgd::SharedRecipe& recipe);
+  [[nodiscard]] DataResult<void> restore(const sgd::SharedRecipe& recipe);
   [[nodiscard]] DataResult<std::shared_ptr<const sgd::TrainingSums>> test_initial_model(
       const sgd::RunSpec& spec);
 

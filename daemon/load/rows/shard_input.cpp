@@ -76,6 +76,15 @@ DataResult<void> ShardInput::publish_summary(sgd::DataSummary summary,
   return record_summary(std::move(summary), options_, description_);
 }
 
+DataResult<void> ShardInput::add_class_pairs() {
+  auto pairs = rows_.count_class_pairs(description_.recipe);
+  if (!pairs) return std::unexpected(pairs.error());
+  const auto summary = std::make_shared<sgd::DataSummary>(*description_.summary);
+  summary->class_pairs = std::move(*pairs);
+  description_.summary = summary;
+  return {};
+}
+
 DataResult<sgd::EncodedRows> ShardInput::encode(const sgd::RunSpec& spec,
                                                 const SharedEncoding& encoding,
                                                 unsigned /*threads*/) {

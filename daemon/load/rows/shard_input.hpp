@@ -26,6 +26,8 @@ class ShardInput final : public TrainingInput {
   /// Answers round 2 or 3. The answer is in the summary of description().
   /// REQUIRES: description().shares_shard_statistics().
   [[nodiscard]] DataResult<void> answer_round(const sgd::ShardStatistics& request);
+  /// Adds the class pairs to the summary of description(). REQUIRES: there is a summary.
+  [[nodiscard]] DataResult<void> add_class_pairs();
 
   const sgd::LocalData& description() const override { return description_; }
   std::uint64_t count_resident_bytes() const override { return rows_.count_resident_bytes(); }

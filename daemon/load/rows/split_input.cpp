@@ -67,12 +67,13 @@ DataResult<void> SplitInput::read_ahead(std::span<const std::uint32_t> segments,
 }
 
 DataResult<void> SplitInput::summarize(std::span<const std::uint32_t> segments,
-                                       const std::vector<std::uint64_t>& starts) {
+                                       const std::vector<std::uint64_t>& starts,
+                                       bool needs_class_pairs) {
   description_.segment_starts = starts;
-  auto summary =
-      options_.settings.needs_segment_starts() && starts.empty()
-          ? segments_->count_rows(segments)
-          : segments_->summarize(segments, starts, sgd::to_label_kind(description_.loss));
+  auto summary = options_.settings.needs_segment_starts() && starts.empty()
+                     ? segments_->count_rows(segments)
+                     : segments_->summarize(segments, starts, sgd::to_label_kind(description_.loss),
+                                            needs_class_pairs);
   if (!summary) return reader_.explain(summary.error());
   adopt_findings();
 

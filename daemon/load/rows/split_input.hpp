@@ -26,7 +26,8 @@ class SplitInput final : public TrainingInput {
   /// empty, the summary only counts the rows; see sgd::RunSettings::needs_segment_starts().
   /// REQUIRES: `segments` is not empty.
   [[nodiscard]] DataResult<void> summarize(std::span<const std::uint32_t> segments,
-                                           const std::vector<std::uint64_t>& starts);
+                                           const std::vector<std::uint64_t>& starts,
+                                           bool needs_class_pairs);
 
   const sgd::LocalData& description() const override { return description_; }
   std::uint64_t count_resident_bytes() const override { return segments_->count_resident_bytes(); }

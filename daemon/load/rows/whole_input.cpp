@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "sgd/base/mix64.hpp"
+#include "sgd/job/stages/pattern_rule.hpp"
 #include "sgd/job/stages/plan.hpp"
 #include "sgd/job/update/update_check.hpp"
 
@@ -85,6 +86,10 @@ DataResult<void> WholeInput::summarize() {
     return failure;
   }
   rows_.warn_of_held_out_outliers(selection, description_.recipe);
+  if (sgd::needs_class_pairs(options_.settings, description_,
+                             std::array{&std::as_const(*summary)})) {
+    summary->class_pairs = sgd::count_class_pairs({&selection, 1}, options_.learn.threads);
+  }
 
   // Held-out rows need not be hashed: they follow from the input and the number of remaining rows.
   auto features =

@@ -213,12 +213,18 @@ void DataLoader::run_statistics_pass(const sgd::command::ComputeStatistics& comm
     return;
   }
 
+  if (command.segments.empty()) {
+    start_loading([](RowLoader& rows) { return rows.shard_input().add_class_pairs(); });
+    return;
+  }
+
   const std::vector<std::uint32_t>& segments = command.segments;
   context_.log.event(
       LogLevel::kMembership, "statistics_pass_started",
       {{"segments", segments.size()}, {"total", data_->description.segment_bytes.size()}});
   start_loading([command](RowLoader& rows) {
-    return rows.split_input().summarize(command.segments, command.segment_starts);
+    return rows.split_input().summarize(command.segments, command.segment_starts,
+                                        command.needs_class_pairs);
   });
 }
 

@@ -54,6 +54,8 @@ struct ComputeStatistics {
   std::shared_ptr<const ShardStatistics> request{};
   /// The number of the first row of each segment; see ReduceRequest::segment_starts.
   std::vector<std::uint64_t> segment_starts{};
+  /// If true, the summary includes its ClassPairs. A shard adds them to its present summary.
+  bool needs_class_pairs = false;
 };
 /// Encode the local rows using the run's constants, then call Run::on_data_loaded().
 struct EncodeRows {};

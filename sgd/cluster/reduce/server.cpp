@@ -284,16 +284,21 @@ void ReduceServer::compute_statistics(Computation& work, RunOutbox& out) {
     return;
   }
 
+  const bool needs_pairs = work.request->needs_class_pairs;
+  const bool lacks_pairs = needs_pairs && !(data.summary && data.summary->class_pairs);
+
   // With --split, the summary must cover exactly the requested segments.
   if (has_segments) {
     const std::vector<std::uint32_t>& indices = work.partitions.indices;
     const std::vector<std::uint64_t>& starts = work.request->segment_starts;
     const bool is_current =
-        data.summary && data.segment_starts == starts &&
+        data.summary && data.segment_starts == starts && !lacks_pairs &&
         std::ranges::equal(data.summary->segments, indices, {}, &SegmentSummary::index);
     if (!is_current) {
-      local_.request_data(command::ComputeStatistics{.segments = indices, .segment_starts = starts},
-                          out);
+      local_.request_data(
+          command::ComputeStatistics{
+              .segments = indices, .segment_starts = starts, .needs_class_pairs = needs_pairs},
+          out);
       return;
     }
   }
@@ -304,6 +309,11 @@ void ReduceServer::compute_statistics(Computation& work, RunOutbox& out) {
   if (request && data.shares_shard_statistics() &&
       request->id != data.summary->shard_statistics->id) {
     local_.request_data(command::ComputeStatistics{.segments = {}, .request = request}, out);
+    return;
+  }
+
+  if (lacks_pairs) {
+    local_.request_data(command::ComputeStatistics{.segments = {}, .needs_class_pairs = true}, out);
     return;
   }
 

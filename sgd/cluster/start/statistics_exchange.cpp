@@ -7,6 +7,7 @@
 
 #include "sgd/input/table/fitting/shard_statistics.hpp"
 #include "sgd/job/data_summary.hpp"
+#include "sgd/job/stages/pattern_rule.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -27,7 +28,9 @@ bool should_balance_reading(const LocalMember& local, std::size_t readers) {
 std::optional<StatisticsExchange::Obstacle> StatisticsExchange::step(
     const std::vector<PeerId>& readers, Instant now, RunOutbox& out) {
   if (auto wait = await_statistics(readers, now, out)) return std::move(*wait);
-  return agree_on_recipe(now);
+  if (auto obstacle = agree_on_recipe(now)) return obstacle;
+  if (ask_for_class_pairs()) return with_timer(wait_for_own_data(), now);
+  return std::nullopt;
 }
 
 void StatisticsExchange::complete_plan(Instant now, RunPlan& plan) const {
@@ -77,23 +80,23 @@ std::optional<Wait> StatisticsExchange::await_statistics(const std::vector<PeerI
     partitions_ = partitions;
     reading_since_ = now;
     collector_.reset(ReduceFormat(), ReduceOwners(local_, std::move(partitions)));
-    start_reduction(should_balance_reading(local_, readers.size()) ? ReduceKind::kReading
-                                                                   : ReduceKind::kStatistics);
+    const bool is_balanced = should_balance_reading(local_, readers.size());
+    start_reduction({.kind = is_balanced ? ReduceKind::kReading : ReduceKind::kStatistics});
   }
   if (!total_) total_ = collector_.on_tick(readers, now, out);
 
   // A kReading reduction only parses the segments, so ask for their statistics next.
   const bool has_only_parsed = total_ && total_->summaries.empty();
   if (has_only_parsed) {
-    start_reduction(ReduceKind::kStatistics);
+    start_reduction({.kind = ReduceKind::kStatistics});
     total_ = collector_.on_tick(readers, now, out);
   }
 
   // To leave out the held-out rows, members must know at which row each segment starts. The first
   // statistics have only counted the rows, so ask again with these starts.
-  if (total_ && local_.settings().needs_segment_starts() && !has_sent_starts_) {
-    start_reduction(ReduceKind::kStatistics, /*shard_statistics=*/nullptr,
-                    find_segment_starts(total_->summaries));
+  if (total_ && local_.settings().needs_segment_starts() && request_->segment_starts.empty()) {
+    start_reduction({.kind = ReduceKind::kStatistics,
+                     .segment_starts = find_segment_starts(total_->summaries)});
     total_ = collector_.on_tick(readers, now, out);
   }
 
@@ -117,20 +120,15 @@ Wait StatisticsExchange::wait_for_readers() {
 }
 
 /// Drops the last total, and starts the next reduction over `partitions_`.
-void StatisticsExchange::start_reduction(ReduceKind kind, SharedShardStatistics shard_statistics,
-                                         std::vector<std::uint64_t> segment_starts) {
+void StatisticsExchange::start_reduction(ReduceRequest request) {
   total_.reset();
-  shard_statistics_ = shard_statistics;
-  has_sent_starts_ = !segment_starts.empty();
-  collector_.start(std::make_shared<const ReduceRequest>(
-      ReduceRequest{.kind = kind,
-                    .shard_statistics = std::move(shard_statistics),
-                    .segment_starts = std::move(segment_starts)}));
+  request_ = std::make_shared<const ReduceRequest>(std::move(request));
+  collector_.start(request_);
   local_.ticks().note_change();
 }
 
 /// Advances the rounds in which nodes with CSV or text shards agree on one recipe, the conversion
-/// from columns to features. Merges their answers to the last request, `shard_statistics_`, and
+/// from columns to features. Merges their answers to the last request, and
 /// sends the result back as the next request. Returns nothing once they agree, or need no recipe.
 std::optional<StatisticsExchange::Obstacle> StatisticsExchange::agree_on_recipe(Instant now) {
   if (!total_) return std::nullopt;
@@ -148,7 +146,8 @@ std::optional<StatisticsExchange::Obstacle> StatisticsExchange::agree_on_recipe(
   }
 
   const auto values = by_shard | std::views::values;
-  auto merged = plan_next_round(shard_statistics_, std::vector(values.begin(), values.end()));
+  auto merged =
+      plan_next_round(request_->shard_statistics, std::vector(values.begin(), values.end()));
   if (!merged) return Refusal{std::move(merged.error())};
   SharedShardStatistics next_request = std::move(*merged);  // Null after the last round.
 
@@ -156,11 +155,27 @@ std::optional<StatisticsExchange::Obstacle> StatisticsExchange::agree_on_recipe(
   // recipe may differ from the agreed recipe, and the rounds start over.
   const LocalData& own = *local_.data();
   const bool is_agreed = !next_request && own.shares_shard_statistics() &&
-                         own.summary->shard_statistics->id == shard_statistics_->id;
+                         own.summary->shard_statistics->id == request_->shard_statistics->id;
   if (is_agreed) return std::nullopt;
 
-  start_reduction(ReduceKind::kStatistics, std::move(next_request));
+  start_reduction({.kind = ReduceKind::kStatistics, .shard_statistics = std::move(next_request)});
   return with_timer(wait_for_own_data(), now);
+}
+
+/// Repeats the last request with ReduceRequest::needs_class_pairs, if the complete statistics show
+/// that the job needs these pairs. Returns true if it has started that reduction.
+bool StatisticsExchange::ask_for_class_pairs() {
+  if (!total_ || request_->needs_class_pairs) return false;
+  std::vector<const DataSummary*> summaries;
+  for (const auto& summary : total_->summaries) summaries.push_back(summary.get());
+  if (!needs_class_pairs(local_.settings(), *local_.data(), summaries)) return false;
+
+  ReduceRequest request = *request_;
+  request.needs_class_pairs = true;
+  if (local_.settings().holdout > 0)
+    request.segment_starts = find_segment_starts(total_->summaries);
+  start_reduction(std::move(request));
+  return true;
 }
 
 }  // namespace hogwild::sgd

@@ -24,6 +24,8 @@ namespace hogwild::sgd {
 ///   look numeric in one shard and categorical in another.
 /// * Otherwise the creator has read all rows itself, and sends no request.
 ///
+/// A large multiclass model takes one more request, for the features that occur with each class.
+///
 /// Thread safety: network thread only.
 class StatisticsExchange {
  public:
@@ -56,21 +58,17 @@ class StatisticsExchange {
   [[nodiscard]] std::optional<Wait> await_statistics(const std::vector<PeerId>& readers,
                                                      Instant now, RunOutbox& out);
   [[nodiscard]] Wait wait_for_readers();
-  void start_reduction(ReduceKind kind,
-                       std::shared_ptr<const ShardStatistics> shard_statistics = nullptr,
-                       std::vector<std::uint64_t> segment_starts = {});
+  void start_reduction(ReduceRequest request);
   [[nodiscard]] std::optional<Obstacle> agree_on_recipe(Instant now);
+  [[nodiscard]] bool ask_for_class_pairs();
 
   LocalMember& local_;
   ReduceCollector& collector_;
   std::vector<Partition> partitions_;  ///< The last result of list_partitions().
   /// When the members were asked to read the partitions in `partitions_`.
   Instant reading_since_{};
-  std::optional<ReduceAnswer> total_;  ///< The statistics of all `partitions_`.
-  /// The merged statistics that were sent to the shards in the current request, if any.
-  std::shared_ptr<const ShardStatistics> shard_statistics_;
-  /// True if the current request specifies the row at which each segment starts.
-  bool has_sent_starts_ = false;
+  std::optional<ReduceAnswer> total_;             ///< The statistics of all `partitions_`.
+  std::shared_ptr<const ReduceRequest> request_;  ///< The current request, if any.
   bool is_collecting_ = false;
 };
 

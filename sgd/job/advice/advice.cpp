@@ -183,6 +183,10 @@ std::uint64_t count_used_buckets(const RunSpec& spec) {
 std::string describe_model_size(const RunSpec& spec) {
   const SumsLayout layout = spec.layout();
   if (layout.outputs() == 1) return fmt::format("{} features", layout.features());
+  if (!spec.constants.pattern.is_full()) {
+    return fmt::format("{} weights for {} features and {} classes", layout.sum_count(),
+                       layout.features(), layout.outputs());
+  }
   return fmt::format("{} features for each of {} {}", layout.features(), layout.outputs(),
                      spec.constants.labels.is_multilabel ? "labels" : "classes");
 }

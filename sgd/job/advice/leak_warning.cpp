@@ -35,7 +35,6 @@ constexpr double kLeadingShare = 0.9;
 std::vector<std::uint32_t> find_leading_features(const LinearModel& model,
                                                  const RunConstants& constants,
                                                  std::size_t max_count) {
-  const std::size_t outputs = model.output_count();
   const auto rows = FeatureIndex::make_compact(model.feature).to_indices(constants.feature_ids);
 
   // This heap keeps the largest variances so far, and has the smallest of them at its front.
@@ -47,7 +46,8 @@ std::vector<std::uint32_t> find_leading_features(const LinearModel& model,
     // This is the feature's root mean square in the units of the input, which the weights have too.
     const double spread = constants.preconditioner[index] / constants.total_scale(index);
     double variance = 0.0;
-    for (const double weight : std::span(model.weight).subspan(row * outputs, outputs)) {
+    const WeightPattern::Row weights = model.row(row);
+    for (const double weight : std::span(model.weight).subspan(weights.first, weights.size)) {
       variance += std::pow(weight * spread, 2);
     }
     total += variance;

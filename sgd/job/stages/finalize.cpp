@@ -9,7 +9,6 @@
 #include "sgd/job/explanation/term_means.hpp"
 #include "sgd/job/stages/divergence.hpp"
 #include "sgd/job/stages/export_model.hpp"
-#include "sgd/job/stages/pruning.hpp"
 #include "sgd/job/update/continuation.hpp"
 #include "sgd/job/update/hessian_pooling.hpp"
 #include "sgd/job/update/update_check.hpp"
@@ -97,7 +96,6 @@ class Finalizer {
     Solution solution =
         solve(problem, std::move(start), make_pass,
               {.resume = saved.pass.get(), .threads = resources.threads, .pool = resources.pool});
-    prune_weights(spec_, solution);
     if (solution.expansion) pool_single_rows(spec_, curvature_sums, *solution.expansion);
 
     // Free the memory that the model does not need.

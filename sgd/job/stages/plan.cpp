@@ -6,6 +6,7 @@
 #include "sgd/input/table/recipe/recipe.hpp"
 #include "sgd/job/data_summary.hpp"
 #include "sgd/job/defaults.hpp"
+#include "sgd/job/stages/pattern_rule.hpp"
 #include "sgd/model/term_layout.hpp"
 
 namespace hogwild::sgd {
@@ -43,8 +44,8 @@ std::expected<RunSpec, std::string> derive_spec(
     if (recipe) widen_ranges(summary->ranges, *recipe);
   }
 
-  const LabelKind kind = data.guesses_task ? LabelKind::kGuess : to_label_kind(settings.loss);
-  auto constants = merge_summaries(parts, settings, recipe, kind, data.initial.get());
+  auto constants =
+      merge_summaries(parts, settings, recipe, data.label_kind(settings), data.initial.get());
   if (!constants) return std::unexpected(constants.error());
   if (recipe && constants->dropped.features > 0) {
     note_dropped_categories(constants->feature_ids, *recipe);
@@ -70,6 +71,11 @@ std::expected<RunSpec, std::string> derive_spec(
                .initial = data.initial,
                .nonzeros = nonzeros,
                .update_test = data.update_test};
+
+  // Choose the pairs of a feature and a class that get a weight.
+  if (const auto pairs = combine_class_pairs(parts))
+    spec.constants.pattern = choose_pattern(spec, *pairs);
+  if (auto valid = validate_model_size(spec); !valid) return std::unexpected(valid.error());
 
   // Complete the settings that depend on the labels.
   const LabelEncoding& labels = spec.constants.labels;

@@ -46,8 +46,10 @@ struct ReduceRequest {
   /// recipe.
   std::shared_ptr<const ShardStatistics> shard_statistics{};
   /// For kStatistics, the number of the first row of each segment. It is filled in only if
-  /// RunSettings::needs_segment_starts() is true and an earlier reduction has counted the rows.
+  /// the held-out rows matter, and an earlier reduction has counted the rows.
   std::vector<std::uint64_t> segment_starts{};
+  /// For kStatistics, true if the summaries must include their ClassPairs.
+  bool needs_class_pairs = false;
 
   /// Returns true if the request contains weights from which a refinement could resume.
   [[nodiscard]] bool has_weights() const { return pass || model; }

@@ -59,6 +59,7 @@ void code(Codec& codec, ReduceRequest& request, const ReduceFormat& format) {
   if (format.spec == nullptr) {
     codec.array(request.segment_starts, kMaxSegments);
     code(codec, request.shard_statistics);
+    codec.flags(request.needs_class_pairs);
     return;
   }
 

@@ -17,14 +17,6 @@
 namespace hogwild::sgd {
 namespace {
 
-/// Returns the index in the run `spec` of each of the `features` of its initial model, or
-/// FeatureIndex::kNoIndex for a feature that is not in the run.
-Array<std::uint32_t> find_indices_in_run(const std::vector<std::uint32_t>& features,
-                                         const RunSpec& spec) {
-  return FeatureIndex::make_compact(spec.constants.feature_ids)
-      .to_indices(to_present_ids(features, spec.initial->model, spec.recipe));
-}
-
 /// Returns true if the residuals of the new rows alone may set the width of a robust loss.
 bool can_revise_width(const RunSpec& spec) {
   // The threshold is a heuristic: a lower value adapts sooner, but lets a few rows determine the

@@ -167,7 +167,6 @@ std::string InitialModelTester::describe_strongest_value(const RowMatrix& rows,
 
   // In a table, the first features are the standardized values of these columns.
   const std::vector<const Column*> columns = list_number_columns(model_.recipe);
-  const std::size_t outputs = model_.output_count();
 
   double max_effect = 0.0;
   FeatureEntry strongest;
@@ -178,7 +177,8 @@ std::string InitialModelTester::describe_strongest_value(const RowMatrix& rows,
     if (found.empty() || (model_.recipe && feature >= columns.size())) return;
 
     const auto index = static_cast<std::size_t>(found.begin() - model_.feature.begin());
-    for (const double weight : std::span(model_.weight).subspan(index * outputs, outputs)) {
+    const WeightPattern::Row weights = model_.row(index);
+    for (const double weight : std::span(model_.weight).subspan(weights.first, weights.size)) {
       const double effect = std::abs(weight * double{value});
       if (effect > max_effect) strongest = {feature, value};
       max_effect = std::max(max_effect, effect);

@@ -252,7 +252,9 @@ class SelectionEncoder {
     const std::size_t columns = encoding_.index.size();
     // Unweighted rows need the weight 1 if they are a part of weighted training rows.
     const bool needs_weights = is_train_ && encoding_.mean_weight != 1.0;
-    return {.dense_columns = is_dense_enough(nonzeros_, rows_.row_count(), columns) ? columns : 0,
+    const bool is_dense =
+        !encoding_.must_be_sparse && is_dense_enough(nonzeros_, rows_.row_count(), columns);
+    return {.dense_columns = is_dense ? columns : 0,
             .has_positives = encoding_.labels.output_count() > 1,
             .has_weights = needs_weights || rows_.has_weights(),
             .has_groups = rows_.has_groups()};

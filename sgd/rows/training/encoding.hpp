@@ -31,6 +31,8 @@ struct Encoding {
   double mean_squared_weight = 1.0;
   /// True if --min-count dropped some features of the training rows, so that they have no index.
   bool drops_features = false;
+  /// True if even dense rows must get the sparse layout, because some weights do not exist.
+  bool must_be_sparse = false;
 };
 
 /// The settings of encode_rows().

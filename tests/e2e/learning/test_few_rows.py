@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from support import hogwild, trained
+from support import trained
 from support.model_file import read_model
 
 ONE_THREAD = ("--threads", 1)
@@ -95,29 +95,3 @@ def test_useless_columns_beside_a_text_do_little_harm(swarm, options):
     text_alone = measure_without("source", "dump", "created", "size")
     assert measure_without("source") < 1.4 * text_alone
     assert measure_without("dump", "created", "size") < 0.7 * text_alone
-
-
-@pytest.mark.extended
-@pytest.mark.parametrize("solver", ["auto", "sgd"])
-def test_a_large_model_of_many_classes_omits_negligible_weights(swarm, solver):
-    rng = random.Random(1)
-    train, test = (write_rows(swarm, str(rows), draw_texts(rng, 300, rows, 10, 3000)) for rows in (6, 2))
-    job = ["--lambda", 1e-5, "--solver", solver, "--epochs", 3]
-    nodes = swarm.start_swarm(2, *job, data=["--train", train, "--test", test])
-    result = swarm.assert_same_result(nodes, accuracy=0.95)["result"]
-
-    model = nodes[0].out / "model.bin"
-    assert model.stat().st_size < 3 * 300 * len(read_model(model)["features"])
-    report = swarm.directory / "predicted.json"
-    hogwild("predict", model, test, "--report", report)
-    assert json.loads(report.read_text())["metrics"]["log_loss"] == pytest.approx(result["test_loss"], rel=1e-5)
-    assert swarm.serve(model).json("/v1/model")["digest"] == result["digest"]
-
-    new = write_rows(swarm, "new", draw_texts(rng, 300, 1, 10, 3000))
-    assert measure(new, test, "--init", model)["test_accuracy"] > result["test_accuracy"] - 0.01
-
-
-def test_a_small_model_of_many_classes_keeps_all_weights(swarm):
-    train, model = write_rows(swarm, "train", draw_texts(random.Random(1), 200, 5, 2, 9)), swarm.directory / "model"
-    hogwild("train", train, "--lambda", 1e-3, "--model", model)
-    assert all(read_model(model)["weights"])

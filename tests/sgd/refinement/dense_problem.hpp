@@ -77,7 +77,7 @@ struct LocalProblem {
   LocalProblem(TrainingRows all_rows, const UpdateRule& rule)
       : rows(std::move(all_rows)),
         problem{.size = {rows.row_count(), rows.nonzero_count(), rows.feature_count(),
-                         rows.output_count()},
+                         rows.output_count(), rule.pattern},
                 .loss = rule.loss,
                 .is_multiclass = rows.output_count() > 1 && !rows.labels().is_multilabel(),
                 .has_bias = rule.has_bias,
@@ -112,8 +112,9 @@ struct LocalProblem {
   }
 
   Solution solve_from_zero(const SolverPass* resume = nullptr) {
-    const Weights zero{.w = std::vector<double>(problem.size.features * problem.size.outputs),
-                       .bias = std::vector<double>(problem.size.outputs)};
+    const Weights zero{.w = std::vector<double>(problem.size.weights()),
+                       .bias = std::vector<double>(problem.size.outputs),
+                       .pattern = problem.size.pattern};
     return solve(problem, zero, sum, {resume, resources.threads, resources.pool});
   }
 
