@@ -27,6 +27,7 @@ class Job(NamedTuple):
 SOLD = "--label sold --columns grade=ignored,amount=ignored,note=text"
 GRADE = "--label grade --columns sold=ignored,amount=ignored,note=text,count=weight"
 AMOUNT = "--label amount --columns sold=ignored,grade=ignored,note=text,time=date@Europe/Rome"
+COUNTS = "--label count --loss poisson --columns note=ignored"
 JOBS = {
     "table-async": Job("csv", "async", SOLD),
     "table-sync": Job("csv", "sync", f"{GRADE} --class-weight balanced"),
@@ -34,6 +35,8 @@ JOBS = {
     "text": Job("txt", "sync", "--hash 6 --ngrams 2"),
     "svm-async": Job("svm", "async", "--l1 0.001 --min-count 2"),
     "svm-sync": Job("svm", "sync", "--loss hinge --lambda 0.001 --epochs 8"),
+    "counts": Job("csv", "async", COUNTS, stages=STAGES[1:]),
+    "classes": Job("libsvm", "sync", "--loss logistic", stages=STAGES[:2]),
     # Exact passes would hide a loss of the gradient sums.
     "only-table": Job("csv", "sync", f"{SOLD} --solver sgd --epochs 2", stages=("sgd", "finished")),
     "only-svm": Job("svm", "async", "--solver sgd --epochs 2", stages=("sgd", "finished")),

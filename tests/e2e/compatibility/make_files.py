@@ -4,12 +4,13 @@
 
 VERSION names the new folders, and is a release number or a commit. E2E_HOGWILD selects another program. The script only
 adds what KIND/VERSION lacks. Existing files stand for those that users have, so never regenerate or edit them.
+Of the new files, commit those that cover what the version has changed, and at least one of each kind.
 """
 
 import argparse
 
 from make_checkpoints import make_checkpoints
-from make_inputs import make_inputs
+from make_inputs import make_class_inputs, make_inputs
 from make_models import make_models
 from make_pickles import make_pickles
 from make_rows_and_reports import make_reports, make_row_files
@@ -36,6 +37,8 @@ if __name__ == "__main__":
     if not INPUTS.exists():
         INPUTS.mkdir()
         make_inputs(INPUTS)
+    if not (INPUTS / "test.libsvm").exists():
+        make_class_inputs(INPUTS)
     for kind in arguments.kinds or MAKERS:
         folder = ROOT / kind / arguments.version
         folder.mkdir(parents=True, exist_ok=True)

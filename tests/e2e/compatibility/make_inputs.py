@@ -26,3 +26,12 @@ def make_inputs(folder):
         write_rows(folder / f"{name}.csv", rows, COLUMNS, "sold")
         write_rows(folder / f"{name}.txt", rows, [], "grade")
         (folder / f"{name}.svm").write_text("".join(format_sparse_line(rng, row) for row in rows))
+
+
+def make_class_inputs(folder):
+    """Writes each part of ROW_COUNTS with 200 classes, and with so many rare features that most pairs never occur."""
+    rng = random.Random(1)
+    for name, count in ROW_COUNTS.items():
+        rows = ([1 + row % 200, *sorted(rng.sample(range(201, 100_000), 8))] for row in range(count))
+        lines = (f"{row[0]} {' '.join(f'{feature}:1' for feature in row)}\n" for row in rows)
+        (folder / f"{name}.libsvm").write_text("".join(lines))

@@ -49,6 +49,7 @@ def make_row(rng, cities=CITIES):
     }
     row["shelf"] = f"{WORDS.index(words[0])}{WORDS.index(words[1])}{'ab'[row['rooms'] > 2]}"  # 200 classes
     row["code"] = f"a{row['shelf']} b{row['shelf']}x{int(row['id'][1:]) % 40}"  # words that each belong to one class
+    row["depth"] = -999 if row["rooms"] == 2 else round(score + size, 2)
     if rng.random() < 0.3:
         row[rng.choice(["size", "time", "city", "vector"])] = None
     return row
@@ -107,7 +108,8 @@ JOBS = {
     "bins": ("csv", ["size", "price", "rooms"], "sold", "--splines --cross size@3:rooms@values"),
     "ngrams": ("txt", [], "sold", "--from text --ngrams 2 --char-ngrams --hash 6"),
     "digits": ("csv", ["size", "rooms"], "sold", "--columns rooms=text"),
-    # These models have over a million weights. Training prunes most of them, so the files have masked arrays.
+    "placeholder": ("csv", ["size", "depth"], "amount", ""),
+    # These models have over a million pairs of a word and a class, so their files list only some.
     "classes": ("csv", ["code"], "shelf", "--columns code=text"),
     "masked": ("csv", ["code"], "shelf", "--columns code=text"),
 }
