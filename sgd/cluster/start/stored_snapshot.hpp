@@ -6,9 +6,11 @@
 //   31  the oldest version that can be read
 //   33  adds StateSnapshot::paused_s and RunMember::has_withdrawn_confirmation
 //   34  lists the options and the settings by name; see code_by_name()
+//   35  may have RunConstants::pattern and RunConstants::max_rate, which flags announce
 //
-// The version is independent of the protocol's. It changes only if the same snapshot would get
-// other bytes, which tests/daemon/encoding detects. Models and recipes inside a snapshot have the
+// The version is independent of the protocol's. It changes if the same snapshot would get other
+// bytes, which tests/daemon/encoding detects, or if older programs would take a new one for
+// damaged. Models and recipes inside a snapshot have the
 // version of the model file.
 
 #include <optional>
@@ -19,7 +21,7 @@
 namespace hogwild::sgd {
 
 /// The version of the snapshots that encode_snapshot() writes.
-inline constexpr unsigned kSnapshotVersion = 34;
+inline constexpr unsigned kSnapshotVersion = 35;
 
 /// Returns true if decode_stored_snapshot() can read `version`.
 [[nodiscard]] bool can_read_snapshot_version(unsigned version);

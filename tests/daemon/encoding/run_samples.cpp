@@ -434,7 +434,8 @@ DataSummary make_data_summary() {
           .segments = {make_segment()},
           .ranges = {{4, {{5, 6}, 7}}},
           .shard_statistics = share(make_shard_statistics()),
-          .groups = {8}};
+          .groups = {8},
+          .class_pairs = ClassPairs{.pairs = {{1, 2, 3}}, .classes = {{2, 4}}}};
 }
 
 // ---- Reductions ---------------------------------------------------------------------------------
@@ -489,7 +490,9 @@ void add_reductions(Fingerprints& fingerprints) {
   const ReduceFormat before_run;
   add("reading", before_run, {.kind = ReduceKind::kReading, .segment_starts = {1, 2}}, {});
   add("statistics", before_run,
-      {.kind = ReduceKind::kStatistics, .shard_statistics = share(make_shard_statistics())},
+      {.kind = ReduceKind::kStatistics,
+       .shard_statistics = share(make_shard_statistics()),
+       .needs_class_pairs = true},
       {.summaries = {share(make_data_summary())}});
 
   const RunSpec update = make_update_spec();
@@ -640,6 +643,7 @@ void add_checkpoints(Fingerprints& fingerprints) {
   fingerprints.add_bytes("job", encode(make_job()));
   fingerprints.add_bytes("settings", encode(make_settings()));
   fingerprints.add_bytes("snapshot_classifier", encode(make_classifier_snapshot()));
+  fingerprints.add_bytes("pattern", encode(WeightPattern({{0, 2, 3}, {1, 4, 0}}), 2U, 5U));
 
   // The recipe and the initial model have the version of the model file, so they are left out.
   const Snapshot update = make_update_snapshot();
