@@ -44,28 +44,41 @@ void rebalance_dependent_columns(Fit& fit) {
   fit.newton().forget_steps();
 }
 
+/// Returns the scale of `group` in `scales`, which may omit it.
+double get_group_scale(const std::vector<double>& scales, std::size_t group) {
+  return group < scales.size() ? scales[group] : 1.0;
+}
+
+/// Returns the smallest factor by which an update may multiply the penalty of `group`.
+///
+/// The quadratic of the earlier rows holds only near their weights, so λ·n has a minimum. The rows
+/// have a norm near 1. If the loss has a linear part, a single row can move its weights by 1/(λ·n).
+/// Other losses may go down to half of their default.
+double find_min_penalty_factor(const Fit& fit, std::size_t group, double sample_size) {
+  const double min_strength = traits(fit.problem().loss).width != WidthKind::kNone ? 1.0 : 0.05;
+  const double l2 = fit.state().l2 / std::pow(get_group_scale(fit.state().scales, group), 2);
+  return min_strength / (l2 * sample_size);
+}
+
 /// Returns true if lower_inherited_penalties() has already lowered the penalty of `group`. The
 /// answer follows from the SolverState, so it survives a resume.
 bool has_penalty_fallen(const Fit& fit, std::size_t group) {
-  const auto get_scale = [group](const std::vector<double>& scales) {
-    return group < scales.size() ? scales[group] : 1.0;
-  };
   return fit.state().l2 < fit.problem().l2 ||
-         get_scale(fit.state().scales) > get_scale(fit.problem().scales);
+         get_group_scale(fit.state().scales, group) > get_group_scale(fit.problem().scales, group);
 }
 
 /// Returns a factor for the penalty of each group, or nothing if no change is worth another fit.
 std::vector<double> propose_penalty_factors(Fit& fit, double sample_size) {
-  // Once a signal has started the fall of a penalty, any change beyond this factor continues it.
-  constexpr double kMaxLaterFactor = 0.7;
+  constexpr double kMaxFactor = 0.7;  // A smaller change is not worth a fit.
 
   const Eigen::VectorXd shares = fit.direction().estimate_effective_shares(fit.point());
   std::vector<double> factors;
-  for (const auto [shows_signal, factor] :
+  for (const PenaltyReview& review :
        review_penalties(fit.problem(), fit.point(), shares, fit.state().l2, sample_size)) {
-    const bool should_fall =
-        has_penalty_fallen(fit, /*group=*/factors.size()) ? factor < kMaxLaterFactor : shows_signal;
-    factors.push_back(should_fall ? factor : 1.0);
+    const std::size_t group = factors.size();
+    const double factor = std::max(review.factor, find_min_penalty_factor(fit, group, sample_size));
+    const bool may_fall = review.shows_signal || has_penalty_fallen(fit, group);
+    factors.push_back(may_fall && factor < kMaxFactor ? factor : 1.0);
   }
   if (std::ranges::min(factors) == 1.0) factors.clear();
   return factors;
