@@ -82,9 +82,9 @@ class EffectMatrix {
 
   /// Returns the effects of feature `i`, one per output.
   [[nodiscard]] OutputRow row(std::size_t i) const {
-    if (!has_effect(i)) return OutputRow(outputs_, 0.0);
+    OutputRow effects = has_effect(i) ? add_effects_of_pairs(i) : OutputRow(outputs_, 0.0);
+    if (!has_effect(i)) return effects;
 
-    OutputRow effects = add_effects_of_pairs(i);
     if (info_.features[i].role == FeatureRole::kCategory) {
       const std::vector<double>& means = category_means_.at(info_.features[i].term);
       for (std::size_t c = 0; c < outputs_; ++c) effects[c] -= means[c];
