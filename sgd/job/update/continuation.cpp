@@ -128,8 +128,8 @@ void import_expansion(const LossExpansion& saved, const RunSpec& spec, double un
 
 /// Gives each weight in `prior` at least the curvature that cancels its slope within one unit.
 ///
-/// A hinge and the Huber loss have no curvature in their linear parts, which end about that far
-/// away. Without this minimum, the earlier rows would promise unlimited gains from a lower penalty.
+/// A hinge has no curvature until its rows reach the margin, which is about that far away. Without
+/// this minimum, the earlier rows would promise unlimited gains from a lower penalty.
 void limit_linear_slopes(LaplacePrior& prior) {
   for (Eigen::Index i = 0; i < prior.slopes.size(); ++i) {
     const int row = prior.head_index.data()[i];
@@ -414,7 +414,7 @@ void add_earlier_rows(const RunSpec& spec, Weights& weights, Problem& problem) {
   if (const LossExpansion* saved = find_expansion(spec)) {
     import_expansion(scale_loss(restore_expansion(spec.initial->model), 1.0 / rate), spec, unit,
                      prior);
-    if (traits(problem.loss).width != WidthKind::kNone) limit_linear_slopes(prior);
+    if (traits(problem.loss).width == WidthKind::kCorner) limit_linear_slopes(prior);
     if (follows_class_shares(spec)) follow_class_shares(spec, prior);
     problem.scales = inherit_penalty_scales(saved->penalty_scales, spec);
 
