@@ -72,9 +72,9 @@ struct LoaderFixture {
   sgd::RunSpec plan_split_run(RowLoader& first, RowLoader& second) const {
     BOOST_TEST(!require_loaded(first.open()).has_value());
     BOOST_TEST(!require_loaded(second.open()).has_value());
-    require_loaded(first.split_input().summarize(std::array{0U}, {}));
+    require_loaded(first.split_input().summarize(std::array{0U}, {}, /*needs_class_pairs=*/false));
     require_loaded(second.split_input().read_ahead(std::array{1U}, /*readers=*/2));
-    require_loaded(second.split_input().summarize(std::array{1U}, {}));
+    require_loaded(second.split_input().summarize(std::array{1U}, {}, /*needs_class_pairs=*/false));
     return plan_run(first, second);
   }
 
