@@ -66,6 +66,9 @@ COLUMNS = {
     "mostly zeros beside large values": ([*(1940 + age for age in AGES), *[0] * 900], []),
     "a large value among mostly zeros": ([*AGES, *[0] * 900, *[700] * 9], []),
     "a top code near the largest values": ([*(500 * age for age in AGES), *[0] * 900, *[99999] * 9], []),
+    "two codes among ratings": ([*[1, 2, 3, 4, 5] * 90, *[98, 99] * 4], [98, 99]),
+    "prices that would share an indicator": ([9, 29, 99, 999] * 100, [999]),
+    "a price beside empty fields": ([5, 10, 20, 99, np.nan] * 100, []),
     "two values": ([0, 1000] * 200, []),
     "a code and one other value": ([1, -999] * 200, []),
     "three levels": ([212, 215, 215, 718] * 100, []),
@@ -93,6 +96,26 @@ def test_a_top_code_keeps_its_own_effect(swarm):
     hogwild("train", write(swarm, rows), "--model", model)
     new = pd.DataFrame({"age": [20, 80, 999]})
     assert predict_numbers(swarm, model, new) == pytest.approx([20, 80, rows.label[rows.age == 999].mean()], abs=2)
+
+
+def test_a_far_value_keeps_its_interaction_in_a_cross(swarm):
+    doses, model = [1, 2, 3, 4, 5, 50], swarm.directory / "model"
+    rows = [
+        (dose, drug, dose * slope + i % 3 / 10)
+        for i in range(50)
+        for dose in doses
+        for drug, slope in (("a", 1), ("b", 3))
+    ]
+    hogwild(
+        "train",
+        write(swarm, pd.DataFrame(rows, columns=["dose", "drug", "label"])),
+        "--cross=dose:drug",
+        "--model",
+        model,
+    )
+    assert predict_numbers(swarm, model, pd.DataFrame({"dose": 50, "drug": ["a", "b"]})) == pytest.approx(
+        [50, 150], abs=2
+    )
 
 
 def test_a_declared_column_keeps_its_values(swarm):

@@ -43,14 +43,23 @@ double measure_gap(double value, Values ordinary) {
   return std::abs(value - range.clamp(value)) / range.width();
 }
 
-/// Returns true if the customary `code` is a placeholder beside the `ordinary` values.
-bool is_code_a_placeholder(WeightedValue code, Values ordinary) {
+/// Returns true if the `ordinary` values among the `extremes` are a few uneven levels, such as the
+/// prices 9 and 29, and neither a measurement nor a scale of consecutive integers.
+bool has_few_uneven_levels(Values ordinary, const ExtremeValues& extremes) {
+  const auto is_uneven = [](WeightedValue a, WeightedValue b) { return b.value - a.value != 1.0; };
+  return extremes.values.size() < 2 * ExtremeValues::kPerEnd &&
+         std::ranges::adjacent_find(ordinary, is_uneven) != ordinary.end();
+}
+
+/// Returns true if the customary `code` is a placeholder beside the `ordinary` values. If
+/// `is_gap_trusted` is false, only an impossible sign counts.
+bool is_code_a_placeholder(WeightedValue code, Values ordinary, bool is_gap_trusted) {
   constexpr double kMinRows = 2;
   constexpr double kMinGap = 2;
   const bool has_impossible_sign =
       code.value < 0.0 && has_nines(code.value) && ordinary.front().value >= 0.0;
   return code.weight >= kMinRows &&
-         (has_impossible_sign || measure_gap(code.value, ordinary) > kMinGap);
+         (has_impossible_sign || (is_gap_trusted && measure_gap(code.value, ordinary) > kMinGap));
 }
 
 /// Returns true if `value`, which is no customary code, is a placeholder beside the `ordinary`
@@ -68,13 +77,17 @@ bool is_number_a_placeholder(WeightedValue value, Values ordinary, const Extreme
 }
 
 /// Returns the `low` lowest and the `high` highest of the `extremes` of `column` if all of them are
-/// placeholders, and otherwise nothing.
+/// placeholders, and otherwise nothing. `is_crossed` is true if the column is a factor of a cross.
 std::vector<double> try_ends(const Column& column, const ExtremeValues& extremes, std::size_t low,
-                             std::size_t high) {
+                             std::size_t high, bool is_crossed) {
   // A code beside a single other value is already an indicator.
   const Values all = extremes.values;
   if (low + high + 2 > all.size()) return {};
   const Values ordinary = all.subspan(low, all.size() - low - high);
+
+  // A genuine value loses its effect if it shares the indicator, and its interactions in a cross.
+  const bool is_mistake_costly = low + high > 1 || extremes.missing > 0 || is_crossed;
+  const bool is_gap_trusted = !is_mistake_costly || !has_few_uneven_levels(ordinary, extremes);
 
   std::vector<double> placeholders;
   for (const Values end : {all.first(low), all.last(high)}) {
@@ -82,8 +95,8 @@ std::vector<double> try_ends(const Column& column, const ExtremeValues& extremes
       // Several values that are no codes are a second cluster of genuine values.
       const bool is_placeholder =
           is_customary_code(column, each.value)
-              ? is_code_a_placeholder(each, ordinary)
-              : low + high == 1 && is_number_a_placeholder(each, ordinary, extremes);
+              ? is_code_a_placeholder(each, ordinary, is_gap_trusted)
+              : low + high == 1 && !is_crossed && is_number_a_placeholder(each, ordinary, extremes);
       if (!is_placeholder) return {};
       placeholders.push_back(each.value);
     }
@@ -98,10 +111,13 @@ bool choose_placeholders(const ExtremeValues& extremes, const RecipeOptions& opt
   NumberScale* const scale = column.scale();
   if (scale == nullptr || options.find_declaration(column.name) != nullptr) return false;
 
+  // The column is neither declared nor the label, so only a cross can name it.
+  const bool is_crossed = options.names_column(column.name);
+
   // One code can hide another, as 998 hides 999, so choose the largest set that stands apart.
   for (std::size_t low = 0; low < ExtremeValues::kPerEnd; ++low) {
     for (std::size_t high = 0; high < ExtremeValues::kPerEnd; ++high) {
-      std::vector<double> found = try_ends(column, extremes, low, high);
+      std::vector<double> found = try_ends(column, extremes, low, high, is_crossed);
       if (found.size() > scale->placeholders.size()) scale->placeholders = std::move(found);
     }
   }
