@@ -37,6 +37,7 @@ HEALTHY = {
     "new customers": change("months", lambda _: 1),
     "low debts": change("debt", lambda text: float(text) / 10),
     "one tiny rate": lambda rows: [rows[0] | {"rate": "0.1"}, *rows[1:]],
+    "some new words": lambda rows: change("purpose", lambda _: "zebra")(rows[:90]) + rows[90:],
     "one row": lambda rows: [rows[0] | {"debt": "0.05", "purpose": ""}],
     "few rows with gaps": lambda rows: change("debt", lambda _: "")(rows[:5]),
 }

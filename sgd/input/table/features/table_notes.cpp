@@ -168,13 +168,17 @@ bool has_become_empty(const Column& column, const ColumnStats& stats) {
          text->mean_terms * static_cast<double>(stats.rows) >= kMinExpectedTerms;
 }
 
-/// Returns the warning about the texts of `column` that have no known word, if there are any. An
-/// empty text counts only if it `is_only_input`, because an optional comment may well be empty.
+/// Returns the warning about the texts of `column` that have no known word. If the column
+/// `is_only_input`, every such text counts, even an empty one. Beside other columns, most texts
+/// must be unknown, because a comment may well be empty, and titles often have only new words.
 std::optional<std::string> describe_unknown_texts(const Column& column, const ColumnStats& stats,
                                                   bool is_only_input) {
   Occurrences unknown = stats.unexpected.novel;
   if (is_only_input) unknown.merge(stats.unexpected.empty);
   if (unknown.count == 0) return std::nullopt;
+
+  const std::uint64_t filled_rows = stats.rows - stats.unexpected.empty.count;
+  if (!is_only_input && 2 * unknown.count <= filled_rows) return std::nullopt;
 
   const std::string place = column.name.empty() ? "" : fmt::format(R"(column "{}": )", column.name);
   return fmt::format("{}{} of {} texts have no known word, {}", place, unknown.count, stats.rows,
