@@ -81,6 +81,17 @@ def test_healthy_rows_get_no_warning(swarm, old, case):
     assert collect_warnings(old, write_loans(swarm, "new.csv", HEALTHY[case](make_loans(300, 2)))) == [[]] * 3
 
 
+def test_a_smaller_unit_is_reported_in_a_skewed_column(swarm):
+    # The squares of uniform numbers have a mean of 1.12 standard deviations.
+    loans = change("debt", lambda text: round(float(text) ** 2 / 40, 2))(make_loans(2000))
+    model = swarm.directory / "skewed.model"
+    hogwild("train", write_loans(swarm, "history.csv", loans), *OPTIONS, "--model", model)
+    assert find_warnings(hogwild("predict", model, write_loans(swarm, "same.csv", loans[:300])).stderr) == []
+
+    rows = write_loans(swarm, "new.csv", change("debt", lambda text: f"{text}%")(loans[:300]))
+    assert "the unit has changed" in hogwild("predict", model, rows).stderr
+
+
 def test_an_update_names_a_new_category_instead_of_advising_more_hash_bits(swarm, old):
     first, *others = make_loans(300, 2)
     rows = write_loans(swarm, "new.csv", [first | {"region": "r9"}, *others])

@@ -11,9 +11,10 @@ namespace {
 double find_small_limit(const NumberScale& scale, NumberRange range) {
   // A column that starts near 0 has no minimum to fall below, so its mean serves instead. The
   // factor lies below 60, to catch minutes that have become hours. Small values are normal in a
-  // skewed column, whose mean is not far from 0; a uniform column that starts at 0 has 1.73.
+  // very skewed column, whose mean is not far from 0. At 1.05 deviations, Cantelli's inequality
+  // still ensures that fewer than half of the training values are small.
   constexpr double kMinShrinkFactor = 40.0;
-  constexpr double kMinDeviationsFromZero = 1.5;
+  constexpr double kMinDeviationsFromZero = 1.05;
   const bool is_far_from_zero = scale.mean >= kMinDeviationsFromZero * scale.deviation;
 
   const double below_minimum = range.min / 2;
