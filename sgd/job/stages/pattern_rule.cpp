@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "sgd/input/table/recipe/recipe.hpp"
 #include "sgd/job/data_summary.hpp"
 #include "sgd/job/earlier_rows.hpp"
 #include "sgd/job/refinement.hpp"
@@ -48,6 +49,24 @@ class InheritedRows {
   std::vector<std::uint32_t> rows_;
 };
 
+/// Raises the `shares` of the classes that --class-weight lists with a high weight, because the
+/// model predicts them as if they were that frequent. Invalid class weights are reported later.
+void raise_weighted_shares(const RunSpec& spec, std::span<double> shares) {
+  const ClassWeightSetting& setting = spec.settings.class_weight;
+  if (setting.by_label.empty() ||
+      !validate_class_weights(setting, spec.constants.labels, list_class_names(spec.recipe))) {
+    return;
+  }
+
+  const std::vector<ClassWeight> weights = spec.class_weights();
+  double total = 0.0;
+  for (std::size_t c = 0; c < shares.size(); ++c) total += shares[c] * double{weights[c].positive};
+  if (total == 0.0) return;
+  for (std::size_t c = 0; c < shares.size(); ++c) {
+    shares[c] *= std::max(1.0, double{weights[c].positive} / total);
+  }
+}
+
 /// Returns each output's share of the sample weight. In an update, a class also keeps the share
 /// that it had in the earlier rows, because the model still predicts it that often.
 std::vector<double> measure_class_shares(const RunSpec& spec, const ClassPairs& pairs) {
@@ -68,6 +87,7 @@ std::vector<double> measure_class_shares(const RunSpec& spec, const ClassPairs& 
       raise(earlier.labels[i], earlier.label_shares[i]);
     }
   }
+  raise_weighted_shares(spec, shares);
   return shares;
 }
 

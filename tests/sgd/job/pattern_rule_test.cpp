@@ -42,10 +42,11 @@ bool needs_pairs(const RowBatch& rows, const RunSettings& settings = {}) {
   return needs_class_pairs(settings, {}, std::array{&summary});
 }
 
-RunSpec derive_with_pairs(const RowBatch& rows) {
+RunSpec derive_with_pairs(const RowBatch& rows, const RunSettings& settings = {}) {
   DataSummary summary = summarize(rows);
   summary.class_pairs = count_class_pairs(std::array{RowSelection({&rows, 1})}, 2);
-  return derive_spec({}, {}, std::array{std::make_shared<const DataSummary>(summary)}).value();
+  const std::array summaries{std::make_shared<const DataSummary>(summary)};
+  return derive_spec(settings, {}, summaries).value();
 }
 
 /// Returns the outputs that have a weight for the 1-based feature `id`.
@@ -67,6 +68,13 @@ BOOST_AUTO_TEST_CASE(a_pair_has_a_weight_if_it_occurs_or_if_its_absence_is_evide
   BOOST_TEST(list_outputs(spec, 10 + (3 * 3)) == Outputs({0, 2}));
   BOOST_TEST(list_outputs(spec, 1) == Outputs({0, 1, 2}));
   BOOST_TEST(list_outputs(spec, 2).size() == 200U);
+}
+
+BOOST_AUTO_TEST_CASE(a_high_class_weight_makes_a_class_frequent) {
+  RunSettings settings;
+  settings.class_weight = ClassWeightSetting::parse("5=400").value();
+  const RunSpec spec = derive_with_pairs(make_class_batch(200, 3), settings);
+  BOOST_TEST(list_outputs(spec, 10) == Outputs({0, 5}));
 }
 
 BOOST_AUTO_TEST_CASE(only_large_models_of_many_classes_need_pairs) {
