@@ -218,7 +218,8 @@ BOOST_FIXTURE_TEST_CASE(the_solver_finds_the_minimum_over_the_weights_of_the_pat
   LocalProblem partial(make_class_rows(), make_rule(pattern));
   const Solution solution = partial.solve_from_zero();
   BOOST_TEST(solution.has_converged);
-  BOOST_TEST(solution.passes < 40U);
+  BOOST_TEST(solution.passes <
+             2 * LocalProblem(make_class_rows(), make_rule({})).solve_from_zero().passes);
   BOOST_TEST((solution.weights.pattern == pattern));
 
   // At the minimum, the slope of the loss cancels the slope of the penalty.

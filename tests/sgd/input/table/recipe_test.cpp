@@ -95,11 +95,12 @@ BOOST_AUTO_TEST_CASE(csv_column_kinds_are_inferred) {
   const Recipe recipe = fit_csv(text).recipe;
   BOOST_TEST(recipe.label_column == "label");
   BOOST_TEST((recipe.classes == std::vector<std::string>{"no", "yes"}));
-  const std::vector<Column> columns{
+  std::vector<Column> columns{
       {"age", NumericColumn{{.mean = 30, .deviation = 10, .range = NumberRange{20, 40}}}},
       {"work", CategoricalColumn{.categories = {"", "clerk"}, .has_all_categories = true}},
       {"notes", TextColumn{.mean_terms = (6 + 5 + 6) / 3.0}},
       {"empty", IgnoredColumn{.is_empty = true}}};
+  columns[0].is_rarely_empty = columns[1].is_rarely_empty = true;
   BOOST_TEST((recipe.columns == columns));
   // Test data with an extra column, a different order and no label.
   const RowBatch dataset = transformed(recipe, "more,notes,work,age\n1,,clerk,50\n2,,,\n");
