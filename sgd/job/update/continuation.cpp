@@ -126,15 +126,17 @@ void import_expansion(const LossExpansion& saved, const RunSpec& spec, double un
   }
 }
 
-/// Gives each weight in `prior` at least the curvature that cancels its slope within one unit.
+/// Gives each weight in `prior` at least the curvature that cancels its slope within one unit, or
+/// within two for the Huber loss, whose signals a larger minimum would hide.
 ///
-/// A hinge has no curvature until its rows reach the margin, which is about that far away. Without
-/// this minimum, the earlier rows would promise unlimited gains from a lower penalty.
-void limit_linear_slopes(LaplacePrior& prior) {
+/// A hinge and the Huber loss have no curvature in their linear parts, which end about that far
+/// away. Without this minimum, the earlier rows would promise unlimited gains from a lower penalty.
+void limit_linear_slopes(Loss loss, LaplacePrior& prior) {
+  const double reach = traits(loss).is_robust() ? 2.0 : 1.0;
   for (Eigen::Index i = 0; i < prior.slopes.size(); ++i) {
     const int row = prior.head_index.data()[i];
     const double in_head = row == LaplacePrior::kNotInHead ? 0.0 : prior.head(row, row);
-    prior.diagonal[i] = std::max(prior.diagonal[i], std::abs(prior.slopes[i]) - in_head);
+    prior.diagonal[i] = std::max(prior.diagonal[i], std::abs(prior.slopes[i]) / reach - in_head);
   }
 }
 
@@ -414,7 +416,7 @@ void add_earlier_rows(const RunSpec& spec, Weights& weights, Problem& problem) {
   if (const LossExpansion* saved = find_expansion(spec)) {
     import_expansion(scale_loss(restore_expansion(spec.initial->model), 1.0 / rate), spec, unit,
                      prior);
-    if (traits(problem.loss).width == WidthKind::kCorner) limit_linear_slopes(prior);
+    if (traits(problem.loss).width != WidthKind::kNone) limit_linear_slopes(problem.loss, prior);
     if (follows_class_shares(spec)) follow_class_shares(spec, prior);
     problem.scales = inherit_penalty_scales(saved->penalty_scales, spec);
 
