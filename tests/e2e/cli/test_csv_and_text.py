@@ -63,9 +63,8 @@ def test_a_model_trained_on_converted_text_predicts_plain_text(swarm):
         "new.txt.gz", gzip.compress(b"Free pills, winner: CLICK HERE\nthe report of the meeting\n\n")
     )
     completed = hogwild("predict", "--model", model, "--from", "text", "--data", compressed, "--probabilities")
-    assert re.search(
-        r"^spam spam:\S+ ham:\S+\nham spam:\S+ ham:\S+\n\w+ spam:\S+ ham:\S+\n$", completed.stderr + completed.stdout
-    )
+    assert re.search(r"^spam spam:\S+ ham:\S+\nham spam:\S+ ham:\S+\n\w+ spam:\S+ ham:\S+\n$", completed.stdout)
+    assert completed.stderr == '1 of 3 texts have no known word, such as "" in line 3\n'
     spam, ham = ([float(p) for p in re.findall(rf"{name}:(\S+)", completed.stdout)] for name in ["spam", "ham"])
     assert min(spam[0], ham[1]) >= 0.6
     assert max(ham[0], spam[1]) < 0.4

@@ -374,8 +374,8 @@ def test_killing_the_parent_process_leaves_no_nodes_running(swarm, marker, data)
 
 
 def test_insufficient_memory_is_reported_before_any_node_starts(swarm):
-    # With 2,000 classes and 30,000 features, each node needs gigabytes.
-    rows = swarm.write("wide.svm", [f"{row % 2000} {row + 1}:1\n" for row in range(30000)])
+    # A multi-label model has all weights. With 2,000 labels and 30,000 features, each node needs gigabytes.
+    rows = swarm.write("wide.svm", [f"{row % 2000},2000 {row + 1}:1\n" for row in range(30000)])
     completed = run_to_end(swarm, "async", "1000", "--loss", "hinge", train=rows, test=None, code=1)
     assert re.search(r"\d+ features .*and 1000 nodes needs .* available; .* fewer nodes", completed.stderr)
     assert "http://" not in completed.stdout

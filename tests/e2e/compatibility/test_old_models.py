@@ -110,9 +110,15 @@ def test_an_update_of_an_old_model_still_gives_about_the_same_model(model, tmp_p
     hogwild("train", *shlex.split(update["options"]), "--model", repeated, cwd=model.parent)
 
     # Training may improve, so the limit is wide. An update that leaves the model as it was must still exceed it.
-    expected = pytest.approx(list_scores(update["predictions"]), rel=0.02, abs=0.05)
-    assert list_scores(predict(repeated, update["rows"])) == expected
-    assert list_scores(read_record(model)["predictions"]) != expected
+    def measure_differing_share(predictions):
+        pairs = list(zip(list_scores(predictions), list_scores(update["predictions"]), strict=True))
+        return sum(score != pytest.approx(expected, rel=0.02, abs=0.05) for score, expected in pairs) / len(pairs)
+
+    # Before version 11, an update of many classes had all weights. In these rows, two classes share a hash bucket, and
+    # the weight that told them apart is now missing, so one of the 200 intercepts moves instead.
+    max_share = 0.01 if model.stem == "classes" and model.parent.name in ("ca059aef", "71aa68ee") else 0
+    assert measure_differing_share(predict(repeated, update["rows"])) <= max_share
+    assert measure_differing_share(read_record(model)["predictions"]) > max_share
 
 
 def list_accepted_values(option, wrong_value):

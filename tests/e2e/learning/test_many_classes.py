@@ -11,15 +11,17 @@ import pytest
 from support import HOGWILD, hogwild, trained
 
 CLASSES = 150
+FREQUENT_WORDS = range(1995, 2000)
 JOB = "--lambda", 1e-4, "--loss", "logistic"
 
 
 def draw_rows(seed, count, classes=CLASSES):
     """Returns pairs of a class and its words. One word belongs to the class, one is frequent, and most are rare."""
     rng = random.Random(seed)
-    labels = [i % classes for i in range(count)]
-    rng.shuffle(labels)
-    return [(c, [1 + 3 * c + rng.randrange(3), 2000, *sorted(rng.sample(range(2001, 30_000), 7))]) for c in labels]
+    return [
+        (c, [1 + 3 * c + rng.randrange(3), rng.choice(FREQUENT_WORDS), *sorted(rng.sample(range(2001, 30_000), 7))])
+        for c in (i % classes for i in range(count))
+    ]
 
 
 def write_svmlight(swarm, name, rows):
@@ -61,7 +63,7 @@ def test_rare_words_have_weights_only_for_their_classes(swarm, solver):
     assert result["test_accuracy"] > 0.9
 
     seen = {(str(word), str(c)) for c, words in ROWS for word in words}
-    assert read_pairs(model) == seen | {("2000", str(c)) for c in range(CLASSES)}
+    assert read_pairs(model) == seen | {(str(word), str(c)) for word in FREQUENT_WORDS for c in range(CLASSES)}
     hogwild("predict", model, test, "--report", report)
     assert json.loads(report.read_text())["metrics"]["log_loss"] == pytest.approx(result["test_loss"], rel=1e-5)
 
@@ -69,7 +71,7 @@ def test_rare_words_have_weights_only_for_their_classes(swarm, solver):
 def test_a_model_below_a_million_pairs_keeps_all_weights(swarm):
     rows = ROWS[:600]
     features = {word for _, words in rows for word in words}
-    assert len(train_pairs(swarm, write_svmlight(swarm, "train", rows))) == len(features) * len({c for c, _ in rows})
+    assert len(train_pairs(swarm, write_svmlight(swarm, "train", rows))) == len(features) * CLASSES
 
 
 @pytest.mark.extended(except_for=["split", "shard"])

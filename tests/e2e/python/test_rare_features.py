@@ -31,7 +31,7 @@ def test_an_error_names_the_parameter(count, message):
 
 
 def test_a_large_model_of_mostly_rare_features_suggests_the_parameter():
-    rows, classes = 11_000, 100
+    rows, classes = 55_000, 20
     x = sparse.hstack([np.ones((rows, 1)), sparse.identity(rows)]).tocsr()
     with pytest.warns(HogwildWarning, match="99% of the features occur in only one row; use min_count=2 to drop them"):
         HogwildClassifier(solver="sgd", max_iter=1).fit(x, np.arange(rows) % classes)

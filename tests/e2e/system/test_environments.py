@@ -535,12 +535,12 @@ TOPICS_JOB = ("--loss", "logistic", "--lambda", 0.01, "--epochs", 1)
 
 
 def write_topics(swarm, seed=1):
-    """Writes rows with 112 classes and 16,000 features. Each thread's copies of their model take 28 MiB."""
+    """Writes multi-label rows with 112 labels and 16,000 features. Each thread's copies of their model take 28 MiB."""
     rng = random.Random(seed)
     lines = []
     for row in range(4000):
         features = [row % 112 + 1, *range(200 + 4 * row, 204 + 4 * row)]
-        lines.append(f"{row % 112} {' '.join(f'{feature}:{rng.uniform(0.9, 1):.2f}' for feature in features)}\n")
+        lines.append(f"{row % 111},111 {' '.join(f'{feature}:{rng.uniform(0.9, 1):.2f}' for feature in features)}\n")
     return swarm.write(f"topics-{seed}.svm", lines)
 
 

@@ -59,8 +59,8 @@ def test_too_many_features_cause_an_error_instead_of_an_oom_kill(swarm):
 
 
 def test_too_many_weights_are_refused_early_with_the_needed_and_available_memory(swarm):
-    # These rows have 1,500 classes.
-    rows = swarm.write("wide.svm", [f"{i % 1500} {i % 1500 + 1}:1 {i % 1500 + 1501}:1\n" for i in range(3000)])
+    # A multi-label model has a weight for each of the 3,000 features and 1,501 labels.
+    rows = swarm.write("wide.svm", [f"{i % 1500},1500 {i % 1500 + 1}:1 {i % 1500 + 1501}:1\n" for i in range(3000)])
     assert re.search(
         r"needs \d+ MiB of memory, but only \d\d MiB are available",
         run_with_memory_limit(swarm, "train", rows, "--threads", 1, code=1).stderr,

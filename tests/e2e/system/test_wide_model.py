@@ -105,7 +105,7 @@ def write_rare_features(swarm, features, classes=2, word_prefix=None, spacing=1)
 
 @pytest.mark.timing
 def test_the_refinement_and_the_final_model_do_not_stall_a_node(swarm):
-    data = ["--train", write_rare_features(swarm, 60_000, classes=100), "--split"]
+    data = ["--train", write_rare_features(swarm, 300_000, classes=20), "--split"]
     nodes = swarm.start_swarm(2, "--loss", "logistic", "--lambda", 1, "--epochs", 1, "--on-finish", "serve", data=data)
     waits = []
     with probing(nodes[0], waits), probing(nodes[1], waits):
@@ -123,6 +123,7 @@ def test_the_refinement_and_the_final_model_do_not_stall_a_node(swarm):
         pytest.param({"features": 700_000, "spacing": 30}, ["--split"], [], id="scattered"),
         pytest.param({"features": 700_000}, ["--split", "--init"], ["--state"], id="update"),
         pytest.param({"features": 70_000, "classes": 20}, ["--split", "--threads", 2], [], id="classes"),
+        pytest.param({"features": 700_000, "classes": 100}, ["--split"], [], id="many-classes"),
         pytest.param({"features": 1_000_000, "word_prefix": "w"}, WORDS, [], id="text"),
         pytest.param({"features": 500_000, "word_prefix": LONG_PREFIX}, WORDS, [], id="long-words"),
         pytest.param(
