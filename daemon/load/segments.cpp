@@ -228,8 +228,9 @@ sgd::Result<sgd::DataSummary> SplitSegments::summarize(std::span<const std::uint
       }
       return selections;
     };
-    if (!starts.empty())
+    if (!starts.empty()) {
       sgd::subtract_counts(select(sgd::DataSplit::kTest), threads_, summary->columns);
+    }
     if (needs_class_pairs) {
       summary->class_pairs = sgd::count_class_pairs(select(sgd::DataSplit::kTrain), threads_);
     }

@@ -172,8 +172,9 @@ bool StatisticsExchange::ask_for_class_pairs() {
 
   ReduceRequest request = *request_;
   request.needs_class_pairs = true;
-  if (local_.settings().holdout > 0)
+  if (local_.settings().holdout > 0) {
     request.segment_starts = find_segment_starts(total_->summaries);
+  }
   start_reduction(std::move(request));
   return true;
 }

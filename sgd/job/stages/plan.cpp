@@ -73,8 +73,9 @@ std::expected<RunSpec, std::string> derive_spec(
                .update_test = data.update_test};
 
   // Choose the pairs of a feature and a class that get a weight.
-  if (const auto pairs = combine_class_pairs(parts))
+  if (const auto pairs = combine_class_pairs(parts)) {
     spec.constants.pattern = choose_pattern(spec, *pairs);
+  }
   if (auto valid = validate_model_size(spec); !valid) return std::unexpected(valid.error());
 
   // Complete the settings that depend on the labels.

@@ -42,8 +42,9 @@ TrainingRows make_class_rows() {
   std::vector<std::uint32_t> classes;
   std::vector<float> sample_weights;
   for (std::uint32_t i = 0; i < kRows; ++i) {
-    for (std::uint32_t k = 0; k < 5; ++k)
+    for (std::uint32_t k = 0; k < 5; ++k) {
       entries[i].emplace_back((40 * k) + (i * (k + 1) % 40), 0.5F);
+    }
     classes.push_back(i * i % kOutputs);
     starts.push_back(i + 1);
     sample_weights.push_back(i % 50 == 0 ? 30.0F : 1.0F);
@@ -164,8 +165,9 @@ BOOST_FIXTURE_TEST_CASE(an_exchange_gives_each_weight_the_step_size_of_its_pair,
   const Kernels& kernels = get_kernels(best_instruction_set());
   UpdateRule rule = make_rule(pattern);
   ExchangeFactors factors;
-  for (std::uint32_t j = 0; j < kFeatures; ++j)
+  for (std::uint32_t j = 0; j < kFeatures; ++j) {
     rule.preconditioner.push_back(static_cast<float>(j));
+  }
   for (std::uint32_t c = 0; c < kOutputs; ++c) factors.rho.push_back(static_cast<float>(c + 1));
 
   const SumsLayout layout(kFeatures, kOutputs, pattern);
