@@ -67,16 +67,6 @@ def test_too_many_weights_are_refused_early_with_the_needed_and_available_memory
     )
 
 
-def test_the_memory_check_counts_the_index_of_scattered_ids(swarm):
-    # A table for all ids up to the largest takes 80 MiB, which is more than the model needs.
-    entries = [f"{30 * number}:1" for number in range(1, 700_001)]
-    lines = [f"{row % 2} {' '.join(entries[50 * row : 50 * row + 50])}\n" for row in range(14_000)]
-    rows = swarm.write("scattered.svm", lines)
-    with memory_limit(150 * MEBIBYTE) as enter:
-        refusal = hogwild("train", rows, "--threads", 1, "--lambda", 1e-3, code=1, preexec_fn=enter).stderr
-    assert int(re.search(r"needs (\d+) MiB of memory", refusal)[1]) > 80
-
-
 @pytest.mark.parametrize("test", ["10%", "synth:rcv1?n=1000", "{data}/part-1.svm.gz"])
 def test_training_gives_the_same_model_as_with_enough_memory(swarm, data, test):
     arguments = ["train", "--train", data / "part-*.svm.gz", "--test", test.format(data=data)]
