@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include <algorithm>
 #include <utility>
 #include <vector>
 
@@ -31,6 +32,9 @@ constexpr std::string_view kSourcesHelp =
     "You can also set each option in the environment (`HOGWILD_MAX_TIME=60s`), or in a TOML file "
     "passed to --config (`max-time = \"60s\"`). Flags override the environment, which overrides "
     "the file.";
+constexpr std::string_view kConventionsHelp =
+    "An option without a default is off. For a list, repeat the option or separate its values by "
+    "commas.";
 constexpr std::string_view kExitCodesHelp =
     "0 success, 1 failure or diverged model, 2 usage error, 3 invalid data or model, 4 rejected by "
     "the cluster, 5 incomplete result, 130 interrupted, 143 terminated before completion.";
@@ -92,23 +96,48 @@ std::string format_option_lines(const CommandSpec& command) {
   return text;
 }
 
-/// Formats the default of `option`, its valid values, its commands and its variable.
-std::string format_option_facts(const OptionSpec& option) {
-  std::string text;
+/// Lists the names of the commands in `commands`, separated by commas.
+std::string format_commands(CommandMask commands) {
+  std::vector<std::string_view> names;
+  for (const CommandSpec& command : command_table()) {
+    if ((command.command & commands) != 0) names.push_back(command.name);
+  }
+  return fmt::format("{}", fmt::join(names, ", "));
+}
+
+/// Returns the set of commands that occurs most often among the options under `heading`.
+CommandMask find_group_commands(std::string_view heading) {
+  std::vector<CommandMask> masks;
+  std::string_view current_heading;
+  for (const OptionSpec& option : option_table()) {
+    current_heading = find_heading(option).value_or(current_heading);
+    if (current_heading == heading) masks.push_back(option.commands);
+  }
+  const auto count_options = [&](CommandMask mask) { return std::ranges::count(masks, mask); };
+  return *std::ranges::max_element(masks, {}, count_options);
+}
+
+/// Formats the default of `option`, its valid values, and its commands if they differ from
+/// `group_commands`. Returns "" if there is nothing to say.
+std::string format_option_facts(const OptionSpec& option, CommandMask group_commands) {
+  std::vector<std::string> facts;
   const auto add = [&](std::string_view name, std::string_view value) {
-    if (!value.empty()) text += fmt::format("{}: {}. ", name, value);
+    if (!value.empty()) facts.push_back(fmt::format("{}: {}.", name, value));
   };
-  add("Default", option.default_value.empty() ? option.default_description : option.default_value);
+
+  const std::string_view default_text =
+      option.default_value.empty() ? option.default_description : option.default_value;
+  if (default_text != "none" && default_text != "off") add("Default", default_text);
   add("Values", format_choices(option));
   if (option.range && option.range->max < kMinUnlistedBound) add("Range", format_range(option));
-  if (option.target.repeatable) text += "Accepts several values, repeated or separated by commas. ";
+  if (option.target.repeatable) facts.emplace_back("Accepts a list.");
 
-  std::vector<std::string_view> commands;
-  for (const CommandSpec& command : command_table()) {
-    if (option.belongs_to(command.command)) commands.push_back(command.name);
+  if ((option.commands & group_commands) == group_commands) {
+    add("Also for", format_commands(option.commands & ~group_commands));
+  } else {
+    add("Only for", format_commands(option.commands));
   }
-  return fmt::format("{}Commands: {}. Variable: `{}`.", text, fmt::join(commands, ", "),
-                     environment_variable_name(option.name));
+  return fmt::format("{}", fmt::join(facts, " "));
 }
 
 }  // namespace
@@ -171,6 +200,7 @@ std::string format_manual(const Markup& markup) {
     page += fmt::format(fmt::runtime(element), markup.prepare(text));
   };
   add(markup.paragraph, kSourcesHelp);
+  add(markup.paragraph, kConventionsHelp);
 
   add(markup.section, "Commands");
   for (const CommandSpec& command : command_table()) {
@@ -186,11 +216,19 @@ std::string format_manual(const Markup& markup) {
     }
   }
 
+  CommandMask group_commands = 0;
   for (const OptionSpec& option : option_table()) {
-    if (const auto heading = find_heading(option)) add(markup.section, *heading);
+    if (const auto heading = find_heading(option)) {
+      group_commands = find_group_commands(*heading);
+      add(markup.section, *heading);
+      add(markup.paragraph,
+          fmt::format("Commands, unless noted: {}.", format_commands(group_commands)));
+    }
+
     add(markup.subsection, format_flag(option));
     add(markup.paragraph, option.help);
-    add(markup.paragraph, format_option_facts(option));
+    const std::string facts = format_option_facts(option, group_commands);
+    if (!facts.empty()) add(markup.paragraph, facts);
   }
 
   add(markup.section, "Exit codes");
