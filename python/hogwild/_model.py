@@ -3,6 +3,7 @@
 import re
 from collections.abc import Mapping, Sequence
 from functools import cached_property
+from pathlib import Path
 from typing import Any, NamedTuple
 from urllib.parse import unquote
 
@@ -10,6 +11,7 @@ import numpy as np
 from scipy import sparse
 
 from ._archive import escape, read_archive, write_archive
+from ._program import create_memory_file, get_path, run_program
 from ._recipe import Recipe, Term
 
 
@@ -40,7 +42,7 @@ class Model:
     Attributes
     ----------
     content : bytes
-        The file.
+        The file. The program rewrites an older file that lacks what Python needs.
     loss : str
         The program's name of the loss.
     link : {"identity", "logit", "log"}
@@ -77,6 +79,11 @@ class Model:
 
     def __init__(self, content: bytes) -> None:
         fields = read_archive(content)
+        if _is_outdated(fields):
+            with create_memory_file(content) as file:
+                content = rewrite_model_file(get_path(file), [file.fileno()])
+            fields = read_archive(content)
+
         self.content = content
         self.loss = fields["loss"]
         self.link = fields["link"]
@@ -91,7 +98,7 @@ class Model:
 
         self.threshold = fields["threshold"] and float(fields["threshold"])
         self.max_rate = float(fields["max_rate"]) if fields.get("max_rate") else None
-        self.recipe = fields["recipe"] and Recipe(fields["recipe"])
+        self.recipe = fields["recipe"] and Recipe(fields["recipe"], fields["feature_starts"])
         self.settings = fields["objective"] and Settings.from_fields(fields["objective"])
         self.class_names = tuple(map(unquote, fields["class_names"]))
         self.array_columns = fields["array_columns"]
@@ -237,20 +244,27 @@ class Model:
         return np.searchsorted(self.list_coefficient_features(n_columns), features), means, divisors
 
 
+def rewrite_model_file(path: str, fds: Sequence[int] = ()) -> bytes:
+    """Return the model file at `path` as the program writes it today. Raise ValueError if it is invalid.
+
+    The file may be compressed, and `path` may refer to one of the descriptors `fds`.
+    """
+    with create_memory_file() as output:
+        run_program(["export", "--keep-state", path, get_path(output)], [*fds, output.fileno()])
+        return Path(get_path(output)).read_bytes()
+
+
+def _is_outdated(fields: dict[str, Any]) -> bool:
+    """Return True for the `fields` of an older file, as in a pickle, that has masked weights or no feature ids."""
+    return isinstance(fields["weights"], dict) or (bool(fields["recipe"]) and "feature_starts" not in fields)
+
+
 def _read_weights(fields: dict[str, Any], n_outputs: int) -> np.ndarray | sparse.csr_matrix:
     """Return `Model.weights` for the `fields` of a model file."""
     weights, shape = fields["weights"], (len(fields["features"]), n_outputs)
     if pattern := fields.get("pattern"):
         return sparse.csr_matrix((weights, pattern["outputs"], pattern["starts"]), shape, dtype=np.float64)
-    if not isinstance(weights, dict):
-        return weights.astype(np.float64, copy=False).reshape(shape)
-
-    # An older pickle may hold a file with a mask, which has one bit per pair. Most of its bytes are 0.
-    mask = weights["mask"].view(np.uint8)
-    used_bytes = np.flatnonzero(mask)
-    byte, bit = np.nonzero(np.unpackbits(mask[used_bytes, np.newaxis], axis=1, bitorder="little"))
-    pairs = np.divmod(8 * used_bytes[byte] + bit, n_outputs)
-    return sparse.csr_matrix((weights["values"], pairs), shape, dtype=np.float64)
+    return weights.astype(np.float64, copy=False).reshape(shape)
 
 
 def _has_term_penalties(fields: dict[str, Any]) -> bool:

@@ -7,17 +7,14 @@ from pathlib import Path
 
 from ._feature_names import read_feature_names
 from ._messages import collect_warnings
-from ._model import Model
+from ._model import Model, rewrite_model_file
 from ._program import create_memory_file, get_path, run_program
 
 
 def load_model(path: str | os.PathLike) -> Model:
     """Read a model file. Raise OSError if it is unreadable, and ValueError if invalid."""
     os.stat(path)  # raises Python's usual error for a missing file
-    with tempfile.TemporaryDirectory(prefix="hogwild-") as directory:
-        binary = Path(directory, "model.bin")
-        run_program(["export", "--keep-state", os.path.abspath(path), str(binary)])
-        return Model(binary.read_bytes())
+    return Model(rewrite_model_file(os.path.abspath(path)))
 
 
 def save_model(model: Model, path: str | os.PathLike) -> None:

@@ -4,7 +4,7 @@ The program fits and applies recipes. Python only needs to know the columns, and
 """
 
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Any, NamedTuple
 from urllib.parse import unquote
@@ -15,7 +15,6 @@ from ._archive import escape
 
 NUMBER_KINDS = ("numeric", "date")
 _FEATURE_KINDS = (*NUMBER_KINDS, "categorical", "text", "embedding")
-_CALENDAR_FEATURES = 24 + 7 + 12  # a date column has a feature for each hour, weekday and month
 
 
 class Column(NamedTuple):
@@ -43,6 +42,13 @@ class Scales(NamedTuple):
     divisors: np.ndarray
 
 
+class _ScaledFeature(NamedTuple):
+    feature: int
+    name: str
+    mean: float
+    divisor: float
+
+
 def _read_column(fields: dict[str, Any]) -> Column:
     mean, deviation = float(fields.get("mean", 0)), float(fields.get("deviation", 0))
     is_undecided = bool(fields.get("is_empty") or len(fields.get("value_hashes", ())))
@@ -51,9 +57,13 @@ def _read_column(fields: dict[str, Any]) -> Column:
 
 @dataclass(frozen=True, eq=False)
 class Recipe:
-    """The field ``recipe`` of a model file. Its strings stay escaped, because they need not be valid UTF-8."""
+    """The fields ``recipe`` and ``feature_starts`` of a model file.
+
+    The strings stay escaped, because they need not be valid UTF-8.
+    """
 
     fields: dict[str, Any]
+    feature_starts: dict[str, np.ndarray]
 
     @property
     def is_for_text(self) -> bool:
@@ -90,33 +100,18 @@ class Recipe:
         """The columns that an update reads if it has them, although prediction does not."""
         return [column for column in self.columns if column.kind == "group" or column.is_undecided]
 
-    @property
-    def number_columns(self) -> list[Column]:
-        """The numeric and date columns, whose values are the first features."""
-        return [column for column in self.columns if column.kind in NUMBER_KINDS]
-
     @cached_property
     def scales(self) -> Scales:
-        """The scales of `number_columns`, of the elements of embeddings, and of the indicators of sparse columns.
+        """The scales of numbers and dates, of the elements of embeddings, and of the indicators of sparse columns.
 
         A constant has the divisor 1. The indicator of a sparse column is lowered by 1, as if that were its mean.
         """
-        numbers = self.number_columns
-        features = list(range(len(numbers)))
-        means, divisors = [column.mean for column in numbers], [column.deviation for column in numbers]
-        for column, fields, first in self._locate_listed_features():
-            if column.kind == "embedding":
-                features.extend(range(first, first + fields["length"]))
-                means.extend(fields["means"] if fields["is_centred"] else np.zeros(fields["length"]))
-                divisors.extend(fields["divisors"])
-
-        lowered = self._name_lowered_indicators()
-        features.extend(lowered)
-        means.extend([1.0] * len(lowered))
-        divisors = [divisor or 1.0 for divisor in divisors] + [1.0] * len(lowered)
-
-        order = np.argsort(features)
-        return Scales(np.array(features, np.int64)[order], np.array(means)[order], np.array(divisors)[order])
+        scaled = sorted(self._iterate_scaled_features())
+        return Scales(
+            features=np.array([each.feature for each in scaled], np.int64),
+            means=np.array([each.mean for each in scaled], np.float64),
+            divisors=np.array([each.divisor or 1.0 for each in scaled], np.float64),
+        )
 
     @property
     def weight_column(self) -> str | None:
@@ -152,42 +147,28 @@ class Recipe:
 
     def name_number_features(self) -> dict[int, str]:
         """Return the names of the features in `scales`, and of the parts of curves, by zero-based feature."""
-        # The first features are the values of the numbers and dates.
-        value_features = {column.name: feature for feature, column in enumerate(self.number_columns)}
-        names = {feature: name for name, feature in value_features.items()}
-
-        for column, fields, first in self._locate_listed_features():
-            knots = fields.get("knots", ())
-            if len(knots) > 0:
+        names = {each.feature: each.name for each in self._iterate_scaled_features()}
+        for column, fields, first in zip(self.columns, self.fields["columns"], self.feature_starts["listed"].tolist()):
+            if len(knots := fields.get("knots", ())) > 0:
                 parts = ["ramp", *(f"peak at {knot:.12g}" for knot in knots[1:-1])]
-                names[value_features[column.name]] += "~line"
                 names |= {feature: f"{column.name}~{part}" for feature, part in enumerate(parts, first)}
+        return names
+
+    def _iterate_scaled_features(self) -> Iterator[_ScaledFeature]:
+        """Yield the features in `scales`, column by column."""
+        starts = (self.feature_starts[block].tolist() for block in ("values", "missing", "listed"))
+        for column, fields, value, missing, listed in zip(self.columns, self.fields["columns"], *starts):
+            is_number = column.kind in NUMBER_KINDS
+            if is_number:
+                name = f"{column.name}~line" if len(fields.get("knots", ())) > 0 else column.name
+                yield _ScaledFeature(value, name, column.mean, column.deviation)
             elif column.kind == "embedding":
-                names |= {first + index: f"{column.name}[{index}]" for index in range(fields["length"])}
-        return names | self._name_lowered_indicators()
+                means = fields["means"] if fields["is_centred"] else np.zeros(fields["length"])
+                for index, (mean, divisor) in enumerate(zip(means.tolist(), fields["divisors"].tolist())):
+                    yield _ScaledFeature(listed + index, f"{column.name}[{index}]", mean, divisor)
 
-    def _name_lowered_indicators(self) -> dict[int, str]:
-        """Return the names of the features that indicate an empty value in a sparse column, by zero-based feature."""
-        numbers = self.number_columns
-        missing_features = {column.name: feature for feature, column in enumerate(numbers, len(numbers))}
-        return {
-            missing_features.get(column.name, first): f"{column.name}="
-            for column, fields, first in self._locate_listed_features()
-            if fields.get("is_sparse")
-        }
-
-    def _locate_listed_features(self) -> Iterator[tuple[Column, dict[str, Any], int]]:
-        """Yield each column, its fields, and the first feature of its categories, curve parts or elements."""
-        # Skip the numbers and dates, their indicators of missing values, and the calendar features.
-        date_count = sum(column.kind == "date" for column in self.columns)
-        first = 2 * len(self.number_columns) + _CALENDAR_FEATURES * date_count
-
-        for column, fields in zip(self.columns, self.fields["columns"]):
-            yield column, fields, first
-            if column.kind == "embedding":
-                first += fields["length"] + 1  # the last feature indicates a missing list
-            else:
-                first += len(fields.get("categories", ())) + len(fields.get("knots", ())[1:])
+            if fields.get("is_sparse"):  # The empty category is the first one.
+                yield _ScaledFeature(missing if is_number else listed, f"{column.name}=", mean=1.0, divisor=1.0)
 
     def _format_factor(self, factor: dict[str, Any]) -> str:
         name = self.columns[factor["column"]].name
@@ -195,8 +176,9 @@ class Recipe:
 
     def with_class_names(self, names: Iterable[str]) -> "Recipe":
         """Return a copy in which the labels 1, 2, … have the ascending `names`, or are numbers if there are none."""
-        return Recipe(self.fields | {"classes": [escape(name) for name in names]})
+        return replace(self, fields=self.fields | {"classes": [escape(name) for name in names]})
 
     def with_weight_column(self, name: str) -> "Recipe":
         """Return a copy that reads the sample weights from an additional column."""
-        return Recipe(self.fields | {"columns": [*self.fields["columns"], {"name": escape(name), "kind": "weight"}]})
+        columns = [*self.fields["columns"], {"name": escape(name), "kind": "weight"}]
+        return replace(self, fields=self.fields | {"columns": columns})

@@ -182,7 +182,7 @@ def test_two_numeric_columns_have_their_own_features_and_a_small_model(tables):
     output, report = tables.train(tables.write_lines("t.csv", "feature_139,feature_266,label", *rows), "--test", "20%")
     assert " 2 features and" in output
     assert report["result"]["test_accuracy"] > 0.97
-    assert tables.model.stat().st_size < 3500
+    assert tables.model.stat().st_size < 4000
 
 
 def test_one_invalid_value_leaves_a_column_numeric(tables):

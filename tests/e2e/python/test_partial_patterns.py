@@ -86,7 +86,9 @@ def test_a_model_of_many_classes_loads_in_less_memory_than_its_coefficients():
 
 
 def test_a_mask_in_an_older_pickle_gives_the_weights_that_the_program_reads():
-    masked = Model((STORED / "classes.model").read_bytes())
+    # Without a recipe, only the mask shows that the file is old.
+    table_fields = dict.fromkeys(["recipe", "term_means", "column_shares", "state"])
+    masked = Model(write_archive(read_archive((STORED / "classes.model").read_bytes()) | table_fields))
     converted = HogwildClassifier.load(STORED / "classes.model")._model
     assert "pattern" in read_archive(converted.content)
     assert (masked.weights != converted.weights).nnz == 0
