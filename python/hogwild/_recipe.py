@@ -80,7 +80,7 @@ class Recipe:
         """The name of the label column."""
         return unquote(self.fields["label_column"]) or None
 
-    @property
+    @cached_property
     def class_names(self) -> tuple[str, ...]:
         """The names of the labels 1, 2, …. Empty if the labels are numbers."""
         return tuple(map(unquote, self.fields["classes"]))

@@ -2,6 +2,7 @@
 
 import pickle
 import tracemalloc
+from urllib.parse import unquote
 
 import pytest
 from customers import make_customers, np, pd
@@ -83,6 +84,13 @@ def test_a_model_of_many_classes_loads_in_less_memory_than_its_coefficients():
     _, peak_bytes = tracemalloc.get_traced_memory()
     tracemalloc.stop()
     assert peak_bytes < estimator.coef_.nbytes / 2
+
+
+def test_loading_decodes_the_name_of_each_class_once(monkeypatch):
+    decoded = []
+    monkeypatch.setattr("hogwild._recipe.unquote", lambda name: decoded.append(name) or unquote(name))
+    classes = HogwildClassifier.load(STORED / "classes.model").classes_
+    assert decoded.count(classes[0]) == 1
 
 
 def test_a_mask_in_an_older_pickle_gives_the_weights_that_the_program_reads():
