@@ -301,6 +301,23 @@ def _cut_buffers(array: pa.Array, format_: str) -> tuple[int, Parts]:
     return skipped_rows, [validity, offsets[offset_bytes * first : offset_bytes * (end + 1)], values]
 
 
+def _cut_dictionary(array: pa.Array) -> tuple[str, int, Parts] | None:
+    """Return the format and the result of _cut_buffers() for a dictionary of strings, unless expanding it is better."""
+    if not types.is_dictionary(array.type) or not 0 < 2 * len(array.dictionary) < len(array):
+        return None
+    strings = _convert(array.dictionary)
+    if _find_format(strings.type) not in ("u", "U") or strings.null_count:
+        return None
+    strings = strings.cast(pa.large_string()) if types.is_string(strings.type) else strings
+    offset, (_, offsets, values) = _cut_buffers(strings, "U")
+
+    indices = array.indices if _find_format(array.type.index_type) in ("c", "s") else array.indices.cast(pa.int32())
+    indices = indices.fill_null(-1) if indices.null_count else indices
+    width = indices.type.byte_width
+    codes = indices.buffers()[1].slice(width * indices.offset, width * len(indices))
+    return f"+D{_find_format(indices.type)}", offset, [codes, offsets, values]
+
+
 def _prefix_length(content: bytes) -> bytes:
     return struct.pack("<Q", len(content)) + content
 
@@ -326,11 +343,15 @@ class Field(NamedTuple):
     def encode(self, array: pa.Array | None) -> Parts:
         """Return the parts of this column in a batch. None stands for a column without values."""
         format_ = "n" if array is None else self.format
-        if array is not None and (format_ is None or array.type != self.type):
-            array = _convert(array)
-            format_ = _find_format(array.type) or _LIST_FORMATS[array.type.value_type]
+        needs_conversion = array is not None and (format_ is None or array.type != self.type)
+        if needs_conversion and (dictionary := _cut_dictionary(array)):
+            format_, offset, buffers = dictionary
+        else:
+            if needs_conversion:
+                array = _convert(array)
+                format_ = _find_format(array.type) or _LIST_FORMATS[array.type.value_type]
+            offset, buffers = _cut_buffers(array, format_)
 
-        offset, buffers = _cut_buffers(array, format_)
         parts = [self.name, _prefix_length(format_.encode()), struct.pack("<QQ", self.writer_type, offset)]
         for buffer in buffers:
             parts += struct.pack("<Q", len(buffer)), buffer
@@ -338,7 +359,7 @@ class Field(NamedTuple):
 
 
 def estimate_encoded_bytes(table: pa.Table) -> int:
-    """Estimate the size of all batches of `table`. It can far exceed `nbytes`, because dictionaries are expanded."""
+    """Estimate the size of all batches of `table`. It can far exceed `nbytes`, because dictionaries count expanded."""
     return sum(_estimate_expanded_bytes(c) if _has_dictionary(c.type) else c.nbytes for c in table.columns)
 
 

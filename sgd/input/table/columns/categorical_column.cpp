@@ -84,6 +84,7 @@ class CategoricalEncoder final : public ColumnEncoder {
       is_novel_.push_back(setup.is_unseen(setup.features.listed + i));
     }
     if (column.is_sparse && !is_novel_.empty()) is_novel_[0] = false;
+    if (std::ranges::count(is_novel_, true) == 0) is_novel_.clear();
   }
 
   void encode(ColumnInput& input, FeatureBlock& block, NameProposals& names) const override {
@@ -124,11 +125,14 @@ class CategoricalEncoder final : public ColumnEncoder {
                       NameProposals& names) const {
     // Fast path: look up all values as they are written. An entry with the value 0 is a miss.
     const std::span<const std::string_view> texts = input.texts();
-    const std::size_t misses = look_up(texts, listed);
+    const ValueArray& values = input.values();
+    const bool has_few_values = !values.codes.empty() && values.dictionary.size() < texts.size();
+    const std::size_t misses =
+        has_few_values ? look_up_codes(values, listed) : look_up(texts, listed);
     // If the column is part of a cross, that cross later reads each row's category from `crossed`.
     const std::span<CrossValue> crossed =
         setup_.is_crossed ? block.add_cross_values(setup_.index) : std::span<CrossValue>();
-    const bool may_list_novel = !is_novel_.empty();  // is_novel_ is only filled for prediction.
+    const bool may_list_novel = !is_novel_.empty();
     const bool needs_second_pass = misses > 0 || !crossed.empty() || may_list_novel;
     if (!needs_second_pass) return;
 
@@ -205,6 +209,19 @@ class CategoricalEncoder final : public ColumnEncoder {
     return misses;
   }
 
+  /// Works like look_up(), but looks up each string of the dictionary of `values` only once.
+  std::size_t look_up_codes(const ValueArray& values, std::span<FeatureEntry> lane) const {
+    std::vector<FeatureEntry> entries(values.dictionary.size());
+    look_up(values.dictionary, entries);
+
+    std::size_t misses = 0;
+    for (std::size_t row = 0; row < lane.size(); ++row) {
+      lane[row] = entries[values.codes[row]];
+      misses += lane[row].value == 0.0F ? 1U : 0U;
+    }
+    return misses;
+  }
+
   /// Returns the hash bucket of the unlisted category `key`. Also counts the value of `row` in the
   /// statistics, and proposes a name for the bucket.
   std::uint32_t hash_key(std::string_view key, std::size_t row, ColumnInput& input,
@@ -224,7 +241,7 @@ class CategoricalEncoder final : public ColumnEncoder {
   const CategoryTable table_;
   const std::optional<CategoryTable> folded_table_ = make_folded_table(column_.categories);
   const std::uint32_t seed_ = murmur3(setup_.name);
-  std::vector<bool> is_novel_;  ///< Per listed category; empty unless they are checked.
+  std::vector<bool> is_novel_;  ///< Per listed category; empty unless prediction finds a novel one.
 };
 
 /// Returns the axis `name` with one level for each of `categories`. The axis is ordered if the

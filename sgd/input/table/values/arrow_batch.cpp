@@ -55,6 +55,18 @@ void load_booleans(std::string_view bits, std::size_t first, ValueArray& out) {
   }
 }
 
+/// Fills `out.codes` from the index `first` on. An index outside `out.dictionary` gives its last
+/// entry.
+template <typename T>
+void load_codes(std::string_view bytes, std::size_t first, ValueArray& out) {
+  const auto missing = static_cast<std::uint32_t>(out.dictionary.size() - 1);
+  const std::span codes(out.codes);
+  for (std::size_t i = 0; i < codes.size(); ++i) {
+    // NOLINTNEXTLINE(bugprone-signed-char-misuse): a negative index must become a large one.
+    codes[i] = std::min(static_cast<std::uint32_t>(load_element<T>(bytes, first + i)), missing);
+  }
+}
+
 /// Reads the numbers and the length-prefixed byte strings of a batch in order. After a read past
 /// the end, is_valid() is false, and all reads return 0 or an empty string.
 class PartReader {
@@ -93,6 +105,7 @@ struct ArrowBatch::Format {
   // For lists. The elements of a string are its bytes.
   ArrayType element_type = ArrayType::kStrings;
   std::size_t element_bytes = 1;
+  std::size_t index_bytes = 0;  ///< Not 0 for a dictionary, whose `load` reads its indices.
 };
 
 /// Looks up a format string of Arrow's C data interface. Returns null if it is not supported.
@@ -103,35 +116,39 @@ const ArrowBatch::Format* ArrowBatch::find_format(std::string_view text) {
 
   // Each row has the format string, the type, the bits per value or string offset, the function
   // that loads the values, for times the units per second, and for lists their elements.
-  static constexpr Format kFormats[] = {{"n", kStrings, 0},
-                                        {"u", kStrings, 32},
-                                        {"U", kStrings, 64},
-                                        {"+Lf", kLists, 64, nullptr, 1.0, kFloats, 4},
-                                        {"+Lg", kLists, 64, nullptr, 1.0, kDoubles, 8},
-                                        {"+Ll", kLists, 64, nullptr, 1.0, kIntegers, 8},
-                                        {"b", kBooleans, 1, load_booleans},
-                                        {"c", kIntegers, 8, load_numbers<std::int8_t>},
-                                        {"C", kIntegers, 8, load_numbers<std::uint8_t>},
-                                        {"s", kIntegers, 16, load_numbers<std::int16_t>},
-                                        {"S", kIntegers, 16, load_numbers<std::uint16_t>},
-                                        {"i", kIntegers, 32, kLoad32},
-                                        {"I", kIntegers, 32, load_numbers<std::uint32_t>},
-                                        {"l", kIntegers, 64, kLoad64},
-                                        {"f", kFloats, 32, load_numbers<float>},
-                                        {"g", kDoubles, 64, load_numbers<double>},
-                                        {"tdD", kDates, 32, kLoad32},
-                                        {"tts", kTimesOfDay, 32, kLoad32},
-                                        {"ttm", kTimesOfDay, 32, kLoad32, 1e3},
-                                        {"ttu", kTimesOfDay, 64, kLoad64, 1e6},
-                                        {"ttn", kTimesOfDay, 64, kLoad64, 1e9},
-                                        {"tss:", kTimestamps, 64, kLoad64},
-                                        {"tsm:", kTimestamps, 64, kLoad64, 1e3},
-                                        {"tsu:", kTimestamps, 64, kLoad64, 1e6},
-                                        {"tsn:", kTimestamps, 64, kLoad64, 1e9},
-                                        {"tDs", kDurations, 64, kLoad64},
-                                        {"tDm", kDurations, 64, kLoad64, 1e3},
-                                        {"tDu", kDurations, 64, kLoad64, 1e6},
-                                        {"tDn", kDurations, 64, kLoad64, 1e9}};
+  static constexpr Format kFormats[] = {
+      {"n", kStrings, 0},
+      {"u", kStrings, 32},
+      {"U", kStrings, 64},
+      {"+Dc", kStrings, 64, load_codes<std::int8_t>, 1.0, kStrings, 1, 1},
+      {"+Ds", kStrings, 64, load_codes<std::int16_t>, 1.0, kStrings, 1, 2},
+      {"+Di", kStrings, 64, load_codes<std::int32_t>, 1.0, kStrings, 1, 4},
+      {"+Lf", kLists, 64, nullptr, 1.0, kFloats, 4},
+      {"+Lg", kLists, 64, nullptr, 1.0, kDoubles, 8},
+      {"+Ll", kLists, 64, nullptr, 1.0, kIntegers, 8},
+      {"b", kBooleans, 1, load_booleans},
+      {"c", kIntegers, 8, load_numbers<std::int8_t>},
+      {"C", kIntegers, 8, load_numbers<std::uint8_t>},
+      {"s", kIntegers, 16, load_numbers<std::int16_t>},
+      {"S", kIntegers, 16, load_numbers<std::uint16_t>},
+      {"i", kIntegers, 32, kLoad32},
+      {"I", kIntegers, 32, load_numbers<std::uint32_t>},
+      {"l", kIntegers, 64, kLoad64},
+      {"f", kFloats, 32, load_numbers<float>},
+      {"g", kDoubles, 64, load_numbers<double>},
+      {"tdD", kDates, 32, kLoad32},
+      {"tts", kTimesOfDay, 32, kLoad32},
+      {"ttm", kTimesOfDay, 32, kLoad32, 1e3},
+      {"ttu", kTimesOfDay, 64, kLoad64, 1e6},
+      {"ttn", kTimesOfDay, 64, kLoad64, 1e9},
+      {"tss:", kTimestamps, 64, kLoad64},
+      {"tsm:", kTimestamps, 64, kLoad64, 1e3},
+      {"tsu:", kTimestamps, 64, kLoad64, 1e6},
+      {"tsn:", kTimestamps, 64, kLoad64, 1e9},
+      {"tDs", kDurations, 64, kLoad64},
+      {"tDm", kDurations, 64, kLoad64, 1e3},
+      {"tDu", kDurations, 64, kLoad64, 1e6},
+      {"tDn", kDurations, 64, kLoad64, 1e9}};
 
   // The format of a timestamp continues with its time zone, as in "tsu:UTC".
   const auto* const found = std::ranges::find_if(kFormats, [&](const Format& format) {
@@ -146,11 +163,22 @@ std::uint64_t ArrowBatch::Column::read_offset(std::size_t index) const {
                             : load_element<std::uint64_t>(offsets, index);
 }
 
+/// Returns the string number `index`. `values` starts at the first offset.
+inline std::string_view ArrowBatch::Column::read_string(std::size_t index) const {
+  const std::uint64_t start = read_offset(index);
+  return {values.data() + (start - read_offset(0)), read_offset(index + 1) - start};
+}
+
 /// Returns true if `rows` rows can be read from the buffers of this column without leaving them.
 bool ArrowBatch::Column::has_rows(std::size_t rows) const {
-  const std::size_t end = offset + rows;
+  std::size_t end = offset + rows;
   if (rows == 0 || format->bits == 0) return true;
-  if (!validity.empty() && 8 * validity.size() < end) return false;
+  if (format->index_bytes > 0) {
+    if (validity.size() < rows * format->index_bytes || offsets.size() < 8) return false;
+    end = offsets.size() / 8 - 1;  // All strings of the dictionary must be readable.
+  } else if (!validity.empty() && 8 * validity.size() < end) {
+    return false;
+  }
   const bool has_offsets = format->type == ArrayType::kStrings || format->type == ArrayType::kLists;
   if (!has_offsets) return 8 * values.size() >= end * format->bits;
 
@@ -239,6 +267,27 @@ void ArrowBatch::decode_lists(const Column& column, std::size_t first, std::size
   }
 }
 
+/// Implements decode() for a dictionary. Its `offset` applies to the strings, and not to the rows.
+void ArrowBatch::decode_dictionary(Column& column, std::size_t first, std::size_t count,
+                                   ValueArray& out) {
+  if (column.dictionary.empty()) {
+    for (std::size_t i = column.offset; i + 1 < column.offsets.size() / 8; ++i) {
+      column.dictionary.push_back(trim(column.read_string(i)));
+    }
+    column.dictionary.emplace_back();
+  }
+
+  out.dictionary = column.dictionary;
+  out.codes.resize(count);
+  column.format->load(column.validity, first, out);
+
+  out.strings.resize(count);
+  std::ranges::transform(out.codes, out.strings.begin(), [&, strings = out.dictionary](auto code) {
+    const bool needs_original = out.is_verbatim && code + 1 < strings.size();
+    return needs_original ? column.read_string(column.offset + code) : strings[code];
+  });
+}
+
 /// Implements decode() for a column of strings. Missing values become empty strings.
 void ArrowBatch::decode_strings(const Column& column, std::size_t first, std::size_t count,
                                 char decimal_separator, ValueArray& out) {
@@ -251,7 +300,6 @@ void ArrowBatch::decode_strings(const Column& column, std::size_t first, std::si
       column.writer_type == WriterType::kNumber || column.writer_type == WriterType::kNumberOrId;
   const bool replaces_point = are_numbers && decimal_separator != '.';
 
-  const std::uint64_t origin = column.read_offset(0);  // `values` starts at the first offset.
   for (std::size_t i = 0; i < count; ++i) {
     const bool is_null = !column.validity.empty() && !load_bit(column.validity, first + i);
     if (is_null) continue;
@@ -259,9 +307,7 @@ void ArrowBatch::decode_strings(const Column& column, std::size_t first, std::si
       out.list_rows.push_back(static_cast<std::uint32_t>(i));
     }
 
-    const std::uint64_t start = column.read_offset(first + i);
-    const std::uint64_t end = column.read_offset(first + i + 1);
-    const std::string_view text(column.values.data() + (start - origin), end - start);
+    const std::string_view text = column.read_string(first + i);
     out.strings[i] = out.is_verbatim ? text : trim(text);
     if (replaces_point) {
       std::string& copy = rewritten_.emplace_back(out.strings[i]);
@@ -273,15 +319,20 @@ void ArrowBatch::decode_strings(const Column& column, std::size_t first, std::si
 
 void ArrowBatch::decode(std::size_t index, std::size_t first, std::size_t count,
                         char decimal_separator, ValueArray& out) {
-  const Column& column = columns_[index];
+  Column& column = columns_[index];
   const Format& format = *column.format;
-  first += column.offset;  // A slice of an Arrow array starts in the middle of its buffers.
-
   out.type = format.type;
   out.writer_type = column.writer_type;
   out.zone = column.zone;
   out.has_infinity = false;
   out.list_rows.clear();
+  out.codes.clear();
+  if (format.index_bytes > 0) {
+    decode_dictionary(column, first, count, out);
+    return;
+  }
+
+  first += column.offset;  // A slice of an Arrow array starts in the middle of its buffers.
   if (format.type == ArrayType::kLists) {
     decode_lists(column, first, count, out);
     return;

@@ -15,6 +15,9 @@
 // Each field of a struct is sent as a separate column, with 256 added to its WRITER_TYPE. The
 // formats +Lf, +Lg and +Ll are lists of floats, doubles and integers. They have the layout of large
 // strings, except that their offsets count elements.
+//
+// The formats +Dc, +Ds and +Di are dictionaries of large strings. In place of `validity`, they have
+// an index of 8, 16 or 32 bits for each row. An index outside the dictionary is a missing value.
 
 #include <cstddef>
 #include <cstdint>
@@ -64,14 +67,19 @@ class ArrowBatch {
     std::string_view validity{};  ///< The validity bitmap. Empty if no value is missing.
     std::string_view offsets{};
     std::string_view values{};
+    /// The trimmed strings of a dictionary, and then an empty one. Filled in on first use.
+    std::vector<std::string_view> dictionary{};
 
     [[nodiscard]] bool has_rows(std::size_t rows) const;
     [[nodiscard]] std::uint64_t read_offset(std::size_t index) const;
+    [[nodiscard]] std::string_view read_string(std::size_t index) const;
   };
 
   [[nodiscard]] static const Format* find_format(std::string_view text);
   static void decode_lists(const Column& column, std::size_t first, std::size_t count,
                            ValueArray& out);
+  static void decode_dictionary(Column& column, std::size_t first, std::size_t count,
+                                ValueArray& out);
   void decode_strings(const Column& column, std::size_t first, std::size_t count,
                       char decimal_separator, ValueArray& out);
 

@@ -203,6 +203,7 @@ void ValueArray::assign_missing(std::size_t rows) {
   writer_type = WriterType::kUntyped;
   is_compact = false;
   records.clear();
+  codes.clear();
   strings.assign(rows, {});
   list_rows.clear();
   object_rows.clear();
@@ -223,6 +224,7 @@ void ValueArray::keep_rows(std::span<const std::uint32_t> rows) {
   }
 
   if (type == Type::kStrings || has_lists()) gather_rows(rows, strings);
+  if (!codes.empty()) gather_rows(rows, codes);
   if (type != Type::kStrings) gather_rows(rows, numbers);
   if (type == Type::kIntegers) gather_rows(rows, integers);
 

@@ -78,6 +78,9 @@ struct ValueArray {
   /// ascending `records` of the batch.
   bool is_compact = false;
   std::vector<std::uint32_t> records{};
+  /// If the strings come from a `dictionary`, the index of each in it. Otherwise empty.
+  std::vector<std::uint32_t> codes{};
+  std::span<const std::string_view> dictionary{};
 
   [[nodiscard]] std::size_t size() const {
     return type == Type::kStrings ? strings.size() : numbers.size();

@@ -42,6 +42,22 @@ BOOST_AUTO_TEST_CASE(only_batches_with_values_decide_the_type) {
                  .contains("column \"x\" has strings or categories in "));
 }
 
+BOOST_AUTO_TEST_CASE(a_dictionary_gives_the_rows_of_its_strings) {
+  const auto fit_with = [&](const WireColumn& town) {
+    const WireColumn label{"label", "C", WriterType::kNumber,
+                           to_buffer<std::uint8_t>({0, 1, 1, 0})};
+    return fit_csv(encode_frame_file({encode_arrow_batch(4, {town, label})}), {});
+  };
+  // The dictionary is a slice that starts at its second string.
+  const LoadedTable indexed = fit_with({"town", "+Ds", WriterType::kCategory, "x UlmRome",
+                                        to_buffer<std::int64_t>({7, 8, 12, 16}),
+                                        to_buffer<std::int16_t>({1, -1, 0, 1}), 1});
+  const LoadedTable plain =
+      fit_with(make_string_column("town", {"Rome", "", "Ulm", "Rome"}, WriterType::kCategory));
+  BOOST_TEST(equal_contents(indexed.dataset, plain.dataset));
+  BOOST_TEST((indexed.names == plain.names));
+}
+
 BOOST_AUTO_TEST_CASE(sizes_and_offsets_are_checked) {
   const auto reject = [](std::uint64_t rows, const WireColumn& column, std::string_view reason) {
     const std::string bytes = encode_arrow_batch(rows, {column});
@@ -56,6 +72,9 @@ BOOST_AUTO_TEST_CASE(sizes_and_offsets_are_checked) {
   reject(1, {"x", "u", {}, "ab", to_buffer<std::int32_t>({0, 3})}, "has too few rows");
   reject(2, {"x", "u", {}, "ab", to_buffer<std::int32_t>({0, 9, 1})}, "has too few rows");
   reject(2, {"x", "U", {}, "ab", to_buffer<std::int64_t>({0, 1})}, "has too few rows");
+  reject(1, {"x", "+Dc", {}, "ab", to_buffer<std::int64_t>({0, 1, 3}), eight}, "has too few rows");
+  reject(3, {"x", "+Di", {}, "ab", to_buffer<std::int64_t>({0, 2}), eight}, "has too few rows");
+  reject(1, {"x", "+Dc", {}, "ab", "", eight}, "has too few rows");
   reject(1, {"x", "+l"}, "unknown type");
   reject(1, {"x", "n", static_cast<WriterType>(kWriterTypes)}, "unknown type");
   reject(ArrowBatch::kMaxRows + 1, {"x", "n"}, "expected at most");
