@@ -27,8 +27,10 @@
 #include "daemon/os/process.hpp"
 #include "daemon/os/thread_limits.hpp"
 #include "daemon/secrets/http_token.hpp"
+#include "daemon/serving/python_scorer.hpp"
 #include "http/tls_context.hpp"
 #include "http/util/strings.hpp"
+#include "sgd/base/decimal.hpp"
 #include "sgd/rows/training/feature_index.hpp"
 
 namespace hogwild::daemon {
@@ -133,6 +135,15 @@ void apply_thread_limits(Options& options) {
   sgd::FeatureIndex::limit_spare_memory(headroom.memory_bytes);
 }
 
+/// Runs the private command of the Python package, with the limits of apply_thread_limits().
+int run_limited_scorer(unsigned requested_threads) {
+  const Headroom headroom = measure_headroom(/*processes=*/1);
+  const unsigned threads = fit_threads_to_host(std::max(requested_threads, 1U), headroom).count();
+  limit_malloc_arenas(threads, headroom);
+  sgd::FeatureIndex::limit_spare_memory(headroom.memory_bytes);
+  return run_python_scorer(threads);
+}
+
 /// Runs the command that `options` name, and returns its exit code.
 int run(Options& options) {
   const CommonOptions& common = common_options(options);
@@ -221,6 +232,9 @@ void erase_credentials(char* argument) {
 int run_command_line(int count, char** arguments) {
   const std::vector<std::string> args(arguments + 1, arguments + count);
   std::ranges::for_each(std::span(arguments, static_cast<std::size_t>(count)), erase_credentials);
+  if (args.size() == 2 && args[0] == kPythonScorerCommand) {
+    return run_limited_scorer(sgd::parse_number<unsigned>(args[1]).value_or(1));
+  }
 
   // An error in the options must already respect --log-format json, so look for that flag first.
   use_json_errors = has_json_log_format(args);

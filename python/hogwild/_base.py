@@ -21,6 +21,7 @@ from sklearn.utils.validation import check_is_fitted
 
 from . import _options, _pickling, _validation
 from ._cluster.dispatch import is_dask, reject_distributed
+from ._coefficients import CoefficientCache
 from ._data import Rows, open_rows
 from ._feature_names import FeatureNames, read_feature_names
 from ._frames import list_parents, make_unique_name, name_positions, to_name
@@ -154,6 +155,7 @@ class LinearModel(BaseEstimator):
         self._model, self._feature_names = model, feature_names
         self.intercept_ = self._extract_intercepts()
         self.alpha_ = model.alpha
+        self._coefficients = CoefficientCache(self.intercept_)
 
         # NumPy needs `coef_` to score a matrix with dense weights. All other models predict without it.
         self.__dict__.pop("coef_", None)
@@ -171,7 +173,8 @@ class LinearModel(BaseEstimator):
 
     def _extract_coefficients(self) -> np.ndarray:
         """Return the model's value of `coef_`."""
-        return self._order_outputs(self._model.to_coefficients(self._count_columns()).T).T
+        # SciPy would copy weights of another layout for each product.
+        return np.ascontiguousarray(self._order_outputs(self._model.to_coefficients(self._count_columns()).T)).T
 
     def _extract_intercepts(self) -> np.ndarray:
         """Return the model's value of `intercept_`."""
@@ -189,9 +192,14 @@ class LinearModel(BaseEstimator):
     def _get_model(self) -> Model:
         """Return the model, with any changes that the user has made to `coef_` and `intercept_`."""
         check_is_fitted(self)
-        if not self._has_edited_coefficients():
-            return self._model
+        coef, known = vars(self).get("coef_"), self._coefficients.last
+        if not known.equals(coef, self.intercept_):
+            edited_model = self._apply_edits() if self._has_edited_coefficients() else None
+            known = self._coefficients.store(coef, self.intercept_, edited_model)
+        return known.edited_model or self._model
 
+    def _apply_edits(self) -> Model:
+        """Return a new model with the current values of `coef_` and `intercept_`."""
         coef, intercept = self._extract_coefficients(), self._extract_intercepts()
         if np.shape(self.coef_) != coef.shape:
             raise ValueError(f"coef_ was changed to the shape {np.shape(self.coef_)}; expected {coef.shape}")
@@ -332,7 +340,7 @@ class LinearModel(BaseEstimator):
             scores = score_matrix(matrix, np.atleast_2d(self.coef_).T)
         else:
             scores = self._order_outputs(score_matrix(matrix, self._model.sparse_weights_by_column))
-        scores = scores + self.intercept_
+        scores += self.intercept_
         if self._model.link != "log":
             return scores
         with np.errstate(over="ignore"):

@@ -216,7 +216,9 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
 
     def _order_outputs(self, scores: np.ndarray) -> np.ndarray:
         outputs, sign = self._encoding.match_outputs(self._model)
-        return sign * scores[:, outputs]
+        if len(outputs) == 1:
+            return sign * scores
+        return scores if (outputs[:-1] < outputs[1:]).all() else scores[:, outputs]
 
     def _to_log_odds(self, scores: np.ndarray) -> np.ndarray:
         """Return the scores with one column for each class, also if there are two."""

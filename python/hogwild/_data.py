@@ -1,7 +1,8 @@
 """Hands X, y and the sample weights to the program.
 
 The program inherits a descriptor from which it reads them: a dense array in NumPy's format, a sparse matrix as a row
-file (docs/reference/formats.md), and a table as a frame file (sgd/input/table/readers/frame_file.hpp).
+file (docs/reference/formats.md), and a table as a frame file (sgd/input/table/readers/frame_file.hpp). A table to
+score is sent as the batches of such a file.
 """
 
 import struct
@@ -31,7 +32,7 @@ class Rows:
         A sparse matrix is float32, finite and in canonical format. An array has any numeric dtype, and the program checks
         its values. A table comes from _frames.to_arrow().
     labels : ndarray of shape (n_samples,) or None
-        Numeric class labels (see ClassEncoding) or regression targets. None for prediction.
+        Numeric class labels (see ClassEncoding) or regression targets. None if they are not known yet.
     sample_weights : ndarray of shape (n_samples,) or None
         Positive sample weights. None means that all are 1.
     label_name : str
@@ -58,7 +59,7 @@ class Rows:
 class ProgramInput(NamedTuple):
     """Rows that the program can read."""
 
-    path: str  # the value of --train or --data
+    path: str  # the value of --train
     options: list[str]  # additional flags that describe the file
     fds: list[int]  # the descriptors that the program must inherit
     is_table: bool
@@ -78,7 +79,7 @@ def open_rows(
     parts : iterable of Rows
         At least one part, which may be empty. All parts have the same form. Tables are consumed one at a time.
     recipe : Recipe, default=None
-        Recipe that the program will read tables with; the caller passes it in ``--recipe``, ``--init`` or ``--model``.
+        Recipe that the program will read tables with; the caller passes it in ``--recipe`` or ``--init``.
         None lets the program fit a recipe.
     column_kinds : dict, default=None
         Overrides the inferred column kinds, by column name. Used only if there is no recipe.
@@ -274,6 +275,13 @@ def _plan_recipe(rows: Rows, column_kinds: Mapping[str, str]) -> _Layout:
     return _Layout(label, kinds, weight_column, ["--from=csv", f"--label={label}", *options])
 
 
+def _list_predictors(recipe: Recipe) -> dict[str, str]:
+    """Return the kind of each column that prediction reads."""
+    if recipe.is_for_text:
+        return {"text": "text"}
+    return {column.name: column.kind for column in recipe.input_columns if column.kind != "ignored"}
+
+
 def _follow_recipe(rows: Rows, recipe: Recipe) -> _Layout:
     """Return the layout that `recipe` expects."""
     if recipe.is_for_text:
@@ -284,7 +292,7 @@ def _follow_recipe(rows: Rows, recipe: Recipe) -> _Layout:
         )
 
     assert rows.sample_weights is None or recipe.weight_column, "the program would ignore the sample weights"
-    kinds: dict[str, str | None] = {c.name: c.kind for c in recipe.input_columns if c.kind != "ignored"}
+    kinds: dict[str, str | None] = dict(_list_predictors(recipe))
     kinds |= {column.name: None for column in recipe.update_columns if column.name in rows.X.column_names}
     weight_column = None if rows.sample_weights is None else recipe.weight_column
     label = recipe.label or make_unique_name("label", [column.name for column in recipe.columns])
@@ -292,11 +300,10 @@ def _follow_recipe(rows: Rows, recipe: Recipe) -> _Layout:
 
 
 def _has_infinity(column: Any) -> bool:
-    from pyarrow import compute, types
+    from pyarrow import types
 
-    if not types.is_floating(column.type):
-        return False
-    return bool(compute.any(compute.is_inf(column.cast("float32") if column.type == "halffloat" else column)).as_py())
+    is_floating = types.is_floating(column.type)
+    return is_floating and any(np.isinf(chunk.to_numpy(zero_copy_only=False)).any() for chunk in column.chunks)
 
 
 def _validate_column(name: str, kind: str | None, column: Any) -> None:
@@ -341,19 +348,55 @@ def _arrange_columns(rows: Rows, layout: _Layout) -> _SizedTable:
     return _SizedTable(table, estimate_encoded_bytes(table))
 
 
-def _write_frame_file(file: BinaryIO, parts: Iterable[_SizedTable]) -> None:
-    """Write the tables `parts` as one frame file."""
-    import_pyarrow()
+def _choose_batch_rows(n_rows: int, encoded_bytes: int) -> int:
+    return min(max(_BATCH_BYTES * n_rows // max(1, encoded_bytes), _MIN_BATCH_ROWS), _MAX_BATCH_ROWS)
+
+
+def _encode_batches(table: Any, batch_rows: int) -> Iterator[list]:
+    """Yield the parts of each batch of `table`, which has at most `batch_rows` rows."""
     from ._arrow import Field, encode_batch, find_writer_type
 
+    fields = [Field.create(field, find_writer_type(field.type)) for field in table.schema]
+    for first in range(0, len(table), batch_rows):
+        for batch in table.slice(first, batch_rows).combine_chunks().to_batches():
+            yield encode_batch(len(batch), fields, batch.columns)
+
+
+def _write_frame_file(file: BinaryIO, parts: Iterable[_SizedTable]) -> None:
+    """Write the tables `parts` as one frame file."""
     file.write(_FRAME_FILE_MAGIC)
     for table, encoded_bytes in parts:
-        fields = [Field.create(field, find_writer_type(field.type)) for field in table.schema]
+        for encoded in _encode_batches(table, _choose_batch_rows(len(table), encoded_bytes)):
+            file.write(struct.pack("<Q", sum(map(len, encoded))))
+            file.writelines(encoded)
 
-        fitting_rows = _BATCH_BYTES * len(table) // max(1, encoded_bytes)
-        batch_rows = int(np.clip(fitting_rows, _MIN_BATCH_ROWS, _MAX_BATCH_ROWS))
-        for first in range(0, len(table), batch_rows):
-            for batch in table.slice(first, batch_rows).combine_chunks().to_batches():
-                encoded = encode_batch(len(batch), fields, batch.columns)
-                file.write(struct.pack("<Q", sum(map(len, encoded))))
-                file.writelines(encoded)
+
+class TableToScore:
+    """The columns of a ``pyarrow.Table`` that a recipe predicts from. Raises an error if the program cannot read one."""
+
+    def __init__(self, table: Any, recipe: Recipe, max_batch_rows: int) -> None:
+        from ._arrow import estimate_encoded_bytes
+
+        self._kinds = _list_predictors(recipe)
+        self._table = select_columns(table, list(self._kinds))
+        for (name, kind), column in zip(self._kinds.items(), self._table.columns):
+            _validate_column(name, kind, column)
+        if recipe.is_for_text:  # The program expects the label in the first column.
+            self._table = self._table.add_column(0, "label", import_pyarrow().nulls(len(table)))
+
+        encoded_bytes = estimate_encoded_bytes(self._table) if len(table) > _MIN_BATCH_ROWS else 0
+        self._batch_rows = min(_choose_batch_rows(len(table), encoded_bytes), max_batch_rows)
+
+    def encode(self) -> Iterator[list]:
+        """Yield the parts of each batch."""
+        return _encode_batches(self._table, self._batch_rows)
+
+    def encode_dates(self) -> Iterator[list]:
+        """Yield batches of only the dates that are strings, because their order of day and month spans all batches."""
+        from ._arrow import WriterType, find_writer_type
+
+        if len(self._table) <= self._batch_rows:
+            return
+        dates = [name for name, kind in self._kinds.items() if kind == "date"]
+        if strings := [name for name in dates if find_writer_type(self._table[name].type) != WriterType.TIME]:
+            yield from _encode_batches(self._table.select(strings), _MAX_BATCH_ROWS)

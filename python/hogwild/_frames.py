@@ -8,6 +8,7 @@ import sys
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
+from functools import lru_cache
 from typing import Any, TypeAlias
 
 import numpy as np
@@ -61,20 +62,15 @@ def escape_commas(value: str) -> str:
 
 def get_names(frame: Frame) -> list[str]:
     """Return the names under which the program knows the columns of `frame`. Raise ValueError if one is repeated."""
-    names = [to_name(label) for label in get_labels(frame)]
-    if repeated := [name for name, count in Counter(names).items() if count > 1]:
-        raise ValueError(f"X has several columns named {repeated[0]!r}; give each column its own name")
+    return _to_names(get_labels(frame))
+
+
+def _to_names(labels: Iterable[object]) -> list[str]:
+    names = [to_name(label) for label in labels]
+    if len(set(names)) < len(names):
+        repeated = next(name for name, count in Counter(names).items() if count > 1)
+        raise ValueError(f"X has several columns named {repeated!r}; give each column its own name")
     return names
-
-
-def respell_columns(frame: Frame, known: Iterable[str]) -> Frame:
-    """Return `frame` with its columns spelled like the `known` names; see find_spellings()."""
-    names = get_names(frame)
-    spellings = find_spellings(names, known)
-    if not spellings:
-        return frame
-    respelled = [spellings.get(name, name) for name in names]
-    return frame.set_axis(respelled, axis=1) if _is_pandas(frame) else frame.rename_columns(respelled)
 
 
 def make_unique_name(name: str, taken: Sequence[str]) -> str:
@@ -84,14 +80,20 @@ def make_unique_name(name: str, taken: Sequence[str]) -> str:
     return name
 
 
-def select_columns(frame: Frame, names: Sequence[str]) -> Frame:
-    """Return the columns `names` of `frame`, in that order. Raise ValueError if some are missing."""
-    positions = {name: position for position, name in enumerate(get_names(frame))}
-    if list(positions) == list(names):
-        return frame
+def _find_positions(names: Sequence[str], present: Sequence[str]) -> list[int]:
+    """Return the position of each of `names` among the `present` columns. Raise ValueError if some are missing."""
+    positions = {name: position for position, name in enumerate(present)}
     if missing := [name for name in names if name not in positions]:
         raise ValueError(f"X is missing columns that the model was trained with: {', '.join(map(repr, missing[:20]))}")
-    selected = [positions[name] for name in names]
+    return [positions[name] for name in names]
+
+
+def select_columns(frame: Frame, names: Sequence[str]) -> Frame:
+    """Return the columns `names` of `frame`, in that order. Raise ValueError if some are missing."""
+    present = get_names(frame)
+    if present == list(names):
+        return frame
+    selected = _find_positions(names, present)
     return frame.iloc[:, selected] if _is_pandas(frame) else frame.select(selected)
 
 
@@ -108,15 +110,31 @@ def find_sources(names: Iterable[str], present: Iterable[str]) -> list[str]:
     return list(dict.fromkeys(sources))
 
 
-def extract_columns(frame: Frame, names: Sequence[str], optional: Sequence[str] = ()) -> Any:
+@lru_cache(maxsize=32)
+def _locate_sources(
+    labels: tuple[str, ...], names: tuple[str, ...], optional: tuple[str, ...], known: tuple[str, ...]
+) -> tuple[list[int], list[str]]:
+    """Return the positions among `labels`, and the known spellings, of the columns that extract_columns() reads."""
+    present = _to_names(labels)
+    spellings = find_spellings(present, known)
+    present = [spellings.get(name, name) for name in present]
+
+    optional_sources = [source for source in find_sources(optional, present) if source in present]
+    sources = find_sources([*names, *optional_sources], present)
+    return _find_positions(sources, present), sources
+
+
+def extract_columns(frame: Frame, names: Sequence[str], optional: Sequence[str], known: Sequence[str]) -> Any:
     """Return a ``pyarrow.Table`` with the columns or nested fields `names`, plus any in `optional` that exist.
 
-    A field that is absent from its struct is filled with missing values, like an absent key in JSON. Any other absent
-    column raises a ValueError.
+    The columns of `frame` may be other spellings of the `known` names; see find_spellings(). A field that is absent
+    from its struct is filled with missing values, like an absent key in JSON. Any other absent column raises a
+    ValueError.
     """
-    present = get_names(frame)
-    optional_sources = [source for source in find_sources(optional, present) if source in present]
-    table = to_arrow(select_columns(frame, find_sources([*names, *optional_sources], present)))
+    labels = tuple(map(str, get_labels(frame)))
+    table = _convert_columns(frame, *_locate_sources(labels, tuple(names), tuple(optional), tuple(known)))
+    if table.column_names == list(names):
+        return table
 
     found = set(table.column_names)
     for name in names:
@@ -164,17 +182,28 @@ def to_arrow(table: Any) -> Any:
     """Convert a table to a flat ``pyarrow.Table`` with the program's column names. A pandas index is dropped."""
     frame = as_frame(table)
     names = get_names(frame)
-    if _is_pandas(frame):
-        frame = import_pyarrow().table([_convert_series(series) for _, series in frame.items()], names)
-    return _cast_views(_flatten(frame.rename_columns(names)))
+    return _convert_columns(frame, range(len(names)), names)
+
+
+def _convert_columns(frame: Frame, positions: Sequence[int], names: list[str]) -> Any:
+    """Do the work of to_arrow() for the columns at `positions`, which get the `names`."""
+    if not _is_pandas(frame):
+        table = frame.select(positions).rename_columns(names)
+    elif len(positions) == len(frame.columns):  # items() is the fastest way to get all columns.
+        columns = [series for _, series in frame.items()]
+        table = import_pyarrow().Table.from_arrays([_convert_series(columns[i]) for i in positions], names)
+    else:
+        table = import_pyarrow().Table.from_arrays([_convert_series(frame.iloc[:, i]) for i in positions], names)
+
+    types = " ".join(map(str, table.schema.types))
+    table = _flatten(table) if "struct<" in types else table
+    return _cast_views(table) if "_view" in types else table
 
 
 def _flatten(table: Any) -> Any:
     """Replace the structs of a ``pyarrow.Table`` by their fields. Raise ValueError if two names collide."""
     from ._arrow import flatten_arrays, flatten_schema
 
-    if not any(map(import_pyarrow().types.is_struct, table.schema.types)):
-        return table
     flat = build_table(flatten_schema(table.schema), list(flatten_arrays(table.columns)))
     return flat.rename_columns(get_names(flat))
 
@@ -231,13 +260,18 @@ def _convert_series(series: Any) -> Any:
             categories = categories.astype(object).map(str).astype("string")
         dictionary = pyarrow.chunked_array([_convert_series(categories)]).combine_chunks()
         # pandas gives a missing value the code -1.
-        return pyarrow.DictionaryArray.from_arrays(pyarrow.array(codes, mask=codes < 0), dictionary)
+        indices = pyarrow.array(codes, mask=codes < 0 if codes.min(initial=0) < 0 else None)
+        return pyarrow.DictionaryArray.from_arrays(indices, dictionary, safe=False)
 
     if isinstance(series.dtype, pandas.PeriodDtype):
         series = series.dt.to_timestamp()
     if isinstance(series.dtype, pandas.SparseDtype):
         series = series.sparse.to_dense()
-    return convert_values(series)
+
+    # pyarrow converts the array of a Series faster than the Series, except that it needs the Series for a time zone.
+    if isinstance(series.dtype, np.dtype):
+        return convert_values(series.values)
+    return convert_values(series.array if hasattr(series.array, "__arrow_array__") else series)
 
 
 def convert_values(values: Any) -> Any:

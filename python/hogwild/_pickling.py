@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 PICKLE_VERSION = 1
 
 # `restore_state` rebuilds these from the key `fitted`.
-_PRIVATE_ATTRIBUTES = ("_model", "_feature_names", "_report", "_encoding")
+_PRIVATE_ATTRIBUTES = ("_model", "_feature_names", "_report", "_encoding", "_coefficients")
 
 
 def export_state(estimator: "LinearModel") -> dict[str, Any]:

@@ -1,41 +1,46 @@
-"""Scores a matrix with NumPy, and a table with ``hogwild predict``, because only the program builds features."""
+"""Scores a matrix with NumPy, and a table with a `Scorer`, because only the program builds features."""
 
-import json
-from collections.abc import Sequence
-from pathlib import Path
+from collections.abc import Iterable
+from itertools import islice
 from typing import Any
 
 import numpy as np
 from scipy import sparse
 from sklearn.utils import assert_all_finite
 
-from ._data import Rows, open_rows
+from ._data import TableToScore
 from ._frames import reject_missing_values
+from ._messages import describe_event, warn
 from ._model import Model
 from ._npy import iterate_blocks
-from ._program import create_memory_file, get_path, run_program
+from ._scorer import Batch, Scorer, Task, use_scorer
+
+_MAX_SCORES_PER_BATCH = 1 << 19
+_NO_SCORES = memoryview(b"")
 
 
 def score_matrix(X: Any, weights: np.ndarray | sparse.csr_matrix) -> np.ndarray:
-    """Return ``X @ weights`` for the values of X as float32, as the program reads them.
+    """Return ``X @ weights``. Columns of X beyond the rows of `weights` have the weight 0.
 
-    Columns of X beyond the rows of `weights` have the weight 0. An array is converted and checked block by block.
     Raises ValueError for infinity and for a missing value.
     """
-    n_columns, n_outputs = weights.shape
-    if sparse.issparse(X):
-        product = (X[:, :n_columns] if X.shape[1] > n_columns else X) @ weights
-        return product.toarray() if sparse.issparse(product) else product
+    n_columns = weights.shape[0]
+    used = X[:, :n_columns] if X.shape[1] > n_columns else X
+    with np.errstate(all="ignore"):
+        if sparse.issparse(X):
+            product = used @ weights
+            scores = product.toarray() if sparse.issparse(product) else product
+        elif X.dtype == weights.dtype and not sparse.issparse(weights):
+            scores = used @ weights
+        else:  # NumPy and SciPy would copy the whole array at once.
+            scores = np.concatenate([block @ weights for block in iterate_blocks(used)])
 
-    scores = [np.empty((0, n_outputs))]
-    for block in iterate_blocks(X):
-        with np.errstate(over="ignore"):
-            rounded = block.astype(np.float32, copy=False)
-        if not np.isfinite(rounded).all():
-            reject_missing_values(rounded)
-            assert_all_finite(rounded, input_name="X")
-        scores.append(rounded[:, :n_columns] @ weights)
-    return np.concatenate(scores)
+        # A value that is not finite spoils each score that it is multiplied into, even with the weight 0.
+        has_unused_values = used is not X or sparse.issparse(weights)
+        if has_unused_values or not np.isfinite(scores[:, 0].sum()):
+            reject_missing_values(X)
+            assert_all_finite(X, input_name="X")
+    return scores.astype(np.float64, copy=False)
 
 
 def score_table(model: Model, table: Any, threads: int = 1) -> np.ndarray:
@@ -45,40 +50,51 @@ def score_table(model: Model, table: Any, threads: int = 1) -> np.ndarray:
     """
     if len(table) == 0:
         return np.zeros((0, model.n_outputs))
-    return _reshape_rows(_run_predict(model, table, threads), len(table), model.n_outputs)
+    return _score_rows(model, table, threads, Task.SCORE, model.n_outputs)
 
 
 def split_table_scores(model: Model, table: Any, threads: int = 1) -> dict[str, np.ndarray]:
     """Return the contributions to the scores of `score_table` by name, each with shape (n_samples, n_outputs)."""
-    with create_memory_file() as report:
-        options = ["--contributions", f"--report={get_path(report)}"]
-        numbers = _run_predict(model, table, threads, options, [report.fileno()])
-        names = json.loads(Path(get_path(report)).read_bytes())["contributions"]
+    with use_scorer(model, threads) as scorer:
+        scorer.send(Task.NAME_CONTRIBUTIONS)
+        names = [event["name"] for event in scorer.receive(_NO_SCORES)[1]]
 
     # Each row has the scores of all outputs, followed by the contributions to each output.
     n_outputs = model.n_outputs
-    rows = _reshape_rows(numbers, len(table), n_outputs * (1 + len(names)))
+    rows = _score_rows(model, table, threads, Task.SCORE_WITH_CONTRIBUTIONS, n_outputs * (1 + len(names)))
     contributions = rows[:, n_outputs:].reshape(len(table), n_outputs, len(names))
     return {name: contributions[:, :, i] for i, name in enumerate(names)}
 
 
-def _run_predict(
-    model: Model, table: Any, threads: int, options: Sequence[str] = (), fds: Sequence[int] = ()
-) -> np.ndarray:
-    """Return the numbers written by ``hogwild predict --binary-scores``. The extra `options` may refer to `fds`."""
-    with (
-        create_memory_file(model.content) as model_file,
-        create_memory_file() as output,
-        open_rows([Rows(table)], model.recipe) as data,
-    ):
-        command = ["predict", f"--model={get_path(model_file)}", f"--output={get_path(output)}", "--binary-scores"]
-        command += [f"--threads={threads}", f"--data={data.path}", *data.options, *options]
-        run_program(command, [model_file.fileno(), output.fileno(), *data.fds, *fds])
-        return np.fromfile(get_path(output), "<f8")
+def _score_rows(model: Model, table: Any, threads: int, task: Task, width: int) -> np.ndarray:
+    """Return the `width` numbers that `task` gives for each row of `table`, and issue the program's warnings."""
+    rows = TableToScore(table, model.recipe, max_batch_rows=max(1, _MAX_SCORES_PER_BATCH // width))
+    numbers = np.empty((len(table), width), "<f8")
+    with use_scorer(model, threads) as scorer:
+        for batch in rows.encode_dates():
+            scorer.send(Task.VOTE_ON_DATES, [batch], ends_table=False)
+            scorer.receive(_NO_SCORES)
+        events = _exchange_batches(scorer, task, rows.encode(), threads, numbers.data.cast("B"))
+
+    for event in events:
+        if event["event"] == "error":
+            raise ValueError(describe_event(event, ()))
+        warn(describe_event(event, ()))
+    return numbers
 
 
-def _reshape_rows(numbers: np.ndarray, n_rows: int, width: int) -> np.ndarray:
-    rows = numbers.reshape(-1, width)
-    if len(rows) != n_rows:
-        raise RuntimeError(f"the program returned {len(rows)} predictions for {n_rows} rows")
-    return rows
+def _exchange_batches(
+    scorer: Scorer, task: Task, batches: Iterable[Batch], threads: int, output: memoryview
+) -> list[dict[str, Any]]:
+    """Fill `output` with the results of `batches`. Return the warnings, or an error that has ended the table early."""
+    batches = iter(batches)
+    group = list(islice(batches, threads))
+    following = list(islice(batches, threads))
+    while True:
+        scorer.send(task, group, ends_table=not following)
+        group, following = following, list(islice(batches, threads))  # encodes while the program works
+
+        size, events = scorer.receive(output)
+        output = output[size:]
+        if events or not group:
+            return events

@@ -8,7 +8,7 @@ import tempfile
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from subprocess import DEVNULL, PIPE, STDOUT, Popen
-from typing import BinaryIO
+from typing import Any, BinaryIO
 
 from .__main__ import PROGRAM
 from ._messages import describe_event, warn
@@ -73,6 +73,13 @@ def get_path(file: BinaryIO) -> str:
     return f"/dev/fd/{file.fileno()}"
 
 
+def open_program(arguments: Sequence[str], **settings: Any) -> Popen:
+    """Start the program with further `settings` for Popen. `ProgramLog` reads its output."""
+    environment = {k: v for k, v in os.environ.items() if k in _FORWARDED_VARIABLES or not k.startswith("HOGWILD_")}
+    command = [find_program(), *arguments]
+    return Popen(command, env=environment, stdout=PIPE, stderr=STDOUT, encoding="utf-8", errors="replace", **settings)
+
+
 @contextmanager
 def start_program(arguments: Sequence[str], fds: Sequence[int] = ()) -> Iterator[Popen]:
     """Start the program, and end it when the block is left, also by a KeyboardInterrupt.
@@ -80,17 +87,7 @@ def start_program(arguments: Sequence[str], fds: Sequence[int] = ()) -> Iterator
     The program inherits the descriptors `fds`. `ProgramLog` reads its output.
     The kernel also ends the program if the calling thread ends, such as when Python is killed.
     """
-    environment = {k: v for k, v in os.environ.items() if k in _FORWARDED_VARIABLES or not k.startswith("HOGWILD_")}
-    with Popen(
-        [find_program(), *arguments, "--log-format=json", "--exit-with-parent"],
-        env=environment,
-        pass_fds=fds,
-        stdin=DEVNULL,
-        stdout=PIPE,
-        stderr=STDOUT,
-        encoding="utf-8",
-        errors="replace",
-    ) as process:
+    with open_program([*arguments, "--log-format=json", "--exit-with-parent"], pass_fds=fds, stdin=DEVNULL) as process:
         try:
             yield process
         finally:

@@ -103,17 +103,26 @@ def _add_groups(rows: Rows, groups: np.ndarray, recipe: Recipe | None) -> Rows:
     return replace(rows, X=rows.X.append_column(name, [numbers]), group_column=name)
 
 
-def _validate_matrix(estimator: Any, X: Features, reset: bool) -> Any:
-    """Return X as a float32 CSR matrix, or as an array of numbers.
+def _validate_matrix(estimator: Any, X: Features, reset: bool, is_for_training: bool = True) -> Any:
+    """Return X as a CSR matrix, which is float32 for training, or as an array of numbers.
 
-    A NumPy array is neither copied nor checked for infinity. The code that reads it later checks it in the same pass.
+    Only a sparse matrix for training is copied and checked for infinity. The code that reads other rows checks them in
+    the same pass.
     """
     if np.ma.is_masked(X):
         X = X.astype(np.float64).filled(np.nan)
-    dtype = None if isinstance(X, np.ndarray) and X.dtype.kind in "biuf" else np.float32
+    keeps_dtype = isinstance(X, np.ndarray) or (sparse.issparse(X) and not is_for_training)
+    dtype = None if keeps_dtype and X.dtype.kind in "biuf" else np.float32
+
+    # scikit-learn's checks would take most of the time for one row. They accept such a matrix as it is.
+    is_plain = type(X) in (np.ndarray, sparse.csr_matrix, sparse.csr_array) and dtype is None and X.shape[:1] > (0,)
+    is_expected = is_plain and not reset and X.shape[1:] == (getattr(estimator, "n_features_in_", None),)
+    if is_expected and not hasattr(estimator, "feature_names_in_"):
+        return X
+
     with config_context(assume_finite=True):
         X = validate_data(estimator, X, accept_sparse="csr", dtype=dtype, reset=reset)
-    if sparse.issparse(X):
+    if sparse.issparse(X) and is_for_training:
         assert_all_finite(X, allow_nan=reset, input_name="X")
     return X
 
@@ -255,13 +264,12 @@ def validate_features(estimator: Any, X: Features, is_update: bool = False) -> A
     # A model of a table selects the columns of a table by name.
     if _frames.is_table(X) and (names := estimator._list_used_columns()) is not None:
         optional = [column.name for column in model.recipe.update_columns] if is_update else []
-        frame = _frames.respell_columns(_frames.as_frame(X), estimator._list_known_columns())
-        return _frames.extract_columns(frame, names, optional)
+        return _frames.extract_columns(_frames.as_frame(X), names, optional, estimator._list_known_columns())
 
     # In all other cases, the columns count by position.
     if model.recipe:
         return _to_table(estimator, X, model.recipe)
-    X = _validate_matrix(estimator, X, reset=False)
+    X = _validate_matrix(estimator, X, reset=False, is_for_training=is_update)
     if X.shape[1] < model.n_features:  # a loaded model of sparse rows has no n_features_in_
         raise ValueError(f"X has {X.shape[1]} features, but the model has {model.n_features}")
     return X

@@ -143,6 +143,8 @@ class Predictor {
   /// Calls `visit` with the prediction for each of `rows`, including probabilities if the model
   /// supports them. The labels and weights of the rows are ignored.
   void for_each_prediction(const RowBatch& rows, const Visitor& visit, TopCount top = {}) const;
+  /// Returns the output of kBinaryScores for `rows`, whose labels and weights are ignored.
+  [[nodiscard]] std::string predict_binary_scores(const RowBatch& rows) const;
 
   /// Returns how many scores or probabilities and contributions are reported for each row.
   [[nodiscard]] std::size_t count_reported_scores(bool with_contributions, TopCount top) const;

@@ -1,5 +1,6 @@
 """The estimators on dense arrays, which reach the program without a copy in Python."""
 
+import copy
 import threading
 import tracemalloc
 
@@ -65,9 +66,18 @@ def test_a_value_that_is_infinite_is_an_error_and_leaves_no_thread(model, value,
     threads = threading.active_count()
     with pytest.raises(ValueError, match=message):
         fit(features)
-    with pytest.raises(ValueError, match=message):
-        model.predict(features)
     assert threading.active_count() == threads
+
+
+@pytest.mark.parametrize(("value", "message"), [(np.inf, "infinity"), (np.nan, "NaN")])
+@pytest.mark.parametrize("convert", [np.asarray, np.float32, sparse.csr_matrix])
+def test_prediction_refuses_a_value_that_is_not_finite_even_if_its_weight_is_zero(model, value, message, convert):
+    edited = copy.deepcopy(model)
+    edited.coef_[:, 5] = 0
+    features = X[:3000].astype(np.float64)
+    features[-1, 5] = value
+    with pytest.raises(ValueError, match=message):
+        edited.predict(convert(features))
 
 
 @pytest.mark.parametrize("convert", [np.asarray, np.ndarray.tolist, np.ma.masked_invalid, sparse.csr_matrix])
