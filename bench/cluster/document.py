@@ -1,4 +1,4 @@
-"""Writes the results of `machines` and `overview` into the tables and plots of the documents.
+"""Writes the results of `machines` and `interfaces` into the tables and plots of the documents.
 
 It measures nothing. A table stands between the lines <!-- table NAME --> and <!-- end -->.
 A plot is written to docs/images if one of the documents shows it.
@@ -7,18 +7,20 @@ A plot is written to docs/images if one of the documents shows it.
 import re
 from pathlib import Path
 
-from bench.experiments.overview import OVERVIEW_RESULTS, format_published_table, read_results
 from bench.experiments.plot import PLOTS
 from bench.experiments.store import RESULTS, Store
 from bench.experiments.tables import TABLES
 from bench.harness import REPOSITORY, make_parser
+from bench.interfaces import results
 
 DOCUMENTS = "README.md", "bench/README.md", "docs/internals/experiments.md"
 TABLE = re.compile(r"(?s)<!-- table (\w+) -->.*?<!-- end -->")
 
 
 def format_named_table(name: str, store: Store) -> str:
-    return format_published_table(read_results(OVERVIEW_RESULTS)) if name == "overview" else TABLES[name](store)
+    return (
+        results.format_results(results.read_results(results.RESULTS)) if name == "interfaces" else TABLES[name](store)
+    )
 
 
 def fill_tables(text: str, store: Store) -> str:

@@ -15,14 +15,9 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-import zstandard
-
 from bench.harness import cached_file, run, scratch_directory
 
-DOCUMENTATION_PACKAGES = (
-    "cmake-doc erlang-manpages freebsd-manpages git-doc libssl-doc linux-doc-6.1 llvm-14-doc manpages manpages-dev "
-    "perl-doc python-django-doc python3.11-doc tcl8.6-doc"
-).split()
+DOCUMENTATION_PACKAGES = "cmake-doc git-doc libssl-doc llvm-14-doc manpages-dev perl-doc python3.11-doc".split()
 TRANSLATED_PACKAGES = (
     "appstream apt at-spi2-common bash coreutils diffutils dpkg findutils gettext grep gsettings-desktop-schemas "
     "libc-l10n libgdk-pixbuf2.0-common libglib2.0-data libgstreamer1.0-0 libgtk-3-common libgtk2.0-common "
@@ -78,30 +73,14 @@ def read_documents(root: Path) -> dict[str, str]:
     return {name: text for text, name in paths_by_text.items() if len(text) >= MIN_DOCUMENT_CHARACTERS}
 
 
-def corpus_file() -> Path:
-    """Return the cached documentation as JSON Lines with id, text, meta.url and meta.quality.
-
-    The documents have no ratings. Instead, the quality is "keep" for Linux's guide for administrators, or else "drop".
-    """
+def load_documents() -> dict[str, str]:
+    """Return the cached texts of the documentation, by their paths."""
 
     def write(path: Path) -> None:
-        with unpack_packages(DOCUMENTATION_PACKAGES) as root, zstandard.open(path, "wt", encoding="utf-8") as file:
-            for number, (name, text) in enumerate(shuffle(list(read_documents(root).items()))):
-                meta = {"url": f"file:///{name}", "quality": "keep" if "/admin-guide/" in name else "drop"}
-                print(json.dumps({"id": f"{number:08}", "text": text, "meta": meta}, ensure_ascii=False), file=file)
+        with unpack_packages(DOCUMENTATION_PACKAGES) as root:
+            path.write_text(json.dumps(read_documents(root)))
 
-    return cached_file("corpus.jsonl.zst", write)
-
-
-def build_filter() -> Split:
-    """Return the corpus's documents about Linux, labelled by their quality. The lists of device bindings are left out."""
-    with zstandard.open(corpus_file(), "rt", encoding="utf-8") as file:
-        rows = [
-            Row(document["meta"]["quality"], document["text"])
-            for document in map(json.loads, file)
-            if re.search(r"/Documentation/(?!devicetree/)", document["meta"]["url"])
-        ]
-    return split_randomly(rows)
+    return json.loads(cached_file("debian-documents.json", write).read_text())
 
 
 def read_translations(path: Path) -> set[str]:
@@ -150,7 +129,7 @@ def build_maintainers() -> Split:
 
 
 def load_split(name: str) -> Split:
-    """Return the cached rows of the task "filter", "languages" or "maintainers". Both parts are shuffled."""
-    build = {"filter": build_filter, "languages": build_languages, "maintainers": build_maintainers}[name]
+    """Return the cached rows of the task "languages" or "maintainers". Both parts are shuffled."""
+    build = {"languages": build_languages, "maintainers": build_maintainers}[name]
     cached = cached_file(f"debian-{name}.json", lambda path: path.write_text(json.dumps(build())))
     return Split(*(list(map(Row._make, part)) for part in json.loads(cached.read_text())))

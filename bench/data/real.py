@@ -1,6 +1,7 @@
 """Reads real tables from packages, and splits them."""
 
 import importlib.util
+import re
 import tarfile
 import zlib
 from dataclasses import dataclass
@@ -90,11 +91,17 @@ def read_wordnet() -> pd.DataFrame:
     return table.assign(label=table["label"].isin(LIVING_TOPICS).astype(int))
 
 
+def read_hypernyms() -> list[tuple[str, str]]:
+    """Return the parent concept and the definition of each noun."""
+    matches = (re.search(r" @i? (\d+).*? \| (.*)", line) for line in read_wordnet_lines())
+    return [(f"h{match[1]}", match[2].strip()) for match in matches if match]
+
+
 def find_banking77(part: str) -> Path:
-    """Return the part "train" or "test" of Banking77, a CSV file with the columns text and category."""
+    """Return the part "train" or "test" of Banking77 (Casanueva et al., 2020), with the columns text and category."""
     path = cache_directory() / f"banking77.{part}.csv"
     if not path.exists():
-        raise RunError(f"{path} is missing; `corpus --help` says where to get it")
+        raise RunError(f"{path} is missing; copy it from github.com/PolyAI-LDN/task-specific-datasets")
     return path
 
 

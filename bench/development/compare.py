@@ -16,17 +16,19 @@ Needs: apt-get install dataset-fashion-mnist wrk; pip install numpy polars
 """
 
 import statistics
+import tempfile
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
 import numpy as np
+import polars as pl
 
 from bench.cluster import replicas
 from bench.data.arrays import load_arrays, prepare_arrays
 from bench.data.tables import click_files, review_files
 from bench.harness import (
-    RunError,
+    REPOSITORY,
     Timing,
     add_jobs,
     cached_file,
@@ -34,22 +36,20 @@ from bench.harness import (
     make_parser,
     print_header,
     print_row,
-    read_cpu_seconds,
-    require_tool,
     run,
     scratch_directory,
     synthetic_text,
     take_turns,
     time_command,
 )
-from bench.speed import serving
+from bench.harness.servers import serve_model
 
 ARTICLE_ROWS = 200_000
 CLICK_ROWS = 1_000_000
 REVIEW_ROWS = 200_000
 THREADS = 2
 REPLICAS = 100
-SERVING_CLIENTS = 16
+SERVED_REVIEWS = 20_000
 SERVING_SECONDS = 2
 
 # A job takes the program and the scale. It prepares the data, warms up, and returns a function that times one run.
@@ -89,18 +89,14 @@ def prepare_array(name: str, hogwild: Path, scale: float) -> Timer:
     return prepare_training(hogwild, f"{X},{y}")
 
 
-def prepare_serving(make_job: Callable[[], serving.Job], rows: int, hogwild: Path, _scale: float) -> Timer:
-    require_tool("wrk")
-    job, load = make_job(), serving.Load(rows, SERVING_CLIENTS)
+def prepare_serving(table: Path, label: str, row_count: int, hogwild: Path) -> Timer:
+    model = Path(tempfile.mkdtemp(dir="."), "model.bin")  # Each program serves its own model.
+    run([hogwild, "train", table, "--label", label, "--loss", "logistic", "--model", model])
+    rows = pl.read_csv(table, n_rows=row_count).drop(label).to_dicts()
 
     def time_requests() -> Timing:
-        with serving.run_hogwild(hogwild, job) as server:
-            cpu_before = read_cpu_seconds(server.process.pid)
-            result = serving.measure(server, job, load, SERVING_SECONDS)
-            cpu_seconds = read_cpu_seconds(server.process.pid) - cpu_before
-        if result.errors:
-            raise RunError(f"{result.errors:.0f} requests to {hogwild} failed")
-        return Timing(1000 / result.requests_per_second, 1000 * cpu_seconds / result.requests)
+        with serve_model(hogwild, model, rows) as server:
+            return Timing(*(1000 * seconds for seconds in server.measure(SERVING_SECONDS)))
 
     return time_requests
 
@@ -115,9 +111,9 @@ JOBS = {
     "clicks": prepare_clicks,
     "reviews": prepare_reviews,
     **{name: partial(prepare_array, name) for name in ("fashion", "table", "wide", "small")},
-    "serve-text": partial(prepare_serving, serving.make_text_job, 1),
-    "serve-batch": partial(prepare_serving, serving.make_text_job, 100),
-    "serve-table": partial(prepare_serving, serving.make_table_job, 1),
+    "serve-text": lambda hogwild, _: prepare_serving(review_files(SERVED_REVIEWS)[0], "label", 1, hogwild),
+    "serve-batch": lambda hogwild, _: prepare_serving(review_files(SERVED_REVIEWS)[0], "label", 100, hogwild),
+    "serve-table": lambda hogwild, _: prepare_serving(REPOSITORY / "docs/examples/penguins.csv", "species", 1, hogwild),
     "replicas-async": partial(prepare_replicas, "async"),
     "replicas-sync": partial(prepare_replicas, "sync"),
 }

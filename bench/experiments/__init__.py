@@ -3,5 +3,5 @@
 `plan` lists the runs of each experiment, and `data` provides their files. `runner` measures hogwild, and `vw` measures
 Vowpal Wabbit. Each result goes to the `store` at once. `tables`, `plot` and `estimate` read only the store, which holds
 the results of one build. The benchmark `machines` measures, and `document` updates the tables and the plot.
-`overview` has the raw results and the tables of the benchmark of that name, and `real_files` has its data.
+`real_files` has the data of the benchmark `phases`.
 """

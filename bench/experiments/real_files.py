@@ -1,4 +1,4 @@
-"""Provides the raw files of the real data on which `overview` and `phases` measure one machine."""
+"""Provides the raw files of the real data on which `phases` measures one machine."""
 
 from collections.abc import Callable
 from pathlib import Path

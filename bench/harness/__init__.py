@@ -1,7 +1,8 @@
 """The code that all benchmarks share. It needs only the standard library.
 
 A benchmark gets its arguments and the program from `options`, and its data from `files`. It starts commands with
-`processes` and clusters with `nodes`. `results` repeats the measurements in turns, and prints their medians as a table.
+`processes` and clusters with `nodes`, and loads servers with `servers`. `results` repeats the measurements in turns,
+and prints their medians as a table.
 `limits`, `network` and `groups` imitate several machines on one host.
 """
 
@@ -22,7 +23,6 @@ from .processes import (
     Command,
     RunError,
     Timing,
-    measure_peak_mib,
     read_cpu_seconds,
     read_memory_kib,
     run,
@@ -50,7 +50,6 @@ __all__ = [
     "limit_memory",
     "make_row_file",
     "make_parser",
-    "measure_peak_mib",
     "median_by_field",
     "parse_count",
     "parse_counts",

@@ -81,17 +81,3 @@ def read_memory_kib(pid: int, field: str) -> int:
     """Return a field of /proc/PID/status, such as VmHWM. A process that is exiting has 0."""
     match = re.search(rf"{field}:\s+(\d+)", Path(f"/proc/{pid}/status").read_text())
     return int(match[1]) if match else 0
-
-
-def measure_peak_mib(command: Command) -> float:
-    """Run a command, and return its peak memory. Do not time this run, because the polling slows it down.
-
-    getrusage() would count the memory that a child shares with this process until it executes the program.
-    """
-    peak_kib = 0
-    with start(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:
-        while process.poll() is None:
-            peak_kib = max(peak_kib, read_memory_kib(process.pid, "VmHWM"))
-            time.sleep(0.001)
-    check_exit_code(process)
-    return peak_kib / 1024

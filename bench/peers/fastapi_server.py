@@ -1,28 +1,37 @@
-"""The FastAPI application that `serving` measures: a pickled scikit-learn pipeline behind hogwild's JSON interface.
+"""A FastAPI application with hogwild's JSON interface, for the model of a peer.
 
-The variable PIPELINE names the pickle. The handler is a coroutine and skips FastAPI's validation and encoding, which
-would only add time.
+The variable MODEL names the file: fastText's if it ends in .bin, and else that of a ScikitLearn learner. The handler is
+a coroutine and skips FastAPI's validation and encoding, which would only add time.
 """
 
 import os
-import pickle
 from pathlib import Path
 
 import pandas as pd
 from fastapi import FastAPI, Request
 from fastapi.responses import JSONResponse
 
+from .learners import ScikitLearn
+from .online import FastText
+
 app = FastAPI()
-pipeline = pickle.loads(Path(os.environ["PIPELINE"]).read_bytes())
-classes = pipeline.classes_.tolist()
-takes_table = hasattr(pipeline, "feature_names_in_")
+path = Path(os.environ["MODEL"])
+learner = (FastText if path.suffix == ".bin" else ScikitLearn)(class_count=0, penalty=0)
+learner.load(path)
+
+
+def compute_probabilities(rows: list[dict]) -> list[dict]:
+    if isinstance(learner, FastText):
+        return [learner.estimate_text(row["text"]) for row in rows]
+    return [dict(enumerate(values)) for values in learner.estimate(pd.DataFrame(rows)).tolist()]
 
 
 @app.post("/v1/predict")
 async def predict(request: Request) -> JSONResponse:
     rows = await request.json()
-    probabilities = pipeline.predict_proba(pd.DataFrame(rows) if takes_table else [row["text"] for row in rows])
-    predictions = [
-        {"label": classes[row.argmax()], "probabilities": dict(zip(classes, row.tolist()))} for row in probabilities
-    ]
+    predictions = [{"label": max(each, key=each.get), "probabilities": each} for each in compute_probabilities(rows)]
+    if "contributions" in request.query_params:
+        parts = learner.explain(pd.DataFrame(rows))
+        for index, prediction in enumerate(predictions):
+            prediction["contributions"] = {name: float(values[index]) for name, values in parts.items()}
     return JSONResponse({"predictions": predictions})

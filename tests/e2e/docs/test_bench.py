@@ -72,7 +72,7 @@ def test_a_missing_package_is_named_with_the_command_that_installs_it(bench):
         (["none"], "unknown benchmark 'none'"),
         (["large", "none"], "unknown job 'none'"),
         (["large", "--hogwild", "none"], "none is not an executable file"),
-        (["serving", "--runs", "none"], "'none': expected a positive number"),
+        (["interfaces", "--runs", "none"], "'none': expected a positive number"),
     ],
 )
 def test_a_wrong_argument_is_named(bench, arguments, message):
@@ -94,64 +94,6 @@ def test_objectives_are_compared_with_other_libraries(bench, tmp_path):
     (tmp_path / "rows.svm").write_text("".join(synthetic_rows(1000)))
     completed = bench("objectives", "--hogwild", HOGWILD, "--only", "logistic, L2", "--updates", "100000", "rows.svm")
     assert completed.stdout.count("| ok |") == 2
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(("job", "classes"), [("wordnet", 2), ("topics", 12)])
-def test_the_overview_trains_each_program_and_divides_by_the_fastest_peer(bench, tmp_path, job, classes):
-    for package in "pandas", "polars", "vowpalwabbit":
-        pytest.importorskip(package)
-    if not shutil.which("fasttext"):
-        pytest.skip("fasttext is not installed")
-    # The files in the cache replace the real data. Only a program that splits at `|` and `:` finds the telling word.
-    (tmp_path / "hogwild-bench").mkdir()
-    noise = random.Random(1)
-    for part, count in ("train", 6000), ("test", 120):
-        labels = sorted(row % classes for row in range(count))
-        rows = [f"w{noise.randrange(10**6)}|Word{label}:x,c{label}\n" for label in labels]
-        (tmp_path / f"hogwild-bench/{job}.{part}.csv").write_text("text,label\n" + "".join(rows))
-
-    peers = "scikit-learn", "Vowpal Wabbit", "fastText"
-    programs = "--hogwild", HOGWILD, "--baseline", HOGWILD, *(f"--peer={peer}" for peer in peers)
-    details, summary, _ = bench("overview", job, *programs, "--runs", "2").stdout.split("\n\n")
-
-    header, _, *lines = (line[2:-2].split(" | ") for line in details.splitlines())
-    results = {cells[1]: dict(zip(header, cells)) for cells in lines}
-    assert list(results) == ["hogwild", "baseline", "hogwild, one pass", *peers]
-    for result in results.values():
-        assert float(result["test log loss"]) < 0.3  # guessing gives at least 0.69
-    for peer in peers:
-        assert float(results[peer]["of which conversion"]) <= float(results[peer]["s"])
-    assert min(float(results[peer]["ratio"]) for peer in peers) == 1
-    assert summary.endswith(f" | {results['hogwild']['ratio']} |")
-
-
-@pytest.mark.slow
-def test_corpus_trains_both_programs_and_fails_if_scoring_is_slow(bench, tmp_path):
-    for package in "fasttext", "orjson":
-        pytest.importorskip(package)
-    zstandard = pytest.importorskip("zstandard")
-    # The file in the cache replaces Debian's documentation.
-    (tmp_path / "hogwild-bench").mkdir()
-    with zstandard.open(tmp_path / "hogwild-bench/corpus.jsonl.zst", "wt") as file:
-        for number, quality in enumerate(["keep", "drop", "drop"] * 200):
-            meta = {"url": f"file:///Documentation/{number}", "quality": quality}
-            # fastText's learning rate was tuned on long documents, and diverges on a few words.
-            text = f"Page {number}\n" + " ".join(f"{quality}{word}" for word in range(100))
-            print(json.dumps({"id": f"{number:08}", "text": text, "meta": meta}), file=file)
-    # This program imports fastText three times, so it is slower than the peer on any machine.
-    slower = tmp_path / "slower"
-    slower.write_text(
-        f'#!/bin/sh\nfor _ in 1 2 3; do "{sys.executable}" -c "import fasttext"; done\n"{HOGWILD}" "$@"\n'
-    )
-    slower.chmod(0o755)
-
-    completed = bench("corpus", "scoring", "filter", "--hogwild", slower, "--runs", "1", code=1)
-
-    assert "misses the goal of scoring" in completed.stderr
-    _, training, _ = completed.stdout.split("\n\n")
-    precisions = re.findall(r"(?m)^\| (hogwild|fastText)[^|]*\| ([\d.]+)", training)
-    assert set(precisions) == {("hogwild", "1.000"), ("fastText", "1.000")}
 
 
 @pytest.mark.slow
