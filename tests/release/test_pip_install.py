@@ -25,6 +25,19 @@ def test_pip_installs_the_checkout(scripts, tmp_path):
     assert check_output(scripts / "hogwild", "--version") == check_output(scripts / "python", "-I", "-c", code)
 
 
+def test_pip_installs_from_a_git_url_and_the_package_predicts_a_table(tmp_path):
+    scripts = create_venv(tmp_path)
+    requirement = f"hogwild[dataframe] @ git+{REPOSITORY.as_uri()}"
+    check_output(scripts / "pip", "install", "--no-compile", *WERROR, requirement)
+    code = """
+import pyarrow
+from hogwild import HogwildClassifier
+X = pyarrow.table({"colour": ["red", "blue"] * 10})
+print(HogwildClassifier().fit(X, ["warm", "cold"] * 10).predict(X[:2]))
+"""
+    assert check_output(scripts / "python", "-I", "-W", "ignore", "-c", code, PATH="") == "['warm' 'cold']\n"
+
+
 def test_pip_names_a_missing_library_and_the_command_that_installs_it(scripts, tmp_path):
     if (REPOSITORY / "build/conda").exists():
         pytest.skip("the conda-forge environment has all libraries")
