@@ -111,7 +111,8 @@ std::expected<std::unique_ptr<OutputFile>, std::string> OutputFile::open(
 
   if (compression == CompressionMode::kByExtension && path.extension() == ".gz") {
     // zlib gets a duplicate, because gzclose() closes its descriptor before commit() is done.
-    file->gzip_ = ::gzdopen(::fcntl(file->descriptor_, F_DUPFD_CLOEXEC, 0), "wb6");
+    // Level 1 takes about a fifth of the time of the default level, for files a quarter larger.
+    file->gzip_ = ::gzdopen(::fcntl(file->descriptor_, F_DUPFD_CLOEXEC, 0), "wb1");
     if (file->gzip_ == nullptr) return file->write_error();
   }
   return file;
