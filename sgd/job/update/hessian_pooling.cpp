@@ -171,77 +171,68 @@ std::vector<HeadFeature> list_head_features(const RunSpec& spec, const Eigen::Ma
 /// after a regression on these.
 class KeptSpan {
  public:
+  /// A combination and its regression on the span. It is valid until the span grows.
+  struct Projection {
+    Combination combination{};
+    Eigen::VectorXd coordinates{};  ///< In an orthonormal basis of the span.
+    double residual = 0.0;          ///< The mass of the residual.
+  };
+
   /// Starts with the intercept. `gram` must outlive this object. `secrets` are the combinations
   /// that a single row dominates.
-  KeptSpan(const Eigen::MatrixXd& gram, const std::vector<Combination>& secrets)
-      : gram_(gram), factor_(gram.rows(), gram.rows()) {
-    for (const Combination& secret : secrets) {
-      secrets_.push_back({.combination = secret, .residual = multiply(secret, gram, secret)});
+  KeptSpan(const Eigen::MatrixXd& gram, const std::vector<Combination>& secrets) : gram_(gram) {
+    for (const Combination& secret : secrets) secrets_.push_back(project(secret));
+    if (gram(0, 0) > 0.0) add(project({{0, 1.0}}));
+  }
+
+  [[nodiscard]] Eigen::Index rank() const { return std::ssize(kept_); }
+
+  /// Regresses `combination` on the span, by forward substitution.
+  [[nodiscard]] Projection project(Combination combination) const {
+    Projection result{.combination = std::move(combination),
+                      .coordinates = Eigen::VectorXd(rank())};
+    for (Eigen::Index k = 0; k < rank(); ++k) {
+      result.coordinates[k] = find_coordinate(result, kept_[static_cast<std::size_t>(k)]);
     }
-    if (gram(0, 0) > 0.0) add({{0, 1.0}});
+    result.residual =
+        multiply(result.combination, gram_, result.combination) - result.coordinates.squaredNorm();
+    return result;
   }
 
-  [[nodiscard]] Eigen::Index rank() const { return rank_; }
-
-  /// Returns the mass of the residual of `combination`.
-  [[nodiscard]] double measure_residual(const Combination& combination) const {
-    return multiply(combination, gram_, combination) - project(combination).squaredNorm();
-  }
-
-  /// Returns true if keeping `combination` would explain nearly all that is still unknown of some
+  /// Returns true if keeping `candidate` would explain nearly all that is still unknown of some
   /// secret. REQUIRES: its residual has a positive mass.
-  [[nodiscard]] bool would_reveal_secret(const Combination& combination) const {
+  [[nodiscard]] bool would_reveal_secret(const Projection& candidate) const {
     constexpr double kMaxExplainedShare = 0.9;
-    const Eigen::VectorXd direction = find_direction(combination);
-    return std::ranges::any_of(secrets_, [&](const Secret& secret) {
-      const double explained = secret.explain(direction);
+    return std::ranges::any_of(secrets_, [&](const Projection& secret) {
+      const double explained = std::pow(find_coordinate(secret, candidate), 2);
       return secret.residual > 0.0 && explained > kMaxExplainedShare * secret.residual;
     });
   }
 
-  /// Keeps `combination`. REQUIRES: its residual has a positive mass.
-  void add(const Combination& combination) {
-    if (rank_ == factor_.cols()) return;  // Only rounding errors can leave a residual now.
-    const Eigen::VectorXd direction = find_direction(combination);
-    for (Secret& secret : secrets_) secret.residual -= secret.explain(direction);
-    factor_.col(rank_) = direction;
-    ++rank_;
+  /// Keeps `candidate`. REQUIRES: its residual has a positive mass.
+  void add(Projection candidate) {
+    if (rank() == gram_.rows()) return;  // Only rounding errors can leave a residual now.
+    for (Projection& secret : secrets_) {
+      const double coordinate = find_coordinate(secret, candidate);
+      secret.coordinates.conservativeResize(rank() + 1);
+      secret.coordinates[rank()] = coordinate;
+      secret.residual -= coordinate * coordinate;
+    }
+    kept_.push_back(std::move(candidate));
   }
 
  private:
-  struct Secret {
-    Combination combination{};
-    double residual = 0.0;
-
-    /// Returns the mass of the combination along a `direction` from find_direction().
-    [[nodiscard]] double explain(const Eigen::VectorXd& direction) const {
-      double sum = 0.0;
-      for (const auto& [column, coefficient] : combination) sum += coefficient * direction[column];
-      return sum * sum;
-    }
-  };
-
-  [[nodiscard]] Eigen::VectorXd project(const Combination& combination) const {
-    Eigen::VectorXd coordinates = Eigen::VectorXd::Zero(rank_);
-    for (const auto& [column, coefficient] : combination) {
-      coordinates += coefficient * factor_.row(column).head(rank_).transpose();
-    }
-    return coordinates;
-  }
-
-  /// Returns the product of each column with the residual of `combination`, scaled to the mass 1.
-  [[nodiscard]] Eigen::VectorXd find_direction(const Combination& combination) const {
-    Eigen::VectorXd products = -factor_.leftCols(rank_) * project(combination);
-    for (const auto& [column, coefficient] : combination) {
-      products += coefficient * gram_.col(column);
-    }
-    return products / std::sqrt(measure_residual(combination));
+  /// Returns the product of `x` with the residual of `axis`, scaled to the mass 1.
+  /// REQUIRES: `x` has at least the coordinates that `axis` has.
+  [[nodiscard]] double find_coordinate(const Projection& x, const Projection& axis) const {
+    const double explained = axis.coordinates.dot(x.coordinates.head(axis.coordinates.size()));
+    return (multiply(axis.combination, gram_, x.combination) - explained) /
+           std::sqrt(axis.residual);
   }
 
   const Eigen::MatrixXd& gram_;
-  Eigen::MatrixXd factor_;
-  Eigen::Index rank_ = 0;
-  std::vector<Secret> secrets_;
+  std::vector<Projection> kept_;  ///< Each is projected on the earlier ones.
+  std::vector<Projection> secrets_;
 };
 
 /// Returns true if a `residual` is only a rounding error beside the mass of a row.
@@ -283,8 +274,8 @@ std::map<PoolKey, Pool> choose_hidden_features(std::vector<HeadFeature> features
   });
   for (const HeadFeature& feature : features) {
     Pool& pool = pools[feature.pool];
-    const Combination deviation = to_deviation(feature);
-    const double residual = span.measure_residual(deviation);
+    KeptSpan::Projection deviation = span.project(to_deviation(feature));
+    const double residual = deviation.residual;
     const double free_share = 1.0 - (static_cast<double>(span.rank()) / rows);
     const bool is_new = !is_redundant(residual, feature.row_mass);
     const bool is_revealing =
@@ -293,7 +284,7 @@ std::map<PoolKey, Pool> choose_hidden_features(std::vector<HeadFeature> features
                                   span.would_reveal_secret(deviation)));
 
     (is_revealing ? pool.hidden : pool.kept).push_back(feature);
-    if (!is_revealing && is_new) span.add(deviation);
+    if (!is_revealing && is_new) span.add(std::move(deviation));
   }
   return pools;
 }
@@ -345,10 +336,11 @@ std::optional<Combination> try_keep_sum(const Pool& pool, const Eigen::MatrixXd&
   const double features_per_row = std::max(1.0, multiply(sum, gram, sum) / separate_masses);
   row_mass *= features_per_row * features_per_row;
 
-  const double residual = span.measure_residual(sum);
-  if (is_redundant(residual, row_mass)) return sum;
-  if (residual < kMinPooledRows * row_mass || span.would_reveal_secret(sum)) return std::nullopt;
-  span.add(sum);
+  KeptSpan::Projection projection = span.project(sum);
+  if (is_redundant(projection.residual, row_mass)) return sum;
+  const bool has_few_rows = projection.residual < kMinPooledRows * row_mass;
+  if (has_few_rows || span.would_reveal_secret(projection)) return std::nullopt;
+  span.add(std::move(projection));
   return sum;
 }
 
