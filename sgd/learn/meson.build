@@ -39,8 +39,9 @@ sgd_learn_lib = static_library('hogwild_sgd_learn', sgd_learn_sources, dependenc
 is_x86_64 = host_machine.cpu_family() == 'x86_64'
 fused_args = is_x86_64 ? ['-ffp-contract=fast'] : []
 
-# These two files compile the same code for different instruction sets, so they must not share a unit.
-kernel_libs = [static_library('hogwild_sgd_kernels', 'kernels/avx2.cpp', 'kernels/portable.cpp', dependencies: root_dep,
+# avx2.cpp and portable.cpp compile the same code for different instruction sets, so they must not share a unit.
+kernel_libs = [static_library('hogwild_sgd_kernels', 'kernels/avx2.cpp', 'kernels/factorizations.cpp',
+  'kernels/portable.cpp', dependencies: [root_dep, boost],
   cpp_args: fused_args + cpp.get_supported_arguments('-fvect-cost-model=dynamic'),  # the default of -O3
   override_options: ['optimization=3', 'unity=off'])]
 

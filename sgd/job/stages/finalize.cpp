@@ -93,9 +93,11 @@ class Finalizer {
       return sums;
     };
     const PassResources& resources = options_.resources;
-    Solution solution =
-        solve(problem, std::move(start), make_pass,
-              {.resume = saved.pass.get(), .threads = resources.threads, .pool = resources.pool});
+    Solution solution = solve(problem, std::move(start), make_pass,
+                              {.resume = saved.pass.get(),
+                               .threads = resources.threads,
+                               .pool = resources.pool,
+                               .instruction_set = resources.instruction_set});
     if (solution.expansion) pool_single_rows(spec_, curvature_sums, *solution.expansion);
 
     // Free the memory that the model does not need.

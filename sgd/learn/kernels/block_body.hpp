@@ -16,21 +16,10 @@
 #include <type_traits>
 
 #include "sgd/learn/kernels/block_kernels.hpp"
+#include "sgd/learn/kernels/lanes.hpp"
 
 namespace hogwild::sgd {
 namespace {
-
-/// Accesses `kLanes` consecutive array elements as a vector. No alignment is required.
-template <class T, std::size_t kLanes>
-struct Lanes {
-  using Vector [[gnu::vector_size(kLanes * sizeof(T)), gnu::aligned(sizeof(T)), gnu::may_alias]] =
-      T;
-
-  [[nodiscard]] static Vector& at(T* first) { return *reinterpret_cast<Vector*>(first); }
-  [[nodiscard]] static const Vector& at(const T* first) {
-    return *reinterpret_cast<const Vector*>(first);
-  }
-};
 
 /// Sparse matrix products for a single-output model.
 template <class T, std::size_t kLanes>

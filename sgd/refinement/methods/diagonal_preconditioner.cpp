@@ -29,7 +29,8 @@ void DiagonalPreconditioner::prepare(const LossPoint& point, double l2) {
   // Factorize the head for this L2 strength.
   l2_ = l2;
   if (!head_ && hessian_->head.size() > 0) {
-    head_.emplace(hessian_->head, static_cast<Eigen::Index>(problem_.size.outputs), l2);
+    head_.emplace(hessian_->head, static_cast<Eigen::Index>(problem_.size.outputs), l2,
+                  loss_.instruction_set());
   }
   if (head_) head_->set_l2(l2);
 }
@@ -88,7 +89,8 @@ void DiagonalPreconditioner::restrict_to(const float* is_free, double damping) {
   const Eigen::VectorXd mask = Eigen::VectorXf::Map(is_free, hessian_->head.rows()).cast<double>();
   Eigen::MatrixXd restricted = mask.asDiagonal() * hessian_->head * mask.asDiagonal();
   restricted.diagonal().array() += damping;
-  head_.emplace(std::move(restricted), static_cast<Eigen::Index>(problem_.size.outputs), l2_);
+  head_.emplace(std::move(restricted), static_cast<Eigen::Index>(problem_.size.outputs), l2_,
+                loss_.instruction_set());
 }
 
 // Returns M⁻¹·vector for the parameters before the tail, as if the columns of the tail were

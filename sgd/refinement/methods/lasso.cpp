@@ -1,10 +1,11 @@
 #include "sgd/refinement/methods/lasso.hpp"
 
-#include <Eigen/Cholesky>
 #include <algorithm>
 #include <cmath>
 #include <utility>
 #include <vector>
+
+#include "sgd/refinement/methods/regularized_hessian.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -16,11 +17,12 @@ namespace {
 class LassoProblem {
  public:
   LassoProblem(Eigen::MatrixXd hessian, Eigen::VectorXd start, Eigen::VectorXd gradient,
-               Eigen::VectorXd l1)
+               Eigen::VectorXd l1, InstructionSet instruction_set)
       : hessian_(std::move(hessian)),
         x_(std::move(start)),
         gradient_(std::move(gradient)),
-        l1_(std::move(l1)) {}
+        l1_(std::move(l1)),
+        instruction_set_(instruction_set) {}
 
   Eigen::VectorXd solve() && {
     // Both counts are heuristics. Sweeps are cheap and find the nonzeros, whereas the exact
@@ -64,9 +66,13 @@ class LassoProblem {
     // While the signs stay, the L1 term is linear, so a Newton step in the free coordinates reaches
     // the minimum.
     const Eigen::VectorXd slope = gradient_ + l1_.cwiseProduct(x_.cwiseSign());
-    const Eigen::VectorXd downhill = -slope(free);
+    const Eigen::MatrixXd curvature = hessian_(free, free);
+    Eigen::VectorXd diagonal = curvature.diagonal();
+    Eigen::VectorXd free_step = -slope(free);
+    CholeskyFactor({curvature.data(), to_span(diagonal)}, instruction_set_)
+        .solve(to_span(free_step));
     Eigen::VectorXd step = Eigen::VectorXd::Zero(x_.size());
-    step(free) = Eigen::VectorXd(Eigen::MatrixXd(hessian_(free, free)).llt().solve(downhill));
+    step(free) = free_step;
 
     // Shorten the step to the length at which the first weight reaches zero.
     const auto length_to_zero = [&](Eigen::Index j) {
@@ -93,13 +99,16 @@ class LassoProblem {
   Eigen::VectorXd x_;
   Eigen::VectorXd gradient_;  ///< The gradient of the quadratic part, at x_.
   Eigen::VectorXd l1_;
+  InstructionSet instruction_set_;
 };
 
 }  // namespace
 
 Eigen::VectorXd solve_lasso(Eigen::MatrixXd hessian, Eigen::VectorXd start,
-                            Eigen::VectorXd gradient, Eigen::VectorXd l1) {
-  return LassoProblem(std::move(hessian), std::move(start), std::move(gradient), std::move(l1))
+                            Eigen::VectorXd gradient, Eigen::VectorXd l1,
+                            InstructionSet instruction_set) {
+  return LassoProblem(std::move(hessian), std::move(start), std::move(gradient), std::move(l1),
+                      instruction_set)
       .solve();
 }
 

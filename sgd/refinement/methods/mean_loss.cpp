@@ -111,21 +111,28 @@ void centre_tail(Array<float> intercept_entries, std::size_t outputs, const Para
   });
 }
 
-/// Returns the dense Hessian of the first `head_size` parameters, from the `totals` of a
-/// PassKind::kCurvature. Parameter a belongs to the column a / outputs and the output a % outputs.
-Eigen::MatrixXd unpack_hessian_head(const PassSums& totals, std::size_t head_size,
-                                    std::size_t outputs) {
+/// Returns the dense Hessian of the leading `columns`, times `row_factor`, from the `totals` of a
+/// PassKind::kCurvature. The column a has the parameters from a·outputs on.
+Eigen::MatrixXd unpack_hessian_head(const PassSums& totals, std::size_t columns,
+                                    std::size_t outputs, double row_factor) {
   using At = CurvatureLayout;
-  const double factor = to_mean_factor(totals.scalars[At::kHeadWeight]);
-  const auto entry = [&](Eigen::Index row, Eigen::Index column) {
-    const auto a = static_cast<std::size_t>(row);
-    const auto b = static_cast<std::size_t>(column);
-    const std::size_t block = packed_index(a / outputs, b / outputs) * triangle_size(outputs);
-    return factor * totals.scalars[At::kHead + block + packed_index(a % outputs, b % outputs)];
-  };
+  const double factor = row_factor * to_mean_factor(totals.scalars[At::kHeadWeight]);
+  const std::size_t size = columns * outputs;
+  Eigen::MatrixXd head(size, size);
 
-  const auto rows = static_cast<Eigen::Index>(head_size);
-  return Eigen::MatrixXd::NullaryExpr(rows, rows, entry);
+  // Fill the matrix in the order of its memory, which is the fastest.
+  double* next = head.data();
+  for (std::size_t a = 0; a < columns; ++a) {
+    for (std::size_t c = 0; c < outputs; ++c, next += size) {
+      for (std::size_t d = 0; d < outputs; ++d) {
+        const double* const sums = &totals.scalars[At::kHead + packed_index(c, d)];
+        for (std::size_t b = 0; b < columns; ++b) {
+          next[b * outputs + d] = factor * sums[packed_index(a, b) * triangle_size(outputs)];
+        }
+      }
+    }
+  }
+  return head;
 }
 
 }  // namespace
@@ -282,8 +289,9 @@ LossHessian MeanLoss::compute_hessian(const PassVector& parameters) {
   // The leading parameters, or head, get a dense matrix.
   const std::size_t outputs = size_.outputs;
   const std::size_t head_size = request_.hessian.head_columns * outputs;
-  LossHessian hessian{.head = row_factor_ * unpack_hessian_head(totals, head_size, outputs),
-                      .tail = std::max(outputs, head_size)};
+  LossHessian hessian{
+      .head = unpack_hessian_head(totals, request_.hessian.head_columns, outputs, row_factor_),
+      .tail = std::max(outputs, head_size)};
 
   // The head comes from a smaller sample than the diagonal, and may have missed a rare feature.
   // Correct only such gross errors: mixing the two samples everywhere would add noise that hides

@@ -5,6 +5,7 @@
 #include <optional>
 #include <vector>
 
+#include "sgd/learn/kernels/kernels.hpp"
 #include "sgd/refinement/methods/parameter_tiles.hpp"
 #include "sgd/refinement/passes/census.hpp"
 #include "sgd/refinement/passes/pass_request.hpp"
@@ -94,10 +95,11 @@ class MeanLoss {
   /// sent with each request until the first evaluation. When resuming, `passes` is the number of
   /// passes already made. `problem` must outlive this object.
   MeanLoss(const Problem& problem, Summation sum, PassRequest first, ParameterTiles tiles,
-           std::uint64_t passes = 0)
+           InstructionSet instruction_set, std::uint64_t passes = 0)
       : problem_(problem),
         sum_(std::move(sum)),
         tiles_(std::move(tiles)),
+        instruction_set_(instruction_set),
         request_(std::move(first)),
         passes_(passes) {}
 
@@ -144,6 +146,8 @@ class MeanLoss {
   /// Returns the number of passes so far.
   [[nodiscard]] std::uint64_t passes() const { return passes_; }
   [[nodiscard]] const ParameterTiles& tiles() const { return tiles_; }
+  /// Returns the instruction set for the work between passes.
+  [[nodiscard]] InstructionSet instruction_set() const { return instruction_set_; }
 
  private:
   [[nodiscard]] PassSums run_pass(PassKind kind);
@@ -156,6 +160,7 @@ class MeanLoss {
   const ProblemSize& size_ = problem_.size;
   Summation sum_;
   ParameterTiles tiles_;
+  InstructionSet instruction_set_;
   // The current function.
   PassRequest request_;
   double row_factor_ = 1.0;

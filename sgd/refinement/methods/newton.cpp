@@ -51,7 +51,8 @@ bool Newton::is_hessian_due() const {
 const RegularizedHessian& Newton::hessian(const LossPoint& point) {
   if (is_hessian_due()) {
     hessian_.emplace(loss_.compute_hessian(point.parameters).head,
-                     static_cast<Eigen::Index>(problem_.size.outputs), l2_);
+                     static_cast<Eigen::Index>(problem_.size.outputs), l2_,
+                     loss_.instruction_set());
     hessian_age_ = 0;
     if (is_exact_) steps_.clear();
   }
@@ -113,7 +114,8 @@ ProposedStep Newton::propose(const LossPoint& point) {
   Eigen::VectorXd l1 = Eigen::VectorXd::Zero(parameters.size());
   l1.tail(weight_count_).setConstant(problem_.l1);
   if (loss_.scales().size() > 0) l1.array() *= loss_.scales().array();
-  const Eigen::VectorXd minimum = solve_lasso(curvature.matrix(), parameters, gradient, l1);
+  const Eigen::VectorXd minimum =
+      solve_lasso(curvature.matrix(), parameters, gradient, l1, loss_.instruction_set());
   proposal_ = minimum - parameters;
 
   // The L1 term has no slope at 0. But it is convex, so its change over the whole step can serve as

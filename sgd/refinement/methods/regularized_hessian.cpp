@@ -1,67 +1,78 @@
 #include "sgd/refinement/methods/regularized_hessian.hpp"
 
-#include <algorithm>
 #include <cmath>
 #include <utility>
+#include <vector>
 
 namespace hogwild::sgd {
 
 RegularizedHessian::RegularizedHessian(Eigen::MatrixXd loss_hessian, Eigen::Index intercepts,
-                                       double l2)
+                                       double l2, InstructionSet instruction_set)
     : loss_hessian_(std::move(loss_hessian)),
       intercepts_(intercepts),
       l2_(l2),
-      factors_(matrix()) {}
+      instruction_set_(instruction_set) {}
 
 void RegularizedHessian::set_l2(double l2) {
   if (l2 == l2_) return;
   l2_ = l2;
-  factors_.compute(matrix());
+  factor_.reset();
 }
 
 void RegularizedHessian::rescale(const Eigen::VectorXd& scales) {
   loss_hessian_ = scales.asDiagonal() * loss_hessian_ * scales.asDiagonal();
-  factors_.compute(matrix());
+  factor_.reset();
+  tridiagonal_.reset();
+}
+
+// Returns the diagonal of H for the strength `l2`.
+Eigen::VectorXd RegularizedHessian::compute_diagonal(double l2) const {
+  // The relative damping handles dependent columns, and the absolute damping empty columns.
+  Eigen::VectorXd diagonal =
+      (1.0 + kHessianDamping) * loss_hessian_.diagonal().array() + kHessianDamping / 100.0;
+  diagonal.tail(diagonal.size() - intercepts_).array() += l2;
+  return diagonal;
 }
 
 Eigen::MatrixXd RegularizedHessian::matrix() const {
   Eigen::MatrixXd h = loss_hessian_;
-  // The relative damping handles dependent columns, and the absolute damping empty columns.
-  h.diagonal() = (1.0 + kHessianDamping) * h.diagonal().array() + kHessianDamping / 100.0;
-  h.diagonal().tail(h.rows() - intercepts_).array() += l2_;
+  h.diagonal() = compute_diagonal(l2_);
   return h;
 }
 
-Eigen::VectorXd RegularizedHessian::solve(const Eigen::VectorXd& vector) const {
-  return factors_.solve(vector);
-}
-
-// Returns 1 − l2·(H⁻¹)_jj for each weight j. H = L·Lᵀ, so (H⁻¹)_jj is the squared norm of column j
-// of L⁻¹.
-Eigen::VectorXd RegularizedHessian::measure_effective_shares() const {
-  // The width is a heuristic: wider blocks multiply faster, but skip fewer zeros.
-  constexpr Eigen::Index kBlockColumns = 48;
-  Eigen::VectorXd shares(factors_.rows() - intercepts_);
-  for (Eigen::Index first = 0; first < shares.size(); first += kBlockColumns) {
-    // Compute the next columns of L⁻¹. They are 0 above the diagonal, so they need only the lower
-    // right corner of L, which saves two thirds of the work.
-    const Eigen::Index rows = shares.size() - first;
-    Eigen::MatrixXd inverse = Eigen::MatrixXd::Identity(rows, std::min(rows, kBlockColumns));
-    const auto corner = factors_.matrixLLT().bottomRightCorner(rows, rows);
-    corner.triangularView<Eigen::Lower>().solveInPlace(inverse);
-
-    for (Eigen::Index j = 0; j < inverse.cols(); ++j) {
-      shares[first + j] = std::max(0.0, 1.0 - l2_ * inverse.col(j).squaredNorm());
-    }
+const CholeskyFactor& RegularizedHessian::factorize() const {
+  if (!factor_) {
+    Eigen::VectorXd diagonal = compute_diagonal(l2_);
+    factor_.emplace(SymmetricView{loss_hessian_.data(), to_span(diagonal)}, instruction_set_);
   }
-  return shares;
+  return *factor_;
 }
 
-// For the Cholesky factor L, ln det(H/l2) = Σ ln(L_jj²/l2).
+const TridiagonalForm& RegularizedHessian::tridiagonalize() const {
+  if (!tridiagonal_) {
+    Eigen::VectorXd diagonal = compute_diagonal(/*l2=*/0.0);
+    tridiagonal_.emplace(SymmetricView{loss_hessian_.data(), to_span(diagonal)}, instruction_set_);
+  }
+  return *tridiagonal_;
+}
+
+Eigen::VectorXd RegularizedHessian::solve(Eigen::VectorXd vector) const {
+  factorize().solve(to_span(vector));
+  return vector;
+}
+
+Eigen::VectorXd RegularizedHessian::measure_effective_shares() const {
+  const std::vector<double> inverse = factorize().compute_diagonal_of_inverse();
+  const Eigen::Index weight_count = loss_hessian_.rows() - intercepts_;
+  return (1.0 - l2_ * Eigen::ArrayXd::Map(inverse.data() + intercepts_, weight_count)).max(0.0);
+}
+
+// The determinant is the product of the pivots, so ln det(H/l2) = Σ ln(pivot_j/l2).
 double RegularizedHessian::measure_complexity() const {
+  const CholeskyFactor& factor = factorize();
   double sum = 0.0;
-  for (Eigen::Index j = intercepts_; j < factors_.rows(); ++j) {
-    sum += std::log(factors_.matrixLLT()(j, j) * factors_.matrixLLT()(j, j) / l2_);
+  for (Eigen::Index j = intercepts_; j < loss_hessian_.rows(); ++j) {
+    sum += std::log(factor.pivot(static_cast<std::size_t>(j)) / l2_);
   }
   return sum;
 }

@@ -28,42 +28,87 @@ double estimate_squared_loss(const LossPoint& point) {
   return point.mean_squared_gradient / 2.0 / std::max(0.1, point.mean_curvatures[0]);
 }
 
-/// Returns the negative log posterior of the strength `l2` of a regression, up to a constant. With
-/// the variance of the noise integrated out, and n = `sample_size`, that is
+/// The evidence of a regression as a function of its L2 strength, for the quadratic approximation
+/// of the loss around one point.
 ///
-///     (n − 1)/2·ln(minimum of the objective) + ½·ln det(H/l2) − ln prior(l2)
-///
-/// Sets the L2 strength of `hessian` (H) to `l2`.
-double compute_negative_log_evidence(const LossPoint& point, RegularizedHessian& hessian, double l2,
-                                     double sample_size) {
-  const Eigen::VectorXd start = to_eigen(point.parameters);
-  const Eigen::Index weight_count = start.size() - 1;
-  const auto penalty = [&](const Eigen::VectorXd& parameters) {
-    return l2 / 2.0 * parameters.tail(weight_count).squaredNorm();
-  };
+/// All vectors are rotated into the basis in which the Hessian is tridiagonal. That keeps the
+/// intercept and the norm of the weights, and each L2 strength then takes only linear time.
+class RegressionEvidence {
+ public:
+  /// `hessian` must outlive this object.
+  RegressionEvidence(const LossPoint& point, const RegularizedHessian& hessian, double sample_size)
+      : hessian_(hessian.tridiagonalize()),
+        trace_(hessian.trace()),
+        sample_size_(sample_size),
+        loss_(estimate_squared_loss(point)),
+        weights_(to_eigen(point.parameters)),
+        gradient_(to_eigen(point.gradient)) {
+    weights_[0] = 0.0;
+    hessian_.rotate(to_span(weights_));
+    hessian_.rotate(to_span(gradient_));
+  }
 
-  // The objective is taken to be quadratic, so one Newton step reaches its minimum for `l2`.
-  hessian.set_l2(l2);
-  Eigen::VectorXd gradient = to_eigen(point.gradient);
-  gradient.tail(weight_count) += l2 * start.tail(weight_count);
-  const Eigen::VectorXd step = -hessian.solve(gradient);
+  /// Returns the negative log posterior of l2 = `relative_l2`·trace(H), up to a constant. With the
+  /// variance of the noise integrated out, and the sample size n, that is
+  ///
+  ///     (n − 1)/2·ln(minimum of the objective) + ½·ln det(H/l2) − ln prior(l2)
+  [[nodiscard]] double compute_cost(double relative_l2) const {
+    const double l2 = relative_l2 * trace_;
+    const Eigen::Index weight_count = weights_.size() - 1;
+    const auto penalty = [&](const Eigen::VectorXd& parameters) {
+      return l2 / 2.0 * parameters.tail(weight_count).squaredNorm();
+    };
 
-  const double loss = estimate_squared_loss(point);
+    // The objective is taken to be quadratic, so one Newton step reaches its minimum for `l2`.
+    const Eigen::VectorXd pivots = compute_pivots(l2);
+    const Eigen::VectorXd gradient = gradient_ + l2 * weights_;
+    const Eigen::VectorXd step = -solve(pivots, gradient);
 
-  // The step changes the objective by ½·gradient·step. But the loss cannot become negative, so the
-  // objective after the step is at least its penalty.
-  const double minimum =
-      std::max(loss + penalty(start) + gradient.dot(step) / 2.0, penalty(start + step));
+    // The step changes the objective by ½·gradient·step. But the loss cannot become negative, so
+    // the objective after the step is at least its penalty.
+    const double minimum =
+        std::max(loss_ + penalty(weights_) + gradient.dot(step) / 2.0, penalty(weights_ + step));
 
-  // With more columns than rows, a tiny l2 fits the noise, and the first two terms barely penalize
-  // that. So the prior of ln(l2) is √(noise/(noise + signal)), where
-  // signal/noise = trace(H)/(n·l2).
-  // Test: test_more_columns_than_rows_do_not_make_the_model_fit_the_noise.
-  const double log_prior = -std::log1p(hessian.trace() / (sample_size * l2)) / 2.0;
+    // With more columns than rows, a tiny l2 fits the noise, and the first two terms barely
+    // penalize that. So the prior of ln(l2) is √(noise/(noise + signal)), where
+    // signal/noise = trace(H)/(n·l2).
+    // Test: test_more_columns_than_rows_do_not_make_the_model_fit_the_noise.
+    const double log_prior = -std::log1p(trace_ / (sample_size_ * l2)) / 2.0;
 
-  return (sample_size - 1.0) / 2.0 * std::log(minimum + kNegligibleLoss) +
-         hessian.measure_complexity() / 2.0 - log_prior;
-}
+    double complexity = 0.0;  // See RegularizedHessian::measure_complexity().
+    for (const double pivot : pivots.tail(weight_count)) complexity += std::log(pivot / l2);
+    return (sample_size_ - 1.0) / 2.0 * std::log(minimum + kNegligibleLoss) + complexity / 2.0 -
+           log_prior;
+  }
+
+ private:
+  /// Returns the pivots of Gaussian elimination on the Hessian with the strength `l2`.
+  [[nodiscard]] Eigen::VectorXd compute_pivots(double l2) const {
+    const double* const below = hessian_.subdiagonal().data();
+    Eigen::VectorXd pivots = Eigen::VectorXd::Map(hessian_.diagonal().data(), weights_.size());
+    for (Eigen::Index j = 1; j < pivots.size(); ++j) {
+      // The loss is convex, so only rounding can make its curvature negative.
+      pivots[j] = l2 + std::max(0.0, pivots[j] - below[j - 1] * below[j - 1] / pivots[j - 1]);
+    }
+    return pivots;
+  }
+
+  /// Returns H⁻¹·x for the tridiagonal H that has these `pivots`.
+  [[nodiscard]] Eigen::VectorXd solve(const Eigen::VectorXd& pivots, Eigen::VectorXd x) const {
+    const double* const below = hessian_.subdiagonal().data();
+    x[0] /= pivots[0];
+    for (Eigen::Index j = 1; j < x.size(); ++j) x[j] = (x[j] - below[j - 1] * x[j - 1]) / pivots[j];
+    for (Eigen::Index j = x.size() - 2; j >= 0; --j) x[j] -= below[j] * x[j + 1] / pivots[j];
+    return x;
+  }
+
+  const TridiagonalForm& hessian_;
+  double trace_;
+  double sample_size_;
+  double loss_;
+  Eigen::VectorXd weights_;  ///< The parameters, with 0 for the intercept.
+  Eigen::VectorXd gradient_;
+};
 
 /// The values first, first·factor, first·factor², … up to `last`, for the ratio l2/trace(Hessian).
 struct RelativeL2Grid {
@@ -73,12 +118,10 @@ struct RelativeL2Grid {
 };
 
 /// Returns the ratio l2/trace(Hessian) with the highest evidence in the range of `grid`.
-double find_best_relative_l2(const LossPoint& point, RegularizedHessian& hessian,
-                             double sample_size, RelativeL2Grid grid) {
+double find_best_relative_l2(const RegressionEvidence& evidence, RelativeL2Grid grid) {
   std::vector<double> costs;
   for (double ratio = grid.first; ratio <= grid.last; ratio *= grid.factor) {
-    costs.push_back(
-        compute_negative_log_evidence(point, hessian, ratio * hessian.trace(), sample_size));
+    costs.push_back(evidence.compute_cost(ratio));
   }
 
   const auto best = std::ranges::min_element(costs);
@@ -91,13 +134,14 @@ double find_best_relative_l2(const LossPoint& point, RegularizedHessian& hessian
 /// Returns the L2 strength with the highest evidence for a regression, from about `min_ratio` times
 /// the trace of `hessian` upwards. The evidence may have several maxima, so this scans the whole
 /// range coarsely, and then the best region finely. Makes no pass.
-double scan_evidence(const LossPoint& point, RegularizedHessian hessian, double sample_size,
+double scan_evidence(const LossPoint& point, const RegularizedHessian& hessian, double sample_size,
                      double min_ratio) {
+  const RegressionEvidence evidence(point, hessian, sample_size);
   const RelativeL2Grid coarse_grid{.first = min_ratio, .last = kMaxRelativeL2, .factor = 8.0};
-  const double coarse = find_best_relative_l2(point, hessian, sample_size, coarse_grid);
+  const double coarse = find_best_relative_l2(evidence, coarse_grid);
 
   const RelativeL2Grid fine_grid{.first = coarse / 4.0, .last = coarse * 4.0, .factor = 1.5};
-  return hessian.trace() * find_best_relative_l2(point, hessian, sample_size, fine_grid);
+  return hessian.trace() * find_best_relative_l2(evidence, fine_grid);
 }
 
 /// Returns the dispersion φ: the amount of loss that equals one nat. For a regression, that is the
@@ -317,13 +361,13 @@ class LinearTerms {
     double complexity;     ///< RegularizedHessian::measure_complexity()
   };
 
-  LinearTerms(const Problem& problem, const LossPoint& point, const Eigen::MatrixXd& head,
-              double l2)
+  LinearTerms(const Problem& problem, const LossPoint& point, Eigen::MatrixXd head, double l2,
+              InstructionSet instruction_set)
       : point_(point),
         intercepts_(static_cast<Eigen::Index>(problem.size.outputs)),
         head_size_(head.rows()),
         indices_(list_indices(problem, head_size_)),
-        hessian_(head(indices_, indices_), intercepts_, l2) {}
+        hessian_(select_free(std::move(head)), intercepts_, l2, instruction_set) {}
 
   [[nodiscard]] double trace() const { return hessian_.trace(); }
 
@@ -357,6 +401,11 @@ class LinearTerms {
     return indices;
   }
 
+  [[nodiscard]] Eigen::MatrixXd select_free(Eigen::MatrixXd head) const {
+    if (std::ssize(indices_) == head.rows()) return head;
+    return head(indices_, indices_);
+  }
+
   [[nodiscard]] Eigen::VectorXd gather(const PassVector& vector) const {
     Eigen::VectorXd part(indices_.size());
     std::ranges::transform(indices_, part.data(), [&](std::size_t i) { return vector[i]; });
@@ -373,8 +422,9 @@ class LinearTerms {
 }  // namespace
 
 std::optional<HiddenSignal> predict_hidden_signal(const Problem& problem, const LossPoint& point,
-                                                  const Eigen::MatrixXd& head, double l2,
-                                                  double sample_size) {
+                                                  Eigen::MatrixXd head, double l2,
+                                                  double sample_size,
+                                                  InstructionSet instruction_set) {
   // The ordinary searches reach an L2 strength that is less than this many times smaller.
   constexpr double kMinFall = 64;
   constexpr double kGridFactor = 8;
@@ -383,7 +433,7 @@ std::optional<HiddenSignal> predict_hidden_signal(const Problem& problem, const 
   constexpr double kMinGainShare = 0.01;
   if (head.size() == 0) return std::nullopt;
 
-  LinearTerms terms(problem, point, head, l2);
+  LinearTerms terms(problem, point, std::move(head), l2, instruction_set);
   if (!(terms.trace() > kNegligibleLoss)) return std::nullopt;
   const double nat = estimate_dispersion(problem, point, l2) / sample_size;
   const double loss = is_regression(problem.loss) ? estimate_squared_loss(point) : point.loss;

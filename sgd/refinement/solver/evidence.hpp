@@ -54,8 +54,9 @@ struct HiddenSignal {
 /// values in between, so a search that takes small steps cannot find it.
 [[nodiscard]] std::optional<HiddenSignal> predict_hidden_signal(const Problem& problem,
                                                                 const LossPoint& point,
-                                                                const Eigen::MatrixXd& head,
-                                                                double l2, double sample_size);
+                                                                Eigen::MatrixXd head, double l2,
+                                                                double sample_size,
+                                                                InstructionSet instruction_set);
 
 /// The result of revise_scales().
 struct ScaleEstimate {

@@ -48,7 +48,8 @@ MeanLoss Fit::make_loss(const PassVector& parameters, const SolveOptions& option
        .parameters = parameters,
        .computes_in_floats = plan_.computes_in_floats,
        .hessian = plan_.hessian},
-      ParameterTiles(problem_.size, options.threads, options.pool), state_.passes);
+      ParameterTiles(problem_.size, options.threads, options.pool), options.instruction_set,
+      state_.passes);
   if (!state_.scales.empty() && !problem_.penalty_groups.empty()) {
     loss.set_scales(expand_scales(problem_, state_.scales));
   }

@@ -45,7 +45,7 @@ bool reveal_hidden_signal(Fit& fit, double sample_size) {
   if (fit.problem().prior) return false;
   const std::optional<HiddenSignal> signal =
       predict_hidden_signal(fit.problem(), fit.point(), fit.direction().hessian_head(fit.point()),
-                            fit.state().l2, sample_size);
+                            fit.state().l2, sample_size, fit.loss().instruction_set());
   std::optional<LossPoint> moved = signal ? confirm(fit, *signal) : std::nullopt;
   if (!moved) return false;
   fit.minimizer().move_to(std::move(*moved));

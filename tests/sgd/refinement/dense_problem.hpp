@@ -140,7 +140,7 @@ struct LocalProblem {
       .parameters = to_planned(Eigen::VectorXd::Zero(Eigen::Index(problem.size.parameters()))),
       .hessian = plan.hessian};
   MeanLoss loss{problem, [this](const PassRequest& request) { return sum_partitions(request); },
-                first_request, ParameterTiles(problem.size, /*threads=*/1)};
+                first_request, ParameterTiles(problem.size, /*threads=*/1), best_instruction_set()};
 };
 
 }  // namespace hogwild::sgd

@@ -531,7 +531,9 @@ BOOST_AUTO_TEST_CASE(a_gain_that_the_search_on_groups_can_see_is_no_hidden_signa
     local.problem.has_groups = true;
     const LossPoint point = local.loss.evaluate(local.first_request.parameters);
     const Eigen::MatrixXd head = make_direction(local)->hessian_head(point);
-    return predict_hidden_signal(local.problem, point, head, l2, /*sample_size=*/2'000).has_value();
+    return predict_hidden_signal(local.problem, point, head, l2, /*sample_size=*/2'000,
+                                 best_instruction_set())
+        .has_value();
   };
 
   // The columns have the curvature 1/3. The first penalty halves the weights, and the second hides
