@@ -139,6 +139,25 @@ double compute_mean_penalty_factor(const Fit& fit) {
   return std::isnormal(mean_factor) ? mean_factor : 1.0;
 }
 
+/// Returns the Hessian at point() for the expansion. The caller must not take further steps.
+LossHessian find_final_hessian(Fit& fit) {
+  // A quadratic loss has the same Hessian everywhere, unless validation has left out some rows.
+  const SolverPlan& plan = fit.plan();
+  if (plan.method == Method::kNewton && traits(fit.problem().loss).is_quadratic &&
+      plan.selection != L2Selection::kValidation) {
+    return {.head = fit.direction().hessian_head(fit.point()),
+            .tail = fit.problem().size.parameters()};
+  }
+  fit.direction().reset();  // Frees memory for the Hessian.
+
+  // A hinge has curvature only where its corner is rounded. A later run moves the margins far
+  // beyond a narrow corner, so measure the curvature with a wide one.
+  if (!fit.minimizer().is_smooth()) {
+    fit.loss().set_function({.loss = fit.problem().loss, .width = 1.0});
+  }
+  return fit.loss().compute_hessian(fit.point().parameters);
+}
+
 }  // namespace
 
 PassVector to_parameters(const Weights& model, const Problem& problem, bool to_floats,
@@ -166,14 +185,7 @@ Solution to_solution(const Fit& fit) {
 }
 
 std::optional<LossExpansion> expand_loss(Fit& fit, const ArrayPool& pool) {
-  fit.direction().reset();  // Frees memory for the Hessian.
-
-  // A hinge has curvature only where its corner is rounded. That later run moves the margins far
-  // beyond a narrow corner, so measure the curvature with a wide one.
-  if (!fit.minimizer().is_smooth()) {
-    fit.loss().set_function({.loss = fit.problem().loss, .width = 1.0});
-  }
-  LossHessian hessian = fit.loss().compute_hessian(fit.point().parameters);
+  LossHessian hessian = find_final_hessian(fit);
   pool.release();
 
   auto expansion = to_expansion(fit.point(), std::move(hessian), fit.problem(), fit.state(),

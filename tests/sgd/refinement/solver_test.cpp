@@ -202,7 +202,7 @@ BOOST_AUTO_TEST_CASE(ridge_regression_has_the_solution_of_the_normal_equations) 
       }
       BOOST_TEST(std::abs(solution.weights.bias[0] - expected[6]) < 1e-9);
       BOOST_TEST(solution.has_converged);
-      BOOST_TEST(solution.passes <= 5U);  // The start, no model, two Hessians, and one step.
+      BOOST_TEST(solution.passes <= 4U);  // The start, no model, the Hessian, and one step.
       BOOST_TEST(solution.lambda_ratio == 1.0);
     }
   }
