@@ -181,7 +181,27 @@ struct PenaltyGroup {
   double min_scale = kMinPenaltyScale;
   double max_scale = kMaxPenaltyScale;
   double effective_weights = 0.0;  ///< Σ γ_j, the sum of the effective shares.
-  double squares = 0.0;  ///< Σ w_j², divided by the variance of the prior of the weights.
+  double squares = 0.0;     ///< Σ w_j², divided by the variance of the prior of the weights.
+  double max_stride = 1.0;  ///< The limit of `stride`.
+  double stride = 1.0;      ///< The factor by which lengthen() has multiplied the last step.
+  double last_step = 0.0;   ///< The last argument of lengthen().
+
+  /// Returns the change `step` of ln(scale), lengthened by the secant method if it raises the
+  /// penalty. Plain steps take very long to suppress a useless group. A long step towards a weaker
+  /// penalty could overfit; see the job poisson-tail/counties of `bench table`.
+  double lengthen(double step) {
+    constexpr double kMaxStrideGrowth = 3;
+    constexpr double kMaxExtension = 0.5;
+
+    // If the last step has left the share `remainder` of the distance to the fixed point, a step
+    // 1/(1 − remainder) times as long would have reached that point.
+    const double remainder = last_step == 0.0 ? 0.0 : step / last_step;
+    const double wanted = stride / std::max(1.0 - remainder, 1.0 / kMaxStrideGrowth);
+    const double limit = step < 0.0 ? std::min(max_stride, 1.0 - kMaxExtension / step) : 1.0;
+    stride = std::clamp(wanted, 1.0, limit);
+    last_step = step;
+    return stride * step;
+  }
 
   /// Takes a damped step of MacKay's iteration, scale² ← scale²·squares/effective_weights, and
   /// clears both sums. Returns the estimated gain of the log posterior, in nats.
@@ -197,7 +217,8 @@ struct PenaltyGroup {
     const double downward = effective_weights + kDamping + std::max(0.0, prior_slope);
 
     const double old_scale = scale;
-    scale = std::clamp(scale * std::sqrt(upward / downward), min_scale, max_scale);
+    const double step = lengthen(std::log(upward / downward) / 2.0);
+    scale = std::clamp(scale * std::exp(step), min_scale, max_scale);
     effective_weights = 0.0;
     squares = 0.0;
     return (upward - downward) * std::log(scale / old_scale);
@@ -531,6 +552,10 @@ ScaleEstimate revise_scales(const Problem& problem, const LossPoint& point,
 
   std::vector<PenaltyGroup> groups = make_penalty_groups(problem, scales);
   limit_scale_growth(problem.loss, groups);
+
+  // Each step takes a factorization, so longer steps pay.
+  constexpr double kMaxStride = 8;
+  for (PenaltyGroup& group : groups) group.max_stride = kMaxStride;
 
   ScaleEstimate estimate{.scales = {scales.begin(), scales.end()}};
   for (int step = 0; step < kMaxSteps; ++step) {
