@@ -7,6 +7,7 @@ is asked beforehand, with a table of two rows.
 import contextlib
 import json
 import tempfile
+from functools import lru_cache
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -46,7 +47,11 @@ def choose_positive(
     elif initial_model is not None:
         positive = PositiveClass(float(initial_model.labels[0]), _is_positive_guessed(initial_model))
     elif encoding.names:
-        positive = _ask_program(encoding, totals)
+        # A declared class may have no rows yet, but the program needs both.
+        shares = np.maximum(totals / totals.sum(), 0.01)
+        names = [encoding.names[int(label) - 1] for label in encoding.labels]
+        index, is_guessed = _ask_program(tuple(zip(names, shares.tolist())))
+        positive = PositiveClass(float(encoding.labels[index]), is_guessed)
     else:
         positive = PositiveClass(float(encoding.labels.max()), is_guessed=False)
 
@@ -62,13 +67,15 @@ def _is_positive_guessed(model: Model) -> bool:
     return bool(read_archive(model.content).get("is_positive_guessed"))
 
 
-def _ask_program(encoding: ClassEncoding, totals: np.ndarray) -> PositiveClass:
-    """Return the positive class of a model that the program trains on one weighted row of each named class."""
-    # A declared class may have no rows yet, but the program needs both.
-    shares = np.maximum(totals / totals.sum(), 0.01)
+@lru_cache  # a parameter search fits the same folds again and again
+def _ask_program(classes: tuple[tuple[str, float], ...]) -> tuple[int, bool]:
+    """Return the index of the positive one of two `classes`, and whether it is a guess.
+
+    Each class has a name and its share of the rows. The program trains on one weighted row of each.
+    """
     rows = [
-        json.dumps({"index": index, "share": float(shares[index]), "label": encoding.names[int(label) - 1]}) + "\n"
-        for index, label in enumerate(encoding.labels)
+        json.dumps({"index": index, "share": share, "label": name}) + "\n"
+        for index, (name, share) in enumerate(classes)
     ]
 
     # The program rejects names that it cannot tell apart, such as "a" and "A". These imply no positive class.
@@ -86,9 +93,8 @@ def _ask_program(encoding: ClassEncoding, totals: np.ndarray) -> PositiveClass:
 
         # The score favours the positive class, so it rises with the index if that is the second class.
         model = Model(link.read_bytes())
-        index = int(model.weights[0, 0] > 0)
-        return PositiveClass(float(encoding.labels[index]), _is_positive_guessed(model))
-    return PositiveClass(float(encoding.labels[1]), is_guessed=True)
+        return int(model.weights[0, 0] > 0), _is_positive_guessed(model)
+    return 1, True
 
 
 def record_guess(model: Model, positive: PositiveClass | None) -> Model:
