@@ -19,6 +19,11 @@ double estimate_zero_loss(const Problem& problem) {
          (problem.is_multiclass ? std::log(outputs) : outputs * std::log(2.0));
 }
 
+SolverPlan plan_stage(const Problem& problem, SolverStage stage) {
+  const std::optional<SolverPlan> search = plan_separate_search(problem);
+  return search && stage <= SolverStage::kSearch ? *search : plan_solver(problem);
+}
+
 PassVector make_zero_parameters(const Problem& problem, const SolverPlan& plan) {
   const std::size_t size = problem.size.parameters();
   return plan.has_floats() ? PassVector(std::vector<float>(size))
@@ -33,12 +38,17 @@ double estimate_nat(const Problem& problem, double validation_loss) {
 Fit::Fit(const Problem& problem, const PassFunction& sum, SolverPass first,
          const SolveOptions& options)
     : problem_(problem),
+      plan_(plan_stage(problem, first.state.stage)),
       sum_(sum),
       state_(std::move(first.state)),
       loss_(make_loss(first.request.parameters, options)),
       minimizer_(problem, plan_, loss_, create_direction(std::move(first.pairs)), state_.l2,
                  state_.minimizer) {
-  minimizer_.move_to({.parameters = loss_.from_model(std::move(first.request.parameters))});
+  PassVector parameters = std::move(first.request.parameters);
+  if (parameters.has_floats() != plan_.has_floats()) {
+    parameters = parameters.convert(plan_.has_floats());
+  }
+  minimizer_.move_to({.parameters = loss_.from_model(std::move(parameters))});
 }
 
 MeanLoss Fit::make_loss(const PassVector& parameters, const SolveOptions& options) {

@@ -26,6 +26,8 @@ inline constexpr int kMaxRevisions = 30;
 /// Returns the amount of loss that corresponds to one nat (one unit of log likelihood), for a model
 /// with the given `validation_loss`.
 [[nodiscard]] double estimate_nat(const Problem& problem, double validation_loss);
+/// Returns the plan that applies in `stage`.
+[[nodiscard]] SolverPlan plan_stage(const Problem& problem, SolverStage stage);
 [[nodiscard]] PassVector make_zero_parameters(const Problem& problem, const SolverPlan& plan);
 
 /// A model that is being fitted. It owns the objective, the search direction and the minimizer. It
@@ -83,7 +85,7 @@ class Fit {
   [[nodiscard]] PassSums run_pass(const PassRequest& request);
 
   const Problem& problem_;
-  const SolverPlan plan_ = plan_solver(problem_);
+  const SolverPlan plan_;
   const PassFunction& sum_;
   SolverState state_;
   MeanLoss loss_;

@@ -99,10 +99,12 @@ bool is_valid(const SolverPass& pass, const Problem& problem) {
       state.stage == SolverStage::kWidth
           ? state.row_factor >= kNegligibleLoss && state.row_factor <= 1.0
           : state.row_factor == 1.0;
+  // A Fit converts the parameters if the search has another precision than the later stages.
+  const bool is_precision_valid = pass.request.parameters.has_floats() == plan.has_floats() ||
+                                  plan_separate_search(problem).has_value();
   return is_valid(pass.request, problem) && is_valid(state.function, problem) &&
-         pass.request.parameters.has_floats() == plan.has_floats() &&
-         has_valid_stage(state, problem, plan.selection) && is_l2_valid && is_row_factor_valid &&
-         std::ranges::all_of(state.scales, is_penalty_scale);
+         is_precision_valid && has_valid_stage(state, problem, plan.selection) && is_l2_valid &&
+         is_row_factor_valid && std::ranges::all_of(state.scales, is_penalty_scale);
 }
 
 }  // namespace hogwild::sgd

@@ -481,6 +481,36 @@ BOOST_AUTO_TEST_CASE(a_solver_resumes_from_any_request_with_at_most_ten_more_pas
   }
 }
 
+BOOST_AUTO_TEST_CASE(few_sparse_rows_are_searched_without_a_full_hessian_and_survive_a_resume) {
+  for (const double l1 : {0.0, 1e-3}) {
+    LocalProblem local(toy_rows(100, 300, 0.1), make_rule(Loss::kLogistic, 1e-3, l1));
+    local.problem.chooses_l2 = true;
+    local.problem.is_few_shot = true;
+    std::vector<SolverPass> passes;
+    local.sum = [&](const SolverPass& pass) {
+      passes.push_back({.request = pass.request, .state = pass.state});
+      return local.answer_pass(pass);
+    };
+    const Solution whole = local.solve_from_zero();
+    BOOST_TEST((whole.has_converged && whole.expansion->head_size == 301));
+
+    const std::vector<SolverPass> whole_passes = passes;
+    for (std::size_t i = 0; i < whole_passes.size(); ++i) {
+      SolverPass pass = whole_passes[i];
+      const bool is_searching = pass.state.stage <= SolverStage::kSearch;
+      BOOST_TEST((pass.request.hessian.head_columns < 301) == is_searching);
+      if (i % 8 != 0) continue;
+
+      // A stored checkpoint may have doubles in any stage.
+      if (i % 16 == 0) pass.request.parameters = pass.request.parameters.convert(false);
+      BOOST_TEST(is_valid(pass, local.problem));
+      const Solution resumed = local.solve_from_zero(&pass);
+      BOOST_TEST(resumed.has_converged);
+      BOOST_TEST(resumed.lambda_ratio == whole.lambda_ratio, boost::test_tools::tolerance(0.25));
+    }
+  }
+}
+
 BOOST_AUTO_TEST_CASE(a_solver_that_resumes_while_rows_are_phased_in_ends_at_their_minimum) {
   const UpdateRule rule = make_rule(Loss::kLogistic, 1e-4);
   LocalProblem local(toy_rows(200, 64, 0.1), rule);
