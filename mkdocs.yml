@@ -75,6 +75,7 @@ nav:
       - docs/reference/security.md
       - docs/reference/formats.md
       - docs/reference/compatibility.md
+      - docs/performance.md
   - Internals:
       - docs/internals/architecture.md
       - sgd/README.md
@@ -84,10 +85,9 @@ nav:
       - docs/internals/algorithm.md
       - docs/internals/protocol.md
       - docs/internals/membership.md
-      - docs/internals/experiments.md
-      - bench/README.md
   - Project:
       - CHANGELOG.md
       - CONTRIBUTING.md
       - tests/README.md
+      - bench/README.md
       - SECURITY.md

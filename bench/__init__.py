@@ -1,1 +1,1 @@
-"""The benchmarks of hogwild. `python3 -m bench` lists them, and README.md has their results."""
+"""The benchmarks of hogwild. `python3 -m bench` lists them, and docs/performance.md has their results."""

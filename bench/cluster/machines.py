@@ -1,24 +1,19 @@
-"""From the files to the model on emulated machines: the measurements of docs/internals/experiments.md.
+"""From the files to the model on emulated machines: the measurements of docs/performance.md.
 
 speed    `train`, and eight nodes with --split
-vw       Vowpal Wabbit on eight machines, until it has hogwild's test loss
-sgd      Hogwild! alone
-faults   a member that is killed during SGD or after it, a killed coordinator, and a slow member
+faults   a member that is killed during SGD, a killed coordinator, a slow member, and links of 1 Gbit/s
 modes    Hogwild! in async and sync mode, also with latency and with a slow coordinator
-wide     the shape of kddb on one machine and on eight: with and without --min-count, and Vowpal Wabbit
 scaling  the paths on 2, 4, 16 and 32 nodes, once each, beside `train` and eight nodes
-link     eight nodes on links of 1 Gbit/s, which are slowed down as much as the processors
-key      eight nodes with and without encryption. The other jobs have none
 
 A machine is a process with one worker thread, a CPU quota and a network namespace. It has the socket buffers of a user
 without root, which net.core.rmem_max limits. A cluster of another size shares the quota of eight.
+`train` runs once, because one thread with a fixed seed always does the same work.
 The runs on the same data take turns, and so do --hogwild and --baseline. Keep the host otherwise idle.
 
 Each result is stored at once, so the same command resumes after an interruption, and a higher --runs adds repeats.
-A file of results belongs to one program, host, --cores and --scale. `python3 -m bench document` turns them into tables.
+A file of results belongs to one program, host, --cores and --scale.
 
-Needs root, 3 GB of disk space, Debian 12 among apt's sources, its packages iproute2 and dataset-fashion-mnist, and:
-    pip install numpy polars vowpalwabbit
+Needs root, 3 GB of disk space, Debian 12 among apt's sources, its package iproute2, and: pip install numpy polars
 """
 
 import os
@@ -69,15 +64,6 @@ def open_series(name: str, options: Namespace, runs: list[Run], parser: Argument
     return Series(name, options, setup, store)
 
 
-def measure(run: Run, series: Series) -> dict:
-    """Return the result of a run. Only a run of Vowpal Wabbit needs its package."""
-    if run.route == "vw":
-        from bench.experiments import vw
-
-        return vw.measure(run, series.store, series.options)
-    return runner.measure(run, series.store, series.options)
-
-
 def measure_missing(runs: list[Run], all_series: list[Series]) -> list[str]:
     """Store a result for each run that lacks one. Return the failed runs, which do not keep the others from running."""
     failed, rounds = [], Counter()
@@ -88,7 +74,7 @@ def measure_missing(runs: list[Run], all_series: list[Series]) -> list[str]:
             if series.store.count(run) >= rounds[run]:
                 continue
             try:
-                result = measure(run, series)
+                result = runner.measure(run, series.store, series.options)
             except RunError as error:
                 print(error, file=sys.stderr)
                 failed.append(f"{series.name}: {run}")

@@ -1,7 +1,7 @@
 """Builds a table of all files in Debian 12. The label says whether a file belongs to a package for developers.
 
-The rows keep the order of Debian's Contents files, which are sorted by path. The test rows are either those of one
-package in 20, or one random row in 20. In the first case, the column GROUP_COLUMN names each row's package.
+The rows keep the order of Debian's Contents files, which are sorted by path. The test rows are those of one package
+in 20, and the column GROUP_COLUMN names each row's package.
 """
 
 import hashlib
@@ -9,7 +9,6 @@ import tempfile
 import zlib
 from pathlib import Path
 
-import numpy as np
 import polars as pl
 
 from bench.harness import RunError, cached_file, run
@@ -61,7 +60,7 @@ def hash_contents() -> str:
     return hashlib.sha256(b"".join(path.read_bytes() for path in list_contents())).hexdigest()
 
 
-def write_tables(directory: Path, stride: int, split_by_package: bool) -> None:
+def write_tables(directory: Path, stride: int) -> None:
     # A line is a path, which may contain spaces, and then its owners: SECTION/PACKAGE[,SECTION/PACKAGE...]
     whole_lines = {"separator": "\0", "has_header": False, "quote_char": None, "encoding": "utf8-lossy"}
     lines = pl.concat(pl.read_csv(path, **whole_lines) for path in list_contents()).to_series().gather_every(stride)
@@ -72,19 +71,16 @@ def write_tables(directory: Path, stride: int, split_by_package: bool) -> None:
             "path": lines.str.strip_suffix(owners).str.strip_chars().str.replace_all("/", " ", literal=True),
         }
     )
-    if split_by_package:
-        rows = rows.with_columns(owners.str.replace_all(r"[^,]*/", "").alias(GROUP_COLUMN))
-        # The hash function of polars changes between its versions.
-        is_test = owners.is_in([name for name in owners.unique() if zlib.crc32(name.encode()) % TEST_ONE_IN == 0])
-    else:
-        is_test = pl.Series(np.random.default_rng(1).integers(TEST_ONE_IN, size=len(rows)) == 0)
+    rows = rows.with_columns(owners.str.replace_all(r"[^,]*/", "").alias(GROUP_COLUMN))
+    # The hash function of polars changes between its versions.
+    is_test = owners.is_in([name for name in owners.unique() if zlib.crc32(name.encode()) % TEST_ONE_IN == 0])
     directory.mkdir()
     rows.filter(~is_test).write_csv(directory / f"{directory.name}.train.csv")
     rows.filter(is_test).write_csv(directory / f"{directory.name}.test.csv")
 
 
-def path_files(stride: int, split_by_package: bool = True) -> tuple[Path, Path]:
+def path_files(stride: int) -> tuple[Path, Path]:
     """Return the cached training file and test file, with one in `stride` of the paths."""
-    name = f"paths-{hash_contents()[:12]}-{stride}-{'grouped' if split_by_package else 'random'}"
-    directory = cached_file(name, lambda path: write_tables(path, stride, split_by_package))
+    name = f"paths-{hash_contents()[:12]}-{stride}-grouped"
+    directory = cached_file(name, lambda path: write_tables(path, stride))
     return directory / f"{name}.train.csv", directory / f"{name}.test.csv"

@@ -1,1 +1,1 @@
-"""The cost of a change to hogwild."""
+"""The cost of a change to hogwild, and the published figures."""

@@ -1,7 +1,6 @@
-"""The experiments of docs/internals/experiments.md.
+"""The measurements of docs/performance.md.
 
-`plan` lists the runs of each experiment, and `data` provides their files. `runner` measures hogwild, and `vw` measures
-Vowpal Wabbit. Each result goes to the `store` at once. `tables`, `plot` and `estimate` read only the store, which holds
-the results of one build. The benchmark `machines` measures, and `document` updates the tables and the plot.
-`real_files` has the data of the benchmark `phases`.
+For the benchmark `machines`, `plan` lists the runs, `data` provides their files, and `runner` measures each. Its results
+go to the `store` at once, from which `tables` and `plot` format them. `real_files` has the data of `phases`.
+`parts` runs the benchmarks of the page, and `pages` writes their results into the documents.
 """

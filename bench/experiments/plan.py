@@ -3,13 +3,12 @@
 from typing import NamedTuple
 
 MACHINES = 8
-SPEED_DATA = "paths", "clicks", "images", "kddb"
+SPEED_DATA = "paths", "clicks", "kddb"
 MODE_DATA = "tenth"
 DATA_NAMES = *SPEED_DATA, MODE_DATA
 MODES = "async", "sync"
 ROUND_TRIP_MS = 50
 SLOW_SPEED = 0.25
-LOSS_TOLERANCE = 0.005  # by which two test losses may differ and count as equal
 
 
 class Run(NamedTuple):
@@ -20,25 +19,21 @@ class Run(NamedTuple):
     data : str
         One of DATA_NAMES.
     route : str
-        "train" for one machine. The others have `nodes`: "split" for nodes with --split, "whole" for nodes that read
-        all rows, and "vw" for Vowpal Wabbit.
+        "train" for one machine. The others have `nodes`: "split" for nodes with --split, and "whole" for nodes that
+        read all rows.
     mode, solver : str
         The values of --mode and --solver.
     round_trip_ms : int
         The latency that the network adds.
     killed : str or None
-        "member" or "coordinator", which is killed after half of the baseline's time; or "trainer", a member that is
-        killed after half of the baseline's SGD.
+        "coordinator", which is killed after half of the baseline's time; or "trainer", a member that is killed after
+        half of the baseline's SGD.
     slowed : str or None
         "member", which has SLOW_SPEED from its start; or "coordinator", which has it once the run exists.
     nodes : int
         The size of the cluster. The route "train" ignores it.
-    min_count : int
-        The value of --min-count.
     link_gbit : int or None
         The speed of each link in Gbit/s, for a machine with a whole core. The runner multiplies it by the CPU quota.
-    has_key : bool
-        Whether the nodes encrypt their traffic, as those of a user do.
     """
 
     data: str
@@ -49,9 +44,7 @@ class Run(NamedTuple):
     killed: str | None = None
     slowed: str | None = None
     nodes: int = MACHINES
-    min_count: int = 1
     link_gbit: int | None = None
-    has_key: bool = False
 
     @property
     def machines(self) -> int:
@@ -64,8 +57,11 @@ class Run(NamedTuple):
 
     @property
     def is_repeated(self) -> bool:
-        """Whether --runs applies. A run with another quota has no comparable elapsed time, and is measured once."""
-        return self.quota_factor == 1
+        """Whether --runs applies.
+
+        `train` does the same work in each run, and a cluster with another quota has no comparable elapsed time.
+        """
+        return self.machines == MACHINES
 
     @property
     def baseline(self) -> "Run":
@@ -79,9 +75,9 @@ class Run(NamedTuple):
 
 FAULT_RUNS = {
     "one is killed during SGD": Run("paths", killed="trainer"),
-    "one is killed halfway": Run("paths", killed="member"),
     "the coordinator is killed halfway": Run("paths", killed="coordinator"),
     "one runs at a quarter of the speed": Run("paths", slowed="member"),
+    "links of 1 Gbit/s": Run("paths", link_gbit=1),
 }
 # The exact passes are the same in both modes, and their varying number would hide the difference.
 MODE_BASELINE = Run(MODE_DATA, "whole", solver="sgd")
@@ -89,28 +85,14 @@ MODE_RUNS = {
     "no handicap": MODE_BASELINE,
     f"a round trip of {ROUND_TRIP_MS} ms": MODE_BASELINE._replace(round_trip_ms=ROUND_TRIP_MS),
     "a coordinator at a quarter of the speed": MODE_BASELINE._replace(slowed="coordinator"),
-    "that coordinator, with `--split`": MODE_BASELINE._replace(slowed="coordinator", route="split"),
-}
-# Each program runs on one machine, and on a cluster.
-WIDE_RUNS = {
-    "hogwild": (Run("kddb", "train"), Run("kddb")),
-    "hogwild, `--min-count 2`": (Run("kddb", "train", min_count=2), Run("kddb", min_count=2)),
-    "Vowpal Wabbit": (Run("kddb", "vw", nodes=1), Run("kddb", "vw")),
 }
 SCALING_RUNS = [Run("paths", "train"), *(Run("paths", nodes=nodes) for nodes in (2, 4, 8, 16, 32))]
-LINK_RUNS = [Run(data, link_gbit=1) for data in ("paths", "clicks")]
-KEY_RUNS = [Run(data, has_key=True) for data in ("paths", "clicks")]
-# A baseline comes before the runs that depend on its time or its loss.
+# A baseline comes before the runs that depend on its time.
 EXPERIMENTS = {
     "speed": [Run(data, route) for route in ("train", "split") for data in SPEED_DATA],
-    "vw": [Run("paths"), Run("paths", "vw")],
-    "sgd": [Run("paths"), Run("paths", solver="sgd")],
     "faults": [Run("paths"), *FAULT_RUNS.values()],
     "modes": [run._replace(mode=mode) for run in MODE_RUNS.values() for mode in MODES],
-    "wide": [run for pair in WIDE_RUNS.values() for run in pair],
     "scaling": SCALING_RUNS,
-    "link": [run for limited in LINK_RUNS for run in (limited.baseline, limited)],
-    "key": [run for encrypted in KEY_RUNS for run in (encrypted.baseline, encrypted)],
 }
 
 

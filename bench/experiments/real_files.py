@@ -5,11 +5,10 @@ from pathlib import Path
 
 import pandas as pd
 
-from bench.data.paths import path_files
-from bench.data.real import find_banking77, read_source, read_wordnet, read_wordnet_topics
+from bench.data.real import read_source, read_wordnet, read_wordnet_topics
 from bench.harness import cached_file
 
-from .data import PATH_STRIDES, Data, count_rows, prepare_data
+from .data import Data, count_rows, prepare_data
 
 TEST_ONE_IN = 8
 
@@ -32,25 +31,9 @@ def split_table(name: str, read: Callable[[], pd.DataFrame]) -> tuple[Path, Path
     return train, cached_file(f"{name}.test.csv", lambda path: write(path, is_test=True))
 
 
-def prepare_banking77(part: str) -> Path:
-    """Return the cached part "train" or "test" of Banking77, with its class in the column `label`."""
-
-    def write(path: Path) -> None:
-        pd.read_csv(find_banking77(part)).rename(columns={"category": "label"}).to_csv(path, index=False)
-
-    return cached_file(f"questions.{part}.csv", write)
-
-
 def prepare_files(name: str) -> Data:
     if name == "images":
         return prepare_data(name, scale=1)
-    if name == "packages":
-        return prepare_data("tenth", scale=1)
-    if name == "paths":
-        train, test = path_files(PATH_STRIDES["tenth"], split_by_package=False)
-    elif name == "banking77":
-        train, test = prepare_banking77("train"), prepare_banking77("test")
-    else:
-        readers = {"flights": read_flights, "wordnet": read_wordnet, "topics": read_wordnet_topics}
-        train, test = split_table(name, readers[name])
+    readers = {"flights": read_flights, "wordnet": read_wordnet, "topics": read_wordnet_topics}
+    train, test = split_table(name, readers[name])
     return Data(train, test, count_rows(train))

@@ -10,13 +10,11 @@ from argparse import Namespace
 from datetime import datetime
 from pathlib import Path
 
-import numpy as np
-
 from bench import harness
 from bench.harness import Command, RunError, limit_cpu
 from bench.harness.groups import POLL_SECONDS, ProcessGroup
 from bench.harness.limits import limit_running_process
-from bench.harness.network import WITHOUT_NET_ADMIN, count_received_bytes, create_hosts
+from bench.harness.network import WITHOUT_NET_ADMIN, create_hosts
 
 from .data import format_source, load_into_page_cache, prepare_data
 from .plan import SLOW_SPEED, Run
@@ -40,11 +38,6 @@ def read_host_cpu_seconds() -> float:
     return uptime * os.cpu_count() - idle
 
 
-def read_main_thread_seconds(pid: int) -> float:
-    """Return the CPU time of a process's first thread. In a node, that is the network thread."""
-    return int(Path(f"/proc/{pid}/task/{pid}/schedstat").read_text().split()[0]) / 1e9
-
-
 class Measurement:
     """One run of hogwild. The constructor sets up its machines, which last until `resources` closes."""
 
@@ -58,11 +51,6 @@ class Measurement:
         self.fault_delay = store.median(run.baseline, figure) / 2 if run.killed else 0
         self.fault_seconds = None  # the time at which the fault was caused
         self.awaits_fault = bool(run.killed) or run.slowed == "coordinator"
-        self.samples = []  # the time, and the last node's received bytes and CPU time on its network thread
-
-        self.key_file = self.directory / "cluster.key"
-        self.key_file.touch(mode=0o600)
-        self.key_file.write_text(harness.run([self.hogwild, "keygen"]).stdout)
 
         quotas = [run.quota_factor * options.cores] * run.machines
         if run.slowed == "member":
@@ -81,14 +69,12 @@ class Measurement:
 
     def make_command(self, index: int) -> Command:
         flags = [*self.data.training_arguments, "--threads", 1, "--solver", self.run.solver]
-        flags += ["--min-count", self.run.min_count]
         output = self.find_output(index)
         if self.run.route == "train":
             output.mkdir()
             return [self.hogwild, "train", *flags, "--model", output / "model.bin", "--report", output / "report.json"]
         flags += ["--mode", self.run.mode, "--name", output.name, "--out", output, "--log-level", 2]
-        flags += ["--gossip", f"{self.hosts[index].address}:7420", "--expect", self.run.machines]
-        flags += ["--key-file", self.key_file] if self.run.has_key else ["--insecure"]
+        flags += ["--gossip", f"{self.hosts[index].address}:7420", "--expect", self.run.machines, "--insecure"]
         if self.run.route == "split":
             flags += ["--split"]
         if index > 0:
@@ -104,13 +90,11 @@ class Measurement:
         return [moment.timestamp() - self.group.start_time for moment in times]
 
     def poll(self) -> bool:
-        """Take a sample, cause the fault if it is due, and return whether the run has ended."""
+        """Cause the fault if it is due, and return whether the run has ended."""
         if self.awaits_fault and self.is_fault_due():
             coordinator = self.find_coordinator()
             if coordinator is not None:
                 self.cause_fault(coordinator)
-        if (pid := self.group.find_pid(self.run.machines - 1)) and (count := count_received_bytes(pid)) is not None:
-            self.samples.append((self.group.seconds, count, read_main_thread_seconds(pid)))
         return self.group.poll()
 
     def is_fault_due(self) -> bool:
@@ -156,15 +140,10 @@ class Measurement:
         }
 
     def summarize_nodes(self) -> dict:
-        """Return the times of SGD, the traffic, and the cost of the deltas to the last node."""
+        """Return the traffic, and the times of SGD and of the fault."""
         starts, end = self.find_event("training_started"), max(self.find_event("training_stopped"))
-        times, *totals = zip(*self.samples)
-        # The last node's own start excludes its snapshot.
-        delta_bytes, delta_seconds = (np.ptp(np.interp([starts[-1], end], times, total)) for total in totals)
         return {
             "link_bytes": [host.count_bytes() for host in self.hosts],
-            "delta_bytes": round(delta_bytes),
-            "delta_cpu_seconds": round(delta_seconds, 4),
             "sgd_start_seconds": round(min(starts), 3),
             "sgd_end_seconds": round(end, 3),
             "fault_seconds": self.fault_seconds,

@@ -8,7 +8,7 @@ and prints their medians as a table.
 
 from .files import cache_directory, cached_file, drop_from_page_cache, make_row_file, scratch_directory, synthetic_text
 from .limits import limit_cpu, limit_memory
-from .nodes import Node, Swarm, fetch, wait_for_results
+from .nodes import Node, Swarm, fetch
 from .options import (
     REPOSITORY,
     add_jobs,
@@ -66,5 +66,4 @@ __all__ = [
     "time_call",
     "time_command",
     "use_python_package",
-    "wait_for_results",
 ]

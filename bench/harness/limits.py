@@ -35,8 +35,8 @@ def as_prefix(group: contextlib.AbstractContextManager[Path]) -> Iterator[Comman
         yield ["sh", "-c", f'echo $$ >{processes} && exec "$@"', "sh"]
 
 
-def cpu_group(cores: float, period_us: int = CPU_PERIOD_US) -> contextlib.AbstractContextManager[Path]:
-    quota = max(MIN_CPU_QUOTA_US, round(cores * period_us))
+def cpu_group(cores: float) -> contextlib.AbstractContextManager[Path]:
+    quota = max(MIN_CPU_QUOTA_US, round(cores * CPU_PERIOD_US))
     period = round(quota / cores)
     return control_group("cpu", v1={"cfs_period_us": period, "cfs_quota_us": quota}, v2={"max": f"{quota} {period}"})
 
@@ -47,9 +47,9 @@ def limit_cpu(cores: float) -> contextlib.AbstractContextManager[Command]:
 
 
 @contextlib.contextmanager
-def limit_running_process(pid: int, cores: float, period_us: int = CPU_PERIOD_US) -> Iterator[None]:
+def limit_running_process(pid: int, cores: float) -> Iterator[None]:
     """Give a running process a CPU quota. When the context ends, the process moves to the root group."""
-    with cpu_group(cores, period_us) as processes:
+    with cpu_group(cores) as processes:
         processes.write_text(str(pid))
         try:
             yield

@@ -5,7 +5,6 @@ import contextlib
 import fcntl
 import json
 import os
-import re
 import secrets
 import select
 import shutil
@@ -14,7 +13,6 @@ import struct
 import threading
 import time
 from collections.abc import Iterator
-from pathlib import Path
 from typing import NamedTuple
 
 from .processes import Command, RunError, run
@@ -51,15 +49,6 @@ class Host(NamedTuple):
         """Return the sum of the bytes that the host has sent and received."""
         (link,) = json.loads(configure(self.namespace, "ip -json -stats link show eth0"))
         return link["stats64"]["tx"]["bytes"] + link["stats64"]["rx"]["bytes"]
-
-
-def count_received_bytes(pid: int) -> int | None:
-    """Return the bytes that the host of a process has received, or None if the process is exiting. Cheap to poll."""
-    try:
-        match = re.search(r"\beth0: *(\d+)", Path(f"/proc/{pid}/net/dev").read_text())
-    except OSError:
-        return None
-    return int(match[1]) if match else None
 
 
 def configure(namespace: str, command: str) -> str:

@@ -1,9 +1,7 @@
 """Starts and queries hogwild nodes."""
 
-import csv
 import json
 import re
-import subprocess
 import time
 import urllib.request
 
@@ -58,14 +56,6 @@ class Node:
     def timeline(self):
         return json.loads(self.get("/v1/training/timeline"))
 
-    def result(self):
-        """Returns the `result` object of the node's report.json."""
-        return json.loads((self.out / "report.json").read_text())["result"]
-
-    def evaluations(self):
-        """Returns the rows of the node's val_stats.csv."""
-        return list(csv.DictReader((self.out / "val_stats.csv").read_text().splitlines()))
-
     def kill(self):
         if self.process.poll() is None:
             self.process.kill()
@@ -73,19 +63,16 @@ class Node:
 
 
 class Swarm(list):
-    """A list of `count` nodes that start one run together. As a context manager, it kills the nodes on exit.
+    """A list of `count` nodes that start one run together. As a context manager, it kills the nodes on exit."""
 
-    `own_flags` has a list of further flags for each node.
-    """
-
-    def __init__(self, hogwild, directory, count, *flags, own_flags=None):
+    def __init__(self, hogwild, directory, count, *flags):
         super().__init__()
         self.hogwild = hogwild
         directory.mkdir(parents=True, exist_ok=True)
         try:
-            for number, own in enumerate(own_flags or [()] * count, start=1):
+            for number in range(1, count + 1):
                 join = ["--join", self[0].gossip] if self else []
-                arguments = "--expect", count, *flags, *own, *join
+                arguments = "--expect", count, *flags, *join
                 self.append(Node(hogwild, directory, f"node-{number}", *arguments))
         except BaseException:
             self.__exit__()
@@ -97,19 +84,3 @@ class Swarm(list):
     def __exit__(self, *_):
         for node in self:
             node.kill()
-
-
-def wait_for_results(nodes, seconds=300):
-    """Waits for all nodes to exit and returns their results. Raises RunError unless all succeed with the same model."""
-    deadline = time.monotonic() + seconds
-    for node in nodes:
-        try:
-            code = node.process.wait(max(0.1, deadline - time.monotonic()))
-        except subprocess.TimeoutExpired:
-            raise RunError(f"{node.name} is still running after {seconds:g} s") from None
-        if code != 0:
-            raise RunError(f"{node.name} ended with exit code {code}: {node.last_error()}")
-    results = [node.result() for node in nodes]
-    if len({result["state_digest"] for result in results}) != 1:
-        raise RunError("the nodes ended with different models")
-    return results

@@ -13,7 +13,7 @@ Each process has a control group of --memory megabytes, which include its page c
 The CPU time and the disk traffic are sums over the processes.
 
 Needs root, g++, iproute2, and 220 bytes of disk space for each row of the clicks, or 60 for a short one.
-For the peer and the paths: pip install numpy polars vowpalwabbit
+For the peer: pip install vowpalwabbit
 """
 
 import contextlib
@@ -32,7 +32,6 @@ from bench.harness import (
     RunError,
     add_jobs,
     cache_directory,
-    cached_file,
     drop_from_page_cache,
     limit_memory,
     make_parser,
@@ -114,15 +113,6 @@ def prepare_files(options: Namespace, extension: str) -> Sequence[Path]:
     """Return the training file and the test file, as "csv" or "vw". Neither is in the page cache."""
     if options.data in SHAPES:
         files = shape_directories(options.data)
-    elif options.data == "paths":
-        # Only these data need packages beyond the standard library.
-        from bench.data.paths import path_files
-        from bench.experiments.vw import convert_paths
-
-        def convert(table: Path) -> Path:
-            return cached_file(f"{table.stem}.vw", lambda path: convert_paths(table, path))
-
-        files = [convert(table) if extension == "vw" else table for table in path_files(stride=1)]
     else:
         files = click_files(options.rows, "short" if options.data == "short" else "full", extension)
 
@@ -133,10 +123,7 @@ def prepare_files(options: Namespace, extension: str) -> Sequence[Path]:
 
 def prepare_job(options: Namespace) -> Command:
     train, test = prepare_files(options, "csv")
-    if options.data in SHAPES:
-        return [train, "--test", test]
-    roles = ["--columns", "package=group"] if options.data == "paths" else ["--label", "click"]
-    return [train, "--test", test, *roles]
+    return [train, "--test", test, *([] if options.data in SHAPES else ["--label", "click"])]
 
 
 def run_alone(command: Command, megabytes: int) -> MeteredGroup:
@@ -198,9 +185,9 @@ def main() -> None:
     add_jobs(parser, JOBS, default=["train", "vw"])
     parser.add_argument(
         "--data",
-        choices=["clicks", "short", "paths", *SHAPES],
+        choices=["clicks", "short", *SHAPES],
         default="clicks",
-        help="generated clicks with 12 values or with 3, all paths of Debian 12, or a table of an extreme shape",
+        help="generated clicks with 12 values or with 3, or a table of an extreme shape",
     )
     parser.add_argument("--rows", type=parse_count, default=10_000_000, help="the number of generated rows")
     parser.add_argument("--memory", type=parse_counts, default="300,8000", help="the limits to try, in megabytes")

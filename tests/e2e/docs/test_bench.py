@@ -6,7 +6,6 @@ import re
 import shutil
 import subprocess
 import sys
-from xml.etree import ElementTree
 
 import pytest
 
@@ -20,8 +19,6 @@ from support import (
     synthetic_rows,
 )
 
-DOCUMENTS = "README.md", "bench/README.md", "docs/internals/experiments.md"
-RESULTS = REPOSITORY / "bench/experiments/results.jsonl"
 CAP_NET_ADMIN = 12  # from linux/capability.h
 
 
@@ -146,7 +143,7 @@ def test_emulated_machines_are_measured_once_and_in_one_setup(machines, tmp_path
     machines("--hogwild", HOGWILD, "--runs", "2")
     repeated = (tmp_path / "results.jsonl").read_text()
     assert repeated.startswith(stored)
-    assert len(repeated.splitlines()) == 4
+    assert len(repeated.splitlines()) == 3  # `train` is not repeated
 
 
 @pytest.mark.slow
@@ -159,8 +156,8 @@ def test_programs_take_turns_on_machines_that_cannot_force_large_buffers(machine
     table = machines("--hogwild", HOGWILD, "--baseline", old, "--runs", "2").stdout
 
     first_round = [("hogwild", "train"), ("baseline", "train"), ("hogwild", "split"), ("baseline", "split")]
-    assert re.findall(r"(\w+) \| clicks, (\w+)", table) == first_round + first_round[::-1]
-    assert len((tmp_path / "results.baseline.jsonl").read_text().splitlines()) == 4
+    assert re.findall(r"(\w+) \| clicks, (\w+)", table) == first_round + first_round[:1:-1]
+    assert len((tmp_path / "results.baseline.jsonl").read_text().splitlines()) == 3
     masks = (tmp_path / "capabilities").read_text().split()[1::2]
     assert [int(mask, 16) >> CAP_NET_ADMIN & 1 for mask in masks] == [0] * 16
 
@@ -173,114 +170,6 @@ def test_a_failed_node_fails_the_experiment(machines, tmp_path):
     broken.chmod(0o755)
     assert "ended with exit code 7" in machines("--hogwild", broken, "--runs", "1", code=1).stderr
     assert json.loads((tmp_path / "results.jsonl").read_text())["run"]["route"] == "train"
-
-
-@pytest.fixture
-def document(bench, tmp_path):
-    """Returns a function that runs `document` with a list of results, on copies of the documents in `tmp_path`."""
-    for name in DOCUMENTS:
-        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
-        shutil.copyfile(REPOSITORY / name, tmp_path / name)
-    (tmp_path / "docs/images").mkdir()
-
-    def update(results, **options):
-        (tmp_path / "results.jsonl").write_text("".join(json.dumps(result) + "\n" for result in results))
-        return bench("document", "--checkout", tmp_path, "--results", "results.jsonl", has_packages=False, **options)
-
-    return update
-
-
-def read_results():
-    return list(map(json.loads, RESULTS.read_text().splitlines()))
-
-
-def read_documents(checkout):
-    return [(checkout / name).read_text() for name in DOCUMENTS]
-
-
-def test_the_documents_show_the_stored_results(document, tmp_path):
-    document(read_results())
-    assert read_documents(tmp_path) == read_documents(REPOSITORY)
-    plots = list(tmp_path.glob("docs/images/*"))
-    assert plots
-    for plot in plots:
-        assert plot.read_text() == (REPOSITORY / "docs/images" / plot.name).read_text()
-
-
-def replace_documents(checkout, text):
-    for name in DOCUMENTS:
-        (checkout / name).write_text(text)
-
-
-def test_the_plot_shows_the_busiest_node_of_each_cluster(document, tmp_path):
-    replace_documents(tmp_path, "![](images/scaling.svg) <!-- table scaling --><!-- end -->")
-    results = [{"run": {"data": "paths", "route": "train"}, "cpu_seconds": [48]}]
-    for nodes in 2, 4, 8, 16, 32:
-        figures = {"cpu_seconds": [1, 64 / nodes], "link_bytes": [nodes * 11e6, 1]}
-        results.append({"run": {"data": "paths", "nodes": nodes}, **figures})
-
-    document([result | {"passes": 9, "test_loss": 0.1} for result in results])
-
-    plot = ElementTree.parse(tmp_path / "docs/images/scaling.svg")
-    labels = [text.text for text in plot.findall(".//{*}text[@stroke]")]
-    assert labels == ["32.0", "16.0", "8.0", "4.0", "2.0", "22", "44", "88", "176", "352"]
-    assert "in CPU time | 1.0 | 1.5 | 3.0 | 6.0 | 12.0 | 24.0 |" in read_documents(tmp_path)[0]
-
-
-def test_the_wide_table_compares_each_program_with_itself_on_one_machine(document, tmp_path):
-    replace_documents(tmp_path, "<!-- table wide --><!-- end -->")
-    runs = {
-        40: {"route": "train"},
-        20: {"route": "split"},
-        30: {"route": "train", "min_count": 2},
-        10: {"route": "split", "min_count": 2},
-        60: {"route": "vw", "nodes": 1},
-        15: {"route": "vw"},
-    }
-    figures = {"weights": 100, "passes": 9, "test_loss": 0.4, "online_seconds": 5, "online_test_loss": 0.5}
-
-    document([{"run": {"data": "kddb", **run}, "seconds": seconds, **figures} for seconds, run in runs.items()])
-
-    assert re.findall(r"\*\*([\d.]+)\*\*", read_documents(tmp_path)[0]) == ["2.0", "3.0", "4.0", "1.0"]
-
-
-def test_a_table_shows_the_median_its_range_and_its_ratio(document, tmp_path):
-    results, slowed_seconds = read_results(), [90, 50, 60]
-    for result in results:
-        result["seconds"] = slowed_seconds.pop() if result["run"]["slowed"] == "member" else 40
-    document(results)
-    readme, _, experiments = read_documents(tmp_path)
-    assert "a quarter of the speed | 60 |" in readme
-    assert "a quarter of the speed | 60.0 (50.0–90.0) | **1.50** |" in experiments
-
-
-def test_a_missing_result_leaves_all_documents_unchanged(document, tmp_path):
-    results = [result | {"seconds": 1} for result in read_results() if result["run"]["mode"] != "sync"]
-    assert "no result for the run 'tenth, whole, mode sync, solver sgd'" in document(results, code=1).stderr
-    assert read_documents(tmp_path) == read_documents(REPOSITORY)
-
-
-def list_sections(name):
-    """Returns the text of each section of a document, starting with its heading."""
-    return re.split(r"(?m)^(?=#+ )", (REPOSITORY / name).read_text())
-
-
-def find_commits(text):
-    return re.findall(r"[Cc]ommit ([0-9a-f]{7,})\b", text)
-
-
-@pytest.mark.parametrize("name", [*DOCUMENTS, "docs/internals/algorithm.md"])
-def test_each_section_of_measurements_names_its_commit(name):
-    """A measurement is a table cell that starts with a number, outside the first column, or a change of the loss."""
-    measurement = re.compile(r"\S \| (\**[-+]?\d|loss \+\d)")
-    generated_table = re.compile(r"(?s)<!-- table .*?<!-- end -->")
-    sections = [each for each in list_sections(name) if measurement.search(generated_table.sub("", each))]
-    assert [section.splitlines()[0] for section in sections if not find_commits(section)] == []
-
-
-def test_the_readme_names_the_commit_of_its_table():
-    (commit,) = {result["setup"]["commit"] for result in read_results()}
-    assert find_commits((REPOSITORY / "README.md").read_text()) == [commit]
 
 
 def test_no_document_cites_an_unnamed_build():

@@ -72,7 +72,8 @@ def test_each_link_leads_to_a_file_and_a_heading():
 
 
 def test_the_index_links_to_every_page():
-    assert set(REPOSITORY.glob("docs/*/*.md")) <= {path for path, _ in list_links("docs/README.md")}
+    pages = set(REPOSITORY.glob("docs/**/*.md")) - {REPOSITORY / "docs/README.md"}
+    assert pages <= {path for path, _ in list_links("docs/README.md")}
 
 
 def test_each_skipped_command_appears_in_a_guide():
@@ -81,7 +82,7 @@ def test_each_skipped_command_appears_in_a_guide():
 
 
 def test_each_documented_option_exists():
-    option = r"(?<![\w-])--[a-z][a-z0-9-]+"
+    option = r"(?<![\w#-])--[a-z][a-z0-9-]+"
     known = run("--help").stdout + "".join(map(read, list_documents("docs/reference/options.md", "bench/**/*.py")))
     documented = "".join(map(read, list_documents("README.md", "bench/README.md", "docs/**/*.md")))
     assert set(re.findall(option, documented)) - set(re.findall(option, known)) - THIRD_PARTY_OPTIONS == set()

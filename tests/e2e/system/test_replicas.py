@@ -1,4 +1,4 @@
-"""Many nodes at full speed on one machine. This is a short version of the benchmark in bench/README.md."""
+"""Many nodes at full speed on one machine. This is a short version of the benchmark in docs/performance.md."""
 
 import subprocess
 import sys

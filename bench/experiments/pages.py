@@ -1,0 +1,99 @@
+"""Writes the stored results into the documents.
+
+A table stands between the lines <!-- table NAME --> and <!-- end -->. A plot is written to docs/images if one of the
+documents shows it.
+"""
+
+import re
+import statistics
+from collections import defaultdict
+from pathlib import Path
+
+from bench.harness import format_table
+from bench.interfaces.results import compute_ratio, find_fastest_peer
+
+from .parts import PARTS, read_lines, read_records
+from .plot import PLOTS
+from .store import Store
+from .tables import TABLES
+
+DOCUMENTS = "README.md", "docs/performance.md"
+TABLE = re.compile(r"(?s)<!-- table (\w+) -->.*?<!-- end -->")
+NOT_MEASURED = "*This part has not been measured yet.*"
+
+
+def format_origin(results: dict[str, list[dict]]) -> str:
+    """Return the sentence that names the commit and the host. If they differ, it names the parts of each."""
+    parts_by_origin = defaultdict(list)
+    for name, own_results in results.items():
+        setups = (result["setup"] for result in own_results)
+        for origin in dict.fromkeys(map("commit {commit} on {host_cores} cores ({processor})".format_map, setups)):
+            parts_by_origin[origin].append(f"`{name}`")
+
+    if len(parts_by_origin) == 1:
+        return f"*All figures are from {next(iter(parts_by_origin))}.*"
+    origins = (f"{origin} for {', '.join(names)}" for origin, names in parts_by_origin.items())
+    return f"*The figures are from {'; '.join(origins)}.*"
+
+
+def format_record(record: dict) -> str:
+    """Return the table that a benchmark has printed, and its command."""
+    return "\n".join([*record["table"], "", f"*Command: `python3 -m bench {record['arguments']}`.*"])
+
+
+def format_worst_loss_ratio(results: list[dict]) -> str:
+    """Return the largest ratio of hogwild's loss to the fastest peer's, or "" if the task has no loss."""
+    pairs = ((result["programs"][0]["loss"], find_fastest_peer(result)["loss"]) for result in results)
+    ratios = [own / peer for own, peer in pairs if own is not None]
+    return f"{max(ratios):.2f}" if ratios else ""
+
+
+def format_interfaces(results: list[dict]) -> str:
+    """Return a table with a row for each task and interface, which summarizes the results of its inputs."""
+    groups = defaultdict(list)
+    for result in results:
+        groups[f"{result['task']}, {result['interface']}"].append(result)
+
+    rows = []
+    for name, group in sorted(groups.items()):
+        worst = max(group, key=compute_ratio)
+        ratios = f"{statistics.median(map(compute_ratio, group)):.2f}", f"{compute_ratio(worst):.2f}"
+        worst_case = f"{worst['input']}; {find_fastest_peer(worst)['program']}"
+        rows.append([name, len(group), *ratios, worst_case, format_worst_loss_ratio(group)])
+    return format_table(["", "inputs", "median ratio", "worst ratio", "its input and peer", "worst loss ratio"], rows)
+
+
+def format_headline(results: list[dict]) -> str:
+    ratios = list(map(compute_ratio, results))
+    return (
+        f"On one core, hogwild beats the fastest peer in {sum(ratio < 1 for ratio in ratios)} of {len(ratios)} jobs. "
+        f"It takes {statistics.median(ratios):.2f} times that peer's time in the median, and {max(ratios):.1f} at worst."
+    )
+
+
+def write_documents(checkout: Path) -> None:
+    """Rewrite the tables and the plots. If the results of `machines` are incomplete, raise RunError instead."""
+    records = read_records(checkout)
+    results = {name: [record] for name, record in records.items()}
+    results |= {name: read_lines(checkout / part.results) for name, part in PARTS.items() if part.results}
+    store = Store(checkout / str(PARTS["machines"].results))
+
+    def format_named_table(name: str) -> str:
+        if name == "origin":
+            return format_origin(results)
+        if name in TABLES:
+            return TABLES[name](store)
+        if name in ("interfaces", "headline") and results["interfaces"]:
+            return (format_interfaces if name == "interfaces" else format_headline)(results["interfaces"])
+        return format_record(records[name]) if name in records else NOT_MEASURED
+
+    def fill_table(match: re.Match) -> str:
+        return f"<!-- table {match[1]} -->\n\n{format_named_table(match[1])}\n\n<!-- end -->"
+
+    # A missing result must leave all files as they are, so none is written before all are formatted.
+    texts = {name: TABLE.sub(fill_table, (checkout / name).read_text()) for name in DOCUMENTS}
+    prose = "".join(texts.values())
+    plots = {f"docs/images/{name}": draw(store) for name, draw in PLOTS.items() if f"images/{name}" in prose}
+
+    for name, text in (texts | plots).items():
+        (checkout / name).write_text(text)
