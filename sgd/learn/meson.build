@@ -38,12 +38,12 @@ sgd_learn_lib = static_library('hogwild_sgd_learn', sgd_learn_sources, dependenc
 # On x86-64, they may also use fused multiply-add.
 is_x86_64 = host_machine.cpu_family() == 'x86_64'
 fused_args = is_x86_64 ? ['-ffp-contract=fast'] : []
+kernel_args = fused_args + cpp.get_supported_arguments('-fvect-cost-model=dynamic')  # the default of -O3
+kernel_options = ['optimization=3', 'unity=off']
 
 # avx2.cpp and portable.cpp compile the same code for different instruction sets, so they must not share a unit.
-kernel_libs = [static_library('hogwild_sgd_kernels', 'kernels/avx2.cpp', 'kernels/factorizations.cpp',
-  'kernels/portable.cpp', dependencies: [root_dep, boost],
-  cpp_args: fused_args + cpp.get_supported_arguments('-fvect-cost-model=dynamic'),  # the default of -O3
-  override_options: ['optimization=3', 'unity=off'])]
+kernel_libs = [static_library('hogwild_sgd_kernels', 'kernels/avx2.cpp', 'kernels/portable.cpp',
+  dependencies: [root_dep, boost], cpp_args: kernel_args, override_options: kernel_options)]
 
 # Eigen's products are compiled once more, for AVX2. The file says why Eigen is renamed.
 if is_x86_64

@@ -36,4 +36,10 @@ sgd_refinement_sources = files(
 )
 
 sgd_refinement_lib = static_library('hogwild_sgd_refinement', sgd_refinement_sources, dependencies: sgd_refinement_deps)
-sgd_refinement_dep = declare_dependency(link_with: sgd_refinement_lib, dependencies: sgd_refinement_deps)
+
+# The factorizations are kernels too.
+factorizations_lib = static_library('hogwild_sgd_factorizations', 'methods/factorizations.cpp',
+  dependencies: [root_dep, boost], cpp_args: kernel_args, override_options: kernel_options)
+
+sgd_refinement_dep = declare_dependency(link_with: [sgd_refinement_lib, factorizations_lib],
+  dependencies: sgd_refinement_deps)

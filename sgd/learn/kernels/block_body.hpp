@@ -16,7 +16,7 @@
 #include <type_traits>
 
 #include "sgd/learn/kernels/block_kernels.hpp"
-#include "sgd/learn/kernels/lanes.hpp"
+#include "sgd/learn/losses/lanes.hpp"
 
 namespace hogwild::sgd {
 namespace {

@@ -4,7 +4,7 @@
 #include <optional>
 #include <span>
 
-#include "sgd/learn/kernels/factorizations.hpp"
+#include "sgd/refinement/methods/factorizations.hpp"
 
 namespace hogwild::sgd {
 

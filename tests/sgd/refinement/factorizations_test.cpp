@@ -1,4 +1,4 @@
-#include "sgd/learn/kernels/factorizations.hpp"
+#include "sgd/refinement/methods/factorizations.hpp"
 
 #include <algorithm>
 #include <boost/test/unit_test.hpp>

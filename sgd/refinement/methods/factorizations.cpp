@@ -1,4 +1,4 @@
-#include "sgd/learn/kernels/factorizations.hpp"
+#include "sgd/refinement/methods/factorizations.hpp"
 
 #include <algorithm>
 #include <array>
@@ -7,7 +7,7 @@
 #include <type_traits>
 #include <utility>
 
-#include "sgd/learn/kernels/lanes.hpp"
+#include "sgd/learn/losses/lanes.hpp"
 
 namespace hogwild::sgd {
 namespace {
