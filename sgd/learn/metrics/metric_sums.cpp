@@ -199,7 +199,10 @@ void MetricSums::add_rate(Loss loss_function, double target, double score, doubl
 // Gives the row the key (pseudo-random number)/sample_weight. add() keeps the lowest keys.
 // Source: priority sampling (Duffield, Lund and Thorup, 2007).
 void MetricSums::add_to_sample(double target, double prediction, double sample_weight) {
-  const std::uint64_t hash = mix64(rows + std::bit_cast<std::uint64_t>(target + prediction));
+  // The last bits depend on the instruction set, and must not select other rows.
+  const std::uint64_t leading_bits = std::bit_cast<std::uint64_t>(prediction) >> 32U;
+  const std::uint64_t hash =
+      mix64(rows + mix64(std::bit_cast<std::uint64_t>(target) ^ leading_bits));
   sample.push_back({static_cast<double>(hash) / sample_weight, {target, prediction}});
 }
 

@@ -5,6 +5,7 @@
 #include <cmath>
 #include <random>
 #include <ranges>
+#include <set>
 
 #include "sgd/learn/metrics/evaluate.hpp"
 #include "sgd/learn/metrics/ranking.hpp"
@@ -71,6 +72,24 @@ BOOST_AUTO_TEST_CASE(a_sample_of_predictions_is_small_and_covers_all_chunks) {
   for (int chunk = 0; chunk < 20; ++chunk) {
     BOOST_TEST(std::ranges::count(values, PredictedValue{1.0 * chunk, 0.0}) >= 10);
   }
+}
+
+BOOST_AUTO_TEST_CASE(rounding_errors_do_not_change_the_sampled_rows) {
+  const auto sample_labels = [](double factor) {
+    MetricSums part;
+    for (int row = 0; row < 3000; ++row) {
+      part.add_value(row, factor * std::sqrt(row + 0.5), 1.0);
+      part.add_to_sample(row, factor * std::sqrt(row + 0.5), 1.0);
+    }
+    MetricSums all;
+    all += part;
+    std::set<double> labels;
+    const Metrics metrics = compute_metrics(all);
+    for (const auto& [label, prediction] : metrics.predictions) labels.insert(label);
+    return labels;
+  };
+  BOOST_TEST(sample_labels(1.0).size() == kMaxSampledPredictions);
+  BOOST_TEST(sample_labels(1.0) == sample_labels(1.0 + 1e-13));
 }
 
 BOOST_AUTO_TEST_CASE(roc_auc_is_the_fraction_of_ordered_pairs_with_ties_counted_half) {
