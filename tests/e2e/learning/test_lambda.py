@@ -246,6 +246,21 @@ def test_a_signal_in_the_differences_of_many_columns_is_found(swarm, is_regressi
     assert measure_loss(write_rows(swarm, "prices.svm", rows), "10%") <= max_loss
 
 
+def test_a_signal_in_a_difference_is_found_beside_more_frequent_words_in_few_rows(swarm):
+    rng = random.Random(1)
+    words = ["w" + "".join(chr(97 + int(digit)) for digit in str(number)) + "q" for number in range(155)]
+    lines = []
+    for _ in range(600):
+        start, change = (rng.gauss(0, 30), rng.gauss(0, 1)) if rng.random() < 0.45 else (0, 0)
+        text = [word for word in words[:45] if rng.random() < 0.6] + rng.sample(words[45:], 4)
+        label = "up" if change > 0.1 else "down" if change < -0.1 else "flat"
+        lines.append(f"{start:.3f},{start + change:.3f},{' '.join(text)},{label}\n")
+    train = swarm.write("train.csv", ["start,end,text,label\n", *lines[:150]])
+    test = swarm.write("test.csv", ["start,end,text,label\n", *lines[150:]])
+    # Without the signal, the loss is about 1.
+    assert measure_loss(train, test, "--columns", "text=text") <= 0.6
+
+
 def test_a_run_without_validation_rows_says_that_lambda_is_a_default(swarm):
     row = " ".join(f"{j}:1" for j in range(1, 601))
     output = hogwild(
