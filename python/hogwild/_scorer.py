@@ -8,11 +8,11 @@ import json
 import os
 import socket
 import struct
-import threading
 import weakref
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from enum import IntEnum
+from queue import SimpleQueue
 from subprocess import Popen
 from typing import Any, NoReturn
 
@@ -69,7 +69,10 @@ class Scorer:
 
     def is_running(self) -> bool:
         """Return False if the process has ended, or was killed."""
-        return self._process.poll() is None
+        # Ctrl-C can make Popen.poll() keep its lock, and _end_process() would then wait forever.
+        with suppress(ChildProcessError):
+            return self.end.alive and not os.waitid(os.P_PID, self._process.pid, os.WEXITED | os.WNOHANG | os.WNOWAIT)
+        return False
 
     def send(self, task: Task, batches: Sequence[Batch] = (), ends_table: bool = True) -> None:
         """Send a request, on which the process then works."""
@@ -127,7 +130,11 @@ class _Pool:
     def __init__(self) -> None:
         self._all: weakref.WeakSet[Scorer] = weakref.WeakSet()
         self._idle: list[Scorer] = []  # the least recently used comes first
-        self.slots = threading.Semaphore(max(2, len(os.sched_getaffinity(0))))  # one for each busy scorer
+
+        # Each busy scorer takes one slot. A Semaphore is written in Python, so Ctrl-C can leave it locked.
+        self.slots: SimpleQueue[None] = SimpleQueue()
+        for _ in range(max(2, len(os.sched_getaffinity(0)))):
+            self.slots.put(None)
 
     def take(self, model: Model, threads: int) -> Scorer:
         """Return an idle scorer for `model`, or else a new one."""
@@ -178,7 +185,8 @@ os.register_at_fork(after_in_child=_replace_pool)
 def use_scorer(model: Model, threads: int) -> Iterator[Scorer]:
     """Lend the calling thread a scorer for `model`, for whole tables. An exception in the block ends the scorer."""
     pool = _pool
-    with pool.slots:
+    try:
+        pool.slots.get()  # inside the block, so that Ctrl-C may add a slot but never loses one
         scorer = pool.take(model, threads)
         try:
             yield scorer
@@ -186,3 +194,5 @@ def use_scorer(model: Model, threads: int) -> Iterator[Scorer]:
             scorer.end()
             raise
         pool.give_back(scorer)
+    finally:
+        pool.slots.put(None)

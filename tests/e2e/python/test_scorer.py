@@ -7,8 +7,11 @@ import pickle
 import signal
 import subprocess
 import sys
+import threading
 import warnings
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from itertools import count
 from pathlib import Path
 
 import pytest
@@ -144,6 +147,42 @@ def test_an_interrupted_table_leaves_no_reply_for_the_next(model, small_batches,
         model.predict(X)
     monkeypatch.setattr(_arrow, "encode_batch", encode)
     np.testing.assert_array_equal(model.predict(X[300:]), expected)
+
+
+def borrow_with_interrupt(model, step):
+    """Borrows a scorer, with Ctrl-C at one `step` at which Python handles signals. Returns False if there are fewer."""
+    steps = count()
+
+    def interrupt(frame, event, argument):
+        if event in ("call", "c_return") and next(steps) == step:
+            raise KeyboardInterrupt
+
+    with suppress(KeyboardInterrupt):
+        sys.setprofile(interrupt)
+        with _scorer.use_scorer(model._model, 1):
+            pass
+        sys.setprofile(None)
+        return False
+    return True
+
+
+def test_an_interrupt_at_any_step_does_not_block_later_calls(model, monkeypatch):
+    monkeypatch.setattr(os, "sched_getaffinity", lambda _: {0})
+    monkeypatch.setattr(_scorer, "_pool", _scorer._Pool())
+    expected, finished = model.predict(X[:1]), threading.Event()
+
+    def interrupt_each_step():
+        for step in count():
+            for _ in range(2):  # once for each slot
+                was_interrupted = borrow_with_interrupt(model, step)
+                assert model.predict(X[:1]) == expected
+            if not was_interrupted:
+                break
+        del model._model
+        finished.set()
+
+    threading.Thread(target=interrupt_each_step, daemon=True).start()
+    wait_until(finished.is_set, "the predictions after the interrupts")
 
 
 def test_a_killed_process_is_replaced(model):
