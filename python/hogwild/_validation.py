@@ -112,7 +112,8 @@ def _validate_matrix(estimator: Any, X: Features, reset: bool, is_for_training: 
     if np.ma.is_masked(X):
         X = X.astype(np.float64).filled(np.nan)
     keeps_dtype = isinstance(X, np.ndarray) or (sparse.issparse(X) and not is_for_training)
-    dtype = None if keeps_dtype and X.dtype.kind in "biuf" else np.float32
+    float_dtypes = [np.float32] if is_for_training else [np.float64, np.float32]  # any other becomes the first
+    dtype = None if keeps_dtype and X.dtype.kind in "biuf" else float_dtypes
 
     # scikit-learn's checks would take most of the time for one row. They accept such a matrix as it is.
     is_plain = type(X) in (np.ndarray, sparse.csr_matrix, sparse.csr_array) and dtype is None and X.shape[:1] > (0,)

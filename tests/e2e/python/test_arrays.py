@@ -80,6 +80,12 @@ def test_prediction_refuses_a_value_that_is_not_finite_even_if_its_weight_is_zer
         edited.predict(convert(features))
 
 
+@pytest.mark.parametrize("convert", [np.ndarray.tolist, lambda X: X.astype(object)], ids=["list", "objects"])
+def test_prediction_does_not_round_rows_that_it_must_convert(model, convert):
+    features = X[:50] + np.full(100, 1 / 3)
+    np.testing.assert_allclose(model.decision_function(convert(features)), model.decision_function(features), 1e-12)
+
+
 @pytest.mark.parametrize("convert", [np.asarray, np.ndarray.tolist, np.ma.masked_invalid, sparse.csr_matrix])
 def test_missing_values_give_the_model_of_a_table(convert):
     pandas = pytest.importorskip("pandas")
