@@ -24,6 +24,9 @@ def score_matrix(X: Any, weights: np.ndarray | sparse.csr_matrix) -> np.ndarray:
 
     Raises ValueError for infinity and for a missing value.
     """
+    if weights.dtype.kind != "f":  # The user has assigned them, and a product of integers could overflow.
+        weights = weights.astype(np.float64)
+
     n_columns = weights.shape[0]
     used = X[:, :n_columns] if X.shape[1] > n_columns else X
     with np.errstate(all="ignore"):

@@ -86,6 +86,13 @@ def test_prediction_does_not_round_rows_that_it_must_convert(model, convert):
     np.testing.assert_allclose(model.decision_function(convert(features)), model.decision_function(features), 1e-12)
 
 
+@pytest.mark.parametrize("convert", [np.asarray, sparse.csr_matrix])
+def test_integer_weights_do_not_overflow(model, convert):
+    edited = copy.deepcopy(model)
+    edited.coef_, edited.intercept_ = np.ones((1, 100), np.int8), np.zeros(1)
+    np.testing.assert_array_equal(edited.decision_function(convert(X[:5].astype(np.int8))), X[:5].sum(axis=1))
+
+
 @pytest.mark.parametrize("convert", [np.asarray, np.ndarray.tolist, np.ma.masked_invalid, sparse.csr_matrix])
 def test_missing_values_give_the_model_of_a_table(convert):
     pandas = pytest.importorskip("pandas")
