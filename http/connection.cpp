@@ -145,7 +145,7 @@ std::expected<BodyReader, std::string> BodyReader::open(Body body) {
     // Without O_NOFOLLOW, another user could replace the file by a symlink to a secret.
     constexpr int kFlags = O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOFOLLOW;
     reader.file_.native_handle(::open(path->c_str(), kFlags));
-    struct stat status {};
+    struct stat status{};
     if (!reader.file_.is_open() || ::fstat(reader.file_.native_handle(), &status) != 0) {
       return std::unexpected(path->string() + ": " + std::generic_category().message(errno));
     }

@@ -17,7 +17,7 @@ namespace {
 
 /// Prints a new key file, and warns if standard output is a file that other users can access.
 void print_new_key() {
-  struct stat out {};
+  struct stat out{};
   const bool is_file = ::fstat(STDOUT_FILENO, &out) == 0 && S_ISREG(out.st_mode);
   if (is_file && (out.st_mode & (S_IRWXG | S_IRWXO)) != 0) {
     print_prose(

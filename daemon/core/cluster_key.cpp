@@ -110,7 +110,7 @@ std::expected<KeyText, std::string> read_private_file(const std::filesystem::pat
   std::ifstream in;
   in.rdbuf()->pubsetbuf(nullptr, 0);  // A stream buffer would keep a copy of the keys.
   in.open(path, std::ios::binary);
-  struct stat status {};
+  struct stat status{};
   if (!in || ::stat(path.c_str(), &status) != 0) return unreadable();
 
   // This is like ssh's check of private keys, but allows group reads for mounted secrets.

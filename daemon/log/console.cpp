@@ -27,7 +27,7 @@ constexpr int kRetryDelayMs = 10;
 /// Returns a non-blocking descriptor for standard error, or STDERR_FILENO if that is a regular file
 /// or cannot be reopened. Setting O_NONBLOCK on the original would affect processes that share it.
 int reopen_stderr_nonblocking() {
-  struct stat info {};
+  struct stat info{};
   if (::fstat(STDERR_FILENO, &info) != 0 || S_ISREG(info.st_mode)) return STDERR_FILENO;
   const int reopened = ::open("/proc/self/fd/2", O_WRONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
   return reopened >= 0 ? reopened : STDERR_FILENO;
@@ -120,8 +120,8 @@ std::expected<void, std::string> Console::open() {
 
 /// Returns true if the lines appear between those of standard output: on a terminal, or after 2>&1.
 bool Console::is_beside_output() const {
-  struct stat log {};
-  struct stat output {};
+  struct stat log{};
+  struct stat output{};
   if (!options_.file.empty() || ::fstat(descriptor_, &log) != 0) return false;
   return ::isatty(descriptor_) != 0 || (::fstat(STDOUT_FILENO, &output) == 0 &&
                                         log.st_dev == output.st_dev && log.st_ino == output.st_ino);

@@ -92,8 +92,8 @@ class LogValue {
   template <std::signed_integral Int>
   LogValue(Int value) : value_(static_cast<std::int64_t>(value)) {}
   template <std::unsigned_integral UInt>
-  requires(!std::same_as<UInt, bool>) LogValue(UInt value)
-      : value_(static_cast<std::uint64_t>(value)) {}
+    requires(!std::same_as<UInt, bool>)
+  LogValue(UInt value) : value_(static_cast<std::uint64_t>(value)) {}
   LogValue(double value) : value_(value) {}
   LogValue(std::string_view value) : value_(value) {}
   LogValue(const std::string& value) : value_(std::string_view(value)) {}

@@ -262,7 +262,7 @@ std::uint64_t Logging::dropped_lines() {
 }
 
 void warn_if_not_private(const std::filesystem::path& path, Logging& log) {
-  struct stat status {};
+  struct stat status{};
   if (path.empty() || ::stat(path.c_str(), &status) != 0) return;
   if ((status.st_mode & (S_IROTH | S_IWOTH | S_IWGRP)) == 0) return;
   log.warning(

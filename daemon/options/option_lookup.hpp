@@ -38,7 +38,7 @@ Group* find_group(Options& options) {
 
 /// Returns the first of the given members that the command has, or null.
 template <typename Value, typename Group>
-Value* find_member(Options& options, Value Group::*member, auto... others) {
+Value* find_member(Options& options, Value Group::* member, auto... others) {
   if (Group* const group = find_group<Group>(options)) return &(group->*member);
   if constexpr (sizeof...(others) > 0) return find_member(options, others...);
   return nullptr;

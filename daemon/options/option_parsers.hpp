@@ -190,9 +190,7 @@ ParseResult<T> parse_value(const OptionSpec& option, std::string_view text) {
 
 /// True if a Value can be appended to a List with push_back().
 template <typename List, typename Value>
-concept ListOf = requires(List list, Value value) {
-  list.push_back(value);
-};
+concept ListOf = requires(List list, Value value) { list.push_back(value); };
 
 /// Parses `text` with kParse and stores the result in the one of kMembers that the command has.
 /// Appends the result if that member is a list. REQUIRES: the command has one of kMembers.

@@ -121,7 +121,7 @@ struct FileArgument {
 std::optional<struct stat> stat_argument(const FileArgument& file) {
   const sgd::StorageCall call(file.path);  // Lets a watchdog notice if the storage hangs.
   const int stream = file.is_written ? STDOUT_FILENO : STDIN_FILENO;
-  struct stat info {};
+  struct stat info{};
   const int result =
       file.is_standard_stream() ? ::fstat(stream, &info) : ::stat(file.path.c_str(), &info);
   return result == 0 ? std::optional(info) : std::nullopt;

@@ -167,7 +167,7 @@ std::filesystem::path temporary_directory() {
 }
 
 bool is_tmpfs(const std::filesystem::path& directory) {
-  struct statfs system {};
+  struct statfs system{};
   return ::statfs(directory.c_str(), &system) == 0 && system.f_type == TMPFS_MAGIC;
 }
 

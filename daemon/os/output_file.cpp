@@ -38,7 +38,7 @@ fs::path make_sibling_name(const fs::path& path) {
 bool is_trusted(const struct stat& info) { return info.st_uid == ::geteuid() || info.st_uid == 0; }
 
 std::optional<struct stat> try_lstat(const fs::path& path) {
-  struct stat info {};
+  struct stat info{};
   if (::lstat(path.c_str(), &info) != 0) return std::nullopt;
   return info;
 }
@@ -52,7 +52,7 @@ bool is_written_in_place(const struct stat& existing) {
 
 /// Returns true if `path` is a mount point, such as a file bind-mounted into a container.
 bool is_mount_point(const fs::path& path) {
-  struct statx info {};
+  struct statx info{};
   return ::statx(AT_FDCWD, path.c_str(), AT_SYMLINK_NOFOLLOW, 0, &info) == 0 &&
          (info.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0;
 }
@@ -80,7 +80,7 @@ fs::path resolve_trusted_links(fs::path path) {
     std::error_code error;
     if (fs::canonical(parent_directory(path), error).string().starts_with("/proc/")) return {};
 
-    struct stat link {};
+    struct stat link{};
     const bool is_followed =
         ::lstat(path.c_str(), &link) == 0 && S_ISLNK(link.st_mode) && is_trusted(link);
     if (!is_followed) break;
@@ -249,7 +249,7 @@ bool OutputFile::replace_target() const {
 /// be replaced by renaming. Allocates the space first, so that a full disk leaves the old content
 /// intact. Returns false, with errno set, on failure.
 bool OutputFile::copy_to(const fs::path& path) const {
-  struct stat content {};
+  struct stat content{};
   ::fstat(descriptor_, &content);
   const int to = ::open(path.c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
   if (to < 0) return false;

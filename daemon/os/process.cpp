@@ -46,7 +46,7 @@ void set_sighup_blocked(bool is_blocked) {
 }
 
 bool is_signal_ignored(int signal) {
-  struct sigaction action {};
+  struct sigaction action{};
   ::sigaction(signal, nullptr, &action);
   return action.sa_handler == SIG_IGN;
 }

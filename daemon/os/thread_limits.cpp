@@ -58,7 +58,7 @@ std::uint64_t count_user_tasks(const std::filesystem::path& root) {
     if (process.is_symlink(ignored)) continue;  // Such as /proc/self.
 
     // The directory of tasks has two links, and one more for each thread.
-    struct stat tasks {};
+    struct stat tasks{};
     const bool is_process = ::stat((process.path() / "task").c_str(), &tasks) == 0;
     if (is_process && tasks.st_uid == ::getuid()) count += subtract_or_zero(tasks.st_nlink, 2);
   }
@@ -71,7 +71,7 @@ std::uint64_t count_spare_user_tasks(const std::filesystem::path& root) {
   const std::uint64_t limit = read_soft_limit(RLIMIT_NPROC);
 
   // Usually the tasks of all users are far below the limit, which saves the search through /proc.
-  struct sysinfo machine {};
+  struct sysinfo machine{};
   const bool is_far_below = ::sysinfo(&machine) == 0 && machine.procs < limit / 16;
   return subtract_or_zero(limit, is_far_below ? machine.procs : count_user_tasks(root));
 }

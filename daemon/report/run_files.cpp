@@ -59,7 +59,7 @@ void keep_crash_logs(const std::filesystem::path& directory) {
 std::vector<http::ReportFile> list_run_files(const std::filesystem::path& directory) {
   std::vector<http::ReportFile> files;
   for (const std::string_view name : kRunFiles) {
-    struct stat file {};
+    struct stat file{};
     if (::lstat((directory / name).c_str(), &file) != 0 || !S_ISREG(file.st_mode)) continue;
     files.push_back({std::string(name), static_cast<std::uint64_t>(file.st_size)});
   }

@@ -68,7 +68,7 @@ std::optional<std::filesystem::path> write_private_file(const std::filesystem::p
   if (descriptor < 0) return std::nullopt;
 
   // Check the mode before writing the secret, because some file systems ignore it.
-  struct stat status {};
+  struct stat status{};
   const bool is_written =
       ::fstat(descriptor, &status) == 0 && (status.st_mode & kGroupAndOtherBits) == 0 &&
       ::write(descriptor, text.data(), text.size()) == static_cast<ssize_t>(text.size());

@@ -11,7 +11,7 @@
 namespace hogwild::daemon {
 
 bool is_private_directory(const std::filesystem::path& directory) {
-  struct stat status {};
+  struct stat status{};
   return ::lstat(directory.c_str(), &status) == 0 && S_ISDIR(status.st_mode) &&
          status.st_uid == ::geteuid() && (status.st_mode & (S_IRWXG | S_IRWXO)) == 0;
 }

@@ -42,7 +42,7 @@ std::optional<std::filesystem::path> provide_key_in(const std::filesystem::path&
 
 /// Returns the key file below `home`, which must belong to this user.
 std::optional<std::filesystem::path> provide_key_in_home(const std::filesystem::path& home) {
-  struct stat status {};
+  struct stat status{};
   const bool is_own =
       home.is_absolute() && ::stat(home.c_str(), &status) == 0 && status.st_uid == ::geteuid();
   if (!is_own || !make_private_directory(home / ".hogwild")) return std::nullopt;

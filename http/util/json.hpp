@@ -27,17 +27,14 @@ template <typename T>
 concept Described = boost::describe::has_describe_members<T>::value;
 /// A type like std::optional. An empty value maps to JSON null.
 template <typename T>
-concept OptionalLike = requires(T value) {
-  value.has_value();
-};
+concept OptionalLike = requires(T value) { value.has_value(); };
 /// A type that converts to std::string_view. It maps to a JSON string.
 template <typename T>
 concept StringLike = std::convertible_to<T, std::string_view>;
 /// A map, or a sequence of (name, value) pairs. It maps to a JSON object.
 template <typename T>
-concept MapLike = std::same_as<T, boost::json::object> || requires(T value) {
-  value.begin()->first;
-};
+concept MapLike =
+    std::same_as<T, boost::json::object> || requires(T value) { value.begin()->first; };
 /// A range that is neither a string nor a map. It maps to a JSON array.
 template <typename T>
 concept ListLike = std::ranges::range<T> && !StringLike<T> && !MapLike<T>;

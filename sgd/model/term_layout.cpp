@@ -128,7 +128,7 @@ FeatureOrigin TermLayout::locate(std::uint32_t feature) const {
   // `search` finds the feature's column in one block. Its argument `first` selects the member that
   // has each column's first id in that block.
   const std::vector<ColumnFeatures>& columns = features_.columns;
-  const auto search = [&](std::uint32_t ColumnFeatures::*first, Kind kind) {
+  const auto search = [&](std::uint32_t ColumnFeatures::* first, Kind kind) {
     // Features come in random order, so this binary search avoids the branches of upper_bound().
     auto column = columns.begin();
     for (auto count = std::ssize(columns); count > 1; count -= count / 2) {

@@ -32,7 +32,7 @@ constexpr std::chrono::seconds kPodExitTime{6};
 
 /// Returns true if the file at `path` was written between `unix_ms` and now.
 bool is_written_since(const std::filesystem::path& path, std::uint64_t unix_ms) {
-  struct stat file {};
+  struct stat file{};
   if (::stat(path.c_str(), &file) != 0) return false;
   const auto to_ms = [](timespec time) { return time.tv_sec * 1000 + time.tv_nsec / 1'000'000; };
 

@@ -128,8 +128,8 @@ class TableSource final : public Source {
       const auto convert = [&](TableChunk chunk, OrderedTicket& ticket) {
         return convert_chunk(chunk, chunks.make_finder(chunk), origin, sink, ticket, stats, keys);
       };
-      const Result<void> done = parallel_for_ordered(
-          options.threads, [&chunks] { return chunks.next(); }, convert);
+      const Result<void> done =
+          parallel_for_ordered(options.threads, [&chunks] { return chunks.next(); }, convert);
       return done ? check_file_keys(origin, keys) : done;
     };
 

@@ -496,8 +496,7 @@ TermStatistics measure_terms(const RunSpec& spec, const Weights& weights,
 
   statistics.means = TermAverager(spec, weights, statistics.moments).run();
   // A model that has diverged must still have a valid file.
-  std::ranges::replace_if(
-      statistics.means, [](double mean) { return !std::isfinite(mean); }, 0.0);
+  std::ranges::replace_if(statistics.means, [](double mean) { return !std::isfinite(mean); }, 0.0);
 
   // A feature is unseen in training if its mean and its weights are all 0. That does not hold for
   // the number columns, which have the lowest ids: they are centred, so their mean can be 0 anyway.

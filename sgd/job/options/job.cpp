@@ -28,7 +28,7 @@ struct OptionValue {
 /// Returns the option `member` of `job`. The loss has an overload, because it may be derived from
 /// the rows.
 template <typename Value>
-std::optional<Value> get_option(const Job& job, std::optional<Value> JobOptions::*member) {
+std::optional<Value> get_option(const Job& job, std::optional<Value> JobOptions::* member) {
   return job.options.*member;
 }
 std::optional<Loss> get_option(const Job& job, std::optional<Loss> JobOptions::* /*member*/) {

@@ -17,7 +17,7 @@ namespace hogwild::sgd {
 
 /// Formats a value as on the command line. Numbers round-trip without loss of precision.
 template <typename Number>
-requires std::is_arithmetic_v<Number>
+  requires std::is_arithmetic_v<Number>
 [[nodiscard]] std::string format_setting(Number value) {
   char buffer[32];
   return {buffer, std::to_chars(buffer, buffer + sizeof buffer, value).ptr};

@@ -220,7 +220,7 @@ class SgdLoop {
   // NOLINTBEGIN(misc-redundant-expression): the check ignores the template arguments.
   /// The dot product function, with or without soft-thresholding. Calling it through a pointer
   /// prevents inlining.
-  void (Groups::*const compute_dots_)(RowRange, float, float*) const =
+  void (Groups::* const compute_dots_)(RowRange, float, float*) const =
       params_.l1 > 0.0 ? &Groups::template dot_single_output<true>
                        : &Groups::template dot_single_output<false>;
   // NOLINTEND(misc-redundant-expression)

@@ -15,7 +15,7 @@ constexpr std::size_t kGroupSize = 4;
 
 /// Returns pointers to `tile` in the vector `member` (s or y) of the four pairs from `first` on.
 std::array<const float*, kGroupSize> view_group(std::span<const CorrectionPair> pairs,
-                                                PassVector CorrectionPair::*member,
+                                                PassVector CorrectionPair::* member,
                                                 std::size_t first, ParameterTile tile) {
   std::array<const float*, kGroupSize> group{};
   for (std::size_t k = 0; k < kGroupSize; ++k) {
@@ -26,7 +26,7 @@ std::array<const float*, kGroupSize> view_group(std::span<const CorrectionPair> 
 }
 
 /// Adds (pairs[i].*member)·vector to dots[i] for each pair i, using only the elements in `tile`.
-void add_dots(std::span<const CorrectionPair> pairs, PassVector CorrectionPair::*member,
+void add_dots(std::span<const CorrectionPair> pairs, PassVector CorrectionPair::* member,
               ParameterTile tile, const float* vector, double* dots) {
   using Lanes = Eigen::Array<float, 8, 1>;
   vector += tile.first;
@@ -52,7 +52,7 @@ void add_dots(std::span<const CorrectionPair> pairs, PassVector CorrectionPair::
 }
 
 /// Sets `vector` to scale·vector − Σ amounts_i·(the `member` of pair i), within `tile`.
-void subtract_multiples(std::span<const CorrectionPair> pairs, PassVector CorrectionPair::*member,
+void subtract_multiples(std::span<const CorrectionPair> pairs, PassVector CorrectionPair::* member,
                         const double* amounts, ParameterTile tile, float scale, float* vector) {
   if (pairs.empty()) tile.of(vector) *= scale;
 

@@ -23,7 +23,8 @@ class PassVector {
   PassVector() = default;
   /// Adopts `values`, which is an Array or a std::vector of floats or doubles.
   template <class Values>
-  requires std::is_floating_point_v<std::remove_pointer_t<decltype(std::declval<Values&>().data())>>
+    requires std::is_floating_point_v<
+        std::remove_pointer_t<decltype(std::declval<Values&>().data())>>
   explicit PassVector(Values values) {
     const auto owner = std::make_shared<Values>(std::move(values));
     values_ = std::span(owner->data(), owner->size());

@@ -181,10 +181,10 @@ struct PenaltyGroup {
   double min_scale = kMinPenaltyScale;
   double max_scale = kMaxPenaltyScale;
   double effective_weights = 0.0;  ///< Σ γ_j, the sum of the effective shares.
-  double squares = 0.0;     ///< Σ w_j², divided by the variance of the prior of the weights.
-  double max_stride = 1.0;  ///< The limit of `stride`.
-  double stride = 1.0;      ///< The factor by which lengthen() has multiplied the last step.
-  double last_step = 0.0;   ///< The last argument of lengthen().
+  double squares = 0.0;            ///< Σ w_j², divided by the variance of the prior of the weights.
+  double max_stride = 1.0;         ///< The limit of `stride`.
+  double stride = 1.0;             ///< The factor by which lengthen() has multiplied the last step.
+  double last_step = 0.0;          ///< The last argument of lengthen().
 
   /// Returns the change `step` of ln(scale), lengthened by the secant method if it raises the
   /// penalty. Plain steps take very long to suppress a useless group. A long step towards a weaker
@@ -280,8 +280,8 @@ void limit_wide_scales(std::vector<PenaltyGroup>& groups) {
 
 /// The two sides of MacKay's condition Σ γ_j = precision·Σ w_j² for one penalty group.
 struct EvidenceSums {
-  double shares = 0.0;   ///< Σ γ_j
-  double squares = 0.0;  ///< precision·Σ w_j²
+  double shares = 0.0;    ///< Σ γ_j
+  double squares = 0.0;   ///< precision·Σ w_j²
   double variance = 0.0;  ///< 2·Σ γ_j², which is the variance of `squares` if the penalty is right.
 };
 

@@ -105,7 +105,7 @@ class Archive {
   void transfer(std::vector<double>& numbers, Compact);
 
   template <typename Enum>
-  requires std::is_enum_v<Enum>
+    requires std::is_enum_v<Enum>
   void transfer(Enum& value, std::span<const std::string_view> names) {
     std::string name(is_reading_ ? "" : names[std::to_underlying(value)]);
     transfer(name);

@@ -170,7 +170,7 @@ InputFile::InputFile(std::string path, ProgressMeter* progress)
   const StorageCall call(name_);
   descriptor_ = name_ == "-" ? STDIN_FILENO : ::open(name_.c_str(), O_RDONLY | O_CLOEXEC);
 
-  struct stat file {};
+  struct stat file{};
   if (descriptor_ < 0 || fstat(descriptor_, &file) != 0) {
     fail_with_errno("opened");
   } else if (S_ISDIR(file.st_mode)) {
@@ -288,7 +288,7 @@ std::size_t InputFile::read_file(std::span<char> buffer) {
   if (got < 0) fail_with_errno("read");
 
   // Do not mistake a file that another process has truncated for a complete input.
-  struct stat now {};
+  struct stat now{};
   if (got == 0 && fstat(descriptor_, &now) == 0 && std::cmp_less(now.st_size, size_)) {
     fail("was truncated while it was being read");
   }
@@ -302,7 +302,7 @@ std::size_t InputFile::read_file(std::span<char> buffer) {
 
 Result<FileStamp> stamp_file(const std::string& path) {
   const StorageCall call(path);
-  struct stat file {};
+  struct stat file{};
   const bool is_readable = path == "-"
                                ? ::fstat(STDIN_FILENO, &file) == 0
                                : ::stat(path.c_str(), &file) == 0 &&

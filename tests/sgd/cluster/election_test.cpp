@@ -68,7 +68,7 @@ BOOST_AUTO_TEST_CASE(the_timer_restarts_after_a_suspension_and_for_each_task) {
 }
 
 BOOST_AUTO_TEST_CASE(the_coordinator_is_chosen_by_its_data_and_then_by_its_start_time) {
-  for (bool CoordinatorRank::*flag :
+  for (bool CoordinatorRank::* flag :
        {&CoordinatorRank::is_missing_test, &CoordinatorRank::is_missing_train}) {
     CoordinatorRank local = kLocalRank;
     local.*flag = true;

@@ -39,8 +39,7 @@ struct ToyCluster : ToyMember {
     for (const PeerId id : others) send_heartbeat(id);
   }
   /// Delivers a heartbeat of a training member with all data, after `change` has modified it.
-  void send_heartbeat(
-      PeerId from, FunctionRef<void(Heartbeat&)> change = [](Heartbeat&) {}) {
+  void send_heartbeat(PeerId from, FunctionRef<void(Heartbeat&)> change = [](Heartbeat&) {}) {
     Heartbeat heartbeat = make_heartbeat(kRun, OriginId(10 * from.bits));
     heartbeat.number = ++heartbeat_number;
     heartbeat.job_key = run.job_key();

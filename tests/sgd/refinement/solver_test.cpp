@@ -685,13 +685,9 @@ BOOST_AUTO_TEST_CASE(a_larger_lambda_is_not_given_up_while_its_model_is_overconf
 BOOST_AUTO_TEST_CASE(the_search_finds_a_minimum_on_either_side_and_beyond_a_flat_stretch) {
   using Trial = LambdaTrial;
   const auto near = boost::test_tools::tolerance(1e-9);
-  BOOST_TEST(search_lambda([](int s) {
-               return Trial{s, 1 + std::pow(s - 4.25, 2), 0.5};
-             }) == 4.25,
+  BOOST_TEST(search_lambda([](int s) { return Trial{s, 1 + std::pow(s - 4.25, 2), 0.5}; }) == 4.25,
              near);
-  BOOST_TEST(search_lambda([](int s) {
-               return Trial{s, 1 + std::pow(s + 2.75, 2), 0.5};
-             }) == -2.75,
+  BOOST_TEST(search_lambda([](int s) { return Trial{s, 1 + std::pow(s + 2.75, 2), 0.5}; }) == -2.75,
              near);
   // A model that interpolates, a hidden signal, no effect at all, and no minimum.
   BOOST_TEST(search_lambda([](int s) {

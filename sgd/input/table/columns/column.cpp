@@ -22,17 +22,16 @@ Scale* find_scale(auto& reading) {
 
 // Calls an optional member of the kind in the variable `reading`. Gives Result() if the kind has no
 // member of that name, and does not compile if it has one that rejects the arguments.
-#define HOGWILD_CALL_IF_PRESENT(Result, member, ...)                               \
-  std::visit(                                                                      \
-      [&]<typename Kind>(Kind& kind) -> Result {                                   \
-        if constexpr (requires { kind.member(__VA_ARGS__); }) {                    \
-          return kind.member(__VA_ARGS__);                                         \
-        } else {                                                                   \
-          static_assert(                                                           \
-              !requires { &Kind::member; }, #member "() has the wrong signature"); \
-          return Result();                                                         \
-        }                                                                          \
-      },                                                                           \
+#define HOGWILD_CALL_IF_PRESENT(Result, member, ...)                                         \
+  std::visit(                                                                                \
+      [&]<typename Kind>(Kind& kind) -> Result {                                             \
+        if constexpr (requires { kind.member(__VA_ARGS__); }) {                              \
+          return kind.member(__VA_ARGS__);                                                   \
+        } else {                                                                             \
+          static_assert(!requires { &Kind::member; }, #member "() has the wrong signature"); \
+          return Result();                                                                   \
+        }                                                                                    \
+      },                                                                                     \
       reading)
 
 }  // namespace

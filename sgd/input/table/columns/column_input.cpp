@@ -92,7 +92,7 @@ void ColumnInput::count_all_empty() {
   empty.count += size() - 1;
 }
 
-void ColumnInput::count_misfit(Occurrences UnexpectedValues::*member, std::size_t row) {
+void ColumnInput::count_misfit(Occurrences UnexpectedValues::* member, std::size_t row) {
   UnexpectedValues& unexpected = stats_.unexpected[index_];
   count(unexpected.*member, row);
   ++unexpected.misfits;

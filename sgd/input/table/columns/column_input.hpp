@@ -119,13 +119,13 @@ class ColumnInput {
     if (occurrences.count++ == 0) describe_first(row, occurrences);
   }
   /// Records the value in `row` in the given field of the column's UnexpectedValues.
-  void count(Occurrences UnexpectedValues::*member, std::size_t row) {
+  void count(Occurrences UnexpectedValues::* member, std::size_t row) {
     count(stats_.unexpected[index_].*member, row);
   }
   /// Records all values of the batch as UnexpectedValues::empty.
   void count_all_empty();
   /// Like count(), but also increments UnexpectedValues::misfits.
-  void count_misfit(Occurrences UnexpectedValues::*member, std::size_t row);
+  void count_misfit(Occurrences UnexpectedValues::* member, std::size_t row);
   /// Reports an error in `row`. Only the first error in the earliest row is kept.
   void fail(std::size_t row, std::string reason);
   /// Returns the error recorded by fail(), or success.

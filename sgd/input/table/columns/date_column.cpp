@@ -236,7 +236,7 @@ class DateEncoder final : public ColumnEncoder {
     // Even after a few hours of training rows, tomorrow is an ordinary date.
     constexpr double kMinMarginDays = 3.0;
     NumberRange range = *column_.scale.range;
-    const auto count_beyond = [&](double widths, Occurrences UnexpectedValues::*counter) {
+    const auto count_beyond = [&](double widths, Occurrences UnexpectedValues::* counter) {
       const double margin = std::max(widths * range.width(), double{kMinMarginDays});
       return count_outside(days, range.widen(margin), counter, input);
     };

@@ -298,9 +298,8 @@ void FeatureBlock::encode_some_rows(std::span<const std::uint32_t> rows,
   lane_size_ = labels_.size();
 
   for (std::size_t i = 0; i < rows.size(); ++i) {
-    visit_entries_since(earlier, i, [&](FeatureEntry entry) {
-      scattered_.push_back({rows[i], entry});
-    });
+    visit_entries_since(earlier, i,
+                        [&](FeatureEntry entry) { scattered_.push_back({rows[i], entry}); });
   }
 
   // Return the short lanes to their pools.

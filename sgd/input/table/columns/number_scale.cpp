@@ -144,7 +144,7 @@ void NumberScale::encode(std::span<const double> numbers, const EncoderSetup& se
 }
 
 bool count_outside(std::span<const double> numbers, NumberRange range,
-                   Occurrences UnexpectedValues::*counter, ColumnInput& input) {
+                   Occurrences UnexpectedValues::* counter, ColumnInput& input) {
   if (range.width() == 0.0) return false;
 
   bool has_any = false;

@@ -105,7 +105,7 @@ inline constexpr double kReportedClampWidths = 0.1;
 /// Increments `counter` in the statistics of `input` for each of `numbers` that lies outside
 /// `range`. Returns true if any number does. Counts nothing if the range has zero width.
 bool count_outside(std::span<const double> numbers, NumberRange range,
-                   Occurrences UnexpectedValues::*counter, ColumnInput& input);
+                   Occurrences UnexpectedValues::* counter, ColumnInput& input);
 
 /// The sentinel for a missing value.
 inline constexpr double kMissingNumber = std::numeric_limits<double>::quiet_NaN();

@@ -142,7 +142,7 @@ FeatureLayout::FeatureLayout(const Recipe& recipe) : columns(recipe.columns.size
   // Gives each column the next count(column) features, and stores their start in the member
   // `first`.
   std::uint32_t next_feature = 0;
-  const auto assign = [&](std::uint32_t ColumnFeatures::*first, const auto& count) {
+  const auto assign = [&](std::uint32_t ColumnFeatures::* first, const auto& count) {
     for (std::size_t i = 0; i < columns.size(); ++i) {
       columns[i].*first = next_feature;
       next_feature += count(recipe.columns[i]);
@@ -171,7 +171,7 @@ FeatureLayout::FeatureLayout(const Recipe& recipe) : columns(recipe.columns.size
   first_hashed = next_feature;
 }
 
-bool Recipe::has_column(bool ColumnTraits::*trait) const {
+bool Recipe::has_column(bool ColumnTraits::* trait) const {
   return std::ranges::any_of(columns, [=](const Column& column) { return column.traits().*trait; });
 }
 
@@ -262,7 +262,7 @@ std::vector<std::uint32_t> translate_features(std::vector<std::uint32_t> feature
   // Each range of a column's features keeps its length, and moves to its start in the new layout.
   std::vector<std::uint32_t> new_ids(before.first_cell);
   for (std::size_t i = 0; i < std::min(from.columns.size(), to.columns.size()); ++i) {
-    const auto map_range = [&](std::uint32_t ColumnFeatures::*first, std::uint32_t count) {
+    const auto map_range = [&](std::uint32_t ColumnFeatures::* first, std::uint32_t count) {
       const auto range = new_ids.begin() + before.columns[i].*first;
       std::iota(range, range + count, after.columns[i].*first);
     };

@@ -141,7 +141,7 @@ struct Recipe {
   /// Returns true if every feature is simply the raw value of a numeric column.
   [[nodiscard]] bool is_plain_matrix() const;
   /// Returns true if `trait` is set for any column.
-  [[nodiscard]] bool has_column(bool ColumnTraits::*trait) const;
+  [[nodiscard]] bool has_column(bool ColumnTraits::* trait) const;
   /// Returns true if any column is split into words.
   [[nodiscard]] bool has_text() const;
   [[nodiscard]] std::size_t term_count() const { return columns.size() + crosses.size(); }
