@@ -5,13 +5,13 @@ channels:
   - conda-forge
   - nodefaults
 dependencies:
-  - gxx >=12
+  - gxx >=16
   - conda-gcc-specs  # makes g++ find this environment's headers and libraries without activation
   - binutils
   - meson >=1.0
   - ninja
   - pkg-config
-  - python >=3.10
+  - python >=3.14
   - nodejs  # npm fetches Chart.js, which conda-forge does not have
   - bzip2
   - eigen

@@ -11,9 +11,6 @@
 
 #include "http/url.hpp"
 
-// At -O1, GCC 12 inlines only one of Asio's coroutine frame operators and gives a false warning.
-#pragma GCC diagnostic ignored "-Wmismatched-new-delete"
-
 namespace hogwild::http {
 
 /// An Asio completion token that makes co_await yield a tuple (error, ...) instead of throwing.

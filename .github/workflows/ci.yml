@@ -18,21 +18,21 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 40
     container:
-      image: debian:12
+      image: gcc:16
       # The tests create namespaces, mounts and control groups, and need a PID 1 that reaps orphans.
       options: --privileged --cgroupns=host --init --shm-size=1g
     env:
       CCACHE_DIR: /var/cache/ccache
       CCACHE_MAXSIZE: 1G
     steps:
-      - name: Install git
-        run: |
-          apt-get update
-          apt-get install -y --no-install-recommends ca-certificates git
-          git config --system --add safe.directory "$GITHUB_WORKSPACE"
+      - name: Trust the checkout
+        run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+      - uses: astral-sh/setup-uv@v7
+      - name: Install the Python of .python-version
+        run: UV_PYTHON_INSTALL_DIR=/opt/python UV_PYTHON_BIN_DIR=/usr/local/bin uv python install
       - uses: actions/cache@v4
         with:
           path: ${{ env.CCACHE_DIR }}
@@ -41,12 +41,12 @@ jobs:
       - name: Test
         run: .ci/run
 
-  # The README's two commands, with a newer compiler and newer libraries.
-  debian-13:
+  # The README's two commands, on a system that takes everything from apt.
+  debian-14:
     runs-on: ubuntu-24.04
     timeout-minutes: 40
     container:
-      image: debian:13
+      image: debian:forky
       options: --init --shm-size=1g
     steps:
       - uses: actions/checkout@v5
@@ -75,7 +75,7 @@ jobs:
         run: CI=false sh tests/run.sh default extended
       - name: Install with pip
         run: |
-          python3 -m venv .venv
+          build/conda/bin/python3 -m venv .venv
           .venv/bin/pip install .
           .venv/bin/hogwild train --train 'synth:rcv1?n=20000'
 

@@ -30,6 +30,7 @@ jobs:
         with:
           init-shell: none
           micromamba-binary-path: ${{ runner.temp }}/bin/micromamba
+      - uses: astral-sh/setup-uv@v7
       # The tests create namespaces, mounts and control groups, and need a PID 1 that reaps orphans.
       - name: Test
         run: |
@@ -37,14 +38,15 @@ jobs:
             --env E2E_USER=nobody --env CI --env IMAGE --env KUBECONFIG \
             --volume "$PWD:$PWD" --workdir "$PWD" --volume "$(command -v kubectl):/usr/local/bin/kubectl:ro" \
             --volume "$RUNNER_TEMP/bin/micromamba:/usr/local/bin/micromamba:ro" \
-            debian:12 sh -ec 'apt-get update; apt-get install -y ca-certificates git
+            --volume "$(command -v uv):/usr/local/bin/uv:ro" \
+            gcc:16 sh -ec 'UV_PYTHON_INSTALL_DIR=/opt/python UV_PYTHON_BIN_DIR=/usr/local/bin uv python install
               git config --system --add safe.directory "$PWD"; sh tests/run.sh --skip=separate full'
 
   separate:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     container:
-      image: debian:12
+      image: gcc:16
     steps:
       - uses: actions/checkout@v5
         with:

@@ -17,17 +17,24 @@ jobs:
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 60
     container:
-      image: debian:12
+      image: gcc:16
       options: --privileged --init # buildah and the tests mount file systems
     steps:
-      - name: Install git and ccache
+      - name: Install ccache
         run: |
           apt-get update
-          apt-get install -y --no-install-recommends ca-certificates ccache git
+          apt-get install -y --no-install-recommends ccache
           git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+      - uses: astral-sh/setup-uv@v7
+      - name: Install the Python of .python-version
+        run: UV_PYTHON_INSTALL_DIR=/opt/python UV_PYTHON_BIN_DIR=/usr/local/bin uv python install
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+          micromamba-binary-path: /usr/local/bin/micromamba
       - name: Check that the tag is the version in meson.build
         if: github.event_name == 'push'
         run: |

@@ -120,7 +120,6 @@ bool SecureChannel::encrypt_datagram(Channel channel, std::uint64_t recipient, B
   if (is_encrypted()) {
     encrypt_payload(lane, payload, message);
   } else {
-    // std::ranges::copy would be slower: GCC 12 copies spans byte by byte.
     std::copy_n(payload.data(), payload.size(), message.data() + Envelope::kBytes);
   }
   return true;

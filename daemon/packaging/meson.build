@@ -1,20 +1,23 @@
 # The compiler options of the whole project, workarounds for particular compilers, and static linking.
 # The top-level meson.build reads this file after it has found the dependencies, and before it defines any target.
 
-is_gcc = cpp.get_id() == 'gcc'
-is_gcc_16_or_newer = is_gcc and cpp.version().version_compare('>=16')
+# Clang, which the fuzzers need, uses GCC's standard library.
+if cpp.get_define('_GLIBCXX_RELEASE', prefix: '#include <version>').version_compare('<16')
+  error('hogwild needs g++ 16 or newer; see docs/how-to/install.md')
+endif
+
 has_sanitizer = get_option('b_sanitize') != 'none'
 
 # ---- Language and warnings ------------------------------------------------------------------------------------------
 
-# Meson 1.0 does not accept cpp_std=c++23, although g++ 12 supports the features that we use, such as std::expected.
+# Meson 1.0 does not accept cpp_std=c++23. GCC's support for C++26 is experimental.
 project_args = ['-std=c++23', '-Wconversion', '-Wshadow']
 
 # A new value of an enum must not compile until every switch handles it.
 project_args += '-Werror=switch'
 
-# These warnings give false positives in the std::string and std::vector of g++ 12 (GCC bugs 105329 and 105762).
-project_args += ['-Wno-restrict', '-Wno-stringop-overflow']
+# Debian's Abseil includes <ciso646>, which answers with a #warning.
+project_args += '-Wno-cpp'
 
 if get_option('unity') == 'on'
   # These warnings give false positives if one translation unit includes several source files.
@@ -22,13 +25,9 @@ if get_option('unity') == 'on'
 endif
 
 if cpp.get_id() == 'clang'
-  # Clang 16 calls the standard c++2b. It supports the concepts that std::expected needs, but its feature macro is too low.
-  project_args += ['-std=c++2b', '-U__cpp_concepts', '-D__cpp_concepts=202002L', '-Wno-builtin-macro-redefined',
-    '-Wno-unknown-warning-option']
-endif
-
-if is_gcc_16_or_newer
-  # These versions inline the operator delete of Asio's coroutines but not their operator new, and then report a mismatch.
+  project_args += '-Wno-unknown-warning-option'
+else
+  # GCC inlines the operator delete of Asio's coroutines but not their operator new, and then reports a mismatch.
   project_args += '-Wno-mismatched-new-delete'
 endif
 

@@ -3,8 +3,8 @@
 #
 #   sh daemon/packaging/release.sh [DIRECTORY]      ./release by default
 #
-# All four hold the same program, which is built once, in build-release. The same commit and the same Debian packages
-# give the same bytes. The script runs on Debian and installs what it needs, as run.sh does. pip downloads meson-python.
+# All four hold the same program, which is built once, in build-release. The same commit, compiler and Debian packages
+# give the same bytes. The script runs on Debian and installs the libraries, as run.sh does. pip downloads meson-python.
 set -eu
 
 here=$(CDPATH='' cd -- "$(dirname -- "$0")" && pwd)
@@ -18,8 +18,8 @@ release=$(CDPATH='' cd -- "${1:-release}" && pwd)
 SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git -C "$repository" log -1 --format=%ct 2>/dev/null || date +%s)}
 export SOURCE_DATE_EPOCH
 
-install_packages buildah ca-certificates python3-venv tzdata ||
-  die 1 "a release needs Debian's packages buildah, ca-certificates, python3-venv and tzdata"
+install_packages buildah ca-certificates tzdata ||
+  die 1 "a release needs Debian's packages buildah, ca-certificates and tzdata"
 prepare_toolchain
 can_link_statically || die 1 "a release needs Debian's static libraries; the conda-forge environment in build/conda has none"
 [ -f "$chart_js" ] || die 1 "a release needs Debian's package libjs-chart.js"
@@ -30,7 +30,7 @@ trap 'exit 130' INT
 trap 'exit 143' TERM
 
 # Build as `pip install .` does, but with Debian's Meson, and keep the build directory.
-/usr/bin/python3 -m venv "$work/python"
+create_venv "$work/python" || die 1 'a release needs Python 3.14 or newer, with venv'
 python=$work/python/bin/python
 export PIP_DISABLE_PIP_VERSION_CHECK=1
 "$python" -m pip install --quiet --no-compile meson-python wheel build

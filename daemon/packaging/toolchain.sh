@@ -35,7 +35,7 @@ has_command() { command -v "$1" >/dev/null; }
 require_linux() {
   [ "$(uname -s)" = Linux ] || die 1 "hogwild runs on Linux only, and this system is $(uname -s).
 Start a container in the checkout, with docker or podman, and run 'sh run.sh' in it:
-  docker run --rm -it --name hogwild -p 127.0.0.1:8080:8080 -v \"\$PWD:/hogwild\" -w /hogwild debian:13
+  docker run --rm -it --name hogwild -p 127.0.0.1:8080:8080 -v \"\$PWD:/hogwild\" -w /hogwild gcc:16
 docs/how-to/install.md shows how to open a second shell and the web page."
 }
 
@@ -118,7 +118,7 @@ debian_chart_js=usr/share/javascript/chart.js/chart.min.js
 
 # compiles HEADER [CONDITION]: succeeds if the compiler finds the header, and the preprocessor condition then holds.
 compiles() {
-  printf '#include <%s>\n#if !(%s)\n#error\n#endif\n' "$1" "${2:-1}" | ${CXX:-c++} -std=c++2b -E -x c++ - >/dev/null 2>&1
+  printf '#include <%s>\n#if !(%s)\n#error\n#endif\n' "$1" "${2:-1}" | ${CXX:-c++} -std=c++23 -E -x c++ - >/dev/null 2>&1
 }
 
 # Succeeds if Boost 1.81 or newer is unpacked in build/boost or installed, with the libraries that we link.
@@ -135,7 +135,7 @@ has_boost() {
 
 # Prints Debian's names of the tools and libraries that are missing or too old, with Boost last. Works on any Linux.
 list_missing_packages() {
-  compiles expected || say g++
+  compiles version '_GLIBCXX_RELEASE >= 16' || say g++
   case $(meson --version 2>/dev/null) in '' | 0.*) say meson ;; esac
   has_command ninja || say ninja-build
   has_command pkg-config || say pkg-config
@@ -184,8 +184,8 @@ check_versions() {
     case $package in
       g++)
         case ${CXX:-c++} in
-          c++ | g++) check_tool "${CXX:-c++}" g++ 12 ;;
-          *) explain "CXX=$CXX is too old or does not work; hogwild needs g++ 12 or newer." && false ;;
+          c++ | g++) check_tool "${CXX:-c++}" g++ 16 ;;
+          *) explain "CXX=$CXX is too old or does not work; hogwild needs g++ 16 or newer." && false ;;
         esac
         ;;
       meson) check_tool meson meson 1.0 ;;
@@ -283,11 +283,32 @@ prepare_toolchain() {
   else
     prepare_conda_toolchain || die 1 "these packages (Debian's names) are missing or too old, and cannot be installed:
   $missing
-hogwild needs g++ 12, Meson 1.0 and Boost 1.81, or newer ones. Do one of these, and run this command again:
-  * On Debian 12 or newer, as root: apt-get install --no-remove --no-install-recommends $missing
+hogwild needs g++ 16, Meson 1.0 and Boost 1.81, or newer ones. Do one of these, and run this command again:
+  * On Debian with such a g++, as root: apt-get install --no-remove --no-install-recommends $missing
   * On another Linux, install its packages of the same libraries.
-  * On an older Linux, or without root, put micromamba, mamba or conda on PATH. Everything then comes from conda-forge."
+  * With an older g++, or without root, put micromamba, mamba or conda on PATH. Everything then comes from conda-forge."
   fi
+}
+
+# ---- Python ---------------------------------------------------------------------------------------------------------
+
+is_usable_python() { "$1" -c 'import ensurepip, sys; sys.exit(sys.version_info < (3, 14))' 2>/dev/null; }
+
+# Prints the interpreter's real path, because other users may not be able to follow a link in a home directory.
+find_python() {
+  for candidate in "python$(cat "$repository/.python-version")" python3 "$build/conda/bin/python3"; do
+    if is_usable_python "$candidate"; then
+      "$candidate" -c 'import os, sys; print(os.path.realpath(sys.executable))'
+      return
+    fi
+  done
+  return 1
+}
+
+# create_venv DIRECTORY: creates a virtual environment, preferably with the version in .python-version.
+create_venv() {
+  find_python >/dev/null || install_packages python3-venv || :
+  interpreter=$(find_python) && "$interpreter" -m venv --clear "$1"
 }
 
 # ---- Memory and CPUs ------------------------------------------------------------------------------------------------

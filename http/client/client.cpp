@@ -67,7 +67,6 @@ asio::awaitable<FetchResult> send_request(const ClientRequest& request, const Cl
     auto tls_context = make_client_tls(request.ca_file);
     if (!tls_context) co_return std::unexpected(FetchError{tls_context.error()});
     tls = std::move(*tls_context);
-    // Use a named variable: GCC 12 destroys a temporary made by ?: twice inside co_await.
     const std::string name = request.verify_hostname ? request.server.host : "";
     error = co_await connection.handshake(*tls, name);
   }

@@ -2,7 +2,7 @@
 # Runs coverage-guided fuzzers on all input that an unauthenticated peer can send: sh tests/fuzz/run.sh [SECONDS]
 # All targets run in parallel, for 60 seconds by default. A finding is printed with the file of its input, and the exit
 # code is 1. After you fix it, add that file to tests/fuzz/corpus, which the sanitizers tier replays.
-# Needs clang++ 16 or later with libFuzzer (Debian: clang-16 libclang-rt-16-dev); CXX names another one.
+# Needs clang++ 22 with libFuzzer (Debian: clang-22 libclang-rt-22-dev); CXX names another one.
 set -eu
 cd "$(dirname -- "$0")/../.."
 seconds=${1:-60}
@@ -11,13 +11,9 @@ mkdir -p "$build"
 targets='fuzz_encryption fuzz_http fuzz_node'
 case $seconds in *[!0-9]* | '') echo "tests/fuzz/run.sh: $seconds: expected a number of seconds" >&2 && exit 2 ;; esac
 
-if [ -z "${CXX:-}" ]; then
-  for CXX in clang++-19 clang++-18 clang++-17 clang++-16 clang++; do
-    command -v "$CXX" >/dev/null && break
-  done
-fi
+CXX=${CXX:-clang++-22}
 if ! command -v "$CXX" >/dev/null; then
-  echo 'tests/fuzz/run.sh: no clang++ found; on Debian: apt-get install clang-16 libclang-rt-16-dev' >&2
+  echo "tests/fuzz/run.sh: $CXX was not found; on Debian: apt-get install clang-22 libclang-rt-22-dev" >&2
   exit 77
 fi
 if command -v ccache >/dev/null; then CXX="ccache $CXX"; fi

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Cross-compiles hogwild for 64-bit Arm, runs unit tests in an emulator, and trains clusters of Arm and x86-64 nodes.
-# The long tier runs this script. It needs Debian 12 on x86-64, and installs a cross compiler and QEMU.
+# It needs Debian 14 on x86-64, which `fresh_debian.sh forky arm` provides, and installs a cross compiler and QEMU.
 # It takes over half an hour of CPU time. Half of that is `cluster_test`, which prints nothing until it ends.
 #
 # The program is build-arm/daemon/hogwild. The libraries for Arm are unpacked into build-arm/root, not installed.
@@ -18,10 +18,10 @@ mkdir -p "$arm_build"
 
 if ! [ -e "$root" ]; then
   rm -rf "$root.part"
-  mmdebstrap --quiet --architectures=arm64 --variant=extract --include=libboost1.81-dev,libboost-json1.81-dev,\
-libboost-test1.81-dev,libboost-url1.81-dev,libabsl-dev,libeigen3-dev,libfast-float-dev,libspdlog-dev,libfmt-dev,\
+  mmdebstrap --quiet --architectures=arm64 --variant=extract --include=libboost-dev,libboost-json-dev,\
+libboost-test-dev,libboost-url-dev,libabsl-dev,libeigen3-dev,libfast-float-dev,libspdlog-dev,libfmt-dev,\
 liblzma-dev,libutf8proc-dev,libssl-dev,libtomlplusplus-dev,zlib1g-dev,libbz2-dev,libxxhash-dev,libzstd-dev \
-    bookworm "$root.part"
+    forky "$root.part"
   mv "$root.part" "$root"
 fi
 

@@ -4,17 +4,19 @@
 #   sudo sh tests/release/fresh_debian.sh SUITE root    as root
 #   sudo sh tests/release/fresh_debian.sh SUITE user    as a user with sudo, who has python3-sklearn installed
 #   sudo sh tests/release/fresh_debian.sh SUITE meson   as a user with sudo, who first follows "With Meson" in install.md
+#   sudo sh tests/release/fresh_debian.sh SUITE arm     as root, who runs check_arm.sh instead
 #
-# SUITE is bookworm (Debian 12) or trixie (Debian 13). The new system gets the files of the commit HEAD, without .git.
+# SUITE is forky (Debian 14), which has g++ 16. An older one, such as bookworm, gets this machine's micromamba, and
+# works only with root and user. The new system gets the files of the commit HEAD, without .git.
 # MIRROR replaces Debian's archive, and PIP_INDEX_URL replaces PyPI.
 # Needs mmdebstrap and git, and takes about 15 minutes on two cores. The long tier runs this script.
 set -eu
 
 case ${2:-} in
-  root) user=root packages= ;;
+  root | arm) user=root packages= ;;
   user) user=ada packages='sudo python3-sklearn' ;;
   meson) user=ada packages=sudo ;;
-  *) echo "usage: sudo sh $0 SUITE root|user|meson" >&2 && exit 2 ;;
+  *) echo "usage: sudo sh $0 SUITE root|user|meson|arm" >&2 && exit 2 ;;
 esac
 suite=$1 scenario=$2
 repository=$(CDPATH='' cd -- "$(dirname -- "$0")/../.." && pwd)
@@ -66,12 +68,18 @@ if [ -d /usr/local/share/ca-certificates ]; then cp -r /usr/local/share/ca-certi
 if [ -x "$root/usr/sbin/update-ca-certificates" ]; then inside root 'update-ca-certificates >/dev/null'; fi
 if [ -n "${PIP_INDEX_URL:-}" ]; then printf '[global]\nindex-url = %s\n' "$PIP_INDEX_URL" >"$root/etc/pip.conf"; fi
 
+if [ "$suite" != forky ]; then cp "$(command -v micromamba)" "$root/usr/local/bin/"; fi
 if [ "$user" != root ]; then
   inside root "useradd --create-home $user && echo '$user ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/$user"
 fi
 mkdir "$root/srv/hogwild"
 git -c safe.directory='*' -C "$repository" archive HEAD | tar -x -C "$root/srv/hogwild"
 inside root "chown -R $user /srv/hogwild"
+
+if [ "$scenario" = arm ]; then
+  timed 'sh tests/release/check_arm.sh'
+  exit
+fi
 
 list_packages >"$root/packages-before"
 services_before=$(list_services)

@@ -2,7 +2,8 @@
 # Installs what the release tier needs. tests/run.sh sources this file, after daemon/packaging/toolchain.sh.
 # If something cannot be installed, the tests report what is missing.
 
-install_packages buildah ca-certificates default-jre-headless git mmdebstrap openssl procps python3-venv || :
+install_packages buildah ca-certificates git mmdebstrap openssl procps || :
+has_command java || install_packages default-jre-headless || :
 
 # Debian 13's C library with two name service modules, for test_name_resolution.py. It takes 17 MB.
 if ! [ -d "${build:?}/debian-13" ] && has_command mmdebstrap; then

@@ -69,25 +69,19 @@ try_install_packages() {
   install_packages "$@" || say "Could not install all of: $*"
 }
 
-# Creates build/venv unless it works, and puts it on PATH. It also sees the system's Python packages.
+# Creates build/venv unless it works, and puts it on PATH.
 prepare_python() {
-  if ! "$venv/bin/python" -m pip --version >/dev/null 2>&1; then
-    try_install_packages ca-certificates python3-venv
-    create_venv /usr/bin/python3 || create_venv python3 || die 1 'the tests need Python 3.11 or newer, with venv'
+  if ! is_usable_python "$venv/bin/python" || ! "$venv/bin/python" -m pip --version >/dev/null 2>&1; then
+    try_install_packages ca-certificates
+    create_venv "$venv" || die 1 'the tests need Python 3.14 or newer, with venv'
   fi
   export PATH="$venv/bin:$PATH"
-}
-
-create_venv() {
-  "$1" -c 'import ensurepip, sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null &&
-    "$1" -m venv --clear --system-site-packages "$venv"
 }
 
 # pip_install REQUIREMENTS_FILE
 pip_install() {
   say "Installing the missing packages of $1 into $venv"
-  "$venv/bin/python" -m pip install --quiet --disable-pip-version-check --no-compile --use-pep517 --retries 1 \
-    --requirement "$1"
+  "$venv/bin/python" -m pip install --quiet --disable-pip-version-check --no-compile --retries 1 --requirement "$1"
 }
 
 # try_pip_install REQUIREMENTS_FILE: tests whose packages are still missing are skipped.
@@ -97,7 +91,7 @@ try_pip_install() {
 
 # prepare_pytest [REQUIREMENTS_FILE]: provides pytest, and the packages in the file if PyPI can be reached.
 prepare_pytest() {
-  try_install_packages python3-pytest python3-pytest-timeout python3-pytest-xdist python3-venv ca-certificates tzdata
+  try_install_packages ca-certificates tzdata
   prepare_python
   python -c 'import pytest_timeout, xdist' 2>/dev/null || python -m pip install --quiet pytest pytest-timeout pytest-xdist ||
     die 1 'the tests need pytest, pytest-timeout and pytest-xdist'

@@ -247,7 +247,7 @@ class FakeDebian:
         self.add("grep", "false")  # /etc/os-release does not name Debian 12
         self.add("sudo", 'echo "sudo $*" >&2; : >"$TMPDIR/sudo-has-run"')
         self.add("apt-get", "true")
-        self.offer("g++", "4:12.2.0-3")
+        self.offer("g++", "4:16.2.0-1")
 
     def add(self, name, script):
         program = self.programs / name
@@ -283,7 +283,7 @@ def test_it_names_all_packages_before_sudo_asks_for_a_password(debian):
 @pytest.mark.parametrize(
     ("package", "version", "message"),
     [
-        ("g++", "4:11.2.0-1ubuntu1", "g++ 11.2.0, but hogwild needs 12"),
+        ("g++", "4:15.2.0-4", "g++ 15.2.0, but hogwild needs 16"),
         ("meson", "0.61.2-1", "meson 0.61.2, but hogwild needs 1.0"),
         ("libboost-dev", "1.74.0.3ubuntu7", "libboost-dev 1.74.0.3ubuntu7, but hogwild needs 1.81"),
     ],
@@ -297,9 +297,9 @@ def test_it_does_not_ask_for_root_if_a_package_is_too_old(debian, package, versi
 
 
 def test_it_installs_nothing_if_the_first_package_lists_have_an_old_compiler(debian):
-    debian.offer("g++", "4:11.2.0-1ubuntu1", condition='[ -e "$TMPDIR/sudo-has-run" ]')
+    debian.offer("g++", "4:15.2.0-4", condition='[ -e "$TMPDIR/sudo-has-run" ]')
     output = debian.run()
-    assert "g++ 11.2.0, but hogwild needs 12" in output
+    assert "g++ 15.2.0, but hogwild needs 16" in output
     assert re.findall(r"(?m)^sudo .*apt-get (\w+)", output) == ["update"]
 
 

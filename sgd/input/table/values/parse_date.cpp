@@ -408,11 +408,10 @@ std::optional<DayAndMonth> find_day_and_month(std::string_view text, DateOrder u
     return std::nullopt;
   }
 
-  // The result is built in place, because g++ 12 falsely warns about copying its empty optional.
-  std::optional<DayAndMonth> result(std::in_place);
-  result->has_dots = has_dots;
+  DayAndMonth result;
+  result.has_dots = has_dots;
   if (larger > kMaxMonth) {
-    result->only_order = first->value == larger ? DateOrder::kDayFirst : DateOrder::kMonthFirst;
+    result.only_order = first->value == larger ? DateOrder::kDayFirst : DateOrder::kMonthFirst;
   }
   return result;
 }
