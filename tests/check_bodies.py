@@ -5,8 +5,6 @@
 A body on a line of its own has braces, and `a ? f() : g();` is written as an `if`. The files must be formatted.
 """
 
-from __future__ import annotations
-
 import re
 import sys
 from collections.abc import Iterator

@@ -3,8 +3,6 @@
 The allowed includes between folders are data, in tests/layers.txt. The other rules are the tables below.
 """
 
-from __future__ import annotations
-
 import collections
 import re
 import sys

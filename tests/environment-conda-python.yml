@@ -1,10 +1,10 @@
-# conda-forge's Python, in which the engines tier tries the package. It is built for an old glibc, so it lacks some
-# functions of Debian's Python.
+# conda-forge's Python, in which the engines tier tries the package. It is the newest version, and is built for an old
+# glibc, so it lacks some functions.
 channels:
   - conda-forge
   - nodefaults
 dependencies:
-  - python 3.12.*
+  - python 3.15.*
   - dask-core
   - distributed
   - pandas

@@ -6,8 +6,6 @@ Each run first gives the tool a planted mistake, and fails unless the tool repor
 options from build/compile_commands.json.
 """
 
-from __future__ import annotations
-
 import collections
 import json
 import os

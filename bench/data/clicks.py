@@ -11,7 +11,7 @@ def generate_file(rows: int, seed: int, layout: str, extension: str) -> Path:
     def write(path: Path) -> None:
         require_tool("g++")
         program = path.with_name("make_clicks")
-        run(["g++", "-O2", "-std=c++20", Path(__file__).with_name("make_clicks.cpp"), "-o", program])
+        run(["g++", "-O2", "-std=c++23", Path(__file__).with_name("make_clicks.cpp"), "-o", program])
         run(["sh", "-c", 'exec "$@" >"$0"', path, program, rows, seed, layout, extension])
 
     return cached_file(f"clicks-{layout}-{rows}-{seed}.{extension}", write)

@@ -88,7 +88,7 @@ def read_translations(path: Path) -> set[str]:
     try:
         with path.open("rb") as file:
             catalog = gettext.GNUTranslations(file)._catalog  # gettext has no public way to list the messages
-    except (ValueError, LookupError):
+    except ValueError, LookupError:
         return set()
     return {
         " ".join(text.split())

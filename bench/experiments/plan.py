@@ -64,7 +64,7 @@ class Run(NamedTuple):
         return self.machines == MACHINES
 
     @property
-    def baseline(self) -> "Run":
+    def baseline(self) -> Run:
         """The run of hogwild's nodes on the same data, with default options and without faults."""
         return Run(self.data)
 

@@ -32,7 +32,7 @@ class ProcessGroup(contextlib.ExitStack):
         self.cpu_seconds = [0.0] * len(commands)
         self._running = {}
 
-    def __enter__(self) -> "ProcessGroup":
+    def __enter__(self) -> ProcessGroup:
         self.start_time = time.time()
         with contextlib.ExitStack() as started:
             for index, command in enumerate(self.commands):

@@ -63,14 +63,8 @@ def make_parser(description: str, *, runs: int | None = None, hogwild: bool = Tr
 
 def add_jobs(parser: argparse.ArgumentParser, names: Collection[str], default: list[str] | None = None) -> None:
     """Add the positional argument `jobs`, which selects from `names`. Without `default`, all are selected."""
-
-    def parse_job(name: str) -> str:  # `choices` rejects a list as the default before Python 3.14
-        if name not in names:
-            raise argparse.ArgumentTypeError(f"unknown job '{name}'; choose from {', '.join(names)}")
-        return name
-
     default = default or list(names)
-    parser.add_argument("jobs", nargs="*", type=parse_job, default=default, metavar="JOB", help="the jobs to run")
+    parser.add_argument("jobs", nargs="*", choices=list(names), default=default, metavar="JOB", help="the jobs to run")
 
 
 @contextlib.contextmanager

@@ -2,13 +2,11 @@
 
 import statistics
 from collections.abc import Callable, Iterable, Sequence
-from typing import TypeVar
-
-Subject = TypeVar("Subject")
-Result = TypeVar("Result")
 
 
-def take_turns(measure: Callable[[Subject], Result], subjects: Sequence[Subject], runs: int) -> list[list[Result]]:
+def take_turns[Subject, Result](
+    measure: Callable[[Subject], Result], subjects: Sequence[Subject], runs: int
+) -> list[list[Result]]:
     """Measure each subject `runs` times, and return a list of results for each.
 
     The subjects take turns, so that a change in the machine's speed affects all of them. Every other round has the
@@ -23,7 +21,7 @@ def take_turns(measure: Callable[[Subject], Result], subjects: Sequence[Subject]
     return results
 
 
-def median_by_field(results: Sequence[Result]) -> Result:
+def median_by_field[Result](results: Sequence[Result]) -> Result:
     """Return a named tuple with the median of each field of `results`."""
     return type(results[0])(*map(statistics.median, zip(*results)))
 

@@ -19,8 +19,6 @@ from sklearn.datasets import load_svmlight_file
 from sklearn.feature_extraction.text import TfidfVectorizer
 from sklearn.preprocessing import FunctionTransformer, OneHotEncoder, StandardScaler
 
-from .scikit_learn import make_logistic_regression
-
 Features = Any  # a table, an array or a sparse matrix
 
 
@@ -109,7 +107,11 @@ class ScikitLearn(Learner):
     name = package = "scikit-learn"
 
     def make_estimator(self, row_count: int) -> Any:
-        return make_logistic_regression(self.penalty) if self.class_count else linear_model.Ridge(self.penalty)
+        return (
+            linear_model.LogisticRegression(alpha=self.penalty)
+            if self.class_count
+            else linear_model.Ridge(self.penalty)
+        )
 
     @staticmethod
     def make_encoder(X: Features) -> Any:
@@ -152,7 +154,7 @@ class Liblinear(ScikitLearn):
     name = "LIBLINEAR"
 
     def make_estimator(self, row_count: int) -> Any:
-        return make_logistic_regression(self.penalty, solver="liblinear")
+        return linear_model.LogisticRegression(alpha=self.penalty, solver="liblinear")
 
 
 class ScikitLearnSearch(ScikitLearn):

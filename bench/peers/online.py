@@ -127,7 +127,7 @@ class VowpalWabbitCluster(VowpalWabbit):
 class FastText(Learner):
     """Trains a softmax over averaged word vectors. Its default of 100 dimensions would only take more time."""
 
-    name, package = "fastText", "fasttext-wheel"
+    name, package = "fastText", "fasttext"
     settings: dict = {"dim": 16, "lr": 0.5}
     LABEL_PREFIX = "__label__"
 

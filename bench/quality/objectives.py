@@ -23,7 +23,7 @@ from pathlib import Path
 
 import numpy as np
 from sklearn.datasets import load_svmlight_file
-from sklearn.linear_model import SGDClassifier
+from sklearn.linear_model import LogisticRegression, SGDClassifier
 
 from bench.harness import (
     RunError,
@@ -35,7 +35,6 @@ from bench.harness import (
     time_call,
     time_command,
 )
-from bench.peers.scikit_learn import make_logistic_regression
 
 # Each case is (name, loss, l2, l1, class weight, LIBLINEAR solver or None).
 CASES = [
@@ -135,8 +134,8 @@ def train_sklearn(rows, loss, l2, l1, weights, epochs):
     """Trains with scikit-learn. Returns the weights and the elapsed seconds."""
     if l1 and l2 and loss == "logistic":
         total = l1 + l2
-        model = make_logistic_regression(
-            total * rows.x.shape[0],
+        model = LogisticRegression(
+            alpha=total * rows.x.shape[0],
             solver="saga",
             l1_ratio=l1 / total,
             tol=1e-4,

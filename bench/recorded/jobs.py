@@ -74,12 +74,12 @@ class Job(NamedTuple):
     division: Division = in_files(DEFAULT_ROWS)
     options: tuple[str, ...] = ()
 
-    def using(self, *options: str) -> "Job":
+    def using(self, *options: str) -> Job:
         """Return this job with further options. Each replaces an earlier option of the same name."""
         by_name = {option.partition("=")[0]: option for option in (*self.options, *options)}
         return self._replace(options=tuple(by_name.values()))
 
-    def divided(self, division: Division) -> "Job":
+    def divided(self, division: Division) -> Job:
         return self._replace(division=division)
 
 

@@ -39,7 +39,7 @@ def check_method(method: Method, threads: int) -> None:
     threads = min(threads, MAX_THREADS)
     with scratch_directory() as directory:
         program = directory / "known_shapes"
-        run(["g++", "-O1", "-std=c++20", "-pthread", Path(__file__).with_name("known_shapes.cpp"), "-o", program])
+        run(["g++", "-O1", "-std=c++23", "-pthread", Path(__file__).with_name("known_shapes.cpp"), "-o", program])
 
         print_header("check", f"known gain on {threads} cores", "found", "error")
         failed = [shape for shape in KNOWN_GAINS if not check_shape(method, program, shape, threads)]

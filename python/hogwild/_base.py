@@ -10,7 +10,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass
 from functools import cached_property
 from importlib.util import find_spec
-from typing import TYPE_CHECKING, Any, ClassVar, TypeVar
+from typing import TYPE_CHECKING, Any, ClassVar, Self
 
 import numpy as np
 from numpy.typing import ArrayLike
@@ -41,7 +41,6 @@ else:
     generate_init = dataclass(repr=False, eq=False)
 
 _HAS_PYARROW = find_spec("pyarrow") is not None
-_Estimator = TypeVar("_Estimator", bound="LinearModel")
 
 
 def warn_if_unconverged(result: TrainingResult) -> None:
@@ -406,9 +405,7 @@ class LinearModel(BaseEstimator):
         return [*options, "--force"] if force else options
 
     @classmethod
-    def load(
-        cls: type[_Estimator], path: str | os.PathLike, weights_csv: str | os.PathLike | None = None
-    ) -> _Estimator:
+    def load(cls, path: str | os.PathLike, weights_csv: str | os.PathLike | None = None) -> Self:
         """Create a fitted estimator from a model file.
 
         Parameters

@@ -68,7 +68,7 @@ class ClassEncoding:
     names: tuple[str, ...] = ()
 
     @classmethod
-    def from_classes(cls, classes: np.ndarray) -> "ClassEncoding":
+    def from_classes(cls, classes: np.ndarray) -> ClassEncoding:
         """Create the encoding of sorted distinct `classes`. Raise ValueError if there are fewer than two."""
         if len(classes) < 2:
             raise ValueError(f"training needs at least two classes, but got only 1 class: {classes}")
@@ -85,7 +85,7 @@ class ClassEncoding:
         return cls(classes, np.array([label_of_name[name] for name in names], np.float32), tuple(label_of_name))
 
     @classmethod
-    def from_model(cls, model: Model) -> "ClassEncoding":
+    def from_model(cls, model: Model) -> ClassEncoding:
         """Create the encoding of the classes in a model file."""
         labels = np.sort(model.labels)
         if not model.label_names:

@@ -24,7 +24,7 @@ from ._training import TrainingResult
 from ._validation import Features, unwrap_labels
 
 
-def _has_probabilities(classifier: "HogwildClassifier") -> bool:
+def _has_probabilities(classifier: HogwildClassifier) -> bool:
     if classifier.loss != "log_loss":
         raise AttributeError(f'loss={classifier.loss!r} does not provide probabilities; use loss="log_loss"')
     return True
@@ -379,7 +379,7 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
 
     def fit(
         self, X: Features, y: ArrayLike, sample_weight: ArrayLike | None = None, groups: ArrayLike | None = None
-    ) -> "HogwildClassifier":
+    ) -> HogwildClassifier:
         """Train a new model, or continue from the previous model if `warm_start` is True.
 
         Parameters
@@ -436,7 +436,7 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
         sample_weight: ArrayLike | None = None,
         groups: ArrayLike | None = None,
         force: bool = False,
-    ) -> "HogwildClassifier":
+    ) -> HogwildClassifier:
         """Update the model with new samples, about as if `fit` had all samples so far.
 
         Each call starts the program, so pass hundreds of samples at a time.

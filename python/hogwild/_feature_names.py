@@ -30,7 +30,7 @@ class FeatureNames:
             self._table = b""  # only now, so that another thread finds either the table or its names
         return self._parsed
 
-    def with_update(self, newer: "FeatureNames") -> "FeatureNames":
+    def with_update(self, newer: FeatureNames) -> FeatureNames:
         """Return these names and `newer` ones. Only the newer table stays unparsed, so that tables do not pile up."""
         table = newer._table
         return FeatureNames(self.to_dict() | newer._parsed, table)

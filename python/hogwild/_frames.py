@@ -9,7 +9,7 @@ from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from functools import lru_cache
-from typing import Any, TypeAlias
+from typing import Any
 
 import numpy as np
 from scipy import sparse
@@ -17,7 +17,7 @@ from scipy import sparse
 from ._extras import import_optional
 from ._spelling import find_spellings
 
-Frame: TypeAlias = Any
+type Frame = Any
 
 # The characters that the program trims from each field of a table.
 _PADDING = " \t\u00a0\u202f"

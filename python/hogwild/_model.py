@@ -24,7 +24,7 @@ class Settings(NamedTuple):
     score_factor: float = 1.0  # of temperature scaling; the weights include it
 
     @classmethod
-    def from_fields(cls, fields: dict[str, Any]) -> "Settings":
+    def from_fields(cls, fields: dict[str, Any]) -> Settings:
         """Read the field ``objective`` of a model file."""
         l2, l1 = float(fields["lambda"]), float(fields["l1"])
         return cls(l2, l1, unquote(fields["class_weight"]), float(fields.get("score_factor", 1)))
@@ -107,7 +107,7 @@ class Model:
     def __reduce__(self):
         return Model, (self.content,)
 
-    def with_fields(self, **fields: Any) -> "Model":
+    def with_fields(self, **fields: Any) -> Model:
         """Return the model with new values for `fields` of its file. The other fields stay, known or not."""
         return Model(write_archive(read_archive(self.content) | fields))
 
@@ -136,7 +136,7 @@ class Model:
         shares = {int(term): float(group["share"]) / len(group["terms"]) for group in groups for term in group["terms"]}
         return {term: shares.get(index, 0.0) for index, term in terms.items()}
 
-    def with_label_names(self, names: Sequence[str]) -> "Model":
+    def with_label_names(self, names: Sequence[str]) -> Model:
         """Return the model with ascending `names` for the labels 1, 2, …, or with numeric labels if there are none."""
         if tuple(names) == self.label_names:
             return self
@@ -203,7 +203,7 @@ class Model:
         starts = np.append(0, row_sizes.cumsum())
         return sparse.csr_matrix((self.weights.data, self.weights.indices, starts), (len(row_sizes), self.n_outputs))
 
-    def with_coefficients(self, coef: np.ndarray, intercept: np.ndarray) -> "Model":
+    def with_coefficients(self, coef: np.ndarray, intercept: np.ndarray) -> Model:
         """Return the model for which `to_coefficients` gives `coef`, and `to_intercepts` gives `intercept`."""
         # Standardize the numbers: coef·x = w·(x − mean)/deviation + coef·mean, where w = coef·deviation.
         scaled, means, deviations = self._locate_scales(coef.shape[1])

@@ -31,7 +31,7 @@ PICKLE_VERSION = 1
 _PRIVATE_ATTRIBUTES = ("_model", "_feature_names", "_report", "_encoding", "_coefficients")
 
 
-def export_state(estimator: "LinearModel") -> dict[str, Any]:
+def export_state(estimator: LinearModel) -> dict[str, Any]:
     """Return the state that the pickle of `estimator` holds."""
     attributes = {name: value for name, value in vars(estimator).items() if name not in _PRIVATE_ATTRIBUTES}
     if not estimator.__sklearn_is_fitted__():
@@ -53,7 +53,7 @@ def export_state(estimator: "LinearModel") -> dict[str, Any]:
     return {"version": PICKLE_VERSION, "attributes": attributes, "fitted": fitted}
 
 
-def restore_state(estimator: "LinearModel", state: dict[str, Any]) -> None:
+def restore_state(estimator: LinearModel, state: dict[str, Any]) -> None:
     """Give an empty `estimator` the `state` of a pickle of any version. Raise ValueError if it is too new."""
     state = _migrate(state)
     attributes, fitted = state["attributes"], state["fitted"]

@@ -174,11 +174,11 @@ class Recipe:
         name = self.columns[factor["column"]].name
         return name if factor["view"] == "whole" else f"{name}@{factor.get('max_bins', factor['view'])}"
 
-    def with_class_names(self, names: Iterable[str]) -> "Recipe":
+    def with_class_names(self, names: Iterable[str]) -> Recipe:
         """Return a copy in which the labels 1, 2, … have the ascending `names`, or are numbers if there are none."""
         return replace(self, fields=self.fields | {"classes": [escape(name) for name in names]})
 
-    def with_weight_column(self, name: str) -> "Recipe":
+    def with_weight_column(self, name: str) -> Recipe:
         """Return a copy that reads the sample weights from an additional column."""
         columns = [*self.fields["columns"], {"name": escape(name), "kind": "weight"}]
         return replace(self, fields=self.fields | {"columns": columns})

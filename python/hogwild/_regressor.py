@@ -143,7 +143,7 @@ class HogwildRegressor(RegressorMixin, LinearModel):
 
     def fit(
         self, X: Features, y: ArrayLike, sample_weight: ArrayLike | None = None, groups: ArrayLike | None = None
-    ) -> "HogwildRegressor":
+    ) -> HogwildRegressor:
         """Train a new model.
 
         Parameters
@@ -184,7 +184,7 @@ class HogwildRegressor(RegressorMixin, LinearModel):
         sample_weight: ArrayLike | None = None,
         groups: ArrayLike | None = None,
         force: bool = False,
-    ) -> "HogwildRegressor":
+    ) -> HogwildRegressor:
         """Update the model with new samples, about as if `fit` had all samples so far.
 
         Each call starts the program, so pass hundreds of samples at a time.

@@ -27,7 +27,7 @@ class TrainingResult(NamedTuple):
     advice: str | None = None
 
     @classmethod
-    def read(cls, directory: str | os.PathLike, advice: str | None) -> "TrainingResult":
+    def read(cls, directory: str | os.PathLike, advice: str | None) -> TrainingResult:
         """Read ``model.bin``, ``report.json`` and any ``weights.csv`` from `directory`."""
         model = Model(Path(directory, "model.bin").read_bytes())
         weights = Path(directory, "weights.csv")

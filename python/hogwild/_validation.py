@@ -6,14 +6,15 @@ becomes a table whose columns are named x0, x1, ….
 
 from collections.abc import Sequence
 from dataclasses import replace
-from typing import Any, TypeAlias
+from typing import Any
 
 import numpy as np
 from numpy.typing import ArrayLike
 from scipy import sparse
 from sklearn import config_context
-from sklearn.base import BaseEstimator, is_regressor
+from sklearn.base import is_regressor
 from sklearn.utils import assert_all_finite, check_array, column_or_1d
+from sklearn.utils.validation import validate_data
 
 from . import _frames
 from ._data import Rows
@@ -21,13 +22,8 @@ from ._messages import warn
 from ._options import changes_columns, has_curves
 from ._recipe import Recipe
 
-try:
-    from sklearn.utils.validation import validate_data
-except ImportError:  # scikit-learn before 1.6
-    validate_data = BaseEstimator._validate_data
-
 # An array-like, a sparse matrix, or a pandas, Polars or Arrow table. These libraries are optional.
-Features: TypeAlias = Any
+type Features = Any
 
 
 def record_columns(estimator: Any, labels: Sequence) -> None:

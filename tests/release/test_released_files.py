@@ -84,7 +84,7 @@ def test_the_image_uploads_over_https_only_to_a_server_that_its_roots_cover(buil
 
 @pytest.fixture(scope="module")
 def minimal_debian(release, tmp_path_factory):
-    """The root of a new Debian 12 with Python and the package's dependencies, but without the packages of the build."""
+    """The root of a new Debian 12 with the package's dependencies, but without the packages of the build."""
     if not shutil.which("mmdebstrap"):
         pytest.skip("mmdebstrap is not installed")
     root = tmp_path_factory.mktemp("debian")
@@ -92,7 +92,7 @@ def minimal_debian(release, tmp_path_factory):
 
     # mmdebstrap mounts parts of the host's /dev. Its own namespace ensures that they are gone when the root is deleted.
     isolated = "unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"
-    check_output(*isolated, "mmdebstrap", "--variant=minbase", "--include=adduser,procps,python3", "bookworm", root)
+    check_output(*isolated, "mmdebstrap", "--variant=minbase", "--include=adduser,procps", "bookworm", root)
     yield root
     shutil.rmtree(root)
 
@@ -103,18 +103,22 @@ def test_the_debian_package_installs_trains_predicts_upgrades_and_purges(release
 
 
 def test_the_wheel_trains_and_predicts_in_a_minimal_debian(wheel, minimal_debian):
-    # The host's pip downloads for Debian 12's Python, so the new system needs no network.
-    target = f"--target={minimal_debian}/opt/packages", "--python-version=3.11", "--only-binary=:all:"
-    check_output(sys.executable, "-m", "pip", "install", "--no-compile", *target, f"{wheel}[sklearn]")
-    inside = "unshare", f"--root={minimal_debian}", "--mount-proc", "env", "-i", "PYTHONPATH=/opt/packages"
+    if not shutil.which("micromamba"):
+        pytest.skip("micromamba is not installed")
+    # Both are installed from outside, so the new system needs no network.
+    prefix = minimal_debian / "opt/python"
+    channel = "--override-channels", "--channel=conda-forge"
+    check_output("micromamba", "create", "--yes", "--always-copy", f"--prefix={prefix}", *channel, "python=3.15", "pip")
+    check_output(prefix / "bin/python3", "-m", "pip", "install", "--no-compile", f"{wheel}[sklearn]")
+    inside = "unshare", f"--root={minimal_debian}", "--mount-proc", "env", "-i"
 
-    assert_trains_and_predicts(*inside, "/usr/bin/python3", "-m", "hogwild", directory="/tmp")
+    assert_trains_and_predicts(*inside, "/opt/python/bin/python3", "-m", "hogwild", directory="/tmp")
 
     code = """
 from hogwild import HogwildClassifier
 print(HogwildClassifier().fit([[0], [1], [8], [9]], ["low", "low", "high", "high"]).predict([[9], [0]]))
 """
-    assert check_output(*inside, "/usr/bin/python3", "-W", "ignore", "-c", code) == "['high' 'low']\n"
+    assert check_output(*inside, "/opt/python/bin/python3", "-W", "ignore", "-c", code) == "['high' 'low']\n"
 
 
 def test_the_wheel_holds_the_same_program_and_its_licence_notices(wheel, program):
@@ -138,7 +142,7 @@ def scripts(wheel, tmp_path_factory):
     assert_trains_and_predicts(scripts / "hogwild", directory=tmp_path_factory.mktemp("model"))
     check_output(scripts / "python", "-I", "-c", "import hogwild")
 
-    check_output(scripts / "pip", "install", "--no-compile", f"{wheel}[dataframe]", "scikit-learn==1.9.*", "pandas")
+    check_output(scripts / "pip", "install", "--no-compile", f"{wheel}[dataframe]", "pandas")
     return scripts
 
 
@@ -175,7 +179,7 @@ def test_the_examples_of_the_guides_run_from_the_wheel(wheel, scripts, tmp_path,
     assert "|prediction|" in check_output(scripts / "python", "-I", "-c", code, **variables)
 
 
-def test_the_wheel_trains_on_a_dataframe_and_passes_the_checks_of_a_recent_scikit_learn(scripts):
+def test_the_wheel_trains_on_a_dataframe_and_passes_the_checks_of_scikit_learn(scripts):
     checks = """
 from hogwild import HogwildClassifier, HogwildRegressor
 from sklearn.utils import estimator_checks

@@ -1,7 +1,5 @@
 """Decides what each task of a fit does next."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable
 from dataclasses import dataclass

@@ -3,11 +3,9 @@
 import sys
 from collections.abc import Callable
 from functools import wraps
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from .._extras import import_optional
-
-_Method = TypeVar("_Method", bound=Callable)
 
 
 def is_dask(X: object) -> bool:
@@ -30,7 +28,7 @@ def reject_distributed(X: object) -> None:
         raise TypeError("X is in Spark; use the estimators in hogwild.spark, or X.toPandas() if it fits into memory")
 
 
-def per_partition(method: _Method) -> _Method:
+def per_partition[Method: Callable](method: Method) -> Method:
     """Let a method that predicts take a Dask collection, for which it returns a lazy result."""
 
     @wraps(method)
@@ -40,7 +38,7 @@ def per_partition(method: _Method) -> _Method:
         reject_distributed(X)
         return method(self, X)
 
-    return cast(_Method, dispatch)
+    return cast(Method, dispatch)
 
 
 def reject_distributed_groups(groups: object) -> None:

@@ -1,9 +1,7 @@
 """The messages between the driver and its tasks, and the links that carry them."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Protocol, TypeAlias
+from typing import TYPE_CHECKING, Protocol
 
 if TYPE_CHECKING:
     from .._training import TrainingResult
@@ -89,9 +87,7 @@ class Closed:
     """The task has stopped its node and removed its files."""
 
 
-Event: TypeAlias = (
-    Heartbeat | Summary | Ready | Listening | Training | Progress | Notice | Exited | Model | Failed | Closed
-)
+type Event = Heartbeat | Summary | Ready | Listening | Training | Progress | Notice | Exited | Model | Failed | Closed
 
 
 @dataclass(frozen=True)
@@ -136,7 +132,7 @@ class Close:
     is_replaced: bool = False  # the shard is still needed, and another task has it now
 
 
-Command: TypeAlias = Prepare | Start | Abort | SendModel | Close
+type Command = Prepare | Start | Abort | SendModel | Close
 
 
 class TaskLink(Protocol):

@@ -61,7 +61,7 @@ class _Connection:
                 return None
             frame = self._read(length)
             content = self._cipher.decrypt(frame[:_NONCE_BYTES], frame[_NONCE_BYTES:], None)
-        except (OSError, InvalidTag):
+        except OSError, InvalidTag:
             return None
         return pickle.loads(content)
 

@@ -16,13 +16,11 @@ from types import SimpleNamespace
 from typing import Any, BinaryIO
 
 import numpy as np
-import pandas as pd
 import pyarrow as pa
 import pyarrow.compute as pc
 from pyspark import InheritableThread, SparkContext, TaskContext
 from pyspark.ml.linalg import VectorUDT
 from pyspark.sql import Column, DataFrame, functions, types
-from pyspark.sql.pandas.types import to_arrow_type
 from scipy import sparse
 
 from .. import _validation
@@ -159,7 +157,7 @@ class _Spool:
     def __init__(self, file: BinaryIO, features: FeatureColumns) -> None:
         self._file, self._features = file, features
 
-    def fill(self, batches: Iterator[pa.RecordBatch]) -> "Iterable[Partition]":
+    def fill(self, batches: Iterator[pa.RecordBatch]) -> Iterable[Partition]:
         """Store all `batches`, and return the partitions."""
         first = next(batches, None)
         if first is None:
@@ -343,57 +341,5 @@ def make_prediction(
         for table in _join_batches(map(pa.RecordBatch.from_struct_array, structs)):
             yield pa.StructArray.from_arrays(compute(features.convert(table.columns)), [field.name for field in fields])
 
-    columns, output_type = features.select(frame), types.StructType(fields)
-    if not hasattr(functions, "arrow_udf"):  # before Spark 4.1
-        return _call_through_pandas(predict, frame, columns, output_type)
-    return functions.arrow_udf(predict, output_type)(functions.struct(_number_columns(columns)))
-
-
-def _call_through_pandas(
-    function: Callable[[Iterator[pa.Array]], Iterator[pa.Array]],
-    frame: DataFrame,
-    columns: list[Column],
-    output_type: types.StructType,
-) -> Column:
-    """Emulate ``arrow_udf`` by ``pandas_udf``: return an expression that applies `function` to a struct of `columns`."""
-    column_types = [field.dataType for field in frame.select(columns).schema]
-
-    def restore(part: pd.DataFrame) -> pa.Array:
-        arrays = [_restore_from_pandas(part[name], type_) for name, type_ in zip(part, column_types)]
-        return pa.StructArray.from_arrays(arrays, list(part))
-
-    def predict(parts: Iterator[pd.DataFrame]) -> Iterator[pd.DataFrame]:
-        for structs in function(map(restore, parts)):
-            yield pa.RecordBatch.from_struct_array(structs).to_pandas()
-
-    inputs = _number_columns(list(map(_protect_from_pandas, columns, column_types)))
-    return functions.pandas_udf(predict, output_type)(functions.struct(inputs))
-
-
-# pandas would round long integers in a column with nulls, drop time zones, and reject years after 2262.
-_SENT_AS_TEXT = types.LongType | types.TimestampType | types.TimestampNTZType
-
-
-def _protect_from_pandas(column: Column, type_: types.DataType) -> Column:
-    """Return `column` in a form that pandas does not change."""
-    if isinstance(type_, types.StructType):
-        fields = [_protect_from_pandas(column[field.name], field.dataType).alias(field.name) for field in type_]
-        return functions.when(column.isNotNull(), functions.struct(fields))
-
-    if isinstance(type_, types.TimestampType):
-        column = functions.unix_micros(column)
-    return column.cast("string") if isinstance(type_, _SENT_AS_TEXT) else column
-
-
-def _restore_from_pandas(series: pd.Series, type_: types.DataType) -> pa.Array:
-    """Reverse _protect_from_pandas()."""
-    if isinstance(type_, types.StructType):
-        values = (pd.Series([row and row[name] for row in series], dtype=object) for name in type_.names)
-        fields = [_restore_from_pandas(column, field.dataType) for column, field in zip(values, type_)]
-        return pa.StructArray.from_arrays(fields, type_.names, mask=pa.array(series.isna()))
-
-    arrow_type = to_arrow_type(type_)
-    array = pa.array(series, pa.string() if isinstance(type_, _SENT_AS_TEXT) else arrow_type)
-    if isinstance(type_, types.TimestampType):
-        array = array.cast(pa.int64())
-    return array.cast(arrow_type)
+    columns = functions.struct(_number_columns(features.select(frame)))
+    return functions.arrow_udf(predict, types.StructType(fields))(columns)

@@ -70,7 +70,7 @@ class Sample(NamedTuple):
     y: np.ndarray
     sample_weights: np.ndarray
 
-    def take(self, indices: np.ndarray) -> "Sample":
+    def take(self, indices: np.ndarray) -> Sample:
         """Return a copy of the rows at `indices`, which shares no memory with the table."""
         table = self.table.take(indices)
         columns = [_simplify_column(column) for column in table.columns]

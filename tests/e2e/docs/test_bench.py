@@ -66,7 +66,7 @@ def test_a_missing_package_is_named_with_the_command_that_installs_it(bench):
     ("arguments", "message"),
     [
         (["none"], "unknown benchmark 'none'"),
-        (["large", "none"], "unknown job 'none'"),
+        (["large", "none"], "invalid choice: 'none'"),
         (["large", "--hogwild", "none"], "none is not an executable file"),
         (["interfaces", "--runs", "none"], "'none': expected a positive number"),
     ],

@@ -7,7 +7,6 @@ import statistics
 import pytest
 
 from support import hogwild, trained
-from support.scikit_learn import make_logistic_regression
 
 
 def generate_rows(count, seed):
@@ -72,10 +71,11 @@ def test_classes_that_alternate_reach_every_fold(swarm):
 def test_cross_validated_losses_match_scikit_learn(train, l2):
     pytest.importorskip("sklearn")
     from sklearn.datasets import load_svmlight_file
+    from sklearn.linear_model import LogisticRegression
     from sklearn.model_selection import cross_val_score
 
     ours = fit(train, "--cv", 10, "--lambda", l2)["train"]["cross_validation"]["loss"]
-    theirs = make_logistic_regression(l2 * 900, tol=1e-8, max_iter=1000)
+    theirs = LogisticRegression(alpha=l2 * 900, tol=1e-8, max_iter=1000)
     losses = -cross_val_score(theirs, *load_svmlight_file(str(train)), cv=10, scoring="neg_log_loss")
     # scikit-learn uses different folds, so allow two standard errors of the difference.
     error = math.hypot(ours["stddev"], statistics.pstdev(losses)) / math.sqrt(10)

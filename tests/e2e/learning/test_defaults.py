@@ -10,7 +10,6 @@ from statistics import mean
 import pytest
 
 from support import HAS_SKLEARN, SGD, hogwild, trained
-from support.scikit_learn import make_logistic_regression
 from support.wordnet import needs_wordnet, read_noun_topics
 
 REGRESSION_NOTICE = "so this is a regression with the squared loss"
@@ -269,8 +268,9 @@ def compare_weights(swarm, model, kind, peer, *flags):
 @needs_sklearn
 @pytest.mark.parametrize("kind", ["two classes", "three classes"])
 def test_the_logistic_loss_equals_logistic_regression(swarm, model, kind):
+    from sklearn.linear_model import LogisticRegression
 
-    peer = make_logistic_regression(LAMBDA * ROWS, tol=1e-10, max_iter=10_000)
+    peer = LogisticRegression(alpha=LAMBDA * ROWS, tol=1e-10, max_iter=10_000)
     compare_weights(swarm, model, kind, peer, "--loss", "logistic", "--lambda", LAMBDA)
 
 

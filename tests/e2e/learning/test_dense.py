@@ -10,7 +10,6 @@ import pytest
 
 from support import COMPARED_BYTES, ENDLESS, HOGWILD, SGD, hogwild, trained
 from support.model_file import read_model
-from support.scikit_learn import make_logistic_regression
 
 np = pytest.importorskip("numpy")
 linear_model = pytest.importorskip("sklearn.linear_model")
@@ -143,7 +142,7 @@ def test_arrays_give_the_model_and_the_predictions_of_the_same_rows_as_text(swar
 def test_the_default_run_is_as_accurate_as_the_best_of_several_strengths(swarm, classes, rows, columns):
     (X, y), test = make_embeddings(rows, columns, classes, 0.3), make_embeddings(20_000, columns, classes, 0.3)
     mean, deviation = X.mean(axis=0), X.std(axis=0)
-    peers = [make_logistic_regression(1 / C).fit((X - mean) / deviation, y) for C in (1, 0.03, 0.003)]
+    peers = [linear_model.LogisticRegression(alpha=1 / C).fit((X - mean) / deviation, y) for C in (1, 0.03, 0.003)]
     best = max(peer.score((test[0] - mean) / deviation, test[1]) for peer in peers)
     data = [save(swarm, "train", X, y), "--test", save(swarm, "test", *test), "--seed", 1, "--threads", 1]
     report = trained(*data)

@@ -1,6 +1,6 @@
 """An instant has the local hour of its column, in any notation and all year."""
 
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from zoneinfo import ZoneInfo
 
 import pytest
@@ -12,7 +12,7 @@ NEW_YORK = ZoneInfo("America/New_York")
 
 
 def list_times(zone, year, month, days):
-    start = datetime(year, month, 1, tzinfo=timezone.utc)
+    start = datetime(year, month, 1, tzinfo=UTC)
     return [(start + timedelta(minutes=30 * i)).astimezone(zone) for i in range(48 * days)]
 
 
@@ -21,7 +21,7 @@ def write_times(swarm, name, times, spell=datetime.isoformat):
 
 
 def spell_in_utc(time):
-    return f"{time.astimezone(timezone.utc):%F %T}Z"
+    return f"{time.astimezone(UTC):%F %T}Z"
 
 
 def train(swarm, table, *options, **keywords):

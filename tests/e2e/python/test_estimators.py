@@ -8,14 +8,13 @@ import warnings
 import pytest
 
 from support import REPOSITORY, clean_environment, run
-from support.scikit_learn import make_logistic_regression
 
 pytest.importorskip("sklearn")
 
 import numpy as np
 from scipy import sparse
 from sklearn.datasets import dump_svmlight_file, make_classification
-from sklearn.linear_model import SGDClassifier
+from sklearn.linear_model import LogisticRegression, SGDClassifier
 
 from hogwild import HogwildClassifier, HogwildRegressor, HogwildWarning
 
@@ -273,7 +272,7 @@ def test_the_weighted_objective_on_standardized_columns_matches_scikit_learn():
         losses = np.logaddexp(0, -np.where(y, 1, -1) * (X @ coef[0] + intercept))
         return 0.005 * np.sum((coef * deviations) ** 2) + np.average(losses, weights=weights)
 
-    theirs = make_logistic_regression(0.01 * weights.sum(), tol=1e-8, max_iter=1000).fit(X / deviations, y, weights)
+    theirs = LogisticRegression(alpha=0.01 * weights.sum(), tol=1e-8, max_iter=1000).fit(X / deviations, y, weights)
     ours = HogwildClassifier("log_loss", alpha=0.01, random_state=0).fit(X, y, weights)
     assert objective(ours.coef_, ours.intercept_) < 1.00001 * objective(theirs.coef_ / deviations, theirs.intercept_)
 
@@ -302,7 +301,7 @@ def test_large_sample_weights_converge_to_the_weighted_optimum():
     assert (
         relative_gap(
             HogwildClassifier("log_loss", alpha=1e-4, random_state=0),
-            lambda alpha: make_logistic_regression(alpha, tol=1e-8, max_iter=1000),
+            lambda alpha: LogisticRegression(alpha=alpha, tol=1e-8, max_iter=1000),
             table,
             make_labels(table),
             lambda score, y: np.logaddexp(0, -score * y),

@@ -43,7 +43,7 @@ def read_command(pid):
     """Returns the arguments of a process, or an empty list once it has ended."""
     try:
         return Path(f"/proc/{pid}/cmdline").read_text().split("\0")[1:-1]
-    except (FileNotFoundError, ProcessLookupError):
+    except FileNotFoundError, ProcessLookupError:
         return []
 
 

@@ -85,7 +85,6 @@ def fit(api, table, **parameters):
     return api.SparkHogwildClassifier(featuresCols=list(X), labelCol="status", **SETTINGS | parameters).fit(table)
 
 
-@pytest.mark.oldest_spark
 def test_a_mixed_table_sorted_by_label_trains_and_predicts_on_the_executors(api, nodes, distribute):
     frame = X.assign(status=Y).sort_values("status")
     model = fit(api, distribute(frame[:3000], frame[3000:]), threshold=0.49, pos_label="leaves")
@@ -101,7 +100,6 @@ def test_a_mixed_table_sorted_by_label_trains_and_predicts_on_the_executors(api,
     np.testing.assert_allclose([row.rawPrediction[1] for row in rows], local.decision_function(new))
 
 
-@pytest.mark.oldest_spark
 def test_a_pipeline_with_vectors_is_saved_loaded_and_evaluated(api, nodes, distribute, tmp_path):
     from pyspark.ml import Pipeline, PipelineModel
     from pyspark.ml.evaluation import MulticlassClassificationEvaluator
@@ -148,7 +146,6 @@ def calls(cluster):
     return frame, pytest.importorskip("hogwild.spark").SparkHogwildClassifier(featuresCols=["called"]).fit(frame)
 
 
-@pytest.mark.oldest_spark
 def test_timestamps_have_the_hours_of_the_session(calls):
     frame, model = calls
     rows = model.transform(frame).selectExpr("unix_seconds(called) as called", "label", "prediction").toPandas()
@@ -158,7 +155,6 @@ def test_timestamps_have_the_hours_of_the_session(calls):
         model.to_sklearn().predict(frame.toPandas())
 
 
-@pytest.mark.oldest_spark
 def test_transform_keeps_the_values_of_each_type_beside_nulls(api, spark):
     pairs = {
         "long": ("9007199254740992", "9007199254740993"),
@@ -214,7 +210,6 @@ def test_automatic_features_find_a_pair_that_no_partition_shows(api, nodes, dist
     assert model.score(frame[list(X)], frame["status"]) > 0.87
 
 
-@pytest.mark.oldest_spark
 def test_a_table_may_have_arrays_and_structs(api, nodes, distribute):
     warnings.filterwarnings("ignore", "nested fields are left out")
     documents, quality = make_documents()
@@ -259,7 +254,6 @@ def test_an_interrupt_stops_all_nodes(api, nodes, table):
     assert nodes.list_running() == []
 
 
-@pytest.mark.oldest_spark
 def test_a_killed_executor_does_not_harm_the_model(api, nodes, table, caplog):
     with nodes.while_training(EXECUTORS, lambda pids: kill_executor(pids[0]), rate=10_000):
         model = fit(api, table)

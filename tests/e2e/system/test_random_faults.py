@@ -45,7 +45,7 @@ PHASES = [
 def has_finished(node):
     try:
         return node.status()["node"]["state"] == "finished"
-    except (OSError, http.client.HTTPException):  # it is about to exit
+    except OSError, http.client.HTTPException:  # it is about to exit
         return False
 
 

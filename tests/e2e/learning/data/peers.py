@@ -26,9 +26,7 @@ def make_classifier(loss, rows, classes):
     if loss == "hinge":
         multi_class = "crammer_singer" if classes > 2 else "ovr"  # the loss that hogwild minimizes
         return LinearSVC(loss="hinge", multi_class=multi_class, C=strength, max_iter=5000, random_state=1)
-    if "alpha" in LogisticRegression().get_params():  # scikit-learn 1.10 has replaced C by alpha = 1 / C.
-        return LogisticRegression(alpha=1 / strength, max_iter=2000)
-    return LogisticRegression(C=strength, max_iter=2000)
+    return LogisticRegression(alpha=1 / strength, max_iter=2000)
 
 
 def compute_accuracies(x, y, loss, is_scaled):
