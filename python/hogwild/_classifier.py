@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping, Sequence
 from dataclasses import KW_ONLY, replace
-from typing import Any
+from typing import Any, Self
 
 import numpy as np
 from numpy.typing import ArrayLike
@@ -379,7 +379,7 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
 
     def fit(
         self, X: Features, y: ArrayLike, sample_weight: ArrayLike | None = None, groups: ArrayLike | None = None
-    ) -> HogwildClassifier:
+    ) -> Self:
         """Train a new model, or continue from the previous model if `warm_start` is True.
 
         Parameters
@@ -436,7 +436,7 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
         sample_weight: ArrayLike | None = None,
         groups: ArrayLike | None = None,
         force: bool = False,
-    ) -> HogwildClassifier:
+    ) -> Self:
         """Update the model with new samples, about as if `fit` had all samples so far.
 
         Each call starts the program, so pass hundreds of samples at a time.

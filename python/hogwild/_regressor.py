@@ -1,6 +1,7 @@
 """HogwildRegressor."""
 
 from dataclasses import replace
+from typing import Self
 
 import numpy as np
 from numpy.typing import ArrayLike
@@ -143,7 +144,7 @@ class HogwildRegressor(RegressorMixin, LinearModel):
 
     def fit(
         self, X: Features, y: ArrayLike, sample_weight: ArrayLike | None = None, groups: ArrayLike | None = None
-    ) -> HogwildRegressor:
+    ) -> Self:
         """Train a new model.
 
         Parameters
@@ -184,7 +185,7 @@ class HogwildRegressor(RegressorMixin, LinearModel):
         sample_weight: ArrayLike | None = None,
         groups: ArrayLike | None = None,
         force: bool = False,
-    ) -> HogwildRegressor:
+    ) -> Self:
         """Update the model with new samples, about as if `fit` had all samples so far.
 
         Each call starts the program, so pass hundreds of samples at a time.
