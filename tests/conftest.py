@@ -3,6 +3,7 @@
 import collections
 import os
 import signal
+import zoneinfo
 
 import pytest
 
@@ -38,6 +39,7 @@ def pytest_configure(config):
         signal.signal(signal.SIGINT, signal.default_int_handler)
         signal.signal(signal.SIGHUP, signal.SIG_DFL)
     os.umask(0o022)  # Debian 13 and Ubuntu give their users 002.
+    zoneinfo.reset_tzpath(["/usr/share/zoneinfo"])  # the program's database; some builds of Python bring another
 
 
 @pytest.hookimpl(tryfirst=True)  # must run before -m filters the tests

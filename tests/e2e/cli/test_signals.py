@@ -86,7 +86,7 @@ def test_ctrl_c_saves_the_current_model_and_reports_what_was_saved(swarm, model,
     ]:
         process = swarm.spawn(*arguments)
         if "-" in arguments:
-            process.stdin.write(2 * ROWS)  # overfills the pipe, so blocks until it is read
+            print(2 * ROWS, file=process.stdin, flush=True)  # overfills the pipe, so blocks until it is read
         else:
             wait_until(lambda lines=process.stdout: " 100.00 " in lines.readline(), "100 epochs are done")
         process.send_signal(SIGINT)
