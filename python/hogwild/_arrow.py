@@ -61,7 +61,7 @@ _STRING_TYPES = {"string", "large_string", "string_view", "binary", "large_binar
 
 
 def _is_uuid(type_: pa.DataType) -> bool:
-    return type_ in (pa.uuid(), pa.binary(16))  # Parquet stores a UUID as 16 bytes
+    return type_ in (pa.uuid(), pa.binary(16))  # older versions of pyarrow read Parquet's UUIDs as bytes
 
 
 def _is_number(type_: pa.DataType) -> bool:
@@ -331,12 +331,12 @@ class Field(NamedTuple):
     writer_type: int  # a WriterType, plus any _NESTED_FLAG
 
     @classmethod
-    def create(cls, field: pa.Field, writer_type: WriterType) -> Field:
+    def create(cls, field: pa.Field, writer_type: WriterType) -> "Field":
         """Describe the column `field` of a flattened schema."""
         flag = _NESTED_FLAG if is_nested(field) else 0
         return cls(_prefix_length(field.name.encode()), field.type, _find_format(field.type), writer_type + flag)
 
-    def with_name(self, name: str) -> Field:
+    def with_name(self, name: str) -> "Field":
         """Return this field under another name."""
         return self._replace(name=_prefix_length(name.encode()))
 

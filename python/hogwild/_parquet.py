@@ -145,7 +145,7 @@ def _find_pandas_categories(metadata: dict[bytes, bytes]) -> set[str]:
     try:
         columns = json.loads(metadata[b"pandas"])["columns"]
         return {column["field_name"] for column in columns if column["pandas_type"] == "categorical"}
-    except ValueError, KeyError, TypeError:  # these metadata are optional, and any program may write them
+    except (ValueError, KeyError, TypeError):  # these metadata are optional, and any program may write them
         return set()
 
 
@@ -279,7 +279,7 @@ class File:
             column = self.columns.pop(stored)
             self.columns[name] = column._replace(field=column.field and column.field.with_name(name))
 
-    def refresh(self, info: fs.FileInfo | None) -> File:
+    def refresh(self, info: fs.FileInfo | None) -> "File":
         """Return the file as it is now."""
         with _blame(self.name):
             is_same = self._stat(info) == (self.size, self.changed_ns)
