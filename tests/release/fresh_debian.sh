@@ -19,6 +19,7 @@ case ${2:-} in
   *) echo "usage: sudo sh $0 SUITE root|user|meson|arm" >&2 && exit 2 ;;
 esac
 suite=$1 scenario=$2
+if [ "$suite" != forky ]; then packages="$packages ca-certificates"; fi # for micromamba
 repository=$(CDPATH='' cd -- "$(dirname -- "$0")/../.." && pwd)
 root=$(mktemp -d "${TMPDIR:-/var/tmp}/hogwild-debian.XXXXXX")
 trap 'rm -rf --one-file-system -- "$root"' EXIT
@@ -51,7 +52,6 @@ follow_meson_guide() {
   # shellcheck disable=SC2016 # the backticks are Markdown
   sed -n '/^## With Meson$/,/^## /p' "$root/srv/hogwild/docs/how-to/install.md" |
     sed -n '/^```sh$/,/^```$/{/^```/!p}' >"$root/srv/guide.sh"
-  if [ "$suite" != bookworm ]; then sed -i 's/1\.81//g' "$root/srv/guide.sh"; fi
   echo 'APT::Get::Assume-Yes "true";' >"$root/etc/apt/apt.conf.d/assume-yes"
 
   timed 'sh -ex /srv/guide.sh'

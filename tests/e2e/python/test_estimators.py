@@ -97,7 +97,7 @@ def test_replaces_the_classifier_of_a_text_pipeline():
     assert ours > theirs - 0.01
     pipeline = make_pipeline(TfidfVectorizer(), HogwildClassifier("log_loss", random_state=1))
     search = GridSearchCV(pipeline, {"hogwildclassifier__alpha": [1e-4, 1]}, cv=2, n_jobs=2, error_score="raise")
-    with parallel_backend("multiprocessing"):  # forked workers need not import scikit-learn again
+    with parallel_backend("multiprocessing"):  # the workers of the default backend would outlive the test
         search.fit(texts, labels)
     again = pickle.loads(pickle.dumps(search))
     np.testing.assert_array_equal(again.predict_proba(texts), search.predict_proba(texts))
