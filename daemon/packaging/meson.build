@@ -70,8 +70,8 @@ eigen = declare_dependency(dependencies: eigen, compile_args: [
 # ---- Sanitizers and hardening ---------------------------------------------------------------------------------------
 
 if has_sanitizer
-  # Instrumented code gives false positives, as GCC's manual warns. The release build keeps this warning.
-  project_args += '-Wno-maybe-uninitialized'
+  # Instrumented code gives false positives, as GCC's manual warns. The release build keeps these warnings.
+  project_args += ['-Wno-maybe-uninitialized', '-Wno-stringop-overflow']
 else
   # The program is hardened because it parses untrusted input. Training is not measurably slower; see
   # docs/reference/security.md.
