@@ -6,6 +6,7 @@
 //
 // Include this header only through kernel_table.hpp, which explains how it is compiled.
 
+#include <algorithm>
 #include <cstdint>
 #include <cstdlib>
 
@@ -63,7 +64,7 @@ inline TileResult exchange_arrays(const TileExchange& tile, float* __restrict u,
   const float own_share = 1.0F / tile.node_lookahead;
 
   std::int32_t changed_bits = 0;
-  std::int32_t is_any_clamped = 0;
+  std::int32_t max_merged = 0;  // GCC would not vectorize the loop with a flag in its place.
   std::uint32_t overflow_bits = 0;
   for (std::uint32_t i = 0; i < kTileSize; ++i) {
     // Training has added (old look-ahead)·P·inverse_scale to u. Recover P, round it to a whole
@@ -72,7 +73,7 @@ inline TileResult exchange_arrays(const TileExchange& tile, float* __restrict u,
     const float units = round_to_merge(gradient * kInverseUnit);
     const auto merged = static_cast<std::int32_t>(units);
     changed_bits |= merged;
-    is_any_clamped |= std::abs(merged) == static_cast<std::int32_t>(kMaxMergeUnits) ? 1 : 0;
+    max_merged = std::max(max_merged, std::abs(merged));
 
     // Add the units to W. Unsigned integers wrap, whereas a signed overflow would be undefined.
     const auto total_unsent =
@@ -98,7 +99,7 @@ inline TileResult exchange_arrays(const TileExchange& tile, float* __restrict u,
   }
 
   return {.has_changed = changed_bits != 0,
-          .has_more = is_any_clamped != 0,
+          .has_more = max_merged == static_cast<std::int32_t>(kMaxMergeUnits),
           .has_overflowed = (overflow_bits >> 31U) != 0};
 }
 
