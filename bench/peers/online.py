@@ -1,7 +1,10 @@
 """Vowpal Wabbit and fastText as classifiers. Both learn from lines of text, which polars writes for them."""
 
+import contextlib
+import ctypes
 import multiprocessing
 import string
+from collections.abc import Iterator
 from pathlib import Path
 
 import numpy as np
@@ -124,6 +127,17 @@ class VowpalWabbitCluster(VowpalWabbit):
             raise RunError("a node of Vowpal Wabbit has failed")
 
 
+@contextlib.contextmanager
+def clear_new_memory() -> Iterator[None]:
+    """Make malloc return zeros. With one thread, fastText 0.9.3 initializes only a tenth of its word vectors."""
+    m_perturb = -6  # glibc fills new memory with the complement of this setting
+    ctypes.CDLL(None).mallopt(m_perturb, 0xFF)
+    try:
+        yield
+    finally:
+        ctypes.CDLL(None).mallopt(m_perturb, 0)
+
+
 class FastText(Learner):
     """Trains a softmax over averaged word vectors. Its default of 100 dimensions would only take more time."""
 
@@ -139,7 +153,8 @@ class FastText(Learner):
 
     def fit(self, X: Features, y: np.ndarray) -> None:
         write_lines(format_lines(X, y, self.LABEL_PREFIX + "{}"))
-        self.model = self.library.train_supervised(str(LINES), thread=1, verbose=0, **self.settings)
+        with clear_new_memory():
+            self.model = self.library.train_supervised(str(LINES), thread=1, verbose=0, **self.settings)
 
     def predict(self, X: Features) -> list[str]:
         """Skip the normalization of the texts, as a user would who wants speed."""
