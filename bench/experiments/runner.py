@@ -72,6 +72,8 @@ class Measurement:
         output = self.find_output(index)
         if self.run.route == "train":
             output.mkdir()
+            if self.data.train.suffix == ".csv":
+                flags += ["--hash", 18]  # `train` would take more bits than --split, and so fit a larger model
             return [self.hogwild, "train", *flags, "--model", output / "model.bin", "--report", output / "report.json"]
         flags += ["--mode", self.run.mode, "--name", output.name, "--out", output, "--log-level", 2]
         flags += ["--gossip", f"{self.hosts[index].address}:7420", "--expect", self.run.machines, "--insecure"]
