@@ -4,7 +4,7 @@
 #   sh daemon/packaging/release.sh [DIRECTORY]      ./release by default
 #
 # All four hold the same program, which is built once, in build-release. The same commit, compiler and Debian packages
-# give the same bytes. The script runs on Debian and installs the libraries, as run.sh does. pip downloads meson-python.
+# give the same bytes. The script runs on Debian and installs the libraries, as run.sh does. pip downloads Meson.
 set -eu
 
 here=$(CDPATH='' cd -- "$(dirname -- "$0")" && pwd)
@@ -29,11 +29,11 @@ trap 'rm -rf -- "$work"' EXIT
 trap 'exit 130' INT
 trap 'exit 143' TERM
 
-# Build as `pip install .` does, but with Debian's Meson, and keep the build directory.
+# Build as `pip install .` does, but keep the build directory. Debian 12's Meson is too old for meson-python.
 create_venv "$work/python" || die 1 'a release needs Python 3.14 or newer, with venv'
 python=$work/python/bin/python
-export PIP_DISABLE_PIP_VERSION_CHECK=1
-"$python" -m pip install --quiet --no-compile meson-python wheel build
+export PATH="$work/python/bin:$PATH" PIP_DISABLE_PIP_VERSION_CHECK=1
+"$python" -m pip install --quiet --no-compile meson meson-python wheel build
 werror=false
 if [ "${CI:-}" = true ]; then werror=true; fi
 "$python" -m build --wheel --no-isolation --skip-dependency-check --outdir "$work" \
