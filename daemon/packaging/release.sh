@@ -3,7 +3,7 @@
 #
 #   sh daemon/packaging/release.sh [DIRECTORY]      ./release by default
 #
-# All four hold the same program, which is built once, in build-release. The same commit, compiler and Debian packages
+# All four hold the same program, which is built once, in build-release. The same commit, tools and Debian packages
 # give the same bytes. The script runs on Debian and installs the libraries, as run.sh does. pip downloads Meson.
 set -eu
 
