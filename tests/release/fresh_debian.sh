@@ -65,7 +65,11 @@ mmdebstrap --quiet --variant=minbase ${packages:+"--include=$packages"} "$suite"
 # Names, mirrors and local certificate authorities are part of the network, not of the system under test.
 cp /etc/hosts "$root/etc/"
 if [ -d /usr/local/share/ca-certificates ]; then cp -r /usr/local/share/ca-certificates "$root/usr/local/share/"; fi
-if [ -x "$root/usr/sbin/update-ca-certificates" ]; then inside root 'update-ca-certificates >/dev/null'; fi
+if [ -x "$root/usr/sbin/update-ca-certificates" ]; then
+  inside root 'update-ca-certificates >/dev/null'
+  # conda-forge's pip and npm have their own lists of authorities.
+  printf 'export %s=/etc/ssl/certs/ca-certificates.crt\n' SSL_CERT_FILE NODE_EXTRA_CA_CERTS >"$root/etc/profile.d/authorities.sh"
+fi
 if [ -n "${PIP_INDEX_URL:-}" ]; then printf '[global]\nindex-url = %s\n' "$PIP_INDEX_URL" >"$root/etc/pip.conf"; fi
 
 if [ "$suite" != forky ]; then cp "$(command -v micromamba)" "$root/usr/local/bin/"; fi
