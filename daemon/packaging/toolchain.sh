@@ -241,11 +241,13 @@ prepare_system_toolchain() {
   fi
 }
 
+find_conda() { command -v micromamba || command -v mamba || command -v conda; }
+
 # create_conda_environment DIRECTORY FILE: creates the environment that FILE describes, unless DIRECTORY is up to date.
 # Fails if there is no micromamba, mamba or conda.
 create_conda_environment() {
   if cmp -s "$2" "$1/environment.yml"; then return 0; fi
-  conda=$(command -v micromamba || command -v mamba || command -v conda) || return 1
+  conda=$(find_conda) || return 1
 
   explain "Creating a conda-forge environment in $1 with $conda"
   rm -rf -- "$1"
@@ -280,8 +282,13 @@ prepare_toolchain() {
     prepare_conda_toolchain || die 1 'the conda-forge environment needs micromamba, mamba or conda on PATH'
   elif prepare_system_toolchain; then
     toolchain=system
+  elif find_conda >/dev/null; then
+    # The user's shell needs these, and does not have the environment on its PATH.
+    # shellcheck disable=SC2086 # a list of names
+    install_packages $extras || :
+    prepare_conda_toolchain
   else
-    prepare_conda_toolchain || die 1 "these packages (Debian's names) are missing or too old, and cannot be installed:
+    die 1 "these packages (Debian's names) are missing or too old, and cannot be installed:
   $missing
 hogwild needs g++ 16, Meson 1.0 and Boost 1.81, or newer ones. Do one of these, and run this command again:
   * On Debian with such a g++, as root: apt-get install --no-remove --no-install-recommends $missing

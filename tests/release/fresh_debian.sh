@@ -90,6 +90,7 @@ services_before=$(list_services)
 
 if [ "$scenario" = meson ]; then follow_meson_guide; fi
 for mode in async sync; do timed "UPLOAD=none sh run.sh $mode 4 1 && test -s build/wordnet-nouns.txt"; done
+inside "$user" 'curl --version >/dev/null' # The README's cluster needs it.
 timed 'sh tests/run.sh'
 
 removed=$(list_packages | comm -13 - "$root/packages-before")

@@ -296,6 +296,14 @@ def test_it_does_not_ask_for_root_if_a_package_is_too_old(debian, package, versi
     assert "sudo " not in output
 
 
+def test_a_debian_with_an_old_compiler_gets_curl_from_apt_and_the_rest_from_conda_forge(debian):
+    debian.offer("g++", "4:12.2.0-3")
+    debian.add("micromamba", 'echo "micromamba $*"; false')
+    before, _ = debian.run().split("\nmicromamba env create ")
+    (installed,) = re.findall(r"(?m)^sudo .*apt-get install .*-o \S+ (.*)", before)
+    assert set(installed.split()) - {"ca-certificates"} == {"curl"}
+
+
 def test_it_installs_nothing_if_the_first_package_lists_have_an_old_compiler(debian):
     debian.offer("g++", "4:15.2.0-4", condition='[ -e "$TMPDIR/sudo-has-run" ]')
     output = debian.run()
