@@ -271,7 +271,7 @@ class Uploader::UploadTask {
         break;
       }
     }
-    co_return missing.empty();
+    co_return missing.empty();  // NOLINT(bugprone-standalone-empty): the check misreads co_return.
   }
 
   /// Makes one attempt to store a file: connects, sends the PUT request and reads the response.
