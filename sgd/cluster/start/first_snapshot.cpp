@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "sgd/cluster/state/run_state.hpp"
+#include "sgd/job/data_summary.hpp"
 #include "sgd/job/stages/plan.hpp"
 
 namespace hogwild::sgd {
