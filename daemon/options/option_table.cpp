@@ -121,7 +121,7 @@ constexpr OptionSpec kOptions[] = {
      "share a stem or contain a typo, and they include punctuation.",
      member_target<&TableOptions::has_char_ngrams>()},
     {"delimiter", "C", kRecipeFitting | kPredictCommand, {},
-     "detected per file: , or ; or | or tab or spaces",
+     "detected per file: , or ; or | or tab or a space",
      "CSV field delimiter: a single character, or tab.",
      parsed_job_target<parse_delimiter, &TableOptions::delimiter>()},
     {"decimal", "C", kRecipeFitting | kPredictCommand, {}, "detected per file",
