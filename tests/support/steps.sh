@@ -73,7 +73,7 @@ try_install_packages() {
 prepare_python() {
   if ! is_usable_python "$venv/bin/python" || ! "$venv/bin/python" -m pip --version >/dev/null 2>&1; then
     try_install_packages ca-certificates
-    create_venv "$venv" || die 1 'the tests need Python 3.14 or newer, with venv'
+    create_venv "$venv" || die 1 'the tests need Python 3.14 or newer, with venv; TOOLCHAIN=conda takes it from conda-forge'
   fi
   export PATH="$venv/bin:$PATH"
 }
