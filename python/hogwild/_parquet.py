@@ -2,13 +2,14 @@
 
 sgd/input/table/parquet/python_process.hpp describes the transport. Requests and frames consist of fields between zero bytes:
 
-    request                frames of the response
-    open PATH...           a batch without rows; FILE...; HASH CHANGED_MS SEGMENT_BYTES...; any warnings
-    version                HASH CHANGED_MS, as they are now
-    sample NEEDED          IS_COMPLETE; chunks
-    read SEGMENT NEEDED    chunks
+    request                           frames of the response
+    open KEEPS_INDEX SIZES PATH...    a batch without rows; FILE...; HASH CHANGED_MS SEGMENT_BYTES...; any warnings
+    version                           HASH CHANGED_MS, as they are now
+    sample NEEDED                     IS_COMPLETE; chunks
+    read SEGMENT NEEDED               chunks
 
-NEEDED has a 1 or a 0 for each column. A chunk has two frames: FILE FIRST_ROW ROW_COUNT; and a batch with all columns.
+SIZES has the fields of Sizes, between spaces. NEEDED has a 1 or a 0 for each column.
+A chunk has two frames: FILE FIRST_ROW ROW_COUNT; and a batch with all columns.
 Segments and samples depend only on the files, so that all nodes agree on them.
 """
 
@@ -46,13 +47,6 @@ _HASHED_BYTES = 16_384
 _TAIL_BYTES = 65_536  # holds the footer of most files
 _INT96_UNIT = "us"  # nanoseconds overflow after the year 2262
 _MAX_SEGMENTS = 16_384
-_CHUNK_BYTES = 2 * _MIB
-# Parquet files are sampled in the same way as CSV files; see sample_table().
-_MAX_COMPLETE_BYTES = 16 * _MIB
-_SAMPLE_BYTES = 8 * _MIB
-_SAMPLE_PLACES = 64
-# A row group can be decoded only from its start. This bounds the rows that are decoded to spread the sample.
-_MAX_SCANNED_BYTES = _SAMPLE_PLACES * _CHUNK_BYTES
 
 _DOCUMENTATION = re.compile(r"(?i)/(readme|licen[sc]e)(\.md|\.rst|\.txt)?$")
 
@@ -73,6 +67,20 @@ _PERIOD_MONTHS = {"M": 1, "Q-DEC": 3, "Y-DEC": 12, "A-DEC": 12}
 _PERIOD_SECONDS = {"s": (1, 0), "min": (60, 0), "h": (3600, 0), "D": (86_400, 0), "W-SUN": (604_800, -864_000)}
 
 Frames = Iterator[bytes]
+
+
+class Sizes(NamedTuple):
+    """The sizes by which the program reads and samples CSV files; see sgd/rows/io/input_sizes.hpp."""
+
+    chunk_bytes: int
+    max_complete_bytes: int
+    sample_places: int
+    bytes_per_place: int
+
+    @property
+    def batch_bytes(self) -> int:
+        """The size of a batch as CSV. It exceeds that of a chunk, because each batch costs time in Python."""
+        return 2 * self.chunk_bytes
 
 
 class FileError(Exception):
@@ -357,9 +365,10 @@ class RowGroup(NamedTuple):
         metadata = self.file.metadata.row_group(self.number)
         return max(metadata.total_byte_size, usual_field_bytes * self.rows * metadata.num_columns)
 
-    def read(self, needed: set[str], share: float = 1.0) -> Iterator[Chunk]:
+    def read(self, needed: set[str], batch_bytes: int, share: float = 1.0) -> Iterator[Chunk]:
         """Yield chunks from the start, until they have at least this `share` of the rows."""
-        batch_rows = max(1000, _CHUNK_BYTES * self.rows // max(1, self.text_bytes))
+        min_rows = min(1000, batch_bytes // 128)  # a wide table has a high cost per batch
+        batch_rows = max(min_rows, batch_bytes * self.rows // max(1, self.text_bytes))
         done = 0
         for batch in self.file.read(self.number, needed, batch_rows, is_whole=share == 1):
             yield Chunk(self.file, self.first_row + done, batch)
@@ -440,15 +449,16 @@ def _take_ends(chunk: Chunk, share: float) -> list[Chunk]:
     return [copy_rows(0), copy_rows(len(chunk.batch) - count)]
 
 
-def _choose_sampled_groups(groups: list[RowGroup]) -> list[RowGroup]:
+def _choose_sampled_groups(groups: list[RowGroup], sizes: Sizes) -> list[RowGroup]:
     """Return the row groups to sample: evenly spaced ones, including the first and the last.
 
     If a file has a column or a column type that does not occur in these groups, its first group is added.
     Small files are followed by their neighbours, so that the sample has its full size.
     """
-    if len(groups) <= _SAMPLE_PLACES:
+    places = sizes.sample_places
+    if len(groups) <= places:
         return groups
-    chosen = {(len(groups) - 1) * place // (_SAMPLE_PLACES - 1) for place in range(_SAMPLE_PLACES)}
+    chosen = {(len(groups) - 1) * place // (places - 1) for place in range(places)}
 
     def list_types(index: int) -> set[tuple[str, str]]:
         return {(name, column.type_name) for name, column in groups[index].file.columns.items()}
@@ -456,19 +466,19 @@ def _choose_sampled_groups(groups: list[RowGroup]) -> list[RowGroup]:
     seen = set().union(*map(list_types, chosen))
     for index, group in enumerate(groups):
         starts_file = group.first_row == 1
-        has_room = len(chosen) < 2 * _SAMPLE_PLACES
+        has_room = len(chosen) < 2 * places
         if starts_file and has_room and not list_types(index) <= seen:
             chosen.add(index)
             seen |= list_types(index)
 
     if groups[0].file is not groups[-1].file:
-        chosen = {index for start in chosen for index in _fill_place(groups, start)}
+        chosen = {index for start in chosen for index in _fill_place(groups, start, sizes.bytes_per_place)}
     return [groups[index] for index in sorted(chosen)]
 
 
-def _fill_place(groups: list[RowGroup], start: int) -> range:
+def _fill_place(groups: list[RowGroup], start: int, place_bytes: int) -> range:
     """Return the indices of enough row groups from `start` on to fill one place of the sample."""
-    end, missing_bytes = start, _SAMPLE_BYTES // _SAMPLE_PLACES
+    end, missing_bytes = start, place_bytes
     while end < len(groups) and missing_bytes > 0:
         missing_bytes -= groups[end].text_bytes
         end += 1
@@ -520,8 +530,9 @@ def _list_warnings(fields: list[pa.Field], files: list[File]) -> Iterator[str]:
 class Table:
     """The files of one input. Each public method answers a request, and open() comes first."""
 
-    def open(self, keeps_index: str, *paths: str) -> Frames:
+    def open(self, keeps_index: str, sizes: str, *paths: str) -> Frames:
         """Read the footers, and yield the columns, the files, the version with the segments, and any warnings."""
+        self._sizes = Sizes(*map(int, sizes.split()))
         self._files = _open_files(paths)
 
         # The table has the columns of all files, except an unnamed index. If a column is absent
@@ -555,17 +566,18 @@ class Table:
 
     def sample(self, flags: str) -> Frames:
         """Read all of a small table, or else parts of evenly spaced row groups, including the first and the last."""
-        needed = self._select(flags)
-        is_complete = sum(group.text_bytes for group in self._groups) <= _MAX_COMPLETE_BYTES
-        groups = self._groups if is_complete else _choose_sampled_groups(self._groups)
+        needed, sizes = self._select(flags), self._sizes
+        is_complete = sum(group.text_bytes for group in self._groups) <= sizes.max_complete_bytes
+        groups = self._groups if is_complete else _choose_sampled_groups(self._groups, sizes)
 
-        # Decode a share of each group, and keep a share of the decoded rows.
+        # A group can be decoded only from its start. Decode a bounded share of each, and keep a share of these rows.
         total_bytes = max(1, sum(group.text_bytes for group in groups))
-        scanned_share = min(1.0, _MAX_SCANNED_BYTES / total_bytes)
-        kept_share = 1.0 if is_complete else _SAMPLE_BYTES / (scanned_share * total_bytes)
+        scanned_share = min(1.0, sizes.sample_places * sizes.batch_bytes / total_bytes)
+        kept_share = 1.0 if is_complete else sizes.sample_places * sizes.bytes_per_place / (scanned_share * total_bytes)
 
         def sample_group(group: RowGroup) -> list[Chunk]:
-            return [end for chunk in group.read(needed, scanned_share) for end in _take_ends(chunk, kept_share)]
+            chunks = group.read(needed, sizes.batch_bytes, scanned_share)
+            return [end for chunk in chunks for end in _take_ends(chunk, kept_share)]
 
         yield _join(int(is_complete))
         with ThreadPoolExecutor(_CONCURRENT_FILES) as pool:
@@ -573,8 +585,8 @@ class Table:
 
     def read(self, segment: str, flags: str) -> Frames:
         """Read all rows of one segment."""
-        needed = self._select(flags)
-        return self._encode_chunks(chunk for group in self._segments[int(segment)] for chunk in group.read(needed))
+        needed, groups = self._select(flags), self._segments[int(segment)]
+        return self._encode_chunks(chunk for group in groups for chunk in group.read(needed, self._sizes.batch_bytes))
 
     def _select(self, flags: str) -> set[str]:
         """Return the names of the needed columns. `flags` has a 1 or a 0 for each column of the table."""

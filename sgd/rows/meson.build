@@ -11,6 +11,7 @@ sgd_rows_sources = files(
   'io/archive.cpp',
   'io/file_type.cpp',
   'io/input_file.cpp',
+  'io/input_sizes.cpp',
   'io/line_reader.cpp',
   'io/progress.cpp',
   'io/storage_call.cpp',

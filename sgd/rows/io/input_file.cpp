@@ -17,6 +17,7 @@
 
 #include "sgd/base/strings.hpp"
 #include "sgd/rows/io/file_type.hpp"
+#include "sgd/rows/io/input_sizes.hpp"
 #include "sgd/rows/io/storage_call.hpp"
 
 namespace hogwild::sgd {
@@ -147,14 +148,13 @@ std::uint64_t choose_segment_bytes(const std::vector<std::string>& files) {
   // fixed cost.
   constexpr std::uint64_t kUsualSegmentCount = 256;
   constexpr std::uint64_t kMaxSegmentCount = 16'384;
-  constexpr std::uint64_t kMinBytes = 64U << 10U;
   constexpr std::uint64_t kMaxUsualBytes = 64U << 20U;
 
   std::uint64_t total = 0;
   for (const std::string& file : files) total += regular_file_size(file);
 
-  const std::uint64_t usual_bytes =
-      std::clamp(std::bit_floor(total / kUsualSegmentCount), kMinBytes, kMaxUsualBytes);
+  const std::uint64_t usual_bytes = std::clamp(std::bit_floor(total / kUsualSegmentCount),
+                                               get_input_sizes().min_segment_bytes, kMaxUsualBytes);
   return std::max(usual_bytes, total / kMaxSegmentCount);
 }
 

@@ -1,7 +1,8 @@
 """Shared helpers for the end-to-end tests.
 
-`process` runs the program, `node` starts nodes and clusters, and `host` provides namespaces and cgroups. Import
-`browser`, `markdown`, `model_file`, `terminal`, `upload_server` and `wordnet` directly.
+`process` runs the program, `node` starts nodes and clusters, `host` provides namespaces and cgroups, and `sizes` lets
+small files take the path of large ones. Import `browser`, `markdown`, `model_file`, `terminal`, `upload_server` and `wordnet`
+directly.
 """
 
 from .host import HAS_SKLEARN, cpu_limit, memory_limit, needs_root, needs_tool, own_network
@@ -37,3 +38,4 @@ from .process import (
     trained,
     wait_until,
 )
+from .sizes import small_sizes

@@ -16,16 +16,12 @@
 #include "sgd/input/table/fitting/fit_column.hpp"
 #include "sgd/input/table/readers/batch_reader.hpp"
 #include "sgd/rows/io/file_type.hpp"
+#include "sgd/rows/io/input_sizes.hpp"
 
 namespace hogwild::sgd {
 namespace {
 
-// The sample sizes in this file were chosen by hand. They trade startup time against the risk of
-// missing a column's rare values.
-
-/// The columns are profiled in this many rows, or in fewer if the table is wide.
-constexpr std::size_t kMaxProfiledRows = 10'000;
-constexpr std::size_t kMinProfiledRows = 256;
+/// A wide table is profiled in fewer rows than InputSizes::max_profiled_rows, to save startup time.
 constexpr std::size_t kMaxProfiledValues = 400'000;
 
 /// The values that one chunk contributes to the profiles.
@@ -191,7 +187,7 @@ class SampledTable {
       : file_(file), chunks_(sample.chunks.size()), columns_(file.names.size()) {
     const std::size_t rows =
         std::clamp(kMaxProfiledValues / std::max<std::size_t>(1, file_.names.size()),
-                   kMinProfiledRows, kMaxProfiledRows);
+                   get_input_sizes().min_profiled_rows, get_input_sizes().max_profiled_rows);
     std::vector<std::uint64_t> lines{0};
     for (const TableChunk& chunk : sample.chunks) lines.push_back(lines.back() + chunk.line_count);
     const double rate =

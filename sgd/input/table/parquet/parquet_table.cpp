@@ -11,6 +11,7 @@
 #include "sgd/input/table/parquet/python_process.hpp"
 #include "sgd/input/table/readers/column_names.hpp"
 #include "sgd/input/table/values/arrow_batch.hpp"
+#include "sgd/rows/io/input_sizes.hpp"
 
 namespace hogwild::sgd {
 
@@ -96,9 +97,14 @@ Result<ParquetTable::Reader> ParquetTable::start_reader(const std::string& files
     return python_start_error(input_.name, error);
   }
 
+  const InputSizes& sizes = get_input_sizes();
+  const std::string size_field =
+      fmt::format("{} {} {} {}", sizes.chunk_bytes, sizes.max_complete_bytes, sizes.sample_places,
+                  sizes.bytes_per_place);
+
   // The response has three fixed frames, and then one frame for each warning.
-  PythonProcess::Response response =
-      reader.process->request(fmt::format("open{0}{1:d}{0}{2}", '\0', keeps_index_, files));
+  PythonProcess::Response response = reader.process->request(
+      fmt::format("open{0}{1:d}{0}{2}{0}{3}", '\0', keeps_index_, size_field, files));
   const auto header = response.next();
   const auto names = response.next();
   const auto layout = response.next();

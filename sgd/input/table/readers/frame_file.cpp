@@ -7,6 +7,7 @@
 #include "sgd/input/table/values/arrow_batch.hpp"
 #include "sgd/rows/io/file_type.hpp"
 #include "sgd/rows/io/input_file.hpp"
+#include "sgd/rows/io/input_sizes.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -37,10 +38,11 @@ class FrameFile final : public TableReader {
   }
 
   Result<TableSample> sample(const RecipeOptions& /*options*/) override {
-    // Batches have about 1 MiB, and numbers take more bytes in them than in CSV.
-    constexpr std::size_t kMaxSampledBatches = 32;
+    // A batch has about the size of a chunk, and numbers take more bytes in it than in CSV.
+    const InputSizes& sizes = get_input_sizes();
+    const std::size_t max_batches = 2 * sizes.max_complete_bytes / sizes.chunk_bytes;
     const InputFile input(path_);
-    const std::size_t count = std::min(batches_.size(), kMaxSampledBatches);
+    const std::size_t count = std::min(batches_.size(), max_batches);
     TableSample sample{.is_complete = count == batches_.size()};
     for (std::size_t i = 0; i < count; ++i) {
       // Take evenly spaced batches, including the first and the last.

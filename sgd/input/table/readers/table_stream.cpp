@@ -14,23 +14,14 @@
 #include "sgd/input/table/readers/decimal_separator.hpp"
 #include "sgd/input/table/readers/json_table.hpp"
 #include "sgd/rows/io/file_type.hpp"
+#include "sgd/rows/io/input_sizes.hpp"
 
 namespace hogwild::sgd {
 namespace {
 
-// The sizes in this file were chosen by hand. Reading more makes the guesses about the table more
-// reliable, but takes time and memory before training starts.
-
 constexpr std::uint64_t kMiB = std::uint64_t{1} << 20U;
 /// A longer record almost certainly comes from a quote that is never closed.
 constexpr std::size_t kMaxQuotedBytes = 64 * kMiB;
-/// A quote within this distance helps to decide if a line starts a record.
-constexpr std::uint64_t kLookaheadBytes = kMiB / 4;
-/// An input of at most this size is its own sample.
-constexpr std::uint64_t kMaxCompleteBytes = 16 * kMiB;
-/// A larger input is sampled at this many places, which gives 8 MiB.
-constexpr std::size_t kSamplePlaces = 64;
-constexpr std::size_t kBytesPerPlace = kMiB / 8;
 
 int open_memory_file() {
   const int file = memfd_create("hogwild-input", MFD_CLOEXEC);
@@ -80,14 +71,14 @@ std::optional<bool> starts_records(std::string_view text, bool is_last, const Ta
 bool skip_to_records(std::string_view& text, bool is_last, const TableFile& file) {
   if (file.dialect.quoting == Quoting::kNone) return true;
 
-  while (is_last || text.size() >= kLookaheadBytes) {
+  while (is_last || text.size() >= get_input_sizes().lookahead_bytes) {
     const std::optional<bool> is_well_formed = starts_records(text, is_last, file);
     if (!is_well_formed.has_value()) return false;
 
     if (*is_well_formed) {
       // The lines of a quoted field can look like records too. In that case the next quote closes
       // the field, and its line is malformed.
-      const std::size_t quote = text.substr(0, kLookaheadBytes).find('"');
+      const std::size_t quote = text.substr(0, get_input_sizes().lookahead_bytes).find('"');
       if (quote == std::string_view::npos) return true;
       const std::size_t line = text.rfind('\n', quote) + 1;  // npos + 1 is 0
       const std::optional<bool> is_confirmed = starts_records(text.substr(line), is_last, file);
@@ -121,7 +112,8 @@ Result<std::uint64_t> find_record_start(const std::string& path, std::uint64_t o
   // Search the window from `offset` to `end`, and extend it for as long as it is inconclusive.
   std::uint64_t end = offset;
   while (true) {
-    const std::uint64_t wanted_end = end + std::max(kLookaheadBytes, end - offset);
+    const std::uint64_t wanted_end =
+        end + std::max<std::uint64_t>(get_input_sizes().lookahead_bytes, end - offset);
     end = find_line(wanted_end);
     if (end > wanted_end + LineReader::kMaxLineBytes) {
       // Let a LineReader report the long line, instead of loading it. Its lines may also end in CR.
@@ -238,7 +230,8 @@ Result<void> sample_compressed_file(std::uint64_t max_bytes, SampledFile& file) 
   // per offset, one pass is enough to have a chunk near each.
   constexpr std::size_t kMinCandidates = 16;
   SpacedChunks spaced(std::max(kMinCandidates, 2 * file.offsets.size()));
-  TableFileReader reader(file.syntax, {.file = file.path, .is_whole = true}, kBytesPerPlace);
+  const std::size_t place_bytes = get_input_sizes().bytes_per_place;
+  TableFileReader reader(file.syntax, {.file = file.path, .is_whole = true}, place_bytes);
   std::uint64_t bytes = 0;
   while (auto chunk = reader.next()) {
     file.is_cut_short = bytes > max_bytes;
@@ -257,7 +250,7 @@ Result<void> sample_compressed_file(std::uint64_t max_bytes, SampledFile& file) 
     // The last chunk can be very short. That would shrink a sample in which many files end.
     const bool is_short_end = file.syntax->is_one_of_several &&
                               candidates.size() < kMinCandidates &&
-                              candidates[index].text.size() < kBytesPerPlace / 2;
+                              candidates[index].text.size() < place_bytes / 2;
     if (is_short_end && index > first_unused) {
       file.chunks.push_back(std::move(candidates[index - 1]));
     }
@@ -269,13 +262,13 @@ Result<void> sample_compressed_file(std::uint64_t max_bytes, SampledFile& file) 
 
 /// Reads a chunk of the uncompressed `file` near each of its offsets.
 Result<void> sample_plain_file(SampledFile& file) {
-  const std::uint64_t last_offset =
-      file.bytes - std::min<std::uint64_t>(file.bytes, kBytesPerPlace);
+  const std::size_t place_bytes = get_input_sizes().bytes_per_place;
+  const std::uint64_t last_offset = file.bytes - std::min<std::uint64_t>(file.bytes, place_bytes);
   for (const std::uint64_t place : file.offsets) {
     const std::uint64_t offset = std::min(place, last_offset);
     const auto segment = align_to_records({file.path, offset, file.bytes - offset}, *file.syntax);
     if (!segment) return std::unexpected(segment.error());
-    TableFileReader reader(file.syntax, *segment, kBytesPerPlace);
+    TableFileReader reader(file.syntax, *segment, place_bytes);
     if (auto chunk = reader.next()) file.chunks.push_back(std::move(*chunk));
     const Result<void>& done = reader.status();
 
@@ -288,7 +281,7 @@ Result<void> sample_plain_file(SampledFile& file) {
 }
 
 /// Reads all of `input` into `sample`. Leaves the sample incomplete if the text exceeds
-/// kMaxCompleteBytes, as it can after decompression.
+/// InputSizes::max_complete_bytes, as it can after decompression.
 Result<void> sample_everything(const TableInput& input, const TableHints& hints,
                                TableSample& sample) {
   std::shared_ptr<const TableFile> first;
@@ -304,7 +297,7 @@ Result<void> sample_everything(const TableInput& input, const TableHints& hints,
     while (auto chunk = reader.next()) {
       bytes += chunk->text.size();
       sample.chunks.push_back(std::move(*chunk));
-      if (bytes > kMaxCompleteBytes) return {};
+      if (bytes > get_input_sizes().max_complete_bytes) return {};
     }
     if (!reader.status()) return reader.status();
     if (sample.chunks.size() == earlier_chunks + 1) sharer.share(sample.chunks.back());
@@ -319,18 +312,20 @@ Result<void> sample_everything(const TableInput& input, const TableHints& hints,
 
 /// Returns the offset of the sample's `place` in concatenated files of `total` bytes.
 std::uint64_t locate_place(std::size_t place, std::uint64_t total, bool is_compressed) {
-  if (is_compressed) return (total - 1) * place / (kSamplePlaces - 1);
+  const InputSizes& sizes = get_input_sizes();
+  if (is_compressed) return (total - 1) * place / (sizes.sample_places - 1);
 
   // A chunk of plain text starts at its place, so the last place lies one chunk before the end.
-  const std::uint64_t span = total - std::min<std::uint64_t>(total - 1, kBytesPerPlace);
-  return (span - 1) / (kSamplePlaces - 1) * place;
+  const std::uint64_t span = total - std::min<std::uint64_t>(total - 1, sizes.bytes_per_place);
+  return (span - 1) / (sizes.sample_places - 1) * place;
 }
 
 /// Returns all text of `reader` if its file is one of several, and too small to fill a place.
 std::optional<TableChunk> read_small_file(TableFileReader& reader) {
   if (!reader.file()->is_one_of_several) return std::nullopt;
   std::optional<TableChunk> chunk = reader.next();
-  const bool is_small = chunk && chunk->text.size() < kBytesPerPlace && !reader.next();
+  const bool is_small =
+      chunk && chunk->text.size() < get_input_sizes().bytes_per_place && !reader.next();
   return is_small && reader.status() ? std::move(chunk) : std::nullopt;
 }
 
@@ -346,9 +341,10 @@ std::size_t count_sampled_bytes(const TableChunk& chunk) {
 /// files.
 Result<std::vector<SampledFile>> choose_places(const TableInput& input, const TableHints& hints,
                                                std::uint64_t total) {
+  const InputSizes& sizes = get_input_sizes();
   // Small files get here only if decompression has made them large.
   const bool is_compressed =
-      total <= kMaxCompleteBytes || is_compressed_file(input.files.back().path);
+      total <= sizes.max_complete_bytes || is_compressed_file(input.files.back().path);
 
   std::shared_ptr<const TableFile> first;
   std::vector<SampledFile> chosen;
@@ -360,14 +356,14 @@ Result<std::vector<SampledFile>> choose_places(const TableInput& input, const Ta
     // Collect the places that fall into this file.
     const std::uint64_t size = regular_file_size(file.path);
     std::vector<std::uint64_t> offsets;
-    for (; place < kSamplePlaces; ++place) {
+    for (; place < sizes.sample_places; ++place) {
       const std::uint64_t offset = locate_place(place, total, is_compressed);
       if (offset >= file_start + size) break;
       offsets.push_back(offset - file_start);
     }
     file_start += size;
 
-    if (!offsets.empty()) missing_bytes = kBytesPerPlace;
+    if (!offsets.empty()) missing_bytes = sizes.bytes_per_place;
     if (offsets.empty() && missing_bytes > 0 && size > 0) offsets.push_back(0);
 
     // The first file with columns is sampled from its start, which names the columns.
@@ -400,7 +396,8 @@ Result<void> sample_places(const TableInput& input, const TableHints& hints, std
   auto files = choose_places(input, hints, total);
   if (!files) return std::unexpected(files.error());
 
-  const std::uint64_t bytes_per_place = limits.max_decompressed_bytes / kSamplePlaces;
+  const std::uint64_t bytes_per_place =
+      limits.max_decompressed_bytes / get_input_sizes().sample_places;
   parallel_for(files->size(), limits.threads, [&](std::size_t i) {
     SampledFile& file = (*files)[i];
     if (!file.is_compressed) return;
@@ -465,7 +462,7 @@ Result<void> TableInput::make_seekable(const StorageLimits& storage, ProgressMet
     // Read one buffer first. If the input ends within it, the copy can stay in memory.
     begin_stage(progress, JobStage::kLoading);
     InputFile pipe(file.path, progress);
-    Array<char> buffer(kMaxCompleteBytes / 4);
+    Array<char> buffer(4 * kMiB);
     const auto fill = [&] { return std::as_bytes(buffer.span().first(pipe.read(buffer.span()))); };
     std::span<const std::byte> bytes = fill();
     const bool is_large = bytes.size() == buffer.size();
@@ -492,7 +489,7 @@ TableFileReader::TableFileReader(const TableInput::File& file, const TableHints&
                                  const TableFile* first, bool is_one_of_several,
                                  ProgressMeter* progress)
     : name_(file.name),
-      lines_({.file = file.path, .is_whole = true}, LineReader::kChunkBytes, progress) {
+      lines_({.file = file.path, .is_whole = true}, get_input_sizes().chunk_bytes, progress) {
   // Detect the syntax and the column names from the start of the file.
   // read_more() fills pending_. It also returns false for an empty file, which is not an error
   // here.
@@ -621,7 +618,7 @@ Result<TableSample> sample_table(const TableInput& input, const TableHints& hint
 
   TableSample sample;
   Result<void> done;
-  if (total <= kMaxCompleteBytes) done = sample_everything(input, hints, sample);
+  if (total <= get_input_sizes().max_complete_bytes) done = sample_everything(input, hints, sample);
   if (done && !sample.is_complete) {
     sample.chunks.clear();
     done = sample_places(input, hints, total, limits, sample);

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "sgd/input/table/readers/json_sample.hpp"
+#include "sgd/rows/io/input_sizes.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -55,8 +56,9 @@ class TextTable final : public TableReader {
 
     ProgressMeter* const progress = request.options.progress;
     TableFileReader reader =
-        text->is_whole ? open_file(segment.file, recipe, known_syntax->get(), progress)
-                       : TableFileReader(*known_syntax, *text, LineReader::kChunkBytes, progress);
+        text->is_whole
+            ? open_file(segment.file, recipe, known_syntax->get(), progress)
+            : TableFileReader(*known_syntax, *text, get_input_sizes().chunk_bytes, progress);
     if (!reader.status()) return reader.status();
 
     // Let `consume` pull the chunks. Then keep the notes on the syntax, for list_guesses() to
