@@ -1,7 +1,5 @@
 """`small_sizes()` lets a small input take the path of a large one. Without that, the tests that use it prove nothing."""
 
-import json
-
 import pytest
 
 from support import hogwild, small_sizes
