@@ -19,6 +19,7 @@ sgd_rows_sources = files(
   'training/column_scale.cpp',
   'training/column_summary.cpp',
   'training/encoding.cpp',
+  'training/extreme_values.cpp',
   'training/feature_index.cpp',
   'training/feature_totals.cpp',
   'training/rare_features.cpp',

@@ -9,11 +9,11 @@
 
 #include "sgd/input/table/fitting/distinct_values.hpp"
 #include "sgd/input/table/fitting/nested_values.hpp"
-#include "sgd/input/table/stats/extreme_values.hpp"
 #include "sgd/input/table/stats/table_stats.hpp"
 #include "sgd/input/table/values/date_order.hpp"
 #include "sgd/input/table/values/parse_values.hpp"
 #include "sgd/input/table/values/record_batch.hpp"
+#include "sgd/rows/training/extreme_values.hpp"
 
 namespace hogwild::sgd {
 

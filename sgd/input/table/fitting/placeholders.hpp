@@ -10,7 +10,7 @@
 #include <string>
 
 #include "sgd/input/table/recipe/recipe.hpp"
-#include "sgd/input/table/stats/extreme_values.hpp"
+#include "sgd/rows/training/extreme_values.hpp"
 
 namespace hogwild::sgd {
 

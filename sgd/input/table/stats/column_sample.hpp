@@ -7,8 +7,8 @@
 #include <string_view>
 #include <vector>
 
-#include "sgd/input/table/stats/extreme_values.hpp"
 #include "sgd/input/table/stats/table_stats.hpp"
+#include "sgd/rows/training/extreme_values.hpp"
 #include "sgd/rows/training/value_sketch.hpp"
 
 namespace hogwild::sgd {

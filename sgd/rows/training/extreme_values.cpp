@@ -1,4 +1,4 @@
-#include "sgd/input/table/stats/extreme_values.hpp"
+#include "sgd/rows/training/extreme_values.hpp"
 
 #include <algorithm>
 #include <cmath>
