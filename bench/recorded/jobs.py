@@ -4,8 +4,12 @@ Add a job before you change the rule that it is meant to judge, together with a 
 remove a job because a change harms it. The catalog's LARGE_TABLES stay out, so that no rule is fitted to them.
 """
 
+import string
+from collections.abc import Callable
 from dataclasses import replace
 from typing import NamedTuple
+
+import pandas as pd
 
 from bench.data.catalog import DEVELOPMENT_TABLES, HELD_OUT_TABLES, LATER_TABLES, PENALTY_TABLES
 from bench.data.real import Table
@@ -15,7 +19,9 @@ from .rows import (
     MAX_SOURCE_ROWS,
     WEIGHT,
     Division,
+    Files,
     Source,
+    alternate,
     at_once,
     by_group,
     by_time,
@@ -31,7 +37,9 @@ from .rows import (
     read_concepts,
     read_living,
     read_topics,
+    recode,
     resent,
+    rewrite,
     select,
     weaken,
     with_classes,
@@ -172,6 +180,57 @@ def list_placeholder_jobs() -> dict[str, Job]:
     }
 
 
+def list_guess_jobs() -> dict[str, Job]:
+    """Return pairs of jobs: a guess about a column is right for one of them, and would be wrong for the other."""
+
+    def changed(job: Job, column: str, change: Callable[[pd.Series], pd.Series]) -> Job:
+        return job._replace(source=rewrite(job.source, column, change))
+
+    def hidden(job: Job, column: str, placeholder: str) -> Job:
+        return job._replace(source=hide_values(job.source, column, placeholder))
+
+    def dated(form: str) -> Job:
+        job = on("hotel-rates", "arrival_date", "lead_time", "adults")
+        return changed(job, "arrival_date", lambda days: pd.to_datetime(days).dt.strftime(form))
+
+    def beyond(name: str, column: str) -> Job:
+        return on(name).divided(by_time(column)).using("--splines")
+
+    def add_later_code(rows: pd.DataFrame) -> Files:
+        (first, later), test = in_files(300, 380)(rows)
+        return Files([first, hide_values(lambda: later, "age", "-999")()], test)
+
+    small_disks = on("computers")._replace(source=isolate_value(on("computers").source, "hd", 214, 1000))
+    # The disks of 1000 and 1200 MB become two values with nines.
+    plans = changed(on("computers"), "hd", lambda sizes: sizes.replace({"1000": "9999", "1200": "99999"}))
+    schools = on("chemistry", "lea", "gcsescore")
+    return {
+        "far-values/two-codes-with-effects": plans,
+        "far-values/two-codes-without": hidden(hidden(on("computers"), "hd", "9999"), "ram", "-9"),
+        "far-values/genuine-beside-empty": hidden(small_disks, "hd", ""),
+        "far-values/code-beside-empty": hidden(on("credit"), "Income", "9999"),
+        "far-values/minus-one-as-code": hidden(on("saratoga"), "livingArea", "-1"),
+        "far-values/minus-one-in-scale": changed(on("saratoga"), "bedrooms", lambda rooms: rooms.astype(int) - 3),
+        "far-values/code-in-update": on("concrete").divided(add_later_code),
+        "far-values/clean-update": on("concrete").divided(in_files(300, 380)),
+        "letter-case/base-62": changed(schools, "lea", recode(string.digits + string.ascii_letters)),
+        "letter-case/base-36": changed(schools, "lea", recode(string.digits + string.ascii_lowercase)),
+        "letter-case/words": changed(on("diamonds"), "cut", alternate(str.upper)),
+        "letter-case/codes-in-two-cases": changed(on("diamonds"), "clarity", alternate(str.lower)),
+        "missing/two-spellings": changed(on("credit"), "Home", alternate(lambda home: home or "NULL")),
+        "missing/none-as-category": changed(on("credit"), "Home", lambda homes: homes.replace("other", "None")),
+        "dates/iso": dated("%Y-%m-%d"),
+        "dates/keys": dated("%Y%m%d"),
+        "dates/japanese": dated("%Y年%m月%d日"),
+        "dates/dotted": dated("%Y. %m. %d."),
+        "dates/amounts": changed(on("saratoga"), "landValue", lambda values: values.astype(int) + 20_000_000),
+        "curve-ends/concrete-age": beyond("concrete", "age"),
+        "curve-ends/wages-experience": beyond("weekly-wages", "experience"),
+        "curve-ends/diamonds-carat": beyond("diamonds", "carat"),
+        "curve-ends/saratoga-area": beyond("saratoga", "livingArea"),
+    }
+
+
 def list_weighted_jobs() -> dict[str, Job]:
     """Return jobs with weights of rows or classes, with groups, and with rare classes."""
 
@@ -277,6 +336,7 @@ def list_jobs() -> dict[str, Job]:
     """Return all jobs by their names. Each series of updates is followed by training on its rows at once."""
     jobs = each("default", " ".join(CATALOG))
     jobs |= list_option_jobs() | list_count_jobs() | list_forecasts() | list_placeholder_jobs()
+    jobs |= list_guess_jobs()
     jobs |= list_weighted_jobs() | list_text_jobs()
     for name, job in list_series().items():
         jobs[f"{name}/updates"] = job

@@ -139,6 +139,27 @@ def isolate_value(source: Source, column: str, limit: float, value: float) -> So
     return read
 
 
+def rewrite(source: Source, column: str, change: Callable[[pd.Series], pd.Series]) -> Source:
+    """Return a source in which `change` has rewritten the fields of `column`."""
+
+    def read() -> pd.DataFrame:
+        rows = source()
+        return rows.assign(**{column: change(rows[column])})
+
+    return read
+
+
+def recode(alphabet: str) -> Callable[[pd.Series], pd.Series]:
+    """Return a change that numbers the values with two digits of `alphabet`, behind a common prefix."""
+    codes = [f"005Qy{high}{low}" for high in alphabet for low in alphabet]
+    return lambda values: pd.Series(np.take(codes, pd.factorize(values)[0]), values.index)
+
+
+def alternate(change: Callable[[str], str]) -> Callable[[pd.Series], pd.Series]:
+    """Return a change that applies `change` to every other value."""
+    return lambda values: values.mask(values.index % 2 == 0, values.map(change))
+
+
 def mix_labels(rows: pd.DataFrame, share: float) -> pd.DataFrame:
     """Return `rows` with the labels of `share` of them shuffled, which weakens the signal or removes it."""
     random = np.random.RandomState(3)
