@@ -10,7 +10,7 @@ from sklearn.utils.multiclass import check_classification_targets
 
 from ._model import Model
 from ._npy import iterate_blocks
-from ._spelling import find_spellings
+from ._spelling import find_spellings, fold_class
 
 # From here on, distinct integers may be equal as float32, which is the type of the program's labels.
 _MIN_INEXACT_LABEL = 2**24
@@ -122,7 +122,7 @@ class ClassEncoding:
             return y
 
         unknown = [label for label in set(labels.tolist()).difference(classes) if isinstance(label, str)]
-        spellings = {label: name for label in unknown for name in find_spellings([label], classes).values()}
+        spellings = {label: name for label in unknown for name in find_spellings([label], classes, fold_class).values()}
         return np.array([spellings.get(label, label) for label in labels.tolist()], object) if spellings else y
 
     def encode(self, y: np.ndarray) -> np.ndarray:

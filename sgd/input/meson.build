@@ -72,6 +72,7 @@ sgd_input_sources = files(
   'table/table_source.cpp',
   'table/values/arrow_batch.cpp',
   'table/values/date_order.cpp',
+  'table/values/missing_category.cpp',
   'table/values/name_index.cpp',
   'table/values/parse_date.cpp',
   'table/values/parse_values.cpp',

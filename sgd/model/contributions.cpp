@@ -94,10 +94,12 @@ void ModelTerms::assign_marks() {
       } else {
         ++usual_marks_;
       }
-    } else if (column.scale() != nullptr && !is_known(first.missing)) {
+    } else if (!recipe.crosses.empty() || layout_.count_lanes(i) > 1) {
       // A missing number needs imputing only in crosses, and in the calendar of a date.
-      const bool has_levels = !recipe.crosses.empty() || layout_.count_lanes(i) > 1;
-      if (has_levels) marks_[first.missing] = categorical_count + 1;
+      const std::uint32_t end = first.missing + column.count_features().missing;
+      for (std::uint32_t id = first.missing; id < end; ++id) {
+        if (!is_known(id)) marks_[id] = categorical_count + 1;
+      }
     }
   }
 }

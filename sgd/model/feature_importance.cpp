@@ -468,6 +468,15 @@ class WeightsCsvFormatter {
         append({.weights = scores, .name = name});
       }
 
+      // A placeholder does not count as a number, so it needs a line even if it has no weight.
+      for (std::uint32_t k = 1; k < column.count_features().missing; ++k) {
+        const std::uint32_t feature = layout.features().columns[i].missing + k;
+        if (std::ranges::binary_search(model_.feature, feature)) continue;
+        const double value = column.scale()->placeholders[k - 1];
+        const std::string name = column.name + '=' + column.format_exactly(value);
+        append({.weights = OutputRow(outputs_, 0.0), .name = name});
+      }
+
       for (const ScoreLine& line : column.list_score_lines(layout.features().columns[i])) {
         const std::string name = column.name + line.suffix;
         append({.weights = compute_scores(model_, line), .name = name});

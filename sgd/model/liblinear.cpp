@@ -83,9 +83,12 @@ void shift_for_unseen_values(const LinearModel& model, WeightShifts& shifts) {
     }
 
     // If training had no missing date, such a date has the average hour, weekday and month.
-    for (std::size_t lane = 1; lane < layout.count_lanes(i); ++lane) {
-      if (terms.is_known(first.missing)) break;
-      add_mean(layout.first_slot(i) + lane, 1.0, shifts.features[first.missing]);
+    for (std::uint32_t id = first.missing; id < first.missing + column.count_features().missing;
+         ++id) {
+      if (terms.is_known(id)) continue;
+      for (std::size_t lane = 1; lane < layout.count_lanes(i); ++lane) {
+        add_mean(layout.first_slot(i) + lane, 1.0, shifts.features[id]);
+      }
     }
   }
 }

@@ -125,8 +125,8 @@ SideAxis make_point_axis(const Factor& factor, const Column& source, bool has_mi
 
   SideAxis result{{factor.format(source), AxisKind::kSteps}};
   const std::vector<std::string> names = factor.list_levels(source);
-  // The level of missing values comes last, and has no position.
-  const std::size_t level_count = has_missing ? names.size() : positions.size();
+  // The level of missing values has no position. The placeholders, which follow it, are not shown.
+  const std::size_t level_count = positions.size() + (has_missing ? 1 : 0);
   for (std::uint32_t i = 0; i < level_count; ++i) {
     result.axis.levels.push_back(i < positions.size() ? ChartLevel{names[i], positions[i]}
                                                       : ChartLevel());

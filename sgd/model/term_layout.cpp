@@ -65,7 +65,7 @@ bool can_impute(const Recipe& recipe) {
 SideLevel TableSide::find_level(const CrossValue& value) const {
   if (is_slope) return {0, value.multiplier};
 
-  const std::uint32_t level = factor->find_level(value.position);
+  const std::uint32_t level = factor->find_level(value.position) + value.placeholder;
   if (level == Factor::kNoLevel) return {};
 
   // A whole date numbers the values of all parts of the calendar together.
@@ -193,13 +193,14 @@ SideLevel DecodedRow::find_level(const CrossTable& table, std::size_t side_index
   if (const std::optional<std::uint32_t> cell = terms_[table.features.term].indices[0]) {
     return {side_index == 0 ? *cell / table.width : *cell % table.width, 1.0};
   }
-  return side.find_level({.position = restore_number(*side.factor)});
+  return side.find_level(
+      {.position = restore_number(*side.factor), .placeholder = terms_[side.column()].placeholder});
 }
 
 /// Returns the row's original number in the column of `factor`, by undoing its standardization.
 double DecodedRow::restore_number(const Factor& factor) const {
   const TermValue& value = terms_[factor.column];
-  if (value.is_missing) return kMissingNumber;
+  if (value.is_missing || value.placeholder > 0) return kMissingNumber;
 
   const NumberScale& scale = *recipe_.columns[factor.column].scale();
   const double distance = value.standardized * scale.divisor();
@@ -214,7 +215,7 @@ double DecodedRow::restore_number(const Factor& factor) const {
 
 bool DecodedRow::has_substitute(std::size_t column) const {
   const TermValue& value = terms_[column];
-  return value.standardized == 0.0F && !value.is_missing &&
+  return value.standardized == 0.0F && !value.is_missing && value.placeholder == 0 &&
          recipe_.columns[column].scale() != nullptr;
 }
 

@@ -115,7 +115,7 @@ struct FeatureOrigin {
   /// The index of the feature's term. Not meaningful if `kind` is kHashed.
   std::uint32_t term = 0;
   /// For an indicator, this is its CrossValue::position. For a feature of a cross, it is the index
-  /// of the cell.
+  /// of the cell. For kMissing, it is CrossValue::placeholder.
   std::uint32_t index = 0;
 };
 
@@ -176,7 +176,11 @@ class DecodedRow {
         term.standardized = static_cast<float>(value);
         break;
       case FeatureOrigin::Kind::kMissing:
-        term.is_missing = value > 0.0;  // In a sparse column, −1 says that there is a value.
+        if (origin.index > 0) {
+          term.placeholder = static_cast<std::uint8_t>(origin.index);
+        } else {
+          term.is_missing = value > 0.0;  // In a sparse column, −1 says that there is a value.
+        }
         break;
       case FeatureOrigin::Kind::kIndicator:
         if (value > 0.0) {
@@ -222,6 +226,7 @@ class DecodedRow {
     std::array<std::optional<std::uint32_t>, kDateLanes> indices{};
     float standardized = 0.0F;
     bool is_missing = false;
+    std::uint8_t placeholder = 0;  ///< See CrossValue::placeholder.
   };
 
   [[nodiscard]] SideLevel find_level(const CrossTable& table, std::size_t side_index) const;

@@ -22,6 +22,7 @@ sgd_rows_sources = files(
   'training/extreme_values.cpp',
   'training/feature_index.cpp',
   'training/feature_totals.cpp',
+  'training/placeholder_rule.cpp',
   'training/rare_features.cpp',
   'training/row_sampler.cpp',
   'training/row_sorter.cpp',

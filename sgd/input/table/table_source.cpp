@@ -15,6 +15,7 @@
 #include "sgd/input/table/features/file_date_orders.hpp"
 #include "sgd/input/table/features/key_checks.hpp"
 #include "sgd/input/table/features/table_notes.hpp"
+#include "sgd/input/table/fitting/placeholders.hpp"
 #include "sgd/input/table/fitting/recipe_fitter.hpp"
 #include "sgd/input/table/fitting/undecided_columns.hpp"
 #include "sgd/input/table/parquet/parquet_table.hpp"
@@ -74,13 +75,7 @@ class TableSource final : public Source {
   /// Opens the files and fits a recipe unless one is given.
   Result<void> open() {
     if (auto opened = open_reader(); !opened) return opened;
-    if (options_.initial_recipe) {
-      init_model_converter_.emplace(
-          *options_.initial_recipe,
-          ConversionOptions{.use = TableUse::kPredict,
-                            .skips_unlabeled = options_.fitting.needs_labels,
-                            .model_features = options_.model_features});
-    }
+    if (options_.initial_recipe) use_initial_recipe(*options_.initial_recipe);
 
     if (may_extend_recipe()) return extend_recipe();
     if (!options_.recipe && !options_.fitted_recipe) return fit_recipe();
@@ -163,6 +158,8 @@ class TableSource final : public Source {
       // Stop after an error or a correction. With a preliminary recipe, the warnings would be
       // premature.
       if (!is_confirmed || !*is_confirmed || is_preliminary()) return is_confirmed;
+    } else if (take_up_placeholders(stats)) {
+      return false;
     } else if (const auto valid = check_and_widen_recipe(stats); !valid) {
       return std::unexpected(valid.error());
     }
@@ -207,7 +204,7 @@ class TableSource final : public Source {
 
   /// Creates the reader for the format of the input, and registers its segments.
   Result<void> open_reader() {
-    const bool will_sample = !options_.recipe || may_extend_recipe();
+    const bool will_sample = !options_.recipe || may_extend_recipe() || may_gain_placeholders();
     auto reader = make_table_reader(input_, options_, will_sample);
     if (!reader) return std::unexpected(reader.error());
     reader_ = std::move(*reader);
@@ -255,7 +252,9 @@ class TableSource final : public Source {
     for (std::size_t i = 0; i < recipe_->columns.size(); ++i) {
       const Column& old = options_.initial_recipe->columns[i];
       const bool is_taken_up = old.traits().name != recipe_->columns[i].traits().name;
-      if (is_taken_up || stats.unlisted[i] > 0) return true;
+      const bool has_moved_features =
+          old.count_features().missing != recipe_->columns[i].count_features().missing;
+      if (is_taken_up || has_moved_features || stats.unlisted[i] > 0) return true;
 
       if (old.scale() == nullptr || !old.scale()->range) continue;
       const NumberRange known = *old.scale()->range;
@@ -342,6 +341,33 @@ class TableSource final : public Source {
     return {};
   }
 
+  /// Returns true for an update that one process reads whole, and that has numbers or dates.
+  [[nodiscard]] bool may_gain_placeholders() const {
+    return options_.extension == Extension::kByValues && !options_.is_divided &&
+           !list_number_columns(options_.recipe).empty();
+  }
+
+  /// Adds the placeholders that first occur in the rows of an update to the recipe. Returns true if
+  /// there are any, so that the rows must be read again.
+  bool take_up_placeholders(const TableStats& stats) {
+    if (!may_gain_placeholders()) return false;
+    std::optional<Recipe> extended = add_new_placeholders(
+        *recipe_, stats, respell_columns(options_.fitting, list_column_names(*recipe_)));
+    if (!extended) return false;
+
+    add_warnings("", {describe_placeholders(extended->columns, recipe_->columns).value()});
+    use_recipe(std::make_shared<const Recipe>(std::move(*extended)));
+    return true;
+  }
+
+  /// Prepares the conversion of rows for the test of the --init model. `recipe` must stay alive.
+  void use_initial_recipe(const Recipe& recipe) {
+    init_model_converter_.emplace(
+        recipe, ConversionOptions{.use = TableUse::kPredict,
+                                  .skips_unlabeled = options_.fitting.needs_labels,
+                                  .model_features = options_.model_features});
+  }
+
   void report_decisions(const RecipeFitter& fitter) {
     findings().summary = fitter.summary();
     add_warnings("", fitter.warnings());
@@ -352,6 +378,11 @@ class TableSource final : public Source {
     findings().recipe = recipe;
     // The ranges do not cover the segments of other nodes yet, so they must not clamp any value.
     recipe_ = options_.is_divided ? copy_without_ranges(recipe) : recipe;
+
+    if (options_.initial_recipe) {
+      hiding_recipe_ = hide_new_placeholders(*options_.initial_recipe, *recipe_);
+      if (hiding_recipe_) use_initial_recipe(*hiding_recipe_);
+    }
 
     const auto features = init_model_converter_ ? std::nullopt : options_.model_features;
     const ConversionOptions given{.use = options_.is_divided ? TableUse::kTrainShare : options_.use,
@@ -545,8 +576,15 @@ class TableSource final : public Source {
       add_warnings(prefix, describe_novel_values(recipe, stats));
       return;
     }
+    if (const auto kept =
+            describe_kept_placeholders(recipe, stats, options_.initial_recipe.get())) {
+      add_warnings(prefix, {*kept});
+    }
     if (is_test) {
-      add_warnings(prefix, describe_novel_values(recipe, stats));
+      // Every random split leaves a few rare categories to the test rows.
+      constexpr double kMinNewShare = 0.01;
+      add_warnings(prefix,
+                   describe_novel_values(recipe, stats, Disclosure::kTrainingValues, kMinNewShare));
     } else if (init_model_converter_) {
       // A run with --init also tests the old model on these training rows.
       for (const std::string& line : describe_novel_values(*options_.initial_recipe, stats)) {
@@ -574,6 +612,7 @@ class TableSource final : public Source {
   bool has_sought_late_keys_ = false;
   SharedRecipe recipe_;  ///< The recipe of `converter_`.
   std::optional<RowConverter> converter_;
+  std::optional<Recipe> hiding_recipe_;               ///< See hide_new_placeholders().
   std::optional<RowConverter> init_model_converter_;  ///< Applies SourceOptions::initial_recipe.
   std::optional<FileDateOrders> date_orders_;
 

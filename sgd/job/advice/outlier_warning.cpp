@@ -22,16 +22,6 @@ std::string format_source_value(const Column& column, float value) {
   return column.format_number(scale.mean + scale.divisor() * static_cast<double>(value));
 }
 
-/// Returns true if `value`, which a `gap` separates from the rest of its column, may be a
-/// placeholder for a missing value; see ColumnScale::gap. Many good columns have a moderate gap, so
-/// such a gap counts only for a customary placeholder, such as -1, 999 or a date.
-bool may_be_placeholder(std::string_view value, float gap) {
-  constexpr float kWideGap = 0.9F;
-  const bool is_customary = parse_date(value, DateOrder::kBySeparator) || value == "-1" ||
-                            value.starts_with("-9") || value.starts_with("99");
-  return gap > (is_customary ? 0.0F : kWideGap);
-}
-
 /// Returns true if the `value` of `column` is a whole number in a table, and thus may be a code.
 bool may_be_integer_code(const Column& column, std::string_view value) {
   const auto number = parse_formatted_number(value);
@@ -162,7 +152,7 @@ std::string describe_outliers(std::span<const OutlierFeature> outliers,
       findings.push_back(fmt::format(
           "feature {} has a few values that are much larger than the rest (for example, {})", name,
           value));
-    } else if (may_be_placeholder(value, outlier.gap)) {
+    } else if (outlier.gap > 0.0F && !recipe) {  // A table has reported its own placeholders.
       findings.push_back(fmt::format(
           "the value {} of feature {} is far from all other values of that feature", value, name));
     } else {

@@ -460,13 +460,20 @@ std::string_view to_key(std::string_view value, char decimal_separator) {
   return digits == "0" ? digits : integer;  // "-0.0" becomes "0".
 }
 
-ClassIndex::ClassIndex(std::span<const std::string> names) {
+// Names that were not merged at all are looked up by the rules of model version 11.
+ClassIndex::ClassIndex(std::span<const std::string> names, SpellingRules rules)
+    : rules_(std::max(rules, SpellingRules::kFoldsCodes)) {
+  const auto add = [](std::string_view key, std::size_t index, Indices& indices) {
+    const auto [entry, is_new] = indices.emplace(key, index);
+    if (!is_new) entry->second.reset();
+  };
+
   std::string buffer;
   for (std::size_t i = 0; i < names.size(); ++i) {
     const std::string_view key = to_key(names[i]);
     by_key_.emplace(key, i);
-    const auto [entry, is_new] = by_folded_key_.emplace(fold_value(key, buffer), i);
-    if (!is_new) entry->second.reset();
+    add(fold_value(key, buffer, rules_), i, by_folded_key_);
+    add(fold_case(key, buffer, rules_), i, by_caseless_key_);
   }
 }
 
@@ -479,8 +486,11 @@ std::optional<std::size_t> ClassIndex::find(std::string_view text) const {
   if (const auto index = find_exactly(text)) return index;
 
   std::string buffer;
-  const auto found = by_folded_key_.find(fold_value(to_key(text), buffer));
-  return found == by_folded_key_.end() ? std::nullopt : found->second;
+  const auto same = by_folded_key_.find(fold_value(to_key(text), buffer, rules_));
+  if (same != by_folded_key_.end()) return same->second;
+
+  const auto similar = by_caseless_key_.find(fold_case(to_key(text), buffer, rules_));
+  return similar == by_caseless_key_.end() ? std::nullopt : similar->second;
 }
 
 bool has_leading_zero(std::string_view text) {

@@ -15,6 +15,7 @@
 #include "sgd/base/error.hpp"
 #include "sgd/rows/dataset/row_batch.hpp"
 #include "sgd/rows/dataset/row_selection.hpp"
+#include "sgd/rows/dataset/spelling.hpp"
 
 namespace hogwild::sgd {
 
@@ -280,18 +281,22 @@ struct KeyLess {
 /// Finds a class by any of its spellings.
 class ClassIndex {
  public:
-  explicit ClassIndex(std::span<const std::string> names);
+  explicit ClassIndex(std::span<const std::string> names,
+                      SpellingRules rules = SpellingRules::kKeepsCodes);
 
   /// Returns the index of the name that has the same to_key() as `text`.
   [[nodiscard]] std::optional<std::size_t> find_exactly(std::string_view text) const;
-  /// Returns find_exactly(), or else the index of the only name with the same fold_value().
+  /// Returns find_exactly(), or else the index of the only name with the same fold_value(), or
+  /// else with the same fold_case().
   [[nodiscard]] std::optional<std::size_t> find(std::string_view text) const;
 
  private:
   using Indices = std::map<std::string, std::optional<std::size_t>, std::less<>>;
 
+  SpellingRules rules_;
   Indices by_key_;
-  Indices by_folded_key_;  ///< The index is unset if several names have that key.
+  Indices by_folded_key_;    ///< The index is unset if several names have that key.
+  Indices by_caseless_key_;  ///< Likewise.
 };
 
 /// Returns true if `text` has a leading zero that would be lost if it were parsed as a number, as

@@ -15,6 +15,7 @@
 #include <memory>
 
 #include "sgd/base/block_hash.hpp"
+#include "sgd/base/decimal.hpp"
 #include "sgd/base/unicode.hpp"
 
 namespace hogwild::sgd {
@@ -25,7 +26,8 @@ enum class Folding : std::uint8_t {
   kNotAsked,
   kKeeps,
   kChanges,
-  kAttaches,  ///< The character may combine with the characters before it, as an accent does.
+  kSpellsOut,  ///< The character is a sign that becomes letters or digits, as ™ and ³ do.
+  kAttaches,   ///< The character may combine with the characters before it, as an accent does.
 };
 
 /// The first character of a text.
@@ -37,6 +39,8 @@ struct FoldedCharacter {
 bool is_ascii_byte(char byte) { return static_cast<signed char>(byte) >= 0; }
 
 bool is_ascii_capital(char byte) { return byte >= 'A' && byte <= 'Z'; }
+
+bool is_ascii_small(char byte) { return byte >= 'a' && byte <= 'z'; }
 
 /// Returns the number of bytes before the first that is not ASCII.
 [[gnu::always_inline]] inline std::size_t count_leading_ascii(std::string_view text) {
@@ -58,6 +62,19 @@ utf8proc_ssize_t decode_first(std::string_view text, std::int32_t& code) {
                           &code);
 }
 
+/// Returns true if the single, valid `character` is a symbol, a superscript, a subscript or a
+/// number such as ½.
+bool is_sign_character(std::string_view character) {
+  std::int32_t code = 0;
+  decode_first(character, code);
+  const utf8proc_property_t& property = *utf8proc_get_property(code);
+  const bool is_symbol =
+      property.category >= UTF8PROC_CATEGORY_SM && property.category <= UTF8PROC_CATEGORY_SO;
+  return is_symbol || property.category == UTF8PROC_CATEGORY_NO ||
+         property.decomp_type == UTF8PROC_DECOMP_TYPE_SUPER ||
+         property.decomp_type == UTF8PROC_DECOMP_TYPE_SUB;
+}
+
 /// Asks utf8proc what folding does to the single, valid `character`.
 [[gnu::noinline]] Folding find_folding(std::string_view character) {
   // Besides marks, only the vowels and final consonants of Hangul compose with what precedes them.
@@ -72,7 +89,12 @@ utf8proc_ssize_t decode_first(std::string_view text, std::int32_t& code) {
   const utf8proc_category_t category = utf8proc_category(code);
   const bool is_mark = category >= UTF8PROC_CATEGORY_MN && category <= UTF8PROC_CATEGORY_ME;
   if (is_mark || (code >= kFirstHangulVowel && code <= kLastHangulFinal)) return Folding::kAttaches;
-  return folded == character ? Folding::kKeeps : Folding::kChanges;
+  if (folded == character) return Folding::kKeeps;
+
+  const auto is_letter_or_digit = [](char byte) { return is_ascii_small(byte) || is_digit(byte); };
+  const bool is_spelled_out =
+      is_sign_character(character) && std::ranges::any_of(folded, is_letter_or_digit);
+  return is_spelled_out ? Folding::kSpellsOut : Folding::kChanges;
 }
 
 /// Classifies the first character of `text`. ASCII characters and invalid bytes count as kept.
@@ -136,9 +158,38 @@ std::ptrdiff_t count_characters(std::string_view text) {
       text, [](char byte) { return (static_cast<unsigned char>(byte) & 0xc0U) != 0x80U; });
 }
 
+/// Returns true if `value` has a capital inside a word that starts no further word, as aX, AaBb and
+/// AAbb have. McDonald, iPhone and COVID have none.
+bool has_irregular_capital(std::string_view value) {
+  const auto is_letter = [](char byte) { return is_ascii_capital(byte) || is_ascii_small(byte); };
+  const auto is_small_at = [value](std::size_t at) {
+    return at < value.size() && (is_ascii_small(value[at]) || !is_ascii_byte(value[at]));
+  };
+
+  bool has_small = false;  // Both refer to the current run of letters.
+  bool has_odd_capital = false;
+  for (std::size_t i = 0; i < value.size(); ++i) {
+    if (!is_letter(value[i])) has_small = has_odd_capital = false;
+    has_small |= is_ascii_small(value[i]);
+    if (is_ascii_capital(value[i]) && i > 0 && is_letter(value[i - 1])) {
+      const bool starts_word =
+          is_ascii_small(value[i - 1]) && is_small_at(i + 1) && is_small_at(i + 2);
+      has_odd_capital |= !starts_word;
+    }
+    if (has_small && has_odd_capital) return true;
+  }
+  return false;
+}
+
+/// Returns true if `value` is a code by its characters, whatever its length.
+bool is_spelled_like_code(std::string_view value) {
+  return !value.contains(' ') &&
+         (std::ranges::any_of(value, is_digit) || has_irregular_capital(value));
+}
+
 }  // namespace
 
-std::string_view fold_spelling(std::string_view text, std::string& buffer) {
+std::string_view fold_spelling(std::string_view text, std::string& buffer, SpellingRules rules) {
   // Sorting the marks of a cluster takes quadratic time. Real text has at most 30 (UAX #15).
   constexpr std::size_t kMaxClusterBytes = 128;
 
@@ -157,6 +208,10 @@ std::string_view fold_spelling(std::string_view text, std::string& buffer) {
     if (next.folding != Folding::kAttaches) start = end;
     end += next.bytes;
     if (next.folding == Folding::kKeeps) continue;
+    if (next.folding == Folding::kSpellsOut && rules >= SpellingRules::kKeepsCodes) {
+      start = end;  // A mark that follows, such as the selector of an emoji, is folded alone.
+      continue;
+    }
 
     // Replace the whole cluster.
     next = inspect_character(text.substr(end));
@@ -175,22 +230,31 @@ std::string_view fold_spelling(std::string_view text, std::string& buffer) {
   return buffer.append(text.substr(copied));
 }
 
-std::string_view fold_value(std::string_view value, std::string& buffer) {
-  constexpr std::ptrdiff_t kMaxCodeCharacters = 2;
-  constexpr std::array<std::string_view, 7> kShortAnswers{"no", "ok", "ja", "si", "sí", "sì", "да"};
-
+std::string_view fold_case(std::string_view value, std::string& buffer, SpellingRules rules) {
   const bool is_plain = count_leading_ascii(value) == value.size();
   if (is_plain && std::ranges::none_of(value, is_ascii_capital)) return value;
 
-  if (is_plain || fold_spelling(value, buffer).data() == value.data()) buffer = value;
+  if (is_plain || fold_spelling(value, buffer, rules).data() == value.data()) buffer = value;
   for (char& byte : buffer) byte = is_ascii_capital(byte) ? static_cast<char>(byte | 0x20) : byte;
+  return buffer;
+}
 
-  const std::string_view folded = buffer;
-  const bool is_code = count_characters(folded) <= kMaxCodeCharacters &&
-                       std::ranges::find(kShortAnswers, folded) == kShortAnswers.end();
-  if (!is_code) return folded;
-  if (is_plain || folded == value) return value;
+std::string_view fold_value(std::string_view value, std::string& buffer, SpellingRules rules) {
+  constexpr std::ptrdiff_t kMaxCodeCharacters = 2;
+  constexpr std::array<std::string_view, 7> kShortAnswers{"no", "ok", "ja", "si", "sí", "sì", "да"};
+  if (rules == SpellingRules::kNone) return value;
 
+  const bool is_code = rules == SpellingRules::kKeepsCase ||
+                       (rules == SpellingRules::kKeepsCodes && is_spelled_like_code(value));
+  if (!is_code) {
+    const std::string_view folded = fold_case(value, buffer, rules);
+    if (folded == value || count_characters(folded) > kMaxCodeCharacters ||
+        std::ranges::contains(kShortAnswers, folded)) {
+      return folded;
+    }
+  }
+
+  if (count_leading_ascii(value) == value.size()) return value;
   buffer = compose_accents(value);
   return buffer;
 }

@@ -22,12 +22,7 @@ struct ColumnScale {
   double unit = 0.0;
   double deviation = 0.0;               ///< The ordinary standard deviation, including outliers.
   double inlier_deviation = deviation;  ///< The standard deviation, excluding outliers.
-  /// The minimum or the maximum, whichever is farther from the other values.
-  double extreme = 0.0;
-  /// The distance from `extreme` to the other values, as a fraction of the column's range. It is 0
-  /// unless `extreme` is isolated, like the placeholder −999, and accounts for much of the
-  /// variance.
-  double gap = 0.0;
+  double extreme = 0.0;  ///< The minimum or the maximum, whichever is farther from the mean.
 };
 
 /// Computes the scale of a column from its `values`. REQUIRES: their total weight is positive.

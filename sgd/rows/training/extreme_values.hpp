@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <span>
 
 #include "sgd/rows/training/value_sketch.hpp"
 
@@ -19,7 +20,10 @@ struct ExtremeValues {
   ValueSketch values{};
   std::uint64_t numbers = 0;  ///< The rows that have a value.
   std::uint64_t zeros = 0;
-  std::uint64_t missing = 0;
+
+  /// Returns the extremes of a column of `rows` rows, whose distribution `sketch` approximates.
+  /// Only the minimum and the maximum are exact.
+  [[nodiscard]] static ExtremeValues from_sketch(const ValueSketch& sketch, std::uint64_t rows);
 
   /// Counts `value` in `values` if it is near an end. REQUIRES: it is finite.
   void add(WeightedValue value) {
@@ -27,11 +31,14 @@ struct ExtremeValues {
                           value.value < values[kPerEnd].value;
     if (!is_inner) insert(value);
   }
+  /// Counts a row for each element of `column` that is not NaN.
+  void add_rows(std::span<const double> column);
   /// Adds the values and the counts of another part of the column.
   void merge(const ExtremeValues& other);
 
  private:
   void insert(WeightedValue value);
+  [[nodiscard]] bool count_known(std::span<const double> outer);
 };
 
 /// Encodes or decodes `extremes`, depending on the direction of `codec`. Decoding validates them.

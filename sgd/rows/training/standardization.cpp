@@ -15,10 +15,12 @@
 #include <algorithm>
 #include <cmath>
 #include <map>
+#include <optional>
 #include <utility>
 
 #include "sgd/rows/training/column_scale.hpp"
 #include "sgd/rows/training/column_summary.hpp"
+#include "sgd/rows/training/placeholder_rule.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -336,15 +338,27 @@ class StandardizationFitter {
   void record_if_suspicious(std::uint32_t j, const ColumnScale& scale, bool has_outliers) {
     // Floats near x are up to 2⁻²³·|x| apart, so a spread of 2⁻²¹·|x| covers only a few of them.
     const bool is_blurred = scale.unit > 0.0 && scale.unit < 0x1p-21 * std::abs(scale.centre);
-    const bool has_placeholder = scale.gap != 0.0;
-    if (!has_outliers && !has_placeholder && !is_blurred) return;
+    const std::optional<Placeholder> placeholder = find_farthest_placeholder(j);
+    if (!has_outliers && !placeholder && !is_blurred) return;
 
     result_.outliers.push_back(
         {.index = j,
          .ratio = has_outliers ? static_cast<float>(scale.deviation / scale.unit) : 1.0F,
-         .extreme = static_cast<float>(scale.extreme),
-         .gap = static_cast<float>(scale.gap),
+         .extreme = static_cast<float>(placeholder ? placeholder->value : scale.extreme),
+         .gap = static_cast<float>(placeholder ? std::min(placeholder->gap, 0x1p100) : 0.0),
          .is_blurred = is_blurred});
+  }
+
+  /// Returns the placeholder of column `j` with the widest gap, if it has one. A table has already
+  /// been searched, before its values were standardized.
+  [[nodiscard]] std::optional<Placeholder> find_farthest_placeholder(std::uint32_t j) const {
+    const bool has_sketch = summary_.entry_stats(j).density >= kMinVaryingShare;
+    if (options_.numeric_ids || !has_sketch) return std::nullopt;
+
+    const std::vector<Placeholder> found =
+        find_placeholders(ExtremeValues::from_sketch(summary_.describe(j), summary_.sampled_rows));
+    if (found.empty()) return std::nullopt;
+    return std::ranges::max(found, {}, &Placeholder::gap);
   }
 
   /// Returns the positive number by which a numeric column is divided.

@@ -29,13 +29,13 @@ inline constexpr std::uint32_t kMaxSparseTableColumns = 4096;
          (mean_squared_norm > 0.5 && mean_squared_norm < kUnitRowNorm * kUnitRowNorm);
 }
 
-/// Describes a feature that has outliers or an isolated value, or whose values have insufficient
+/// Describes a feature that has outliers or a placeholder, or whose values have insufficient
 /// precision; see ColumnScale.
 struct OutlierFeature {
   std::uint32_t index = 0;
   float ratio = 1.0F;       ///< The standard deviation divided by ColumnScale::unit.
   float extreme = 0.0F;     ///< The most extreme value, in the units of the input.
-  float gap = 0.0F;         ///< See ColumnScale::gap.
+  float gap = 0.0F;         ///< Placeholder::gap if `extreme` is a placeholder, and otherwise 0.
   bool is_blurred = false;  ///< True if the spread is close to the limit of float precision.
 
   friend bool operator==(const OutlierFeature&, const OutlierFeature&) = default;

@@ -377,6 +377,7 @@ ColumnProfile make_column_profile() {
   column.distinct.count_in_parts = 20;
   column.distinct.smallest = {{.hash = 21, .count = 22, .parts = 23}};
   column.dates[1] = {24, 25, 26, "UTC", {27, 28}, false, {29, 30}};
+  column.extremes = {.values = {{38, 39}}, .numbers = 41, .zeros = 40};
   return column;
 }
 
@@ -400,7 +401,8 @@ ShardStatistics make_shard_statistics() {
                             .terms = 4,
                             .histogram = {{5, 6}},
                             .frequent_values = {{7, 8}},
-                            .dimensions = {numbers}};
+                            .dimensions = {numbers},
+                            .spelling = SpellingRules::kKeepsCase};
   SampleSummary sample{.stats = {.rows = 1, .numbers = {numbers}, .unlisted = {0}},
                        .columns = {column},
                        .documents = 2,

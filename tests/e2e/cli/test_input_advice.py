@@ -131,10 +131,10 @@ def test_a_node_refuses_rates_in_svmlight_text(swarm, route):
     swarm.launch("node", rates, route, "--expect=1", "--loss", "logistic").assert_ends(3, "look like rates")
 
 
-def test_a_frequent_code_that_looks_like_an_outlier_gets_the_advice_for_codes(swarm):
-    rows = [f"{[212, 215, 215, 718][i % 4]},{i % 7},{int(i % 7 > i % 5)}\n" for i in range(2000)]
+def test_a_rare_code_that_looks_like_an_outlier_gets_the_advice_for_codes(swarm):
+    rows = [f"{[212, 215][i % 2] if i else 7180},{i % 7},{int(i % 7 > i % 5)}\n" for i in range(2000)]
     warning = hogwild("train", swarm.write("t.csv", ["area,calls,label\n", *rows])).stderr
-    assert "is far from all other values" in warning
+    assert "much larger than the rest" in warning
     assert "--columns 'area=categorical'" in warning
 
 

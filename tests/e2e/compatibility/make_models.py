@@ -50,6 +50,12 @@ def make_row(rng, cities=CITIES):
     row["shelf"] = f"{WORDS.index(words[0])}{WORDS.index(words[1])}{'ab'[row['rooms'] > 2]}"  # 200 classes
     row["code"] = f"a{row['shelf']} b{row['shelf']}x{int(row['id'][1:]) % 40}"  # words that each belong to one class
     row["depth"] = -999 if row["rooms"] == 2 else round(score + size, 2)
+    row["plan"] = {1: 999, 2: -9}.get(row["rooms"], round(size))
+    row["chord"] = row["gene"] = ["CM7", "Cm7", "10³", "103", "Rome", "ROME", "NULL"][
+        len(row["id"]) * int(size * 100) % 7
+    ]
+    row["brand"] = f"{words[0]}™ {row['chord']}"
+    row["key"] = row["time"][:10].replace("-", "") if row["rooms"] > 1 else "99991231"
     if rng.random() < 0.3:
         row[rng.choice(["size", "time", "city", "vector"])] = None
     return row
@@ -63,6 +69,8 @@ def make_rows_to_predict(rng):
         {"city": "Atlantis", "rooms": 7, "time": "2024-03-31T05:00:00+02:00", "note": "unheard of 🙂 goodness"},
         {"size": 12.5, "time": "2031-07-01T08:30:00Z", "born": "1/3/29", "note": "ärger Плохо GOOD good good 常好"},
         {"size": -40.0, "time": "1999-01-01T23:30:00Z", "born": "1/3/31", "price": "$(5)", "wait": "1 days 01:30:00"},
+        *({"chord": each, "gene": each} for each in ["CM7", "Cm7", "cm7", "10³", "rome", "ROME", "NA", None]),
+        *({"plan": plan, "key": key} for plan, key in [(999, "99991231"), (-9, "2024年7月1日"), (None, None)]),
     ]
     return [make_row(rng) | change for change in changes]
 
@@ -109,6 +117,8 @@ JOBS = {
     "ngrams": ("txt", [], "sold", "--from text --ngrams 2 --char-ngrams --hash 6"),
     "digits": ("csv", ["size", "rooms"], "sold", "--columns rooms=text"),
     "placeholder": ("csv", ["size", "depth"], "amount", ""),
+    "codes": ("csv", ["chord", "gene", "brand"], "amount", "--columns gene=categorical,brand=text"),
+    "levels": ("csv", ["size", "plan", "key", "city"], "amount", "--splines --cross plan@3:city"),
     # These models have over a million pairs of a word and a class, so their files list only some.
     "classes": ("csv", ["code"], "shelf", "--columns code=text"),
     "masked": ("csv", ["code"], "shelf", "--columns code=text"),

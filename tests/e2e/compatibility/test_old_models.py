@@ -144,3 +144,21 @@ def test_an_old_model_accepts_other_spellings_and_the_other_order_of_day_and_mon
     ]
     server = swarm.serve(model)
     assert server.predict(respelled)["predictions"] == server.predict(known)["predictions"]
+
+
+def test_an_old_model_finds_its_missing_category_in_any_spelling(swarm):
+    model = ROOT / "models/99405aa9/columns.model"
+    row = read_rows(read_record(model)["rows"])[0]
+    empty, *others = swarm.serve(model).predict([row | {"city": city} for city in ("", "NULL", "n/a")])["predictions"]
+    assert others == [empty] * 2
+
+
+def test_a_placeholder_of_version_11_still_counts_as_missing_after_an_update_with_a_new_one(swarm):
+    rows = "".join(f"{i % 10},{9999 if i % 4 == 0 else i % 10},{i % 3 - 1}\n" for i in range(40))
+    table, model = swarm.write("new.csv", "size,depth,amount\n" + rows), swarm.directory / "model"
+    hogwild("train", table, "--init", ROOT / "models/99405aa9/placeholder.model", "--model", model)
+    old, empty, new = hogwild(
+        "predict", model, swarm.write("rows.csv", "size,depth\n5,-999\n5,\n5,9999\n")
+    ).stdout.split()
+    assert old == empty != new
+    assert abs(float(new)) < 2

@@ -96,7 +96,11 @@ def test_an_update_names_a_new_category_instead_of_advising_more_hash_bits(swarm
     first, *others = make_loans(300, 2)
     rows = write_loans(swarm, "new.csv", [first | {"region": "r9"}, *others])
     expected = ['column "region": 1 of 300 values did not occur in training, such as "r9" in line 2']
-    assert collect_warnings(old, rows) == [expected] * 3
+    # A test file is spared this warning below 1 % of its rows.
+    assert collect_warnings(old, rows) == [expected, [], expected]
+
+    rows = write_loans(swarm, "new.csv", [*[first | {"region": "r9"}] * 3, *others[2:]])
+    assert collect_warnings(old, rows) == [[expected[0].replace("1 of", "3 of")]] * 3
 
 
 def test_the_test_file_of_an_update_may_have_what_only_the_old_rows_had(swarm, old):

@@ -27,16 +27,33 @@ def model(swarm):
     return swarm.directory / "m.model"
 
 
-def test_a_curve_continues_with_the_slope_between_its_ends_for_half_of_its_width(swarm, parabola, model):
+def test_a_curve_continues_with_the_slope_of_each_end_for_half_of_its_width(swarm, parabola, model):
     hogwild("train", parabola, "--splines", "--model", model)
     weeks = [-1e9, -50, -10, 0, 50, 100, 125, 150, 151, 1e9]
     scores, _ = predict(swarm, model, "week", weeks)
-    assert scores == pytest.approx([-100, -100, -20, 0, 50, 200, 250, 300, 300, 300], abs=1)
+    # The slopes of the first and the last eighth are 0.25 and 3.75.
+    assert scores == pytest.approx([-12.5, -12.5, -2.5, 0, 50, 200, 294, 385, 385, 385], abs=5)
 
     hogwild("export", model, table := swarm.directory / "weights.csv")
     weights = {line["name"]: float(line["weight"]) for line in csv.DictReader(table.read_text().splitlines())}
     corners = {float(name[5:]): weight for name, weight in weights.items() if name.startswith("week@")}
     assert weights[""] + np.interp(weeks, list(corners), list(corners.values())) == pytest.approx(scores, abs=1e-2)
+
+
+@pytest.mark.parametrize("vertex", [20, 70, 85])
+def test_a_curve_does_not_turn_back_beyond_either_end_of_a_u(swarm, model, vertex):
+    rng = random.Random(1)
+    rows = (f"{i % 101},{(i % 101 - vertex) ** 2 / 50 + rng.gauss(0, 1):.2f}\n" for i in range(2020))
+    hogwild("train", swarm.write("old.csv", ["week,label\n", *rows]), "--splines", "--model", model)
+    for weeks in [0, -1, -20, -1000], [100, 101, 120, 1000]:
+        scores, _ = predict(swarm, model, "week", weeks)
+        assert np.all(np.diff(scores) > 0)
+
+
+def test_a_steep_end_of_a_skewed_column_is_continued_only_a_short_way(swarm, model):
+    rows = (f"{2 ** (i / 100):.3f},{i / 100}\n" for i in range(1600))
+    hogwild("train", swarm.write("old.csv", ["size,label\n", *rows]), "--splines", "--model", model)
+    assert predict(swarm, model, "size", [-9999])[0] == pytest.approx([-8], abs=1)
 
 
 def test_a_cross_continues_its_slope_and_keeps_the_nearest_level(swarm, model):

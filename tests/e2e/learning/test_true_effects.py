@@ -237,7 +237,7 @@ def test_a_curve_ends_half_a_width_beyond_the_training_range_and_a_line_goes_on(
     new = [{"rain": rain} for rain in [-50, 0, 100, 300]]
 
     below, first, last, above = predict(swarm, fit(swarm, rows, "--splines")[0], new)
-    assert (below, first, last, above) == pytest.approx((-38, 2, 82, 122), abs=1)
+    assert (below, first, last, above) == pytest.approx((-125.5, 2, 82, 34.5), abs=1)
     below, first, last, above = predict(swarm, fit(swarm, rows)[0], new)
     assert above - last == pytest.approx(2 * (last - first)) == 4 * (first - below)
 

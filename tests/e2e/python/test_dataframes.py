@@ -94,7 +94,7 @@ TYPED_VALUES = {
     "digits": (["1", "01", "2"], "categorical"),
     "versions": (["1.1", "1.10", "2"], "categorical"),
     "signs": (["+", "-", None], "categorical"),
-    "words for missing": (["NA", "null", ""], "categorical"),
+    "words for missing": (["NA", "None", ""], "categorical"),
     "syntax of CSV": (['a "b"', "a,b", "a\r\nb"], "categorical"),
     "mixed objects": (pd.Series([1, "a", 2.5], dtype=object), "categorical"),
     "bytes": ([b"a", b"b", None], "categorical"),

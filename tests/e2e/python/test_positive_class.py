@@ -85,3 +85,8 @@ def test_score_accepts_the_spellings_that_the_program_accepts():
     model = HogwildClassifier().fit(X, y)
     mixed = np.where(np.arange(500) % 2, np.char.upper(y), np.char.title(y))
     assert model.score(X, mixed) == model.score(X, y) > 0.8
+
+
+def test_score_does_not_take_a_superscript_for_a_digit():
+    model = HogwildClassifier().fit(X, name_classes("103 cfu", "none"))
+    assert model.score(X, name_classes("103 CFU", "none")) > 0.8 > model.score(X, name_classes("10³ cfu", "none"))

@@ -59,17 +59,6 @@ BOOST_AUTO_TEST_CASE(an_outlier_leaves_the_centre_and_enlarges_the_unit_at_most_
   BOOST_TEST(measure(values).unit == measure(values).deviation);
 }
 
-BOOST_AUTO_TEST_CASE(a_placeholder_is_found_whatever_its_share_of_the_rows) {
-  for (const std::size_t count : {0U, 1U, 10U, 500U}) {
-    std::vector values(count, -999.0F);
-    for (int i = 1; i <= 100; ++i) values.push_back(static_cast<float>(i));
-    const ColumnScale scale = measure(values);
-    // A sketch keeps the ends exactly, but their neighbours only to the width of a bin.
-    BOOST_TEST(scale.gap == (count > 0 ? 1000.0 / 1099 : 0.0), boost::test_tools::tolerance(0.02));
-    if (count > 0) BOOST_TEST(scale.extreme == -999.0);
-  }
-}
-
 BOOST_AUTO_TEST_CASE(a_sample_weight_counts_as_copies_of_the_row) {
   const ColumnScale weighted = measure({1e6F, 0, 2, 7}, {0, 3, 1, 2});
   const ColumnScale copied = measure({0, 0, 0, 2, 7, 7});

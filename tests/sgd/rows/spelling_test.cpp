@@ -7,9 +7,9 @@
 #include <cstdint>
 #include <random>
 #include <string>
+#include <utility>
 #include <vector>
 
-#include "sgd/base/strings.hpp"
 #include "sgd/base/unicode.hpp"
 #include "sgd/rows/dataset/labels.hpp"
 
@@ -22,9 +22,10 @@ std::string encode_code_point(std::int32_t code) {
   return {bytes.begin(), bytes.begin() + size};
 }
 
-bool are_same_value(std::string_view a, std::string_view b) {
+bool are_same_value(std::string_view a, std::string_view b,
+                    SpellingRules rules = SpellingRules::kKeepsCodes) {
   std::array<std::string, 2> buffers;
-  return fold_value(a, buffers[0]) == fold_value(b, buffers[1]);
+  return fold_value(a, buffers[0], rules) == fold_value(b, buffers[1], rules);
 }
 
 BOOST_AUTO_TEST_SUITE(spelling)
@@ -45,7 +46,7 @@ BOOST_AUTO_TEST_CASE(folding_by_cluster_agrees_with_folding_the_whole_text) {
 
     const std::string expected = fold_text(text);
     if (expected.contains("i\u0307")) continue;
-    BOOST_TEST_REQUIRE(to_lower(fold_spelling(text, buffer)) == expected, text);
+    BOOST_TEST_REQUIRE(fold_case(text, buffer, SpellingRules::kFoldsCodes) == expected, text);
   }
 }
 
@@ -71,6 +72,38 @@ BOOST_AUTO_TEST_CASE(short_codes_keep_their_case_but_answers_do_not) {
   BOOST_TEST(are_same_value("서울", "\u1109\u1165\u110b\u116e\u11af"));
   BOOST_TEST(are_same_value("NO", "no"));
   BOOST_TEST(are_same_value("Si\u0301", "SÍ"));
+}
+
+BOOST_AUTO_TEST_CASE(longer_codes_keep_their_case_but_names_do_not) {
+  for (const auto& [a, b] :
+       {std::pair{"a0X", "a0x"}, {"CM7", "Cm7"}, {"usr_aX", "usr_ax"}, {"AaBb", "Aabb"}}) {
+    BOOST_TEST(!are_same_value(a, b), a);
+    BOOST_TEST(are_same_value(a, b, SpellingRules::kFoldsCodes), a);
+  }
+  for (const auto& [a, b] : {std::pair{"Oslo", "OSLO"},
+                             {"McDonald", "MCDONALD"},
+                             {"iPhone", "iphone"},
+                             {"Level 1", "LEVEL 1"},
+                             {"Self-Employed", "self-employed"}}) {
+    BOOST_TEST(are_same_value(a, b), a);
+    BOOST_TEST(!are_same_value(a, b, SpellingRules::kKeepsCase), a);
+  }
+  BOOST_TEST(are_same_value("Zu\u0308rich", "Zürich", SpellingRules::kKeepsCase));
+}
+
+BOOST_AUTO_TEST_CASE(signs_and_superscripts_do_not_become_letters_and_digits) {
+  std::string buffer;
+  BOOST_TEST(fold_case("Nike™ Lego™\ufe0f № 10³ CO₂ ½ 5℃", buffer) == "nike™ lego™ № 10³ co₂ ½ 5℃");
+  BOOST_TEST(fold_case("Ｎｉｋｅ ＄５ ﬁt ⼈", buffer) == "nike $5 fit 人");
+  BOOST_TEST(fold_case("Nike™ 10³", buffer, SpellingRules::kFoldsCodes) == "niketm 103");
+}
+
+BOOST_AUTO_TEST_CASE(a_code_is_found_in_another_case_only_if_it_has_no_twin) {
+  const ClassIndex index(std::vector<std::string>{"CM7", "Cm7", "F", "G7"});
+  BOOST_TEST(index.find("Cm7").value() == 1U);
+  BOOST_TEST(index.find("f").value() == 2U);
+  BOOST_TEST(index.find("g7").value() == 3U);
+  BOOST_TEST(!index.find("cm7"));
 }
 
 BOOST_AUTO_TEST_CASE(a_class_is_found_exactly_or_else_by_its_only_other_spelling) {

@@ -7,6 +7,7 @@
 #include <bit>
 
 #include "sgd/base/block_hash.hpp"
+#include "sgd/input/table/values/missing_category.hpp"
 #include "sgd/input/table/values/parse_values.hpp"
 #include "sgd/input/table/values/tokenizer.hpp"
 #include "sgd/rows/dataset/spelling.hpp"
@@ -34,6 +35,14 @@ class CategoryTable {
       std::uint64_t& slot = slots_[find_slot(hash)];
       slot = (hash & ~kIndexBits) | (slot == kEmpty ? i : kRepeated);
     }
+  }
+
+  /// Lets `text` stand for the category `index`, unless it is listed itself.
+  /// REQUIRES: there is a category, and there are fewer aliases than half of kSpareSlots.
+  void add_alias(std::string_view text, std::uint32_t index) {
+    const std::uint64_t hash = hash_chunk(text);
+    std::uint64_t& slot = slots_[find_slot(hash)];
+    if (slot == kEmpty) slot = (hash & ~kIndexBits) | index;
   }
 
   void prefetch(std::uint64_t hash) const { __builtin_prefetch(&slots_[hash & mask_]); }
@@ -64,16 +73,34 @@ class CategoryTable {
   std::size_t mask_;
 };
 
-/// Returns a table of the fold_value() of each of `categories`, or nullopt if that changes none.
-std::optional<CategoryTable> make_folded_table(std::span<const std::string> categories) {
-  std::string buffer;
-  const auto is_folded = [&](const std::string& key) { return fold_value(key, buffer) == key; };
-  if (std::ranges::all_of(categories, is_folded)) return std::nullopt;
+/// Finds the only category whose folded form equals that of a value.
+class FoldedCategories {
+ public:
+  using Fold = std::string_view (*)(std::string_view, std::string&, SpellingRules);
 
-  std::vector<std::string> folded;
-  for (const std::string& key : categories) folded.emplace_back(fold_value(key, buffer));
-  return CategoryTable(folded);
-}
+  /// Indexes the forms that `fold` gives to `categories`. `exact` indexes them as they are written,
+  /// and must outlive this object.
+  FoldedCategories(std::span<const std::string> categories, const CategoryTable& exact, Fold fold,
+                   SpellingRules rules)
+      : exact_(exact) {
+    std::string buffer;
+    const auto is_folded = [&](const std::string& key) { return fold(key, buffer, rules) == key; };
+    if (std::ranges::all_of(categories, is_folded)) return;
+
+    std::vector<std::string> folded;
+    for (const std::string& key : categories) folded.emplace_back(fold(key, buffer, rules));
+    table_.emplace(folded);
+  }
+
+  /// Returns the index of the only category that has the form `folded`.
+  [[nodiscard]] std::optional<std::uint32_t> find(std::string_view folded) const {
+    return (table_ ? *table_ : exact_).find(hash_chunk(folded));
+  }
+
+ private:
+  const CategoryTable& exact_;
+  std::optional<CategoryTable> table_;  ///< Unset if folding changes no category.
+};
 
 /// The one-hot encoder of a CategoricalColumn.
 class CategoricalEncoder final : public ColumnEncoder {
@@ -85,6 +112,11 @@ class CategoricalEncoder final : public ColumnEncoder {
     }
     if (column.is_sparse && !is_novel_.empty()) is_novel_[0] = false;
     if (std::ranges::count(is_novel_, true) == 0) is_novel_.clear();
+
+    // Most rows of a column may be NULL, so these spellings take the fast path.
+    if (const auto missing = missing_.index(); missing && merges_missing_) {
+      for (const std::string_view text : kNullSpellings) table_.add_alias(text, *missing);
+    }
   }
 
   void encode(ColumnInput& input, FeatureBlock& block, NameProposals& names) const override {
@@ -110,9 +142,9 @@ class CategoricalEncoder final : public ColumnEncoder {
   void observe(ColumnInput& input, FeatureBlock& /*block*/, ColumnValues& values) const override {
     const std::span<const std::string_view> texts = input.texts();
     for (std::size_t row = 0; row < texts.size(); ++row) {
-      if (input.is_trained(row)) {
-        values.categories.add(to_key(texts[row], setup_.decimal_separator));
-      }
+      if (!input.is_trained(row)) continue;
+      const bool is_null = merges_missing_ && is_null_spelling(texts[row]);
+      values.categories.add(is_null ? "" : to_key(texts[row], setup_.decimal_separator));
     }
   }
 
@@ -144,15 +176,11 @@ class CategoricalEncoder final : public ColumnEncoder {
       // After a miss, try the canonical spelling of the value, which is what the recipe lists.
       if (listed[row].value == 0.0F) {
         key = to_key(key, setup_.decimal_separator);
-        if (key != texts[row]) listed[row] = find_entry(table_, hash_chunk(key));
+        if (key != texts[row]) listed[row] = find_entry(hash_chunk(key));
       }
-      // After another miss, accept a category that differs only in its case or in its accents.
-      if (listed[row].value == 0.0F && may_fold(key, input.use())) {
-        const std::string_view folded = fold_value(key, buffer);
-        if (folded_table_ || folded != key) {
-          listed[row] = find_entry(folded_table_ ? *folded_table_ : table_, hash_chunk(folded));
-        }
-        if (setup_.folds_spellings) key = folded;
+      if (listed[row].value == 0.0F) {
+        const std::optional<std::uint32_t> index = find_other_spelling(key, input.use(), buffer);
+        if (index) listed[row] = {setup_.features.listed + *index, 1.0F};
       }
 
       const bool is_listed = listed[row].value != 0.0F;
@@ -173,18 +201,45 @@ class CategoricalEncoder final : public ColumnEncoder {
     }
   }
 
-  /// Returns true if the unlisted `key` may stand for a listed category. A recipe that was fitted
-  /// without folding allows that only in prediction, and only if the model has not learnt `key`.
-  [[nodiscard]] bool may_fold(std::string_view key, TableUse use) const {
-    if (setup_.folds_spellings) return true;
-    return use == TableUse::kPredict &&
-           (column_.has_all_categories ||
-            setup_.is_unseen(setup_.first_hashed + hash_to_bucket(key, setup_.hash_bits, seed_)));
+  /// Returns the listed category that the unlisted `key` stands for. If there is none, it changes
+  /// `key` to the spelling that is hashed, which may be stored in `buffer`.
+  [[nodiscard]] std::optional<std::uint32_t> find_other_spelling(std::string_view& key,
+                                                                 TableUse use,
+                                                                 std::string& buffer) const {
+    // First try the spellings that training merges.
+    const bool is_missing = missing_.is_spelled(key);
+    if (setup_.spelling != SpellingRules::kNone) {
+      key = fold_value(key, buffer, setup_.spelling);
+      if (const auto index = same_values_.find(key)) return index;
+    }
+    if (is_missing && merges_missing_) {
+      key = "";
+      return missing_.index();
+    }
+
+    // The rest are guesses, which must not replace a value that the model has learnt as a hash.
+    // Training learns a new code instead, since a0x may differ from a0X.
+    if (is_training(use)) {
+      return is_missing && column_.has_all_categories ? missing_.index() : std::nullopt;
+    }
+    // The checkpoints of older recipes identify the test rows by their features without guesses.
+    if ((use == TableUse::kTest && !merges_missing_) || may_have_learnt(key)) return std::nullopt;
+
+    std::string folded;
+    if (const auto index = same_values_.find(fold_value(key, folded, known_rules_))) return index;
+    if (const auto index = other_cases_.find(fold_case(key, folded, known_rules_))) return index;
+    return is_missing ? missing_.index() : std::nullopt;
   }
 
-  /// Returns the indicator of the category with `hash` in `table`, or else an empty entry.
-  [[nodiscard]] FeatureEntry find_entry(const CategoryTable& table, std::uint64_t hash) const {
-    const auto index = table.find(hash);
+  /// Returns false if training has certainly not hashed `key`.
+  [[nodiscard]] bool may_have_learnt(std::string_view key) const {
+    return !column_.has_all_categories &&
+           !setup_.is_unseen(setup_.first_hashed + hash_to_bucket(key, setup_.hash_bits, seed_));
+  }
+
+  /// Returns the indicator of the category with `hash`, or else an empty entry.
+  [[nodiscard]] FeatureEntry find_entry(std::uint64_t hash) const {
+    const auto index = table_.find(hash);
     return index ? FeatureEntry{setup_.features.listed + *index, 1.0F} : FeatureEntry();
   }
 
@@ -202,7 +257,7 @@ class CategoricalEncoder final : public ColumnEncoder {
         table_.prefetch(hashes[i]);
       }
       for (std::size_t i = 0; i < count; ++i) {
-        lane[first + i] = find_entry(table_, hashes[i]);
+        lane[first + i] = find_entry(hashes[i]);
         misses += lane[first + i].value == 0.0F ? 1U : 0U;
       }
     }
@@ -238,8 +293,14 @@ class CategoricalEncoder final : public ColumnEncoder {
 
   const CategoricalColumn& column_;
   const EncoderSetup setup_;
-  const CategoryTable table_;
-  const std::optional<CategoryTable> folded_table_ = make_folded_table(column_.categories);
+  /// False for model versions 8 to 11, which may have hashed each spelling of a missing value.
+  const bool merges_missing_ = setup_.spelling >= SpellingRules::kKeepsCodes;
+  /// The rules for looking up a spelling. A recipe that has merged none uses those of version 11.
+  const SpellingRules known_rules_ = std::max(setup_.spelling, SpellingRules::kFoldsCodes);
+  CategoryTable table_;
+  const FoldedCategories same_values_{column_.categories, table_, fold_value, known_rules_};
+  const FoldedCategories other_cases_{column_.categories, table_, fold_case, known_rules_};
+  const MissingCategory missing_{column_.categories};
   const std::uint32_t seed_ = murmur3(setup_.name);
   std::vector<bool> is_novel_;  ///< Per listed category; empty unless prediction finds a novel one.
 };
@@ -279,6 +340,7 @@ void CategoricalColumn::archive(Archive& archive) {
   archive.check(categories.size() <= kMaxCategories && is_sorted_and_unique(categories));
   if (archive.is_reading() || is_sparse) archive.field("is_sparse", is_sparse);
   archive.check(!is_sparse || (!categories.empty() && categories.front().empty()));
+  if (archive.is_reading() || keeps_case) archive.field("keeps_case", keeps_case);
 }
 
 void CategoricalColumn::describe_features(const std::string& name, const ColumnFeatures& first,
@@ -302,19 +364,14 @@ std::vector<ChartPlan> CategoricalColumn::plan_charts(const std::string& name,
 }
 
 std::string CategoricalColumn::describe_novel(const std::string& name, const ColumnStats& stats) {
-  const Occurrences& novel = stats.unexpected.novel;
-  std::string note = describe_values(name, novel, stats.rows, "did not occur in training");
-  if (novel.value.empty()) {
-    note +=
-        "; an empty value is treated as a separate category, distinct from values such as \"NA\"";
-  }
-  return note;
+  return describe_values(name, stats.unexpected.novel, stats.rows, "did not occur in training");
 }
 
 std::string CategoricalColumn::format_example() const {
   const auto is_control = [](char c) { return static_cast<unsigned char>(c) < ' ' || c == '\x7f'; };
   const auto found = std::ranges::find_if(categories, [&](const std::string& category) {
-    return !is_missing(category) && std::ranges::none_of(category, is_control);
+    return !is_missing(category) && !is_null_spelling(category) &&
+           std::ranges::none_of(category, is_control);
   });
   return found == categories.end() ? "" : *found;
 }

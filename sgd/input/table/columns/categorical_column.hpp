@@ -22,7 +22,8 @@ struct CategoricalColumn {
   /// True if --min-count dropped some categories. Rows with these categories were trained as if the
   /// category's weight were 0.
   bool is_thinned = false;
-  bool is_sparse = false;  ///< See Column::is_sparse(). If true, the first category is empty.
+  bool is_sparse = false;   ///< See Column::is_sparse(). If true, the first category is empty.
+  bool keeps_case = false;  ///< True if training merges no values that differ in their letter case.
 
   [[nodiscard]] std::unique_ptr<ColumnEncoder> make_encoder(const EncoderSetup& setup) const;
   void fit(const ColumnSample& sample, std::uint64_t documents);

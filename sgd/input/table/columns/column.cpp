@@ -146,7 +146,11 @@ void Column::forget_values() { HOGWILD_CALL_IF_PRESENT(void, forget_values); }
 bool Column::is_undecided() const { return HOGWILD_CALL_IF_PRESENT(bool, is_undecided); }
 
 FeatureCounts Column::count_features() const {
-  return HOGWILD_CALL_IF_PRESENT(FeatureCounts, count_features);
+  FeatureCounts counts = HOGWILD_CALL_IF_PRESENT(FeatureCounts, count_features);
+  if (const NumberScale* const number_scale = scale()) {
+    counts.missing = 1 + number_scale->placeholder_indicators;
+  }
+  return counts;
 }
 
 FeatureScale Column::find_dimension_scale(std::uint32_t dimension) const {
@@ -160,6 +164,10 @@ std::optional<FeatureRole> Column::find_hashed_role() const {
 void Column::describe_features(const ColumnFeatures& first,
                                std::span<FeatureDescription> features) const {
   HOGWILD_CALL_IF_PRESENT(void, describe_features, name, first, features);
+  for (std::uint32_t i = 1; i < count_features().missing; ++i) {
+    features[first.missing + i] = {name + '=' + format_exactly(scale()->placeholders[i - 1]),
+                                   FeatureRole::kIndicator};
+  }
 }
 
 std::vector<std::string> Column::list_levels() const {
@@ -170,7 +178,9 @@ std::vector<ScoreLine> Column::list_score_lines(const ColumnFeatures& first) con
   auto lines = HOGWILD_CALL_IF_PRESENT(std::vector<ScoreLine>, list_score_lines, first);
   if (scale() == nullptr) return lines;
 
-  for (const double placeholder : scale()->placeholders) {
+  // The other placeholders are features, and so have their lines already.
+  for (const double placeholder :
+       std::span(scale()->placeholders).subspan(scale()->placeholder_indicators)) {
     lines.push_back({'=' + format_exactly(placeholder), {{first.missing, 1.0}}});
   }
   return lines;

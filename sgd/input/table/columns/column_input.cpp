@@ -14,6 +14,7 @@ void ColumnInput::select(std::size_t index, const ValueArray& values,
   texts_.reset();
   last_missing_.clear();
   date_orders_ = {};
+  placeholders_.clear();
 }
 
 std::optional<DateOrder> ColumnInput::find_date_order(bool has_dots) {
@@ -42,6 +43,11 @@ std::span<double> ColumnInput::make_numbers() {
   return numbers_;
 }
 
+std::span<std::uint8_t> ColumnInput::make_placeholders() {
+  placeholders_.assign(size(), 0);
+  return placeholders_;
+}
+
 bool ColumnInput::check_missing(std::string_view text) {
   if (text == last_missing_) return true;
   if (!is_missing(text)) return false;
@@ -51,29 +57,35 @@ bool ColumnInput::check_missing(std::string_view text) {
   return true;
 }
 
+/// Returns the `numbers` of the training rows that have a nonzero sample weight.
+std::span<const double> ColumnInput::select_trained(std::span<const double> numbers) {
+  if (sample_weights_.empty()) return numbers;
+
+  trained_numbers_.clear();
+  for (std::size_t row = 0; row < numbers.size(); ++row) {
+    if (is_trained(row)) trained_numbers_.push_back(numbers[row]);
+  }
+  return trained_numbers_;
+}
+
 void ColumnInput::measure(std::span<const double> numbers, std::uint64_t calendar) {
   if (!is_training(use_)) return;
 
-  if (!sample_weights_.empty()) {
-    trained_numbers_.clear();
-    for (std::size_t row = 0; row < numbers.size(); ++row) {
-      if (is_trained(row)) trained_numbers_.push_back(numbers[row]);
-    }
-    numbers = trained_numbers_;
-  }
-
-  NumberStats stats = NumberStats::measure(numbers);
+  NumberStats stats = NumberStats::measure(select_trained(numbers));
   stats.calendar = calendar;
   stats_.numbers[index_].merge(stats);
 }
 
-void ColumnInput::collect(std::span<const double> numbers, bool keeps_all,
-                          ColumnValues& collected) const {
+void ColumnInput::measure_extremes(std::span<const double> numbers) {
+  if (!is_training(use_)) return;
+
+  stats_.extremes.resize(stats_.numbers.size());
+  stats_.extremes[index_].add_rows(select_trained(numbers));
+}
+
+void ColumnInput::collect(std::span<const double> numbers, ColumnValues& collected) const {
   for (std::size_t row = 0; row < numbers.size(); ++row) {
-    if (std::isnan(numbers[row]) || !is_trained(row)) continue;
-    // Adding 0 turns −0 into 0.
-    if (std::isfinite(numbers[row])) collected.extremes.add({numbers[row] + 0.0, 1.0});
-    if (keeps_all) collected.numbers.push_back(numbers[row]);
+    if (!std::isnan(numbers[row]) && is_trained(row)) collected.numbers.push_back(numbers[row]);
   }
 }
 

@@ -95,6 +95,10 @@ class ColumnInput {
   [[nodiscard]] std::string format_text(std::size_t row) const;
   /// Returns a buffer with one number per row, which is valid until the next select().
   [[nodiscard]] std::span<double> make_numbers();
+  /// Returns a 0 for each row, for the caller to replace by the row's CrossValue::placeholder.
+  [[nodiscard]] std::span<std::uint8_t> make_placeholders();
+  /// Returns the result of make_placeholders(), or an empty span if the column has not called it.
+  [[nodiscard]] std::span<const std::uint8_t> placeholders() const { return placeholders_; }
   /// Returns true if `row` is included in the statistics, that is, if it is a training row with a
   /// nonzero sample weight.
   [[nodiscard]] bool is_trained(std::size_t row) const {
@@ -109,9 +113,11 @@ class ColumnInput {
   /// Adds `numbers`, which has one element per row, to the column's statistics. Rows for which
   /// is_trained() is false are skipped. See NumberStats::calendar for `calendar`.
   void measure(std::span<const double> numbers, std::uint64_t calendar = 0);
-  /// Adds `numbers` to the extremes of `collected`, and to its numbers if `keeps_all`. Skips
-  /// missing values, and rows for which is_trained() is false.
-  void collect(std::span<const double> numbers, bool keeps_all, ColumnValues& collected) const;
+  /// Works like measure(), but for the column's ExtremeValues.
+  void measure_extremes(std::span<const double> numbers);
+  /// Appends `numbers` to `collected`. Skips missing values, and rows for which is_trained() is
+  /// false.
+  void collect(std::span<const double> numbers, ColumnValues& collected) const;
   /// Records that the category in `row` was hashed.
   void count_unlisted(std::size_t row) { stats_.unlisted[index_] += is_trained(row) ? 1U : 0U; }
   /// Records the value in `row` as one more occurrence in `occurrences`.
@@ -133,6 +139,7 @@ class ColumnInput {
 
  private:
   void describe_first(std::size_t row, Occurrences& occurrences) const;
+  [[nodiscard]] std::span<const double> select_trained(std::span<const double> numbers);
 
   // Fixed after construction.
   TableUse use_;
@@ -152,6 +159,7 @@ class ColumnInput {
   TextFormatter formatter_;
   std::vector<double> numbers_;
   std::vector<double> trained_numbers_;
+  std::vector<std::uint8_t> placeholders_;
 
   Result<void> status_;
 };

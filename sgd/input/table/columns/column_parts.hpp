@@ -51,9 +51,11 @@ struct ColumnTraits {
   [[nodiscard]] constexpr bool has_features() const { return is_input() && !is_weight; }
 };
 
-/// The number of unhashed features of each type in a column. The two features of a NumberScale are
-/// not included.
+/// The number of unhashed features of each type in a column. The value of a NumberScale is not
+/// included.
 struct FeatureCounts {
+  /// The indicators of a NumberScale: one for a missing value, and then those of its placeholders.
+  std::uint32_t missing = 0;
   std::uint32_t calendar = 0;
   std::uint32_t listed = 0;  ///< The number of categories, basis functions or embedding dimensions.
 };
@@ -73,7 +75,7 @@ enum class FeatureRole : std::uint8_t {
   kTrend,  ///< The linear part of a curve. Its sign alone does not indicate the curve's direction.
   kCurve,  ///< A basis function of a curve.
   kDimension,  ///< One dimension of an embedding, which is not interpretable by itself.
-  kIndicator,  ///< A missing value, an hour, a weekday or a month.
+  kIndicator,  ///< A missing value, a placeholder, an hour, a weekday or a month.
   kCategory,
   kProduct,  ///< A feature of a cross.
 };
@@ -188,7 +190,7 @@ struct EncoderSetup {
   unsigned hash_bits;
   unsigned ngrams;
   bool has_char_ngrams;
-  bool folds_spellings;  ///< See Recipe::folds_spellings.
+  SpellingRules spelling;  ///< See Recipe::find_spelling_rules().
   /// The decimal separator of the training data, used to format category names.
   char decimal_separator;
   bool is_crossed;        ///< If true, the encoder calls FeatureBlock::add_cross_values().

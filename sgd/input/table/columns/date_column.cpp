@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <bit>
 #include <cmath>
+#include <tuple>
 
 #include "sgd/base/decimal.hpp"
 #include "sgd/base/text_buffer.hpp"
@@ -90,16 +91,14 @@ class DateEncoder final : public ColumnEncoder {
   void observe(ColumnInput& input, FeatureBlock& block, ColumnValues& values) const override {
     const std::span<double> days = input.make_numbers();
     convert(input, block, days);
-    input.collect(days, setup_.collects_numbers, values);
+    if (setup_.collects_numbers) input.collect(days, values);
   }
 
  private:
-  /// Fills `days` from `input`, and adds their features to `block`.
+  /// Fills `days`, the result of input.make_numbers(), and adds their features to `block`.
   void convert(ColumnInput& input, FeatureBlock& block, std::span<double> days) const {
     if (!convert_typed(input.values(), days)) parse(input, days);
-    for (const double each : column_.scale.placeholders) {
-      std::ranges::replace(days, each, kMissingNumber);
-    }
+    std::ignore = column_.scale.hide_placeholders(days, input);  // This changes `days`.
 
     // One-hot encode the hour, the weekday and the month, each in a lane (one entry per row). All
     // hours, weekdays and months are numbered in one sequence, and the bit mask `calendar` records

@@ -31,6 +31,8 @@ struct CrossValue {
   /// The feature value: the standardized number, or 1 for a category. It is 0 if there is no
   /// feature.
   float multiplier = 0.0F;
+  /// The number of the value's own indicator, counted from 1, if it is a placeholder. Otherwise 0.
+  std::uint8_t placeholder = 0;
   std::string_view unlisted{};  ///< The category, if it is not listed in the recipe.
 };
 

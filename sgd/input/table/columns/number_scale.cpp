@@ -17,7 +17,29 @@ void archive_range(Archive& archive, NumberRange& range) {
   archive.check(range.min <= range.max);
 }
 
+/// Adds the indicators of the `placeholders` that hide_placeholders() has found. `missing` is the
+/// column's indicator of a missing value, which they follow.
+void add_placeholder_indicators(std::span<const std::uint8_t> placeholders, std::uint32_t missing,
+                                FeatureBlock& block) {
+  const std::span<FeatureEntry> lane = block.add_lane(missing);
+  for (std::size_t row = 0; row < placeholders.size(); ++row) {
+    lane[row] = {missing + placeholders[row], placeholders[row] > 0 ? 1.0F : 0.0F};
+  }
+}
+
 }  // namespace
+
+std::size_t NumberScale::find_placeholder(double number) const {
+  // File formats differ in their precision, so either side may have been rounded to a float.
+  for (std::size_t i = 0; i < placeholders.size(); ++i) {
+    const double each = placeholders[i];
+    if (number == each || number == static_cast<float>(each) ||
+        static_cast<float>(number) == each) {
+      return i + 1;
+    }
+  }
+  return 0;
+}
 
 bool NumberScale::is_far_off(const NumberStats& numbers, double centre) const {
   // A sample may misjudge the scale of a column by this factor. The learner corrects the rest.
@@ -46,7 +68,11 @@ void NumberScale::archive(Archive& archive) {
   archive.field("has_mixed_types", has_mixed_types);
   if (archive.is_reading() || is_sparse) archive.field("is_sparse", is_sparse);
   if (archive.is_reading() || !placeholders.empty()) archive.field("placeholders", placeholders);
-  archive.check(placeholders.size() <= 2 * ExtremeValues::kPerEnd);
+  archive.check(placeholders.size() <= kMaxPlaceholders);
+  if (archive.is_reading() || placeholder_indicators > 0) {
+    archive.field("placeholder_indicators", placeholder_indicators);
+  }
+  archive.check(placeholder_indicators <= placeholders.size());
   archive.field("range", range, archive_range);
 }
 
@@ -84,17 +110,20 @@ void NumberScale::reject(ColumnInput& input, std::size_t row, const std::string&
 
 std::span<const double> NumberScale::hide_placeholders(std::span<const double> numbers,
                                                        ColumnInput& input) const {
-  for (const double placeholder : placeholders) {
-    const std::span<double> hidden = input.make_numbers();  // It may be `numbers` itself.
-    for (std::size_t row = 0; row < numbers.size(); ++row) {
-      hidden[row] = numbers[row] == placeholder ? kMissingNumber : numbers[row];
-    }
-    numbers = hidden;
+  input.measure_extremes(numbers);
+  if (placeholders.empty()) return numbers;
+
+  const std::span<double> hidden = input.make_numbers();  // It may be `numbers` itself.
+  const std::span<std::uint8_t> indicators = input.make_placeholders();
+  for (std::size_t row = 0; row < numbers.size(); ++row) {
+    const std::size_t position = find_placeholder(numbers[row]);
+    hidden[row] = position > 0 ? kMissingNumber : numbers[row];
+    indicators[row] = static_cast<std::uint8_t>(position <= placeholder_indicators ? position : 0);
   }
-  return numbers;
+  return hidden;
 }
 
-// Gives each row two features: the standardized number, and an indicator that it is missing (NaN).
+// Gives each row the standardized number, or else an indicator of a missing value or a placeholder.
 // Each feature is written to a lane of `block`, which is an array with one entry per row.
 void NumberScale::encode(std::span<const double> numbers, const EncoderSetup& setup,
                          const Expectation& expected, ColumnInput& input, FeatureBlock& block,
@@ -115,10 +144,12 @@ void NumberScale::encode(std::span<const double> numbers, const EncoderSetup& se
     irregular += is_regular ? 0U : 1U;
   }
 
+  const std::span<const std::uint8_t> indicators = input.placeholders();
   if (setup.is_crossed) {
     const std::span<CrossValue> crossed = block.add_cross_values(setup.index);
     for (std::size_t row = 0; row < numbers.size(); ++row) {
       crossed[row] = {levels ? levels->clamp(numbers[row]) : numbers[row], values[row].value};
+      if (!indicators.empty()) crossed[row].placeholder = indicators[row];
     }
   }
   if (irregular == 0 && !is_sparse) return;
@@ -129,10 +160,10 @@ void NumberScale::encode(std::span<const double> numbers, const EncoderSetup& se
   const float lowering = is_sparse ? 1.0F : 0.0F;
   const std::span<FeatureEntry> missing = block.add_lane(setup.features.missing);
   for (std::size_t row = 0; row < numbers.size(); ++row) {
-    missing[row] = {setup.features.missing, (std::isnan(numbers[row]) ? 1.0F : 0.0F) - lowering};
-    if (is_missing_unseen && std::isnan(numbers[row])) {
-      input.count(&UnexpectedValues::novel_missing, row);
-    }
+    const bool is_missing =
+        std::isnan(numbers[row]) && (indicators.empty() || indicators[row] == 0);
+    missing[row] = {setup.features.missing, (is_missing ? 1.0F : 0.0F) - lowering};
+    if (is_missing_unseen && is_missing) input.count(&UnexpectedValues::novel_missing, row);
 
     // A huge number is not an error while fitting, because the fitter then corrects the scale and
     // converts the rows again.
@@ -140,6 +171,9 @@ void NumberScale::encode(std::span<const double> numbers, const EncoderSetup& se
     if (is_huge && input.use() != TableUse::kFit) {
       input.fail(row, expected.format_invalid(input.format_text(row)));
     }
+  }
+  if (placeholder_indicators > 0) {
+    add_placeholder_indicators(indicators, setup.features.missing, block);
   }
 }
 

@@ -11,13 +11,15 @@
 
 namespace hogwild::sgd {
 
-/// The logic shared by numeric and date columns: the feature (x − mean)/deviation, an indicator for
-/// a missing value, and the handling of unparsable values.
+/// The logic shared by numeric and date columns: the feature (x − mean)/deviation, indicators for
+/// a missing value and for placeholders, and the handling of unparsable values.
 ///
 /// The mean and the standard deviation are only used to keep numbers within the range and precision
 /// of a float. The scale used in the objective comes from fit_standardization(), as it does for
 /// every other input format.
 struct NumberScale {
+  static constexpr std::size_t kMaxPlaceholders = 2 * ExtremeValues::kPerEnd;
+
   /// The mean to subtract from each value. It is set to 0 if most values are 0.
   double mean = 0.0;
   /// The standard deviation, or 0 if the column was constant; see divisor().
@@ -29,8 +31,14 @@ struct NumberScale {
   /// process has seen all training rows.
   std::optional<NumberRange> range{};
   bool is_sparse = false;  ///< See Column::is_sparse().
-  /// The ascending values that are read as missing, such as −999; see choose_placeholders().
+  /// The values that do not count as numbers, such as −999; see choose_placeholders().
   std::vector<double> placeholders{};
+  /// The number of leading `placeholders` that have an indicator of their own. The others count as
+  /// missing, as all placeholders of model version 11 do.
+  std::uint32_t placeholder_indicators = 0;
+
+  /// Returns the position of `number` in `placeholders`, counted from 1, or 0 if it is none.
+  [[nodiscard]] std::size_t find_placeholder(double number) const;
 
   /// Returns the divisor for standardization. For a constant column it is 1, because the column's
   /// values may vary in later training data.
@@ -81,10 +89,11 @@ struct NumberScale {
   /// value is treated as missing. `found` is the value's type, if it has one.
   void reject(ColumnInput& input, std::size_t row, const std::string& found,
               const Expectation& expected) const;
-  /// Returns the `numbers` of `input` with each placeholder replaced by kMissingNumber.
+  /// Returns the `numbers` of `input` with each placeholder replaced by kMissingNumber. Before
+  /// that, it records the extremes of the numbers in `input`, and the rows that have a placeholder.
   [[nodiscard]] std::span<const double> hide_placeholders(std::span<const double> numbers,
                                                           ColumnInput& input) const;
-  /// Adds the value features and missing-value indicators for `numbers`, where NaN means missing.
+  /// Adds the value features and the indicators for `numbers`, the result of hide_placeholders().
   /// Also adds the CrossValues used by crosses. If `levels` is set, CrossValue::position is clamped
   /// to that range.
   void encode(std::span<const double> numbers, const EncoderSetup& setup,

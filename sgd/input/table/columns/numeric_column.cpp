@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <cmath>
 #include <set>
 
@@ -20,15 +21,59 @@ double choose_centre(const NumberStats& numbers, bool has_intercept) {
   return !has_intercept || 2 * numbers.zeros > numbers.count ? 0.0 : numbers.mean;
 }
 
-/// Returns the numbers that a curve with the training `range` follows.
-NumberRange find_reach(NumberRange range) { return range.widen(range.width() / 2.0); }
+using SplineTerms = std::array<SplineTerm, kSplineLevels + 1>;
 
-/// Returns how much basis function 0 of a curve grows from the end of its training `range` to
-/// `number`. With the linear term, that continues the line through the two ends of the curve.
-double continue_rise(NumberRange range, double number) {
-  if (!range.excludes(number) || range.width() == 0.0) return 0.0;
-  return double{kSplineRise} * (number - range.clamp(number)) / range.width();
-}
+/// Continues the curve of a column beyond its training range.
+class CurveExtension {
+ public:
+  /// REQUIRES: `column` has knots and a range, and outlives this object.
+  explicit CurveExtension(const NumericColumn& column) : column_(column) {
+    // With evenly spaced knots, four eighths are the half width that limits every curve. Where the
+    // knots are dense, the curve may be steep, and is continued for less.
+    constexpr std::size_t kSegmentsPerStretch = 8;
+    constexpr double kMaxStretches = 4.0;
+    if (!column.follows_ends) return;
+
+    const std::size_t segments = column.knots.size() - 1;
+    const std::size_t outer = (segments + kSegmentsPerStretch - 1) / kSegmentsPerStretch;
+    anchors_ = {range_.clamp(column.knots[outer]), range_.clamp(column.knots[segments - outer])};
+    reach_.min = std::max(reach_.min, range_.min - kMaxStretches * (anchors_.min - range_.min));
+    reach_.max = std::min(reach_.max, range_.max + kMaxStretches * (range_.max - anchors_.max));
+  }
+
+  [[nodiscard]] NumberRange range() const { return range_; }
+  /// Returns the numbers that the curve follows. It is flat beyond them.
+  [[nodiscard]] NumberRange reach() const { return reach_; }
+
+  /// Returns the basis functions at `number`. Together with the linear term, they continue a line.
+  /// REQUIRES: `number` lies within reach().
+  [[nodiscard]] SplineTerms evaluate(double number) const {
+    SplineTerms terms = evaluate_spline_basis(column_.knots, number);
+    if (!range_.excludes(number) || range_.width() == 0.0) return terms;
+
+    const double end = range_.clamp(number);
+    if (!column_.follows_ends) {
+      terms[0].value += static_cast<float>(double{kSplineRise} * (number - end) / range_.width());
+      return terms;
+    }
+
+    // The line through the anchor a and the end e is f(e) + t·(f(e) − f(a)). At the end, only
+    // basis function 0 differs from 0.
+    const double anchor = number < end ? anchors_.min : anchors_.max;
+    if (anchor == end) return terms;
+    const double stretches = (number - end) / (end - anchor);
+    SplineTerms continued = evaluate_spline_basis(column_.knots, anchor);
+    for (SplineTerm& term : continued) term.value *= static_cast<float>(-stretches);
+    continued[0].value += static_cast<float>(1.0 + stretches) * terms[0].value;
+    return continued;
+  }
+
+ private:
+  const NumericColumn& column_;
+  NumberRange range_ = *column_.scale.range;
+  NumberRange reach_ = range_.widen(range_.width() / 2.0);
+  NumberRange anchors_ = range_;  ///< The inner ends of the two stretches that give the slopes.
+};
 
 /// Returns the features that `column` gives to `number`, or to a missing value.
 ColumnPoint make_number_point(const NumericColumn& column, const ColumnFeatures& first,
@@ -36,10 +81,10 @@ ColumnPoint make_number_point(const NumericColumn& column, const ColumnFeatures&
   ColumnPoint point = column.scale.make_point(first, number);
   if (column.knots.empty()) return point;
 
-  auto terms = evaluate_spline_basis(column.knots, number.value_or(column.scale.mean));
-  if (number && column.scale.range) {
-    terms[0].value += static_cast<float>(continue_rise(*column.scale.range, *number));
-  }
+  const SplineTerms terms =
+      number && column.scale.range
+          ? CurveExtension(column).evaluate(*number)
+          : evaluate_spline_basis(column.knots, number.value_or(column.scale.mean));
   for (const auto [index, value] : terms) point.features.push_back({first.listed + index, value});
   return point;
 }
@@ -57,16 +102,21 @@ class NumericEncoder final : public ColumnEncoder {
     if (is_predicted) count_novel(numbers, input);
 
     // Training rows widen the range instead of leaving it.
-    const std::optional<NumberRange> curve_range =
-        has_curve && is_predicted ? column_.scale.range : std::nullopt;
-    if (curve_range) numbers = clamp(numbers, find_reach(*curve_range), input);
+    std::optional<CurveExtension> extension;
+    std::optional<NumberRange> levels;
+    if (has_curve && is_predicted) {
+      extension.emplace(column_);
+      levels = extension->range();
+      numbers = clamp(numbers, extension->reach(), input);
+    }
 
-    column_.scale.encode(numbers, setup_, expected_, input, block, curve_range);
-    if (has_curve) add_curve(numbers, curve_range, block);
+    column_.scale.encode(numbers, setup_, expected_, input, block, levels);
+    if (has_curve) add_curve(numbers, extension, block);
   }
 
   void observe(ColumnInput& input, FeatureBlock& /*block*/, ColumnValues& values) const override {
-    input.collect(read(input), setup_.collects_numbers, values);
+    const std::span<const double> numbers = read(input);
+    if (setup_.collects_numbers) input.collect(numbers, values);
   }
 
  private:
@@ -110,8 +160,8 @@ class NumericEncoder final : public ColumnEncoder {
   }
 
   /// Adds the spline basis functions of `numbers`. A missing number counts as the mean.
-  /// If `range` is set, the curve continues beyond it.
-  void add_curve(std::span<const double> numbers, const std::optional<NumberRange>& range,
+  /// Without an `extension`, the basis functions are flat beyond the knots.
+  void add_curve(std::span<const double> numbers, const std::optional<CurveExtension>& extension,
                  FeatureBlock& block) const {
     const std::uint32_t first = setup_.features.listed;
     std::array<std::span<FeatureEntry>, kSplineLevels + 1> lanes;
@@ -119,11 +169,12 @@ class NumericEncoder final : public ColumnEncoder {
 
     for (std::size_t row = 0; row < numbers.size(); ++row) {
       const double number = std::isnan(numbers[row]) ? column_.scale.mean : numbers[row];
-      const auto terms = evaluate_spline_basis(column_.knots, number);
+      const bool is_continued = extension && std::isfinite(numbers[row]);
+      const SplineTerms terms =
+          is_continued ? extension->evaluate(number) : evaluate_spline_basis(column_.knots, number);
       for (std::size_t i = 0; i < terms.size(); ++i) {
         lanes[i][row] = {first + terms[i].index, terms[i].value};
       }
-      if (range) lanes[0][row].value += static_cast<float>(continue_rise(*range, numbers[row]));
     }
   }
 
@@ -140,7 +191,8 @@ class NumericEncoder final : public ColumnEncoder {
         count_outside(numbers, plausible, &UnexpectedValues::novel, input);
     if (column_.knots.empty()) return;
 
-    const NumberRange followed = find_reach(range).widen(kReportedClampWidths * range.width());
+    const NumberRange followed =
+        CurveExtension(column_).reach().widen(kReportedClampWidths * range.width());
     count_outside(numbers, followed, &UnexpectedValues::clamped, input);
     if (has_novel_values) {
       count_outside(numbers, plausible, &UnexpectedValues::clamped_outliers, input);
@@ -160,7 +212,8 @@ std::unique_ptr<ColumnEncoder> NumericColumn::make_encoder(const EncoderSetup& s
 
 void NumericColumn::fit(const ColumnSample& sample, std::uint64_t /*documents*/) {
   knots.clear();
-  if (sample.quantiles.size() < kMinKnots) return;
+  follows_ends = sample.quantiles.size() >= kMinKnots;
+  if (!follows_ends) return;
   for (const WeightedValue quantile : sample.quantiles) knots.push_back(quantile.value);
 }
 
@@ -181,6 +234,7 @@ void NumericColumn::archive(Archive& archive) {
   archive.check(knots.size() >= kMinKnots && knots.size() <= kMaxKnots &&
                 is_sorted_and_unique(knots) && std::isfinite(knots.back() - knots.front()) &&
                 !scale.is_sparse);
+  if (archive.is_reading() || follows_ends) archive.field("follows_ends", follows_ends);
 }
 
 FeatureCounts NumericColumn::count_features() const {
@@ -202,7 +256,7 @@ std::vector<ScoreLine> NumericColumn::list_score_lines(const ColumnFeatures& fir
   if (knots.empty()) return {};
   std::set<double> corners(knots.begin(), knots.end());
   if (scale.range) {
-    const NumberRange reach = find_reach(*scale.range);
+    const NumberRange reach = CurveExtension(*this).reach();
     corners.insert({reach.min, scale.range->min, scale.range->max, reach.max});
   }
 
@@ -249,7 +303,7 @@ std::string NumericColumn::describe_novel(const std::string& name, const ColumnS
       describe_values(name, stats.unexpected.out_of_reach(), stats.rows, problem);
   if (knots.empty()) return values;
 
-  const NumberRange reach = find_reach(*scale.range);
+  const NumberRange reach = CurveExtension(*this).reach();
   return fmt::format("{}; they are clamped, because the curve only extends from {:.7g} to {:.7g}",
                      values, reach.min, reach.max);
 }

@@ -15,10 +15,10 @@ namespace hogwild::sgd {
 /// knots, it also produces spline features by calling evaluate_spline_basis() on the value, or on
 /// the mean if the value is missing.
 ///
-/// Outside the training range, the curve is extrapolated with the slope between its two endpoints,
-/// for up to half the range's width. Beyond that it is flat, which limits the effect of an
-/// erroneous value. The slope of the last segment is not used because it depends on few rows, and
-/// the slope of the linear term alone is arbitrary.
+/// Outside the training range, the curve continues with the slope of its outermost eighth, for up
+/// to half the range's width. Beyond that it is flat, which limits the effect of an erroneous
+/// value. The slope of the last segment alone depends on too few rows, and the slope of the linear
+/// term is arbitrary.
 ///
 /// See Column for the documentation of the methods.
 struct NumericColumn {
@@ -30,6 +30,9 @@ struct NumericColumn {
   std::string unit{};
   bool is_duration = false;     ///< If true, the values are durations, measured in seconds.
   std::vector<double> knots{};  ///< The knots of the column's curve, if it has one.
+  /// If false, the curve continues with the slope between its two ends, as in model versions 8
+  /// to 11.
+  bool follows_ends = false;
 
   /// Parses `text`, or returns nullopt if it is missing or invalid.
   [[nodiscard, gnu::always_inline]] std::optional<double> parse(std::string_view text,

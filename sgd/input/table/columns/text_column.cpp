@@ -29,7 +29,9 @@ class TermHasher {
 
   /// Calls visit(bucket, parts...) for each term of `text`. The parts make up its name.
   void for_each(std::string_view text, const auto& visit) {
-    if (setup_.folds_spellings) text = fold_spelling(text, folded_);
+    if (setup_.spelling != SpellingRules::kNone) {
+      text = fold_spelling(text, folded_, setup_.spelling);
+    }
 
     const unsigned bits = setup_.hash_bits;
     words_.for_each(text, [&, bits, seed = seed_](std::string_view word) {

@@ -122,7 +122,7 @@ CrossEncoder::CrossEncoder(const Cross& cross, std::span<const Column> columns,
   const bool is_slope = side.has_slope && lane == 0;
   if (is_slope) return {.index = 0, .multiplier = value.multiplier};
 
-  const std::uint32_t index = side.factor->find_level(value.position);
+  const std::uint32_t index = side.factor->find_level(value.position) + value.placeholder;
   if (index != Factor::kNoLevel) {
     const std::uint32_t level = index + (side.has_slope ? 1U : 0U);  // The slope is level 0.
     return {.index = level, .name = side.names[level]};

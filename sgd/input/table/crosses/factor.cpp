@@ -153,9 +153,9 @@ void Factor::fit(const ColumnSample& sample) {
 
 std::uint32_t Factor::count_levels(const Column& source) const {
   if (find_lane() > 0) return kCalendarParts[find_lane() - 1].count;
-  // Among bins or values, the level of a missing value is the last.
-  if (view != FactorView::kWhole) return find_level(kMissingNumber) + 1;
+  // Among bins or values, the levels of a missing value and of the placeholders come last.
   const FeatureCounts counts = source.count_features();
+  if (view != FactorView::kWhole) return find_level(kMissingNumber) + counts.missing;
   return has_slope(source) ? 1 + counts.calendar : counts.listed;
 }
 
@@ -173,7 +173,12 @@ std::vector<std::string> Factor::list_levels(const Column& source) const {
     for (unsigned i = 0; i < count; ++i) names.push_back(format_calendar_value(first + i));
   }
 
-  names.resize(count_levels(source));  // Adds the level of a missing value.
+  if (!has_points()) return names;
+
+  names.emplace_back();  // The level of a missing value.
+  for (std::uint32_t i = 0; i < source.scale()->placeholder_indicators; ++i) {
+    names.push_back(source.format_exactly(source.scale()->placeholders[i]));
+  }
   return names;
 }
 

@@ -75,7 +75,8 @@ struct Factor {
   /// factor reads all lanes of its column instead.
   [[nodiscard]] std::size_t find_lane() const;
   /// Returns the level for `position`, a CrossValue::position from the lane given by find_lane().
-  /// Returns kNoLevel if there is no such level.
+  /// Returns kNoLevel if there is no such level. Among bins or values, the levels of the
+  /// placeholders follow the level of a missing value, so add CrossValue::placeholder.
   [[nodiscard]] std::uint32_t find_level(double position) const;
 
   friend bool operator==(const Factor&, const Factor&) = default;

@@ -62,11 +62,11 @@ std::vector<FeatureDescription> list_column_features(const Recipe& recipe) {
     column.describe_features(first, features);
 
     // Record column i as the origin (`term`) of its four ranges of features. Only numbers and
-    // dates, which have a scale, have a feature for the value and a feature for "missing".
+    // dates, which have a scale, have a feature for the value.
     const FeatureCounts counts = column.count_features();
     const std::uint32_t numbers = column.scale() != nullptr ? 1 : 0;
     for (const auto& [start, count] : {std::pair(first.value, numbers),
-                                       {first.missing, numbers},
+                                       {first.missing, counts.missing},
                                        {first.calendar, counts.calendar},
                                        {first.listed, counts.listed}}) {
       for (FeatureDescription& feature : std::span(features).subspan(start, count)) {

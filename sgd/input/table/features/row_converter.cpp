@@ -498,7 +498,7 @@ RowConverter::RowConverter(const Recipe& recipe, const ConversionOptions& option
       layout_(recipe),
       term_weights_(make_term_weights(recipe, options)),
       is_crossed_(recipe.columns.size(), options.lists_positions),
-      classes_(recipe.classes) {
+      classes_(recipe.classes, recipe.find_spelling_rules()) {
   if (recipe.format == InputFormat::kText) column_names_.emplace(std::string(kTextKey), 0);
   for (const std::string& name : options.kept_columns) {
     if (column_names_.respell(name).empty()) column_names_.emplace(name, kNoField);
@@ -525,7 +525,7 @@ RowConverter::RowConverter(const Recipe& recipe, const ConversionOptions& option
                                         .hash_bits = recipe.hash_bits,
                                         .ngrams = recipe.ngrams,
                                         .has_char_ngrams = recipe.has_char_ngrams,
-                                        .folds_spellings = recipe.folds_spellings,
+                                        .spelling = recipe.find_spelling_rules(i),
                                         .decimal_separator = recipe.decimal_separator,
                                         .is_crossed = is_crossed_[i],
                                         .collects_numbers = options_.number_uses[i].has_any(),

@@ -269,7 +269,7 @@ std::optional<std::string> describe_hashed_categories(const Recipe& recipe,
 }
 
 std::vector<std::string> describe_novel_values(const Recipe& recipe, const TableStats& stats,
-                                               Disclosure disclosure) {
+                                               Disclosure disclosure, double min_new_share) {
   std::vector<std::string> notes;
   const auto add = [&notes](std::optional<std::string> note) {
     if (note) notes.push_back(std::move(*note));
@@ -283,6 +283,11 @@ std::vector<std::string> describe_novel_values(const Recipe& recipe, const Table
     if (column.kind() == ColumnKind::kText) {
       add(describe_unknown_texts(column, column_stats, has_one_input));
       if (has_one_input) continue;
+    } else if (column.traits().lists_values) {
+      const double min_rows = min_new_share * static_cast<double>(stats.rows);
+      if (static_cast<double>(values.novel.count) >= min_rows) {
+        add(describe_far_values(column, column_stats, disclosure));
+      }
     } else {
       add(describe_far_values(column, column_stats, disclosure));
       add(describe_small_values(column, column_stats, disclosure));

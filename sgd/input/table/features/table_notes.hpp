@@ -24,10 +24,11 @@ namespace hogwild::sgd {
 enum class Disclosure : std::uint8_t { kTrainingValues, kOnlyInput };
 
 /// Returns a warning for each column whose values differ from the training data, and a warning for
-/// unknown labels. Every command that scores rows takes its warnings from here.
+/// unknown labels. Every command that scores rows takes its warnings from here. New categories are
+/// reported if they are in at least `min_new_share` of the rows.
 [[nodiscard]] std::vector<std::string> describe_novel_values(
     const Recipe& recipe, const TableStats& stats,
-    Disclosure disclosure = Disclosure::kTrainingValues);
+    Disclosure disclosure = Disclosure::kTrainingValues, double min_new_share = 0.0);
 
 /// Returns a warning if the `classes` look like lists of tags, such as "news,sport".
 [[nodiscard]] std::optional<std::string> describe_tag_lists(std::span<const std::string> classes);

@@ -258,6 +258,15 @@ void add_date_profiles(SampledValues values, std::optional<DateOrder> declared_o
   }
 }
 
+/// Returns true if most of `values`, which are plain numbers, are also dates such as 20260821.
+bool has_compact_dates(SampledValues values) {
+  const auto is_date = [](const SampledValue& value) {
+    return parse_time(value.text, DateOrder::kYearFirst).has_value();
+  };
+  return 2 * count_valid(values, /*first_invalid=*/nullptr, is_date) >
+         static_cast<double>(values.size());
+}
+
 /// Returns true if `text` has the separators of a list, such as 3|17|25, and is not a number.
 bool may_be_separated_list(std::string_view text) {
   return text.find_first_of("|;,") != std::string_view::npos &&
@@ -413,9 +422,11 @@ ColumnProfile ColumnProfile::from_values(std::span<const SampledValue> all, doub
   keep_first(values.front(), profile.first);
   profile.distinct = DistinctValues::from_hashes(hashes);
 
-  // Try the values as numbers, as dates unless all are plain numbers, and as words.
+  // Try the values as numbers, as dates unless all are other plain numbers, and as words.
   profile.numbers = profile_numbers(values);
-  if (profile.numbers.plain < profile.filled_rows) add_date_profiles(values, order, profile);
+  if (profile.numbers.plain < profile.filled_rows || has_compact_dates(values)) {
+    add_date_profiles(values, order, profile);
+  }
   add_word_profile(values, hashes, profile);
   return profile;
 }
@@ -490,7 +501,7 @@ void code(Codec& codec, ColumnProfile& profile) {
   for (DateOrderCounts* const orders : {&profile.dotted_orders, &profile.other_orders}) {
     codec.counter(orders->day_first, orders->month_first);
   }
-  bool has_extremes = profile.extremes.numbers + profile.extremes.missing > 0;
+  bool has_extremes = profile.extremes.numbers > 0;
   codec.flags(profile.do_orders_differ, has_extremes);
   if (has_extremes) code(codec, profile.extremes);
   code(codec, profile.words.distinct_terms);

@@ -124,8 +124,8 @@ struct ColumnProfile {
   WordProfile words{};
   Example first{};
   Example first_ambiguous_date{};
-  /// The extremes of the whole sample, which the fitter adds once it has read the column as numbers
-  /// or dates. They are never scaled, because a single outlier must not seem to repeat.
+  /// The extremes of all rows, which a shard adds before it shares its profile. They are never
+  /// scaled, because a single outlier must not seem to repeat.
   ExtremeValues extremes{};
 
   /// Returns the profile of `values`, which must be in input order. `rows` is the number of rows

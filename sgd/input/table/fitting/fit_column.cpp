@@ -135,6 +135,9 @@ class ColumnFitter {
     if (declared.kind == ColumnKind::kNumeric) return make_lenient(fit_numbers());
     if (declared.kind == ColumnKind::kEmbedding) return fit_embedding();
     if (declared.kind == ColumnKind::kText) return make_result(TextColumn{.reads_lists = true});
+    if (declared.kind == ColumnKind::kCategorical) {
+      return make_result(CategoricalColumn{.keeps_case = true});
+    }
     return make_lenient(make_result(make_reading(declared.kind)));
   }
 
@@ -164,6 +167,7 @@ class ColumnFitter {
   [[nodiscard]] FittedColumn infer() const {
     if (profile_.nesting.is_embedding()) return fit_embedding();
     if (profile_.nesting.is_mostly_nested()) return ignore_nested_values();
+    if (has_compact_dates()) return mark_repeats_as_relevant(fit_dates({}));
     if (auto typed = infer_from_stored_type()) return std::move(*typed);
     if (has_durations()) return fit_numbers();
     if (profile_.values == 0) return make_result(IgnoredColumn{.is_empty = true});
@@ -303,6 +307,13 @@ class ColumnFitter {
     const double invalid = profile_.filled_rows - valid;
     return valid > 0.0 && (100 * invalid <= profile_.filled_rows ||
                            (10 * invalid <= profile_.filled_rows && are_values_rare()));
+  }
+
+  /// Returns true if the values are numbers such as 20260821. Amounts are hardly ever valid dates,
+  /// so a tenth of the rows may have another number, such as 0 for an unknown date.
+  [[nodiscard]] bool has_compact_dates() const {
+    return is_mostly_valid(numbers_.plain) && 10 * dates_.valid >= 9 * profile_.filled_rows &&
+           !has_values(WriterType::kCategory);
   }
 
   /// Returns true if the values are durations, and not just numbers with the unit "days".

@@ -154,7 +154,7 @@ Result<void> RecipeFitter::fit(const TableSample& sample, unsigned threads) {
   }
 
   // Both of these decisions change what the sample shows.
-  const bool has_placeholders = find_placeholders();
+  const bool has_placeholders = revise_placeholders();
   const bool has_new_hash_bits = raise_hash_bits();
   if (has_placeholders || has_new_hash_bits) {
     if (auto observed = observe_sample(sample, threads); !observed) return observed;
@@ -176,7 +176,11 @@ Result<bool> RecipeFitter::confirm(const TableStats& stats) {
   const auto has_new_labels = update_labels(/*is_complete=*/true);
   if (!has_new_labels) return has_new_labels;
   const bool has_new_hash_bits = !*has_new_kinds && raise_hash_bits();
-  if (*has_new_kinds || *has_new_scales || *has_new_labels || has_new_hash_bits) return false;
+  const bool has_new_placeholders = !*has_new_kinds && revise_placeholders();
+  if (*has_new_kinds || *has_new_scales || *has_new_labels || has_new_hash_bits ||
+      has_new_placeholders) {
+    return false;
+  }
 
   if (auto valid = validate_numbers(); !valid) return std::unexpected(valid.error());
   recipe_ = add_observations(recipe_, stats, /*is_complete=*/true);
@@ -198,6 +202,7 @@ Result<void> RecipeFitter::decide_columns() {
              .has_char_ngrams = options_.has_char_ngrams,
              .has_auto_features = options_.has_auto_features,
              .folds_spellings = !is_shard_,  // See make_column().
+             .keeps_codes = !is_shard_,
              .delimiter = profile_.delimiter,
              .decimal_separator = profile_.decimal_separator,
              .has_header = profile_.has_header,
@@ -247,6 +252,8 @@ Column RecipeFitter::make_column(std::size_t index) const {
     dates->is_order_unknown = false;
     dates->calendar_baseline = 0;
   }
+  auto* const categories = std::get_if<CategoricalColumn>(&column.reading);
+  if (is_shard_ && categories != nullptr) categories->keeps_case = false;
   return column;
 }
 
@@ -410,8 +417,8 @@ Result<void> RecipeFitter::observe_sample(const TableSample& sample, unsigned th
   add_misfit_categories(recipe_, *summary);
   fit_parameters(*summary);
   stats_ = std::move(summary->stats);
-  for (std::size_t i = 0; i < decisions_.size(); ++i) {
-    profile_.columns[i].extremes = std::move(summary->columns[i].extremes);
+  for (const std::size_t i : std::exchange(columns_to_rescale_, {})) {
+    recipe_.columns[i].fit_scale(stats_.numbers[i], options_.has_intercept);
   }
   return {};
 }
@@ -428,8 +435,7 @@ void RecipeFitter::add_misfit_categories(const Recipe& recipe, SampleSummary& su
     for (const std::string& text : found->second) {
       more.categories.push_back({std::string(to_key(text, recipe.decimal_separator)), 1.0});
     }
-    summary.columns[i] =
-        ColumnSample::merge({{&summary.columns[i], &more}}, recipe.folds_spellings);
+    summary.columns[i] = ColumnSample::merge({{&summary.columns[i], &more}});
   }
 }
 
@@ -450,16 +456,17 @@ void RecipeFitter::fit_parameters(const SampleSummary& summary) {
   if (options_.has_auto_features) column_summaries_ = summary.columns;
 }
 
-/// Chooses the placeholders of all columns, and returns true if there are any. A shard leaves this
-/// to the common recipe.
-bool RecipeFitter::find_placeholders() {
+/// Chooses the placeholders of all columns from stats_, and returns true if any have changed. The
+/// sample must then be observed again. A shard leaves this to the common recipe.
+bool RecipeFitter::revise_placeholders() {
   if (is_shard_) return false;
 
-  bool has_any = false;
   for (std::size_t i = 0; i < decisions_.size(); ++i) {
-    has_any |= choose_placeholders(profile_.columns[i].extremes, options_, recipe_.columns[i]);
+    if (choose_placeholders(stats_.column(i).extremes, options_, recipe_.columns[i])) {
+      columns_to_rescale_.push_back(i);
+    }
   }
-  return has_any;
+  return !columns_to_rescale_.empty();
 }
 
 /// Raises the number of hash bits if stats_ shows many collisions. Returns true if it has. The

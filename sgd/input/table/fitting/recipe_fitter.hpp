@@ -97,7 +97,7 @@ class RecipeFitter {
   void omit_curves();
   void add_misfit_categories(const Recipe& recipe, SampleSummary& summary) const;
   void fit_parameters(const SampleSummary& summary);
-  bool find_placeholders();
+  bool revise_placeholders();
   bool raise_hash_bits();
   [[nodiscard]] Result<bool> update_scales(bool is_forced);
   [[nodiscard]] Result<bool> update_labels(bool is_complete);
@@ -125,6 +125,8 @@ class RecipeFitter {
   TableStats stats_;  ///< The most recent statistics, computed from either the sample or all rows.
   /// The quantiles, histogram and categories of each column; kept only for --auto-features.
   std::vector<ColumnSample> column_summaries_;
+  /// The columns whose placeholders have changed since the sample was last observed.
+  std::vector<std::size_t> columns_to_rescale_;
   bool is_sample_complete_ = false;
   bool is_sample_spread_ = true;
   /// If the cross search sampled only from the start of the input, this is the number of rows in

@@ -26,7 +26,7 @@ ShardStatistics RecipeFitter::share_profile() const {
     // repeat.
     const Column& own = recipe_.columns[i];
     if (is_declared && !own.scale() && !own.traits().reads_lists) column = {};
-    if (is_declared) column.extremes = {};
+    if (!is_declared) column.extremes = stats_.column(i).extremes;
     if (!decisions_[i].needs_hashes) {
       column.distinct.smallest.clear();
       column.words.distinct_terms.smallest.clear();
@@ -85,7 +85,10 @@ Result<RecipeFitter> RecipeFitter::adopt(const ShardStatistics& all) const {
   if (auto labeled = common.update_labels(/*is_complete=*/true); !labeled) {
     return std::unexpected(labeled.error());
   }
-  common.find_placeholders();
+  for (const ColumnProfile& column : all.profile.columns) {
+    common.stats_.extremes.push_back(column.extremes);
+  }
+  common.revise_placeholders();
   common.raise_hash_bits();
   if (!all.sample) return common;
 

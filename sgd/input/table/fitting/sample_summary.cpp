@@ -97,7 +97,6 @@ void append_column_values(const ColumnValues& later, ColumnValues& all) {
   all.numbers.insert(all.numbers.end(), later.numbers.begin(), later.numbers.end());
   for (const auto& [key, rows] : later.categories.counts()) all.categories.add(key, rows);
   merge_each(later.dimensions, all.dimensions);
-  all.extremes.merge(later.extremes);
 }
 
 /// Accumulates the converted chunks of a sample into a SampleSummary.
@@ -108,7 +107,7 @@ class SampleSummarizer {
       : summary_{.is_complete = is_complete},
         counter_(recipe.hash_bits),
         terms_(recipe.columns.size()),
-        folds_spellings_(recipe.folds_spellings),
+        recipe_(recipe),
         has_holdout_(holdout.has_value()),
         held_out_(holdout.value_or(0.0)) {}
 
@@ -150,13 +149,9 @@ class SampleSummarizer {
     parallel_for(columns, threads, [&](std::size_t i) {
       std::vector<const ColumnValues*> parts;
       for (const std::vector<ColumnValues>& chunk : chunks_) parts.push_back(&chunk[i]);
-      summary_.columns[i] = ColumnSample::from_values(parts, number_uses[i], folds_spellings_);
+      summary_.columns[i] =
+          ColumnSample::from_values(parts, number_uses[i], recipe_.find_spelling_rules(i));
       summary_.columns[i].terms = terms_[i];
-
-      ExtremeValues& extremes = summary_.columns[i].extremes;
-      extremes.numbers = summary_.stats.numbers[i].count;
-      extremes.zeros = summary_.stats.numbers[i].zeros;
-      extremes.missing = summary_.stats.rows - extremes.numbers;
     });
     return std::move(summary_);
   }
@@ -173,7 +168,7 @@ class SampleSummarizer {
   SampleSummary summary_;
   DocumentCounter counter_;
   std::vector<double> terms_;  ///< ColumnSample::terms of each column.
-  bool folds_spellings_;
+  const Recipe& recipe_;
   bool has_holdout_;
   HoldoutSelector held_out_;
   std::vector<std::vector<ColumnValues>> chunks_;  ///< (chunks, columns)
@@ -236,7 +231,7 @@ std::expected<SampleSummary, std::string> merge_samples(
   for (std::size_t i = 0; i < width; ++i) {
     std::vector<const ColumnSample*> columns;
     for (const SampleSummary* part : parts) columns.push_back(&part->columns[i]);
-    all.columns.push_back(ColumnSample::merge(columns, /*folds_spellings=*/true));
+    all.columns.push_back(ColumnSample::merge(columns));
   }
   return all;
 }

@@ -84,7 +84,7 @@ Result<void> fit_newly_used_columns(const std::vector<std::size_t>& newly_used,
 
   // If there are placeholders, summarize the sample again without them.
   for (std::size_t i = 0; i < newly_used.size(); ++i) {
-    choose_placeholders(summary->columns[i].extremes, options, part.columns[i]);
+    choose_placeholders(summary->stats.column(i).extremes, options, part.columns[i]);
   }
   if (auto note = describe_placeholders(part.columns)) {
     extended.notes.push_back(std::move(*note));

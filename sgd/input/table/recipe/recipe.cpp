@@ -93,6 +93,7 @@ void archive_recipe_fields(Archive& archive, Recipe& recipe) {
   if (archive.is_reading() || recipe.folds_spellings) {
     archive.field("folds_spellings", recipe.folds_spellings);
   }
+  if (archive.is_reading() || recipe.keeps_codes) archive.field("keeps_codes", recipe.keeps_codes);
   archive_classes(archive, "classes", recipe.classes);
   archive_classes(archive, "missing_labels", recipe.missing_labels);
   archive_table(archive, recipe);
@@ -149,11 +150,13 @@ FeatureLayout::FeatureLayout(const Recipe& recipe) : columns(recipe.columns.size
     }
   };
 
-  // Numbers and dates, which have a scale, get a feature for the value and one for "missing". Then
-  // come the hours, weekdays and months, and the `listed` categories and basis functions of curves.
+  // Numbers and dates, which have a scale, get a feature for the value and some for "missing" and
+  // placeholders. Then come the hours, weekdays and months, and the `listed` categories and basis
+  // functions of curves.
   const auto count_numbers = [](const Column& column) { return column.scale() ? 1U : 0U; };
   assign(&ColumnFeatures::value, count_numbers);
-  assign(&ColumnFeatures::missing, count_numbers);
+  assign(&ColumnFeatures::missing,
+         [](const Column& column) { return column.count_features().missing; });
   assign(&ColumnFeatures::calendar,
          [](const Column& column) { return column.count_features().calendar; });
   assign(&ColumnFeatures::listed,
@@ -169,6 +172,17 @@ FeatureLayout::FeatureLayout(const Recipe& recipe) : columns(recipe.columns.size
   }
 
   first_hashed = next_feature;
+}
+
+SpellingRules Recipe::find_spelling_rules() const {
+  if (!folds_spellings) return SpellingRules::kNone;
+  return keeps_codes ? SpellingRules::kKeepsCodes : SpellingRules::kFoldsCodes;
+}
+
+SpellingRules Recipe::find_spelling_rules(std::size_t index) const {
+  const auto* const categories = std::get_if<CategoricalColumn>(&columns[index].reading);
+  const bool keeps_case = categories != nullptr && categories->keeps_case;
+  return keeps_case ? SpellingRules::kKeepsCase : find_spelling_rules();
 }
 
 bool Recipe::has_column(bool ColumnTraits::* trait) const {
@@ -253,7 +267,8 @@ Recipe copy_without_values(Recipe recipe) {
 }
 
 // Maps feature ids from the recipe `from` to the recipe `to`, which is identical except that some
-// formerly ignored columns have features. Ids below `first_cell` belong to single columns.
+// formerly ignored columns or new placeholders have features. Ids below `first_cell` belong to
+// single columns.
 std::vector<std::uint32_t> translate_features(std::vector<std::uint32_t> features,
                                               const Recipe& from, const Recipe& to) {
   const FeatureLayout before(from);
@@ -268,7 +283,7 @@ std::vector<std::uint32_t> translate_features(std::vector<std::uint32_t> feature
     };
     const std::uint32_t numbers = from.columns[i].scale() ? 1 : 0;
     map_range(&ColumnFeatures::value, numbers);
-    map_range(&ColumnFeatures::missing, numbers);
+    map_range(&ColumnFeatures::missing, from.columns[i].count_features().missing);
     map_range(&ColumnFeatures::calendar, from.columns[i].count_features().calendar);
     map_range(&ColumnFeatures::listed, from.columns[i].count_features().listed);
   }

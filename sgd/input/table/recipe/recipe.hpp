@@ -110,6 +110,9 @@ struct Recipe {
   /// True if words are compared by fold_spelling(), and categories and classes by fold_value().
   /// Otherwise words are only put into lower case, and only prediction folds the unknown values.
   bool folds_spellings = false;
+  /// True if that folding keeps codes and signs, and if missing categories are merged, as they are
+  /// since model version 12.
+  bool keeps_codes = false;
   // The syntax of the training data. It is the default for later files whose syntax is ambiguous.
   char delimiter = ',';
   char decimal_separator = '.';
@@ -138,6 +141,10 @@ struct Recipe {
   /// never seen in training.
   std::vector<std::uint32_t> unweighted_features{};
 
+  /// Returns the rules by which the spellings of classes are compared.
+  [[nodiscard]] SpellingRules find_spelling_rules() const;
+  /// Returns the rules for the words or categories of columns[index].
+  [[nodiscard]] SpellingRules find_spelling_rules(std::size_t index) const;
   /// Returns true if every feature is simply the raw value of a numeric column.
   [[nodiscard]] bool is_plain_matrix() const;
   /// Returns true if `trait` is set for any column.
@@ -154,9 +161,10 @@ struct Recipe {
 };
 
 /// Assigns zero-based feature ids for a recipe. If k columns have a NumberScale, the first k
-/// features are their values, and the next k are their missing-value indicators. The calendar
-/// indicators follow, and then the listed categories, curve basis functions and embeddings, in
-/// column order. Next are the cells of the crosses, and finally the 2^hash_bits hashed features.
+/// features are their values, and the next are their indicators of missing values and placeholders.
+/// The calendar indicators follow, and then the listed categories, curve basis functions and
+/// embeddings, in column order. Next are the cells of the crosses, and finally the 2^hash_bits
+/// hashed features.
 struct FeatureLayout {
   explicit FeatureLayout(const Recipe& recipe);
 
@@ -197,7 +205,8 @@ void widen_ranges(const TableStats& stats, Recipe& recipe);
 /// Returns a copy of `recipe` without the hashes of training values; see Column::forget_values().
 [[nodiscard]] Recipe copy_without_values(Recipe recipe);
 /// Maps `features` from their ids in the recipe `from` to their ids in the recipe `to`. The new
-/// recipe may use columns that `from` ignores. The order of the ids is preserved.
+/// recipe may use columns that `from` ignores, and may have more placeholders. The order of the ids
+/// is preserved.
 [[nodiscard]] std::vector<std::uint32_t> translate_features(std::vector<std::uint32_t> features,
                                                             const Recipe& from, const Recipe& to);
 /// Returns the columns of `recipe` that have a NumberScale. These columns produce the first

@@ -11,7 +11,6 @@
 #include "sgd/base/block_hash.hpp"
 #include "sgd/base/codec.hpp"
 #include "sgd/base/spline.hpp"
-#include "sgd/rows/dataset/spelling.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -152,15 +151,17 @@ void CategoryCounter::add(std::string_view key, double rows) {
   counts_[index].rows += rows;
 }
 
-void CategoryCounter::merge_spellings() {
+void CategoryCounter::merge_spellings(SpellingRules rules) {
   std::string buffer;
-  const auto is_folded = [&](const std::string& key) { return fold_value(key, buffer) == key; };
+  const auto is_folded = [&](const std::string& key) {
+    return fold_value(key, buffer, rules) == key;
+  };
   if (std::ranges::all_of(counts_, is_folded, &CategoryCount::key)) return;
 
   CategoryCounter folded;
   std::vector<std::string_view> first_spellings;
   for (const auto& [key, rows] : counts_) {
-    folded.add(fold_value(key, buffer), rows);
+    folded.add(fold_value(key, buffer, rules), rows);
     if (folded.counts_.size() > first_spellings.size()) first_spellings.emplace_back(key);
   }
   if (first_spellings.size() == counts_.size()) return;
@@ -210,17 +211,14 @@ ValueSketch choose_quantiles(ValueSketch values) {
 }
 
 ColumnSample ColumnSample::from_values(std::span<const ColumnValues* const> chunks, NumberUses uses,
-                                       bool folds_spellings) {
+                                       SpellingRules spelling) {
   CategoryCounter categories;
   for (const ColumnValues* chunk : chunks) {
     for (const auto& [key, rows] : chunk->categories.counts()) categories.add(key, rows);
   }
-  if (folds_spellings) categories.merge_spellings();
-  ColumnSample sample{.categories = choose_categories(categories)};
-  for (const ColumnValues* chunk : chunks) {
-    merge_each(chunk->dimensions, sample.dimensions);
-    sample.extremes.merge(chunk->extremes);
-  }
+  categories.merge_spellings(spelling);
+  ColumnSample sample{.categories = choose_categories(categories), .spelling = spelling};
+  for (const ColumnValues* chunk : chunks) merge_each(chunk->dimensions, sample.dimensions);
 
   const ValueSketch numbers = count_numbers(chunks);
   if (uses.has_knots) sample.quantiles = choose_quantiles(numbers);
@@ -229,8 +227,8 @@ ColumnSample ColumnSample::from_values(std::span<const ColumnValues* const> chun
   return sample;
 }
 
-ColumnSample ColumnSample::merge(std::span<const ColumnSample* const> parts, bool folds_spellings) {
-  ColumnSample all;
+ColumnSample ColumnSample::merge(std::span<const ColumnSample* const> parts) {
+  ColumnSample all{.spelling = parts.front()->spelling};
   CategoryCounter categories;
   for (const ColumnSample* part : parts) {
     for (const auto sketch : kSketches) {
@@ -246,7 +244,7 @@ ColumnSample ColumnSample::merge(std::span<const ColumnSample* const> parts, boo
   all.histogram = make_histogram(all.histogram);
   all.frequent_values = choose_frequent_values(all.frequent_values);
   if (all.quantiles.size() > kMaxKnots) all.quantiles = choose_quantiles(std::move(all.quantiles));
-  if (folds_spellings) categories.merge_spellings();
+  categories.merge_spellings(all.spelling);
   all.categories = choose_categories(categories);
   return all;
 }
@@ -273,6 +271,7 @@ void code(Codec& codec, ColumnSample& sample) {
   codec.list(sample.categories, kMaxCategories);
   codec.fixed(sample.terms);
   codec.list(sample.dimensions, kMaxEmbeddingLength);
+  codec.enumerator(sample.spelling);
 
   codec.check([&] {
     const auto is_valid = [](WeightedValue quantile) {

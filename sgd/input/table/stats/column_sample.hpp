@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "sgd/input/table/stats/table_stats.hpp"
-#include "sgd/rows/training/extreme_values.hpp"
+#include "sgd/rows/dataset/spelling.hpp"
 #include "sgd/rows/training/value_sketch.hpp"
 
 namespace hogwild::sgd {
@@ -46,7 +46,7 @@ class CategoryCounter {
   /// Adds `rows` to the count of the category `key`.
   void add(std::string_view key, double rows = 1.0);
   /// Merges the categories that have the same fold_value(), under the first of their spellings.
-  void merge_spellings();
+  void merge_spellings(SpellingRules rules);
   /// Returns the categories in order of first occurrence.
   [[nodiscard]] std::span<const CategoryCount> counts() const { return counts_; }
 
@@ -62,7 +62,6 @@ class CategoryCounter {
 /// The values collected from one column of a sample chunk, used to fit the column's parameters.
 struct ColumnValues {
   std::vector<double> numbers{};
-  ExtremeValues extremes{};  ///< Without the counts of rows.
   CategoryCounter categories{};
   std::vector<std::uint32_t> terms{};      ///< The hash buckets of all texts, with repeats.
   std::vector<std::uint32_t> term_ends{};  ///< The end offset of each text in `terms`.
@@ -84,16 +83,14 @@ struct ColumnSample {
   ValueSketch histogram{};
   ValueSketch frequent_values{};  ///< Up to kMaxCategories sorted numbers, with their row counts.
   std::vector<NumberStats> dimensions{};  ///< Statistics for each dimension of an embedding.
-  /// Not serialized, merged or scaled, because shards exchange it in their ColumnProfile.
-  ExtremeValues extremes{};
+  /// The rules by which `categories` with the same fold_value() have got their first spelling.
+  SpellingRules spelling = SpellingRules::kNone;
 
-  /// Computes the statistics of one column from its `chunks`. The terms are not counted. If
-  /// `folds_spellings` is true, categories with the same fold_value() get their first spelling.
+  /// Computes the statistics of one column from its `chunks`. The terms are not counted.
   [[nodiscard]] static ColumnSample from_values(std::span<const ColumnValues* const> chunks,
-                                                NumberUses uses, bool folds_spellings);
-  /// Merges the statistics in `parts`. See from_values() for `folds_spellings`.
-  [[nodiscard]] static ColumnSample merge(std::span<const ColumnSample* const> parts,
-                                          bool folds_spellings);
+                                                NumberUses uses, SpellingRules spelling);
+  /// Merges the statistics in `parts`, by the `spelling` of the first. REQUIRES: there is a part.
+  [[nodiscard]] static ColumnSample merge(std::span<const ColumnSample* const> parts);
   /// Multiplies all row counts by `factor`. `terms` is not scaled.
   void scale(double factor);
 };

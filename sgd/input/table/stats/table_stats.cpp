@@ -124,10 +124,12 @@ void UnexpectedValues::merge(UnexpectedValues later) {
 
 ColumnStats TableStats::column(std::size_t index) const {
   static const NumberStats kNoNumbers;
+  static const ExtremeValues kNoExtremes;
   static const UnexpectedValues kNoValues;
   const auto found = unexpected.find(index);
   const bool is_known = index < numbers.size();
   return {is_known ? numbers[index] : kNoNumbers,
+          index < extremes.size() ? extremes[index] : kNoExtremes,
           found == unexpected.end() ? kNoValues : found->second, is_known ? unlisted[index] : 0,
           rows};
 }
@@ -138,6 +140,9 @@ void TableStats::merge(TableStats later) {
   merge_each(later.numbers, numbers);
   unlisted.resize(numbers.size());
   for (std::size_t i = 0; i < later.unlisted.size(); ++i) unlisted[i] += later.unlisted[i];
+  if (extremes.empty()) extremes.swap(later.extremes);
+  extremes.resize(std::max(extremes.size(), later.extremes.size()));
+  for (std::size_t i = 0; i < later.extremes.size(); ++i) extremes[i].merge(later.extremes[i]);
   for (auto& [column, values] : later.unexpected) unexpected[column].merge(std::move(values));
 
   joined.merge(later.joined);

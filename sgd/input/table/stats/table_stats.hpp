@@ -20,6 +20,7 @@
 #include "sgd/base/error.hpp"
 #include "sgd/input/table/stats/bucket_probe.hpp"
 #include "sgd/rows/dataset/labels.hpp"
+#include "sgd/rows/training/extreme_values.hpp"
 
 namespace hogwild::sgd {
 
@@ -167,6 +168,7 @@ struct UnexpectedValues {
 /// A view of one column's statistics in a TableStats.
 struct ColumnStats {
   const NumberStats& numbers;
+  const ExtremeValues& extremes;
   const UnexpectedValues& unexpected;
   std::uint64_t unlisted;  ///< The number of hashed categories in training rows.
   std::uint64_t rows;      ///< The number of rows in the table.
@@ -182,6 +184,8 @@ struct TableStats {
   std::vector<NumberStats> numbers{};
   /// The number of hashed categories in each column, parallel to `numbers`.
   std::vector<std::uint64_t> unlisted{};
+  /// The extremes of each column. Unlike `numbers`, they include the placeholders. May be empty.
+  std::vector<ExtremeValues> extremes{};
   /// The unexpected values of each column, keyed by its index in Recipe::columns.
   std::map<std::size_t, UnexpectedValues> unexpected{};
   /// Records that stray quotes may have merged; see RecordBatch::joined_rows.

@@ -185,11 +185,64 @@ std::optional<double> count_days(int year, DateField month, DateField day) {
   return std::chrono::sys_days(date).time_since_epoch().count();
 }
 
+/// Consumes a date such as 20260821, which pandas may have written as 20260821.0. So that amounts
+/// do not pass for dates, the year must lie between 1900 and 2100, or be the 9999 of an open end.
+std::optional<double> take_compact_date(std::string_view& text) {
+  const auto year = take_number(text, 4);
+  const auto month = take_number(text, 2);
+  const auto day = take_number(text, 2);
+  if (!year || !month || !day || day->digits != 2) return std::nullopt;
+  if ((year->value < 1900 || year->value > 2100) && year->value != 9999) return std::nullopt;
+
+  if (text == ".0") text = {};
+  return count_days(year->value, *month, *day);
+}
+
+/// Consumes a number of up to `max_digits` digits that is followed by one of the `units`.
+std::optional<DateField> take_number_with_unit(std::string_view& text, std::size_t max_digits,
+                                               std::array<std::string_view, 2> units) {
+  std::string_view rest = text;
+  take_spaces(rest);
+  const auto number = take_number(rest, max_digits);
+  take_spaces(rest);
+  const auto unit = std::ranges::find_if(units, [&](auto each) { return rest.starts_with(each); });
+  if (!number || unit == units.end()) return std::nullopt;
+
+  text = rest.substr(unit->size());
+  return number;
+}
+
+/// Consumes a date as it is written in Chinese, Japanese or Korean: 2026年8月21日, 2026년 8월 21일.
+/// A missing day means the first of the month.
+std::optional<double> take_date_with_units(std::string_view& text) {
+  const auto year = take_number_with_unit(text, 4, {"年", "년"});
+  if (!year || !year->is_long_year()) return std::nullopt;
+  const auto month = take_number_with_unit(text, 2, {"月", "월"});
+  if (!month) return std::nullopt;
+
+  const auto day = take_number_with_unit(text, 2, {"日", "일"});
+  return count_days(year->value, *month, day.value_or(DateField{.value = 1, .digits = 1}));
+}
+
 /// Consumes a date from the front of `text`. Returns the days since 1970-01-01, or nullopt if there
 /// is no valid date. See parse_time() for `order` and `first_year`.
 std::optional<double> take_date(std::string_view& text, DateOrder order, int first_year) {
+  // The byte after a year of four digits tells the forms without separators from all others.
+  constexpr std::size_t kYearDigits = 4;
+  if (text.size() > kYearDigits && is_digit(text[0]) && is_digit(text[1]) && is_digit(text[2])) {
+    if (is_digit(text[kYearDigits])) return take_compact_date(text);
+    if (text[kYearDigits] != '-') {
+      std::string_view rest = text;
+      if (const auto days = take_date_with_units(rest)) {
+        text = rest;
+        return days;
+      }
+    }
+  }
+
   const auto written = take_date_fields(text);
   if (!written) return std::nullopt;
+  if (written->separator == '.') take(text, ".");  // Each number of 2026. 8. 21. has a dot.
 
   // Spaces and commas only separate a date that names its month. "1 2 2026" is a list of numbers.
   const auto name_count = std::ranges::count_if(

@@ -76,6 +76,7 @@ struct WrittenTime {
 ///
 ///   2026-08-21   2026/8/21     2026-08       21.8.2026   8/21/2026   21-8-26
 ///   21 Aug 2026  Aug 21, 2026  August 2026   21-Aug-26
+///   20260821     2026. 8. 21.  2026年8月21日  2026년 8월 21일
 ///
 /// A weekday may come first. A time (14:30, 2:30 PM, 14:30:15.250+02:00) may follow after spaces, a
 /// comma or a T, or stand alone. It may also precede the year, as in Fri Aug 21 14:30:15 2026. A

@@ -96,16 +96,33 @@ BOOST_AUTO_TEST_CASE(quoted_values_are_valid_utf8) {
 constexpr double k21August2024 = 19956;  // `date -ud 2024-08-21 +%s` divided by 86,400
 
 BOOST_AUTO_TEST_CASE(common_date_formats_are_parsed) {
-  for (const std::string_view text :
-       {"2024-08-21", "2024/8/21", "2024.08.21", "21.08.2024", "21.8.2024", " 21.08.24 ",
-        "21 Aug 2024", "21 august 2024", "21. August 2024", "Aug 21, 2024", "August 21 2024",
-        "21-Aug-2024", "21-AUG-24", "2024-08-21T00:00:00Z", "2024-08-21 00:00:00.000"}) {
+  for (const std::string_view text : {"2024-08-21",
+                                      "2024/8/21",
+                                      "2024.08.21",
+                                      "21.08.2024",
+                                      "21.8.2024",
+                                      " 21.08.24 ",
+                                      "21 Aug 2024",
+                                      "21 august 2024",
+                                      "21. August 2024",
+                                      "Aug 21, 2024",
+                                      "August 21 2024",
+                                      "21-Aug-2024",
+                                      "21-AUG-24",
+                                      "2024-08-21T00:00:00Z",
+                                      "2024-08-21 00:00:00.000",
+                                      "20240821",
+                                      "2024年8月21日",
+                                      "2024년 8월 21일 00:00",
+                                      "2024. 8. 21.",
+                                      "21. 8. 2024."}) {
     for (const DateOrder order : {DateOrder::kBySeparator, DateOrder::kDayFirst}) {
       BOOST_TEST_REQUIRE(parse_date(text, order).has_value(), text);
       BOOST_TEST(*parse_date(text, order) == k21August2024, text);
     }
   }
-  for (const std::string_view text : {"2024-08", "August 2024", "Aug-2024", "8/2024"}) {
+  for (const std::string_view text :
+       {"2024-08", "August 2024", "Aug-2024", "8/2024", "2024年8月"}) {
     BOOST_TEST(parse_date(text, DateOrder::kBySeparator).value() == k21August2024 - 20, text);
   }
   BOOST_TEST(parse_date("1969-12-31", DateOrder::kBySeparator).value() == -1);
@@ -188,7 +205,8 @@ BOOST_AUTO_TEST_CASE(durations_are_seconds) {
 
 BOOST_AUTO_TEST_CASE(ambiguous_text_is_not_a_date) {
   for (const std::string& text : split_words(
-           "|2024|20240821|30.2.2024|31.12|12/24|2024-13-01|2024-00-10|10.0.0.1|1.2.24|078-05-1120|"
+           "|2024|20240832|18990821|202408211|2024082|20240821.5|2024年|24年8月21日|2024年13月|"
+           "30.2.2024|31.12|12/24|2024-13-01|2024-00-10|10.0.0.1|1.2.24|078-05-1120|"
            "21 08 2024|1,2,2024|Monday|May|Ma 2024|2024-08-21 25:00|2024-08-21x|24:00|1:5|5:60|"
            "13:00 PM|12:30 +|Aug Aug 2024|21 8 Aug|+1-2-2024|Monday,|Mon 5|2024-08-21,|"
            "2024-08-21, 7|10:30 LHR|10:30 (late)|May 5 2|May 5 10:30 24",

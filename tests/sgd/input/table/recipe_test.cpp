@@ -322,15 +322,17 @@ BOOST_AUTO_TEST_CASE(category_without_a_weight_is_not_reported_as_unseen) {
           "column \"town\": 1 of 3 values did not occur in training, such as \"Kiel\" in line 4"}));
 }
 
-BOOST_AUTO_TEST_CASE(unseen_missing_category_is_explained) {
-  const Recipe recipe = fit_csv("town,label\nUlm,0\nNA,1\n").recipe;
-  const std::vector<std::uint32_t> weighted{find_feature(recipe, "town", "Ulm")};
-  const ConvertedChunk converted =
-      valid(convert_text(recipe, "town,label\nUlm,0\n,1\n", {.model_features = weighted}));
-  BOOST_TEST(
-      describe_novel_values(recipe, converted.stats).at(0) ==
-      R"(column "town": 1 of 2 values did not occur in training, such as "" in line 3; )"
-      R"(an empty value is treated as a separate category, distinct from values such as "NA")");
+BOOST_AUTO_TEST_CASE(a_missing_category_is_unseen_only_if_training_had_none) {
+  const auto list_warnings = [this](const std::string& other) {
+    const Recipe recipe = fit_csv("town,label\nUlm,0\n" + other + ",1\n").recipe;
+    const std::vector<std::uint32_t> weighted{0, 1};
+    const ConvertedChunk converted =
+        valid(convert_text(recipe, "town,label\nUlm,0\n,1\n", {.model_features = weighted}));
+    return describe_novel_values(recipe, converted.stats);
+  };
+  BOOST_TEST(list_warnings("NA").empty());
+  BOOST_TEST(list_warnings("Bonn").at(0) ==
+             R"(column "town": 1 of 2 values did not occur in training, such as "" in line 3)");
 }
 
 BOOST_AUTO_TEST_CASE(features_have_the_names_of_columns_values_and_words) {
