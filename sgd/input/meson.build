@@ -56,6 +56,7 @@ sgd_input_sources = files(
   'table/readers/frame_file.cpp',
   'table/readers/json_sample.cpp',
   'table/readers/json_table.cpp',
+  'table/readers/record_boundary.cpp',
   'table/readers/record_cursor.cpp',
   'table/readers/table_file.cpp',
   'table/readers/table_header.cpp',

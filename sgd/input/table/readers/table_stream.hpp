@@ -82,15 +82,6 @@ class TableFileReader {
 [[nodiscard]] DataError empty_table_error(const std::string& name, InputFormat format,
                                           bool has_header);
 
-/// Moves both ends of a byte range in an uncompressed file forward to the next record boundary.
-/// Adjacent ranges stay adjacent, so each record belongs to exactly one of them.
-///
-/// A line inside a quoted field can look like a record. A boundary is therefore accepted only if
-/// the records after it, and the records at the next quote, are well formed. If this heuristic
-/// picks a wrong boundary, the preceding range ends inside quotes, and reading that range fails.
-[[nodiscard]] Result<TextSegment> align_to_records(const TextSegment& segment,
-                                                   const TableFile& file);
-
 /// Resource limits for sample_table().
 struct SampleLimits {
   unsigned threads = 1;

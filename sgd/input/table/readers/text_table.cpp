@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "sgd/input/table/readers/json_sample.hpp"
+#include "sgd/input/table/readers/record_boundary.hpp"
 #include "sgd/rows/io/input_sizes.hpp"
 
 namespace hogwild::sgd {

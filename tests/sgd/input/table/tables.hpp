@@ -12,6 +12,7 @@
 
 #include "sgd/input/table/features/row_converter.hpp"
 #include "sgd/input/table/features/table_notes.hpp"
+#include "sgd/input/table/readers/record_boundary.hpp"
 #include "sgd/input/table/readers/table_stream.hpp"
 #include "sgd/input/table/table_source.hpp"
 #include "sgd/input/table/values/tokenizer.hpp"
