@@ -38,6 +38,7 @@ from .rows import (
     read_living,
     read_topics,
     recode,
+    rename_columns,
     resent,
     rewrite,
     select,
@@ -231,6 +232,28 @@ def list_guess_jobs() -> dict[str, Job]:
     }
 
 
+def list_id_jobs() -> dict[str, Job]:
+    """Return jobs with integers in a column whose name suggests an id, or nearly does."""
+
+    def renamed(job: Job, **new_names: str) -> Job:
+        return job._replace(source=rename_columns(job.source, **new_names))
+
+    pupils = on_table(replace(TABLES["pupils"], drop=()), "id", "gr", "cltype", "sx", "ses")
+    schools = on_table(replace(TABLES["chemistry"], drop=()), "school", "student", "gender", "gcsescore")
+    return {
+        # A profile of the rows has fewer than two rows per id.
+        "ids/pupils": pupils.divided(in_files(20_000)),
+        "ids/students": renamed(on("lecturers", "s", "d", "service"), s="student_id", d="lecturer_id"),
+        # These ids hardly repeat in the whole file, or never do.
+        "ids/pupils-nearly-unique": pupils.divided(in_files(1000)),
+        "ids/schools-and-keys": renamed(schools, school="school_id", student="student_id").divided(in_files(1000)),
+        "ids/rodents-in-sequence": on_table(replace(TABLES["rodents"], drop=())),
+        # These integers are ordered, or are no ids.
+        "ids/months": renamed(on("computers"), trend="month_id"),
+        "ids/amounts": renamed(on("credit"), Amount="paid", Price="bid"),
+    }
+
+
 def list_weighted_jobs() -> dict[str, Job]:
     """Return jobs with weights of rows or classes, with groups, and with rare classes."""
 
@@ -337,6 +360,7 @@ def list_jobs() -> dict[str, Job]:
     jobs = each("default", " ".join(CATALOG))
     jobs |= list_option_jobs() | list_count_jobs() | list_forecasts() | list_placeholder_jobs()
     jobs |= list_guess_jobs()
+    jobs |= list_id_jobs()
     jobs |= list_weighted_jobs() | list_text_jobs()
     for name, job in list_series().items():
         jobs[f"{name}/updates"] = job

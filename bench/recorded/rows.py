@@ -106,6 +106,11 @@ def pool_classes(source: Source, min_rows: int) -> Source:
     return read
 
 
+def rename_columns(source: Source, **new_names: str) -> Source:
+    """Return a source in which the columns that are keys of `new_names` have these names."""
+    return lambda: source().rename(columns=new_names)
+
+
 def hide_values(source: Source, column: str, placeholder: str) -> Source:
     """Return a source in which `placeholder` replaces 3 % of the values of `column`."""
 
