@@ -15,8 +15,9 @@ inline constexpr std::size_t kMaxQuotedBytes = std::size_t{64} << 20U;
 /// Adjacent ranges stay adjacent, so each record belongs to exactly one of them.
 ///
 /// A line inside a quoted field can look like a record. A boundary is therefore accepted only if
-/// the records after it, and the records at the next quote, are well formed. If this heuristic
-/// picks a wrong boundary, the preceding range ends inside quotes, and reading that range fails.
+/// the records after it, and the records at the next quote, are well formed, or if the nearest
+/// quotes prove that it lies in no field. If this heuristic picks a wrong boundary, the preceding
+/// range ends inside quotes, and reading that range fails.
 [[nodiscard]] Result<TextSegment> align_to_records(const TextSegment& segment,
                                                    const TableFile& file);
 

@@ -250,11 +250,6 @@ Result<TableFile> inspect_table(std::string name, std::string_view head, bool is
   file.dialect.width = file.names.size();
   index_names(file);
   add_partition_columns(file);
-
-  // align_to_records() must know if quotes inside unquoted fields are normal in this file.
-  if (table.contains('"')) {
-    while (!file.has_bare_quotes && reader.next()) file.has_bare_quotes = reader.has_bare_quote();
-  }
   return file;
 }
 

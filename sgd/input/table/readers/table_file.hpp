@@ -41,7 +41,6 @@ struct TableFile {
   NameIndex fields{};
   /// The subset of `names` that refers to fields of nested objects, such as a.b.
   std::set<std::string> nested_names{};
-  bool has_bare_quotes = false;      ///< True if unquoted fields contain quotes, as in `5" pipe`.
   bool has_labeled_lines = false;    ///< Text only: true if the first lines have a label.
   std::vector<std::string> notes{};  ///< Guesses to report to the user.
   /// Values of the partition columns, which come from the file's path and are last in `names`.

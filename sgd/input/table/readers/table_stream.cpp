@@ -100,8 +100,7 @@ class SyntaxSharer {
       return std::tie(file.dialect.delimiter, file.dialect.quoting,
                       file.dialect.is_quoting_uncertain, file.dialect.is_also_valid_unquoted,
                       file.dialect.width, file.decimal_separator, file.has_header, file.header,
-                      file.names, file.has_bare_quotes, file.has_labeled_lines,
-                      file.partition_values);
+                      file.names, file.has_labeled_lines, file.partition_values);
     };
     return syntax(a) == syntax(b);
   }
@@ -166,18 +165,23 @@ Result<void> sample_compressed_file(std::uint64_t max_bytes, SampledFile& file) 
 Result<void> sample_plain_file(SampledFile& file) {
   const std::size_t place_bytes = get_input_sizes().bytes_per_place;
   const std::uint64_t last_offset = file.bytes - std::min<std::uint64_t>(file.bytes, place_bytes);
+  std::uint64_t sampled_end = 0;
   for (const std::uint64_t place : file.offsets) {
-    const std::uint64_t offset = std::min(place, last_offset);
+    // Long records can reach beyond the next place. Taking one twice would make ids seem to repeat.
+    const std::uint64_t offset = std::max(sampled_end, std::min(place, last_offset));
     const auto segment = align_to_records({file.path, offset, file.bytes - offset}, *file.syntax);
     if (!segment) return std::unexpected(segment.error());
     TableFileReader reader(file.syntax, *segment, place_bytes);
-    if (auto chunk = reader.next()) file.chunks.push_back(std::move(*chunk));
+    if (auto chunk = reader.next()) {
+      sampled_end = segment->first + chunk->text.size();
+      file.chunks.push_back(std::move(*chunk));
+    }
     const Result<void>& done = reader.status();
 
     // Malformed text in the middle of a file is left to the pass over all rows, which knows the
     // line numbers.
     if (!done && (offset == 0 || done.error().cause != DataError::Cause::kOther)) return done;
-    if (offset == last_offset) break;
+    if (offset >= last_offset) break;
   }
   return {};
 }

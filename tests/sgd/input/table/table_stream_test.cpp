@@ -141,6 +141,37 @@ BOOST_AUTO_TEST_CASE(alignment_skips_a_table_inside_a_quoted_field) {
   }
 }
 
+BOOST_AUTO_TEST_CASE(alignment_stays_nearby_if_later_rows_have_bare_quotes_or_another_width) {
+  const TableFile file = inspect("a,b\n1,lamp\n");
+  for (const std::string_view row : {R"(1,27" wide)", R"(1,Robert "Bob" King)", R"(27",screen)",
+                                     R"(1,size 27 ")", R"(1,27"" wide)", "1,lamp,", "1,lamp,3"}) {
+    std::string text = "a,b\n";
+    for (int i = 0; i < 300; ++i) text += fmt::format("{}\n", i % 7 == 6 ? row : "1,lamp");
+    const std::string path = write_file("f", text);
+
+    constexpr std::size_t kCycleBytes = 64;  // Seven rows.
+    for (std::size_t cut = 100; cut < 100 + kCycleBytes; ++cut) {
+      const std::uint64_t end = valid(align_to_records({path, 0, cut}, file)).bytes;
+      BOOST_TEST((end >= cut && end <= cut + kCycleBytes && text[end - 1] == '\n'),
+                 row << ": " << cut << " moved to " << end);
+    }
+  }
+}
+
+BOOST_AUTO_TEST_CASE(bare_quotes_and_late_backslashes_do_not_cut_a_quoted_field) {
+  const std::string header = "label,text\n";
+  for (const std::string_view field :
+       {"\"a\n0,b\n0,c\"", "\"a\nb \\\"Bob\\\" c\nd\"", "\"a\nb\"\"c\nd\" ", "\"\nb\n\""}) {
+    const std::string first = header + "1,27\" wide\n";
+    const std::string text = fmt::format("{}1,{}\n", first, field);
+    const std::string path = write_file("f", text + "1,lamp\n");
+    for (std::size_t cut = first.size() + 1; cut <= text.size(); ++cut) {
+      BOOST_TEST(valid(align_to_records({path, 0, cut}, inspect(first))).bytes == text.size(),
+                 field << " cut at " << cut);
+    }
+  }
+}
+
 BOOST_AUTO_TEST_CASE(alignment_skips_the_lines_inside_a_quoted_field) {
   const std::string path = write_file("f", kQuotedBreaks);
   const std::size_t first = kQuotedBreaks.find("two");
