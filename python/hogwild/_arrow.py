@@ -28,6 +28,7 @@ class WriterType(IntEnum):
 
 _NESTED_FLAG = 256  # is added to the writer type of a field of a struct
 _NESTED_KEY = b"hogwild.nested"  # marks such a field in the metadata of a flattened schema
+MATRIX_KEY = b"hogwild.matrix"  # marks a column of a matrix, whose numbers are never ids or row numbers
 
 # The format strings of Arrow's C data interface, by the name of the type.
 _FORMATS = {
@@ -103,17 +104,14 @@ def flatten_arrays(arrays: Iterable[pa.Array]) -> Iterator[pa.Array]:
             yield array
 
 
-def find_writer_type(type_: pa.DataType, may_be_id: bool = False) -> WriterType | None:
-    """Return the meaning of `type_`, or None if the program cannot read this type.
-
-    With `may_be_id`, as for a Parquet file, the program decides whether numbers are quantities or identifiers.
-    """
+def find_writer_type(type_: pa.DataType) -> WriterType | None:
+    """Return the meaning of `type_`, or None if the program cannot read this type."""
     if types.is_dictionary(type_):
         return None if find_writer_type(type_.value_type) in (None, WriterType.LIST) else WriterType.CATEGORY
     if _is_list(type_):
         return WriterType.LIST
     if _is_number(type_) or types.is_boolean(type_):
-        return WriterType.NUMBER_OR_ID if may_be_id else WriterType.NUMBER
+        return WriterType.NUMBER_OR_ID
     if types.is_timestamp(type_) or types.is_date(type_) or types.is_time(type_):
         return WriterType.TIME
     if types.is_duration(type_):
@@ -333,6 +331,8 @@ class Field(NamedTuple):
     @classmethod
     def create(cls, field: pa.Field, writer_type: WriterType) -> "Field":
         """Describe the column `field` of a flattened schema."""
+        if writer_type == WriterType.NUMBER_OR_ID and MATRIX_KEY in (field.metadata or {}):
+            writer_type = WriterType.NUMBER
         flag = _NESTED_FLAG if is_nested(field) else 0
         return cls(_prefix_length(field.name.encode()), field.type, _find_format(field.type), writer_type + flag)
 

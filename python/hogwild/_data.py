@@ -330,12 +330,12 @@ def _arrange_columns(rows: Rows, layout: _Layout) -> _SizedTable:
     from ._arrow import estimate_encoded_bytes, find_writer_type, is_nested
 
     X = select_columns(rows.X, list(layout.kinds))
-    nested = {field.name: field for field in X.schema if is_nested(field)}
+    fields = {field.name: field for field in X.schema}
     absent = pyarrow.nulls(len(rows.X))
     columns = {}
     for (name, kind), column in zip(layout.kinds.items(), X.columns):
         # The program leaves out a nested field that nobody has named, so its values must not cause an error.
-        may_be_unused = kind == "ignored" or (kind is None and name in nested)
+        may_be_unused = kind == "ignored" or (kind is None and is_nested(fields[name]))
         if not may_be_unused:
             _validate_column(name, kind, column)
         columns[name] = absent if kind == "ignored" or find_writer_type(column.type) is None else column
@@ -344,7 +344,7 @@ def _arrange_columns(rows: Rows, layout: _Layout) -> _SizedTable:
         columns[layout.weight_column] = pyarrow.array(rows.sample_weights)
     label = {layout.label: absent if rows.labels is None else pyarrow.array(rows.labels)}
     table = pyarrow.table(label | columns if layout.is_label_first else columns | label)
-    table = build_table((nested.get(field.name, field) for field in table.schema), table.columns)
+    table = build_table((fields.get(field.name, field) for field in table.schema), table.columns)
     return _SizedTable(table, estimate_encoded_bytes(table))
 
 

@@ -146,7 +146,7 @@ def extract_columns(frame: Frame, names: Sequence[str], optional: Sequence[str],
 
 
 def build_table(fields: Iterable[Any], columns: Sequence[Any]) -> Any:
-    """Return a ``pyarrow.Table`` of `columns`. The Arrow `fields` name them, and mark the nested ones."""
+    """Return a ``pyarrow.Table`` of `columns`. The Arrow `fields` provide their names and metadata."""
     pyarrow = import_pyarrow()
     typed = (pyarrow.field(f.name, column.type, metadata=f.metadata) for f, column in zip(fields, columns, strict=True))
     return pyarrow.table(list(columns), schema=pyarrow.schema(typed))
@@ -197,7 +197,8 @@ def _convert_columns(frame: Frame, positions: Sequence[int], names: list[str]) -
 
     types = " ".join(map(str, table.schema.types))
     table = _flatten(table) if "struct<" in types else table
-    return _cast_views(table) if "_view" in types else table
+    has_several_dictionaries = "dictionary<" in types and any(column.num_chunks > 1 for column in table.columns)
+    return _cast_to_selectable_types(table) if "_view" in types or has_several_dictionaries else table
 
 
 def _flatten(table: Any) -> Any:
@@ -208,14 +209,18 @@ def _flatten(table: Any) -> Any:
     return flat.rename_columns(get_names(flat))
 
 
-def _cast_views(table: Any) -> Any:
-    """Cast the view types, in which Polars keeps its strings, because pyarrow cannot select rows of them."""
-    schema = import_pyarrow().schema(map(_replace_view_types, table.schema))
+def _cast_to_selectable_types(table: Any) -> Any:
+    """Cast the types of which pyarrow cannot select or join rows.
+
+    These are the view types, in which Polars keeps its strings, and categories with small indices. Each chunk, such
+    as a Parquet file, has its own dictionary, and their union may need larger indices.
+    """
+    schema = import_pyarrow().schema(map(_make_selectable, table.schema))
     return table if schema == table.schema else table.cast(schema)
 
 
-def _replace_view_types(field: Any) -> Any:
-    """Return the Arrow `field` with large strings and large binaries in place of their view types, at any depth."""
+def _make_selectable(field: Any) -> Any:
+    """Return the Arrow `field` without view types, and with indices of at least 32 bits, at any depth."""
     pyarrow = import_pyarrow()
     types, type_ = pyarrow.types, field.type
     if types.is_string_view(type_):
@@ -223,15 +228,18 @@ def _replace_view_types(field: Any) -> Any:
     if types.is_binary_view(type_):
         return field.with_type(pyarrow.large_binary())
     if types.is_dictionary(type_):
-        values = _replace_view_types(field.with_type(type_.value_type))
-        return field.with_type(pyarrow.dictionary(type_.index_type, values.type, type_.ordered))
+        values = _make_selectable(field.with_type(type_.value_type))
+        indices = pyarrow.int32() if type_.index_type.bit_width < 32 else type_.index_type
+        return field.with_type(pyarrow.dictionary(indices, values.type, type_.ordered))
 
+    if types.is_list(type_):
+        return field.with_type(pyarrow.list_(_make_selectable(type_.value_field)))
     if types.is_large_list(type_):
-        return field.with_type(pyarrow.large_list(_replace_view_types(type_.value_field)))
+        return field.with_type(pyarrow.large_list(_make_selectable(type_.value_field)))
     if types.is_fixed_size_list(type_):
-        return field.with_type(pyarrow.list_(_replace_view_types(type_.value_field), type_.list_size))
+        return field.with_type(pyarrow.list_(_make_selectable(type_.value_field), type_.list_size))
     if types.is_struct(type_):
-        return field.with_type(pyarrow.struct(map(_replace_view_types, type_)))
+        return field.with_type(pyarrow.struct(map(_make_selectable, type_)))
     return field
 
 
@@ -246,7 +254,12 @@ def array_to_arrow(X: Any, names: Sequence[str]) -> Any:
     values = X.toarray() if sparse.issparse(X) else np.asarray(X, dtype=None if hasattr(X, "dtype") else object)
     if values.ndim != 2 or values.shape[1] != len(names):
         raise ValueError(f"X has the shape {values.shape}, but the model was trained on {len(names)} columns")
-    return import_pyarrow().table([convert_values(column) for column in values.T], names=list(names))
+
+    pyarrow = import_pyarrow()
+    from ._arrow import MATRIX_KEY
+
+    fields = (pyarrow.field(name, pyarrow.null(), metadata={MATRIX_KEY: b""}) for name in names)
+    return build_table(fields, [convert_values(column) for column in values.T])
 
 
 def _convert_series(series: Any) -> Any:

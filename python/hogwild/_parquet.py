@@ -178,7 +178,7 @@ def _describe_columns(parquet: pq.ParquetFile, schema: pa.Schema) -> dict[str, C
         if name in stored and stored[name].converted_type == "INTERVAL":
             return Column("interval", field=None)
 
-        writer_type = find_writer_type(type_, may_be_id=True)
+        writer_type = find_writer_type(type_)
         if writer_type is None:
             return Column(str(type_), field=None)
         if name in categories:

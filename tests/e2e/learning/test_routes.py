@@ -410,3 +410,15 @@ def fit_on_spark(tmp_path_factory):
 def test_sorted_and_unequal_partitions_give_the_same_model_on_every_engine(request, engine, problem, container):
     fit = request.getfixturevalue(f"fit_on_{engine}")
     assert_same_fit(fit_in_python(CONTAINERS[container], {}, problem, fit), ROUTES["train-csv"](problem), problem)
+
+
+@pytest.mark.engines
+@pytest.mark.filterwarnings("ignore::hogwild.HogwildWarning")
+@pytest.mark.parametrize("engine", ["dask", "spark"])
+def test_integer_ids_are_categories_on_every_engine(request, engine):
+    rng = np.random.default_rng(1)
+    X = pd.DataFrame({"shop_id": rng.integers(0, 40, 1000), "x": rng.normal(size=1000)})
+    y = rng.normal(size=40)[X.shop_id] + X.x.to_numpy() + rng.normal(0, 0.3, 1000)
+    model = request.getfixturevalue(f"fit_on_{engine}")(package.HogwildRegressor(random_state=1), X, y)
+    assert "shop_id=7" in model.get_weights()
+    assert model.score(X, y) > 0.9

@@ -289,7 +289,8 @@ class TestTableOfNumbers:
         rng, rows = np.random.default_rng(0), np.arange(30_000)
         table = pd.DataFrame({"x": rng.normal(5, 1, len(rows)), "rare": rows == 7, "same": 0.1, "none": 0, "n": rows})
         y, weights = table.x + 9 * table.rare + rng.normal(size=len(rows)), rng.uniform(1, 9, len(rows))
-        binary = HogwildRegressor(alpha=0.01, fit_intercept=fit_intercept).fit(table, y, weights)
+        binary = HogwildRegressor(alpha=0.01, fit_intercept=fit_intercept, column_kinds={"n": "numeric"})
+        binary.fit(table, y, weights)
         table.assign(label=y, w=weights).to_csv(tmp_path / "t.csv", index=False)
         job = ["--columns", "n=numeric,w=weight", "--lambda", 0.01, f"--bias={int(fit_intercept)}"]
         trained(tmp_path / "t.csv", *job, "--model", tmp_path / "t.bin")
@@ -417,13 +418,17 @@ def test_names_that_nobody_has_read_survive_an_update_and_a_pickle():
             {"plan": "a --l1 in line 3"},
             'column "plan": 500 of 500 values did not occur in training, such as "a --l1 in line 3"',
         ),
-        ({"age": "old"}, 'column "age": 500 of 500 values are not numbers and are treated as missing, such as "old"'),
     ],
 )
 def test_prediction_warns_of_strange_values_at_the_line_of_the_caller(model, changes, expected):
     with pytest.warns(HogwildWarning) as caught:
         model.predict(NEW_X.assign(**changes))
     assert [(str(warning.message), warning.filename) for warning in caught] == [(expected, __file__)]
+
+
+def test_a_word_in_a_column_of_numbers_is_an_error_as_in_a_file(model):
+    with pytest.raises(ValueError, match='"old" in the numeric column "age"'):
+        model.predict(NEW_X.assign(age="old"))
 
 
 def test_fit_warns_of_an_integer_id_at_the_line_of_the_caller():
@@ -445,7 +450,7 @@ def test_fit_warns_of_an_integer_id_at_the_line_of_the_caller():
             {"born": ["3/14/56", "5/6/78"] * 750},
             'read as 1956-03-14; use column_kinds={"born": "date:ORDER:YEAR"} to set',
         ),
-        ({"shop_id": X.index % 7}, 'column_kinds={"shop_id": "categorical"} to learn'),
+        ({"shop_id": X.index % 7}, 'column_kinds={"shop_id": "numeric"} to read them as numbers'),
     ],
 )
 def test_training_warns_of_columns_that_may_be_misread(column, expected):

@@ -25,8 +25,8 @@ enum class WriterType : std::uint8_t {
   kUntyped,     ///< A CSV field, or a column without a type.
   kString,      ///< Categories, texts or formatted values, but not plain numbers.
   kCategory,    ///< Categorical values, regardless of what they look like.
-  kNumberOrId,  ///< Numbers read from a file. They may be quantities, ids or row numbers.
-  kNumber,      ///< Numbers that a program has passed as features.
+  kNumberOrId,  ///< Numbers in a table. They may be quantities, ids or row numbers.
+  kNumber,      ///< Numbers in a matrix, which are always quantities.
   kDuration,
   kTime,
   kList,  ///< Lists of numbers, or other lists as JSON text.
