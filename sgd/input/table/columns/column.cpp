@@ -102,7 +102,8 @@ void Column::fit_scale(const NumberStats& numbers, bool has_intercept) {
 
 bool Column::is_contradicted_by(const ColumnStats& stats) const {
   const std::uint64_t values = stats.numbers.count + stats.unexpected.invalid.count;
-  const bool has_many_misfits = 5 * stats.unexpected.misfits > values;
+  const bool is_read = traits().presence != ColumnTraits::Presence::kNever;
+  const bool has_many_misfits = is_read && 5 * stats.unexpected.misfits > values;
   return has_many_misfits || HOGWILD_CALL_IF_PRESENT(bool, is_contradicted_by, stats);
 }
 

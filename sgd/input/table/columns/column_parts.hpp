@@ -194,6 +194,7 @@ struct EncoderSetup {
   /// The decimal separator of the training data, used to format category names.
   char decimal_separator;
   bool is_crossed;        ///< If true, the encoder calls FeatureBlock::add_cross_values().
+  bool is_fitting;        ///< True if the statistics of the rows may still correct the recipe.
   bool collects_numbers;  ///< If true, ColumnEncoder::observe() collects numbers.
   const TermWeights& term_weights;
   /// Two sorted feature lists, for rows that a model scores. `weighted_features` lists the features

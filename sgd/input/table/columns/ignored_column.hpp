@@ -17,7 +17,8 @@ struct IgnoredColumn {
   /// column, they are reported to the user.
   bool is_empty = false;
   /// The smallest value hashes, sorted. Only set if the column is ignored because all of its values
-  /// were unique. A run with --init uses the hashes to detect whether the values recur.
+  /// were unique. The pass over all rows, and a run with --init, use the hashes to detect whether
+  /// the values recur.
   std::vector<std::uint32_t> value_hashes{};
   static constexpr std::size_t kMaxHashes = 64;
 
@@ -32,12 +33,11 @@ struct IgnoredColumn {
 
   [[nodiscard]] std::unique_ptr<ColumnEncoder> make_encoder(const EncoderSetup& setup) const;
   [[nodiscard]] static bool ignores_empty_values() { return true; }
-  [[nodiscard]] static bool is_contradicted_by(const ColumnStats& stats) {
-    return stats.unexpected.invalid.count > 0;
-  }
+  /// Returns true if an empty column has values, or if values that seemed unique repeat.
+  [[nodiscard]] bool is_contradicted_by(const ColumnStats& stats) const;
   void archive(Archive& archive);
-  [[nodiscard]] static std::vector<std::string> describe_invalid(const std::string& name,
-                                                                 const ColumnStats& stats);
+  [[nodiscard]] std::vector<std::string> describe_invalid(const std::string& name,
+                                                          const ColumnStats& stats) const;
 
   friend bool operator==(const IgnoredColumn&, const IgnoredColumn&) = default;
 };

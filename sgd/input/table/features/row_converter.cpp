@@ -528,6 +528,7 @@ RowConverter::RowConverter(const Recipe& recipe, const ConversionOptions& option
                                         .spelling = recipe.find_spelling_rules(i),
                                         .decimal_separator = recipe.decimal_separator,
                                         .is_crossed = is_crossed_[i],
+                                        .is_fitting = options.use == TableUse::kFit,
                                         .collects_numbers = options_.number_uses[i].has_any(),
                                         .term_weights = term_weights_,
                                         .weighted_features = options.model_features,

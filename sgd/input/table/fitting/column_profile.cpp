@@ -4,6 +4,7 @@
 #include <chrono>
 #include <cmath>
 #include <map>
+#include <set>
 #include <unordered_set>
 
 #include "sgd/base/block_hash.hpp"
@@ -20,7 +21,8 @@ using SampledValues = std::span<const SampledValue>;
 /// Returns the number of `values` for which `try_value(value)` returns true. Stops early if almost
 /// none are valid. Stores the first invalid value in `first_invalid`, unless that is null.
 double count_valid(SampledValues values, Example* first_invalid, const auto& try_value) {
-  constexpr std::size_t kMinInvalidToGiveUp = 200;
+  // A numeric column may have a tenth of invalid values, and a sorted table may start with them.
+  const std::size_t min_invalid_to_give_up = std::max<std::size_t>(200, values.size() / 10);
   std::size_t valid = 0;
   std::size_t invalid = 0;
   for (const SampledValue& value : values) {
@@ -33,7 +35,7 @@ double count_valid(SampledValues values, Example* first_invalid, const auto& try
       *first_invalid = {std::string(value.text), value.line};
     }
     ++invalid;
-    const bool is_hopeless = invalid > kMinInvalidToGiveUp + 10 * valid;
+    const bool is_hopeless = invalid > min_invalid_to_give_up + 10 * valid;
     if (is_hopeless) break;
   }
   return static_cast<double>(valid);
@@ -51,22 +53,35 @@ std::chrono::year_month_day to_calendar_date(double days) {
   return std::chrono::sys_days(std::chrono::days(std::lround(std::floor(days))));
 }
 
-/// Returns the unit of the first number among the leading `values`, or "". A plain number or a date
-/// ends the search, because after plain numbers, "12o" is a typo and not a number with a unit.
+/// Returns the unit of `value`, or "" if it is no number with a unit.
+std::string_view find_value_unit(const SampledValue& value) {
+  const bool needs_no_unit = parse_formatted_number(value.text, value.decimal_separator) ||
+                             parse_date(value.text, DateOrder::kBySeparator) ||
+                             parse_date(value.text, DateOrder::kDayFirst) ||
+                             parse_date(value.text, DateOrder::kYearFirst);
+  return needs_no_unit ? std::string_view() : find_unit(value.text);
+}
+
+/// Returns the usual unit of `values`, or "". It tries evenly spaced values, so that a sorted table
+/// gives the same result.
 std::string detect_unit(SampledValues values) {
-  constexpr std::size_t kMaxTried = 10;
-  for (const SampledValue& value : values.first(std::min(kMaxTried, values.size()))) {
-    if (parse_formatted_number(value.text, value.decimal_separator) ||
-        parse_date(value.text, DateOrder::kBySeparator) ||
-        parse_date(value.text, DateOrder::kDayFirst) ||
-        parse_date(value.text, DateOrder::kYearFirst)) {
-      return {};
-    }
-    if (const std::string_view unit = find_unit(value.text); !unit.empty()) {
-      return std::string(unit);
-    }
+  constexpr std::size_t kMaxTried = 64;
+  const std::size_t tried = std::min(kMaxTried, values.size());
+  std::map<std::string_view, std::vector<std::string_view>> texts_by_unit;
+  for (std::size_t i = 0; i < tried; ++i) {
+    const SampledValue& value = values[i * values.size() / tried];
+    const std::string_view unit = find_value_unit(value);
+    if (!unit.empty()) texts_by_unit[unit].push_back(value.text);
   }
-  return {};
+  if (texts_by_unit.empty()) return {};
+
+  // Among mostly plain numbers, "12o" is a typo and "4 or more" a category. Only a variety of
+  // numbers then proves a unit, as in a column with 0 and amounts such as "5 mm".
+  constexpr std::size_t kMinDifferentNumbers = 6;
+  const auto& [unit, texts] = *std::ranges::max_element(
+      texts_by_unit, {}, [](const auto& each) { return each.second.size(); });
+  const bool is_varied = std::set(texts.begin(), texts.end()).size() >= kMinDifferentNumbers;
+  return 2 * texts.size() >= tried || is_varied ? std::string(unit) : "";
 }
 
 /// Returns NumberProfile::sole_value_with_unit for `values`, of which `reading` parses `valid`.
@@ -128,8 +143,9 @@ NumberProfile profile_numbers(SampledValues values) {
 
     // Track whether the column counts up, as row numbers do.
     numbers.is_ascending &= !previous || *number > *previous;
-    numbers.adjacent_pairs += previous ? 1U : 0U;
-    numbers.pairs_rising_by_one += previous == *number - 1 ? 1U : 0U;
+    const bool rises_by_one = previous == *number - 1;
+    numbers.adjacent_pairs += rises_by_one || (previous && !value.may_follow_gap) ? 1U : 0U;
+    numbers.pairs_rising_by_one += rises_by_one ? 1U : 0U;
     numbers.range.merge({*number, *number});
     previous = number;
     return true;

@@ -24,6 +24,8 @@ struct SampledValue {
   std::uint64_t line = 0;        ///< The line number, or 0 if it is unknown.
   /// Identifies the value's chunk. The dates of one chunk have one order of day and month.
   const void* chunk = nullptr;
+  /// True if the profile may have left out the row before this one.
+  bool may_follow_gap = false;
 };
 
 /// An example value to show in a message. It is never sent to other nodes.
@@ -39,14 +41,15 @@ struct NumberProfile {
   /// Counts the valid values that have no thousands separator, currency symbol or unit.
   double plain = 0.0;
   double durations = 0.0;  ///< Counts the values that parse_seconds() accepts.
-  /// The unit of the first number. Set only if most values have the same unit.
+  /// The most frequent unit. Set only if most values are numbers with that unit, or without any.
   std::string unit{};
   bool are_integers = true;
   bool has_leading_zero = false;
   /// If all values are digit strings of the same length, this is that length; otherwise it is 0.
   /// Unset if there are no values.
   std::optional<std::uint64_t> code_length{};
-  // Used to detect row numbers. A pair consists of two consecutive valid values in the same part.
+  // Used to detect row numbers. A pair consists of two consecutive valid values in the same part,
+  // unless the profile has left out rows between them.
   bool is_ascending = true;
   std::uint64_t adjacent_pairs = 0;
   std::uint64_t pairs_rising_by_one = 0;

@@ -221,11 +221,8 @@ class ColumnFitter {
     if (has_type(WriterType::kDuration)) {
       return make_lenient(make_result(NumericColumn{.is_duration = true}));
     }
-    if (has_type(WriterType::kNumber)) {
-      return make_lenient(
-          make_result(NumericColumn(), describe_numeric_id(), NoteTopic::kIdAsNumber));
-    }
-    // Numbers in a file may be ids. If there are any, the caller decides by looking at them.
+    if (has_type(WriterType::kNumber)) return make_lenient(make_result(NumericColumn()));
+    // Numbers in a table may be ids. If there are any, the caller decides by looking at them.
     if (has_type(WriterType::kNumberOrId) && profile_.values == 0) {
       return make_result(NumericColumn());
     }
@@ -248,19 +245,6 @@ class ColumnFitter {
         "has strings{}, which are read as categories even though they rarely repeat; if they are "
         "numbers, convert the column to a numeric type",
         format_such_as(profile_.first));
-  }
-
-  /// Returns a note if a column of typed integers is named like an id.
-  [[nodiscard]] std::string describe_numeric_id() const {
-    if (!numbers_.are_integers || !is_named_id(name_) ||
-        profile_.type(WriterType::kNumber).values < kMinValuesForAdvice) {
-      return {};
-    }
-    return fmt::format(
-        "has a name that suggests an id, but is read as a number; use {} to learn a weight for "
-        "each id, or {} "
-        "to leave it out",
-        format_option("categorical"), format_option("ignored"));
   }
 
   // ── Patterns in the values ──
@@ -423,23 +407,16 @@ class ColumnFitter {
 
   /// Decides whether a column of numbers has quantities, ids or row numbers.
   [[nodiscard]] FittedColumn infer_numbers() const {
-    const bool has_many_integers = numbers_.are_integers && profile_.values >= kMinPatternValues;
-    if (!has_many_integers) return fit_numbers();
+    if (!numbers_.are_integers) return fit_numbers();
 
-    if (is_named_id(name_)) {
-      if (do_values_repeat()) {
-        return mark_repeats_as_relevant(make_result(
-            CategoricalColumn(),
-            "has a name that suggests an id, so its numbers are read as categories; use " +
-                format_option("numeric") + " to read them as numbers",
-            NoteTopic::kIdAsCategory));
-      }
-      if (are_all_distinct()) return mark_repeats_as_relevant(ignore_as_ids("numeric"));
-    }
-    if (!is_ascending()) return fit_numbers();
+    // In a mostly empty column, the few profiled values may stand for any number of rows.
+    const bool has_many_values = profile_.values >= kMinPatternValues;
+    const bool is_small_table = !has_many_values && profile_.rows < kMinValuesForAdvice;
+    if (is_named_id(name_) && !is_small_table) return infer_integer_ids();
+    if (!has_many_values || !is_ascending()) return fit_numbers();
 
     // Row numbers would leak the label of a file that is sorted by label. Up to 5 % of the adjacent
-    // values may differ by more than 1, because the sample has gaps.
+    // values may differ by more than 1, because rows may have been deleted.
     const bool starts_like_row_numbers = numbers_.range.min == 0.0 || numbers_.range.min == 1.0;
     const bool counts_by_one =
         20 * (numbers_.adjacent_pairs - numbers_.pairs_rising_by_one) < profile_.values;
@@ -449,6 +426,22 @@ class ColumnFitter {
     return fit_numbers("increases with every row; if it is a row number, leave it out with " +
                            format_option("ignored"),
                        NoteTopic::kAscending);
+  }
+
+  /// Decides on integers in a column with a name such as user_id. How often they repeat in the
+  /// profile says little, because a large input has far more ids than the profile has rows.
+  [[nodiscard]] FittedColumn infer_integer_ids() const {
+    if (are_all_distinct()) return mark_repeats_as_relevant(ignore_as_ids("numeric"));
+
+    FittedColumn fitted = mark_repeats_as_relevant(
+        make_result(CategoricalColumn(),
+                    "has a name that suggests an id, so its numbers are read as categories; use " +
+                        format_option("numeric") + " to read them as numbers",
+                    NoteTopic::kIdAsCategory));
+    if (profile_.values < kMinPatternValues || !do_values_repeat()) {
+      fitted.shard_reading = fit_numbers().column.reading;
+    }
+    return fitted;
   }
 
   /// Returns true if the integers ascend in each part of the table, and their range is wide enough

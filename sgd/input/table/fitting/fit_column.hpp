@@ -1,6 +1,7 @@
 #pragma once
 
 #include <expected>
+#include <optional>
 #include <span>
 #include <string>
 #include <vector>
@@ -19,7 +20,6 @@ enum class NoteTopic {
   kUniqueNumbers,
   kLeadingZeros,
   kIdAsCategory,
-  kIdAsNumber,
   kNumericStrings,
   kMostlyNumbers,
   kAscending
@@ -35,6 +35,8 @@ struct FittedColumn {
   /// True if the decision depended on how often values repeat, or if it might once more rows are
   /// seen. In that case, other shards need the profile's hashes.
   bool needs_hashes = false;
+  /// If set, a shard's own recipe reads the column this way; see RecipeFitter::make_column().
+  std::optional<ColumnReading> shard_reading{};
 };
 
 /// Decides how to read the column `name`. All input formats and modes use this one function.
@@ -46,8 +48,8 @@ struct FittedColumn {
 ///   embedding    the values are equal-length lists of numbers; other lists are ignored
 ///   date         the values are numbers such as 20260821, even if their stored type is numeric
 ///   ignored      the column is empty, or contains row numbers
-///   categorical  the values are equal-length codes with leading zeros, such as 02134, or repeated
-///                integers in a column with a name such as user_id
+///   categorical  the values are equal-length codes with leading zeros, such as 02134, or integers
+///                in a column with a name such as user_id, unless none repeats
 ///   numeric      99 % of the values are numbers, or 90 % if they rarely repeat; likewise for dates
 ///   categorical  there are a few repeated values, of any length
 ///   text         the values are long, or their words repeat while the values do not

@@ -242,11 +242,14 @@ Result<void> RecipeFitter::decide_columns() {
 /// Returns the recipe's column for decisions_[index].
 ///
 /// Stored checkpoints identify a shard by the hash of its own recipe, and by the rows that this
-/// recipe gives. So a shard's own recipe does not fold spellings, has no sparse columns, keeps the
-/// weekdays of months, and never calls a date order unknown, which other shards may still show. The
-/// common recipe differs in all these points.
+/// recipe gives. So a shard's own recipe does not fold spellings, has no sparse columns, does not
+/// read rarely repeated ids as categories, keeps the weekdays of months, and never calls a date
+/// order unknown, which other shards may still show. The common recipe differs in all these points.
 Column RecipeFitter::make_column(std::size_t index) const {
   Column column = decisions_[index].column;
+  if (is_shard_ && decisions_[index].shard_reading) {
+    column.reading = *decisions_[index].shard_reading;
+  }
   auto* const dates = std::get_if<DateColumn>(&column.reading);
   if (is_shard_ && dates != nullptr) {
     dates->is_order_unknown = false;
@@ -306,6 +309,10 @@ Result<bool> RecipeFitter::revise_column(std::size_t index) {
   std::ranges::copy(examples, std::back_inserter(misfit_values_[column.name]));
   profile_.columns[index] = std::move(profile);
   decisions_[index] = std::move(*fitted);
+
+  // A shard's own recipe goes on ignoring ids that turn out to repeat; see make_column().
+  const auto* const ignored = std::get_if<IgnoredColumn>(&column.reading);
+  if (is_shard_ && ignored != nullptr && !ignored->is_empty) return false;
   recipe_.columns[index] = make_column(index);
   return true;
 }

@@ -62,14 +62,18 @@ class ChunkSample {
     RecordBatch batch{.columns = std::vector(fields.size(), ValueArray{.may_be_compact = true})};
     while (reader->read(fields, batch)) {
       const std::vector<std::size_t> picked = pick_rows(batch, first_record, rate);
-      first_record += batch.row_count();
+      const auto may_follow_gap = [&](std::size_t row) {
+        const std::uint64_t record = first_record + row;
+        return record == lines_before || (rate < 1.0 && record % kRunRecords == 0);
+      };
       rows += picked.size();
       for (std::size_t i = 0; i < columns.size(); ++i) {
         columns[i].nesting.add(batch.columns[i]);
         if (batch.columns[i].writer_type == WriterType::kList) continue;
         count_types(batch.columns[i], chunk.file->name, columns[i]);
-        add_values(batch, i, picked, chunk);
+        add_values(batch, i, picked, chunk, may_follow_gap);
       }
+      first_record += batch.row_count();
     }
 
     // A chunk from the middle of a file does not know its line numbers. Its errors are left to the
@@ -82,11 +86,12 @@ class ChunkSample {
   Result<void> status;
 
  private:
+  static constexpr std::uint64_t kRunRecords = 32;
+
   /// Returns the rows of `batch` to profile, about `rate` per line. `first_record` is the number of
   /// the batch's first record in the sample. The first run of the sample is always picked.
   static std::vector<std::size_t> pick_rows(const RecordBatch& batch, std::uint64_t first_record,
                                             double rate) {
-    constexpr std::uint64_t kRunRecords = 32;
     // A record may have several lines.
     const auto lines = static_cast<double>(batch.lines.back() + 1 - batch.lines.front());
     const double probability = rate * lines / static_cast<double>(batch.row_count());
@@ -120,7 +125,7 @@ class ChunkSample {
   /// Appends values of one `column` of `batch` to the sample, as text. These are the `picked` rows
   /// if the kind of the column must be inferred, and otherwise only a few.
   void add_values(const RecordBatch& batch, std::size_t column, std::span<const std::size_t> picked,
-                  const TableChunk& chunk) {
+                  const TableChunk& chunk, const auto& may_follow_gap) {
     const ValueArray& array = batch.columns[column];
     std::vector<SampledValue>& values = columns[column].values;
     const char separator = chunk.file->decimal_separator;
@@ -132,7 +137,8 @@ class ChunkSample {
       std::string formatted;
       if (!is_string) array.append_text(row, separator, formatted);
       values.push_back({store(is_string ? array.strings[row] : formatted), separator,
-                        chunk.has_true_lines ? batch.lines[record] : 0, &chunk});
+                        chunk.has_true_lines ? batch.lines[record] : 0, &chunk,
+                        may_follow_gap(record)});
     };
     if (array.is_compact) {
       for (std::size_t i = 0; i < array.size(); ++i) {

@@ -119,7 +119,7 @@ struct UnexpectedValues {
   static constexpr std::size_t kMaxExamples = 1000;
 
   /// Values that cannot be parsed as the column's kind. If the column was empty in training, all of
-  /// its values are counted here.
+  /// its values are counted here. If its values seemed unique, those that it remembers are.
   Occurrences invalid{};
   /// Values whose type differs from the column's type. Times are still used as written. All other
   /// values counted here are also counted in `invalid`.
