@@ -320,6 +320,9 @@ def _convert_objects(values: list) -> Any:
     """Convert objects of any types, with None for a missing one, to an Arrow array."""
     pyarrow = import_pyarrow()
     present = [value for value in values if value is not None]
+    # pyarrow infers signed integers, and so has rejected those from 2**63 on.
+    if present and all(type(value) is int and 0 <= value < 2**64 for value in present):
+        return pyarrow.array(values, pyarrow.uint64())
     if all(map(_is_single_value, present)):
         return pyarrow.array(map(_format_object, values), pyarrow.large_string())
     if all(isinstance(value, Mapping) for value in present):

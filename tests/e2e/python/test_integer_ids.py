@@ -48,6 +48,19 @@ def test_a_column_of_a_matrix_that_counts_up_is_a_number(has_nan):
     assert HogwildRegressor(splines=not has_nan).fit(X, y).score(X, y) > 0.9
 
 
+@pytest.mark.parametrize("dtype", [object, "UInt64"])
+def test_huge_integers_with_a_missing_value_are_numbers(tmp_path, dtype):
+    X = pd.DataFrame({"nanoseconds": pd.Series([None] + [2**63 + (i % 50) * 10**15 for i in range(199)], dtype=dtype)})
+    fitted = HogwildRegressor(alpha=0.01).fit(X, np.sin(np.arange(200)))
+    assert read_kinds(fitted, tmp_path) == {"nanoseconds": "numeric"}
+
+
+def test_a_matrix_has_no_dates(tmp_path):
+    X = np.column_stack([20240301 + np.arange(200) % 28, np.where(np.arange(200) % 9, np.arange(200) % 7, np.nan)])
+    fitted = HogwildRegressor(alpha=0.01).fit(X, np.sin(np.arange(200)))
+    assert read_kinds(fitted, tmp_path) == {"x0": "numeric", "x1": "numeric"}
+
+
 def test_a_declaration_keeps_a_time_index():
     X = pd.DataFrame({"step": range(200)})
     y = 3 * X.step + np.sin(X.step**2) * 40

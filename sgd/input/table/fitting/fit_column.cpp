@@ -297,7 +297,7 @@ class ColumnFitter {
   /// so a tenth of the rows may have another number, such as 0 for an unknown date.
   [[nodiscard]] bool has_compact_dates() const {
     return is_mostly_valid(numbers_.plain) && 10 * dates_.valid >= 9 * profile_.filled_rows &&
-           !has_values(WriterType::kCategory);
+           !has_values(WriterType::kCategory) && !has_values(WriterType::kNumber);
   }
 
   /// Returns true if the values are durations, and not just numbers with the unit "days".
