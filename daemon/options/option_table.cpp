@@ -235,7 +235,7 @@ constexpr OptionSpec kOptions[] = {
      job_target<&JobOptions::updates>(), ValueRange{1, kNoUpperBound}},
     {"max-time", kTimeValue, kLearning, {}, "no limit",
      "Stop after this time, such as 60s. The time is measured from the start of training, and the "
-     "model trained so far becomes the result. With --solver auto, training may finish earlier, "
+     "best model so far becomes the result. With --solver auto, training may finish earlier, "
      "and the limit includes the exact passes.",
      parsed_job_target<parse_seconds, &JobOptions::max_time_s>(), ValueRange{0.001, kSecondsPerYear}},
     {"min-loss", "X", kLearning, {}, "off",

@@ -19,6 +19,7 @@ sgd_refinement_sources = files(
   'passes/problem.cpp',
   'passes/sparse_floats.cpp',
   'passes/sum_rows.cpp',
+  'solver/best_model.cpp',
   'solver/evidence.cpp',
   'solver/evidence_selection.cpp',
   'solver/fit.cpp',

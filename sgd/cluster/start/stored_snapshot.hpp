@@ -21,7 +21,7 @@
 namespace hogwild::sgd {
 
 /// The version of the snapshots that encode_snapshot() writes.
-inline constexpr unsigned kSnapshotVersion = 35;
+inline constexpr unsigned kSnapshotVersion = 36;
 
 /// Returns true if decode_stored_snapshot() can read `version`.
 [[nodiscard]] bool can_read_snapshot_version(unsigned version);

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 
 #include "sgd/job/stages/reduction.hpp"
 
@@ -10,9 +11,9 @@ namespace hogwild::sgd {
 ///
 /// The *saved request* is the latest ReduceRequest that the solver can resume from. It is part of
 /// the run's state, and is stored in checkpoints and snapshots. A new coordinator continues from
-/// this request, and the request's weights are the current model. A line search also tries poor
-/// weights, so a request is saved only when the next request shows that the solver accepted its
-/// weights.
+/// this request. A line search also tries poor weights, so a request is saved only when the next
+/// request shows that the solver accepted its weights. A saved pass includes the best model so far,
+/// which is the result if the new coordinator has no time to improve on it.
 class RefinementProgress {
  public:
   /// A member that falls this many passes behind another member fetches that member's saved
@@ -32,7 +33,8 @@ class RefinementProgress {
                                    request->pass->state.minimizer.accepted_pass == last_->passes();
     if (accepts_last_pass) {
       // Take the L-BFGS pairs from the new request, because they include the accepted step.
-      const SolverPass accepted{last_->pass->request, last_->pass->state, request->pass->pairs};
+      const SolverPass accepted{last_->pass->request, last_->pass->state, request->pass->pairs,
+                                complete_best_model(request->pass->best)};
       save(std::make_shared<ReduceRequest>(
           ReduceRequest{.pass = std::make_shared<const SolverPass>(accepted)}));
     }
@@ -57,6 +59,14 @@ class RefinementProgress {
   }
 
  private:
+  /// Returns `best` with its parameters, which a request from another member lacks. If this member
+  /// has missed their pass, returns the last best model that it has. REQUIRES: `last_` is a pass.
+  [[nodiscard]] std::optional<BestModel> complete_best_model(std::optional<BestModel> best) const {
+    if (best && best->pass == last_->passes()) best->parameters = last_->pass->request.parameters;
+    if (!best || !best->lacks_parameters()) return best;
+    return saved_ && saved_->pass ? saved_->pass->best : std::nullopt;
+  }
+
   std::shared_ptr<const ReduceRequest> last_;
   std::shared_ptr<const ReduceRequest> saved_;
 };

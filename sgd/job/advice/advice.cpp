@@ -160,9 +160,10 @@ std::string describe_early_end(const RunSettings& settings, const Solution& solu
 }
 
 /// Returns the remedy for a run that --max-time has cut short.
-std::string suggest_more_time(const RunSpec& spec) {
+std::string suggest_more_time(const RunSpec& spec, const EvaluationReport& result) {
   std::string remedy = "--max-time cut training short; more time may give a better model";
-  if (spec.validation_share() > 0) {
+  // The model of the exact passes may have been trained on all rows.
+  if (spec.validation_share() > 0 && !result.solution) {
     remedy += fmt::format(", partly because {:.0f}% of the rows were set aside for choosing lambda",
                           100 * spec.validation_share());
   }
@@ -256,7 +257,7 @@ std::optional<std::string> advise(const RunSpec& spec, const EvaluationReport& r
   // The advice ends with at most one remedy. The length of training takes precedence.
   const bool is_cut_short =
       spec.settings.solver == SolverKind::kAuto && reason == StopReason::kMaxTime;
-  std::string remedy = is_cut_short ? suggest_more_time(spec)
+  std::string remedy = is_cut_short ? suggest_more_time(spec, result)
                                     : diagnose_length(spec, result, history, has_reached_limit);
   if (reason == StopReason::kSumLimit && !result.solution) {
     remedy =

@@ -97,7 +97,8 @@ class Finalizer {
                               {.resume = saved.pass.get(),
                                .threads = resources.threads,
                                .pool = resources.pool,
-                               .instruction_set = resources.instruction_set});
+                               .instruction_set = resources.instruction_set,
+                               .recompute_start = [this] { return compute_sgd_weights(); }});
     if (solution.expansion) pool_single_rows(spec_, curvature_sums, *solution.expansion);
 
     // Free the memory that the model does not need.

@@ -125,6 +125,10 @@ void code_refinement(Codec& codec, std::shared_ptr<const ReduceRequest>& saved,
   code_shared(codec, saved,
               ReduceFormat{borrowed, std::make_shared<const UpdateRule>(spec.rule())});
   codec.check([&] { return saved->has_weights(); });
+  if (!codec.ok() || !saved->pass) return;
+
+  // A writing Codec only reads the pass, and a reading Codec has just created it.
+  code_best_parameters(codec, const_cast<SolverPass&>(*saved->pass), measure_problem(spec));
 }
 
 void code_correction_pairs(Codec& codec, const ReduceRequest& saved, const RunSpec& spec) {

@@ -176,10 +176,7 @@ Solution to_solution(const Fit& fit) {
   solution.is_lambda_at_bound = fit.state().is_l2_at_bound;
   solution.passes = fit.loss().passes();
 
-  // A search that was cancelled has not chosen a factor yet, but has measured one for its model.
-  const bool is_measured =
-      fit.state().function.tries_score_factors && fit.point().validation_rows > 0.0;
-  solution.score_factor = is_measured ? fit.point().score_factor : fit.state().score_factor;
+  solution.score_factor = fit.state().score_factor;
   scale_scores(solution.score_factor, fit.problem().log_priors, solution.weights);
   return solution;
 }

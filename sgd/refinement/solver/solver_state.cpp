@@ -34,6 +34,16 @@ static void code(Codec& codec, AcceptedScales& fallback) {
   codec.check([&] { return std::ranges::all_of(fallback.scales, is_penalty_scale); });
 }
 
+static void code(Codec& codec, BestModel& best) {
+  codec.counter(best.pass);
+  code(codec, best.function);
+  codec.fixed(best.training_loss, best.validation_loss, best.l2, best.score_factor);
+  codec.array(best.scales, kMaxFeatures);
+  codec.check([&] {
+    return is_score_factor(best.score_factor) && std::ranges::all_of(best.scales, is_penalty_scale);
+  });
+}
+
 // Writes or reads `pass`, depending on the direction of `codec`. Reading enforces the given limits.
 void code(Codec& codec, SolverPass& pass, const ProblemSize& size, const ArrayPool& pool) {
   SolverState& state = pass.state;
@@ -47,7 +57,7 @@ void code(Codec& codec, SolverPass& pass, const ProblemSize& size, const ArrayPo
 
   // The progress of the search for λ.
   // The flag of an optional says whether it is present.
-  codec.flags(state.is_l2_at_bound, state.fallback);
+  codec.flags(state.is_l2_at_bound, state.fallback, pass.best);
   if (state.fallback) code(codec, *state.fallback);
   codec.fixed(state.score_factor);
   codec.check([&] { return is_score_factor(state.score_factor); });
@@ -61,6 +71,29 @@ void code(Codec& codec, SolverPass& pass, const ProblemSize& size, const ArrayPo
 
   code(codec, state.minimizer);
   code(codec, pass.request, size, pool);
+  if (pass.best) code(codec, *pass.best);
+}
+
+void code_best_parameters(Codec& codec, SolverPass& pass, const ProblemSize& size) {
+  if (!pass.best || pass.best->pass == 0) return;
+
+  // The best model is often that of the pass itself, whose parameters are then stored only once.
+  PassVector& parameters = pass.best->parameters;
+  if (pass.best->pass == pass.state.passes) {
+    if (codec.is_reading()) parameters = pass.request.parameters;
+    return;
+  }
+  code(codec, parameters, size.parameters(), ArrayPool());
+  codec.check([&] { return parameters.size() == size.parameters() && parameters.is_finite(); });
+}
+
+/// Returns true if a solver of `problem` can have the L2 strength `l2`.
+static bool is_valid_l2(double l2, const Problem& problem) {
+  return problem.chooses_l2 ? l2 > 0.0 && std::isfinite(l2) : l2 == problem.l2;
+}
+
+static bool is_valid(const BestModel& best, const Problem& problem) {
+  return is_valid(best.function, problem) && (best.pass == 0 || is_valid_l2(best.l2, problem));
 }
 
 /// Returns true if a solver that chooses λ by `selection` can be in the stage of `state`, with the
@@ -93,8 +126,7 @@ static bool has_valid_stage(const SolverState& state, const Problem& problem,
 bool is_valid(const SolverPass& pass, const Problem& problem) {
   const SolverPlan plan = plan_solver(problem);
   const SolverState& state = pass.state;
-  const bool is_l2_valid =
-      problem.chooses_l2 ? state.l2 > 0.0 && std::isfinite(state.l2) : state.l2 == problem.l2;
+  const bool is_l2_valid = is_valid_l2(state.l2, problem);
   const bool is_row_factor_valid =
       state.stage == SolverStage::kWidth
           ? state.row_factor >= kNegligibleLoss && state.row_factor <= 1.0
@@ -104,7 +136,8 @@ bool is_valid(const SolverPass& pass, const Problem& problem) {
                                   plan_separate_search(problem).has_value();
   return is_valid(pass.request, problem) && is_valid(state.function, problem) &&
          is_precision_valid && has_valid_stage(state, problem, plan.selection) && is_l2_valid &&
-         is_row_factor_valid && std::ranges::all_of(state.scales, is_penalty_scale);
+         is_row_factor_valid && std::ranges::all_of(state.scales, is_penalty_scale) &&
+         (!pass.best || is_valid(*pass.best, problem));
 }
 
 }  // namespace hogwild::sgd

@@ -79,6 +79,26 @@ struct SolverState {
   MinimizerState minimizer{};
 };
 
+/// The model that solve() returns if it is cancelled; see best_model.hpp.
+struct BestModel {
+  /// The number of the pass that evaluated this model. It is 0 for the starting model, for which
+  /// only `function` and the losses are set.
+  std::uint64_t pass = 0;
+  LossFunction function{};  ///< The function that the losses refer to.
+  double training_loss = 0.0;
+  double validation_loss = 0.0;
+  // The values that the fields of the SolverState have for this model.
+  double l2 = 0.0;
+  std::vector<double> scales{};
+  double score_factor = 1.0;
+  /// The PassRequest::parameters of `pass`. Only a saved pass is encoded with them, because the
+  /// receivers of a request have seen them in `pass`.
+  PassVector parameters{};
+
+  /// Returns true if this model is not the starting model, and was decoded without its parameters.
+  [[nodiscard]] bool lacks_parameters() const { return pass > 0 && parameters.size() == 0; }
+};
+
 /// One pass of solve(). It contains the request and the state needed to resume solve() at the
 /// request's parameters. Copies of this object share the large vectors.
 struct SolverPass {
@@ -86,11 +106,15 @@ struct SolverPass {
   SolverState state{};
   /// The L-BFGS history. It is not encoded, because it is large and a solver can resume without it.
   CorrectionPairs pairs{};
+  /// The best model so far. If it is unset, that is the starting model.
+  std::optional<BestModel> best{};
 };
 
 /// Encodes or decodes `pass`, allocating vectors from `pool`. After decoding, the caller must check
 /// it with is_valid().
 void code(Codec& codec, SolverPass& pass, const ProblemSize& size, const ArrayPool& pool = {});
+/// Encodes or decodes the parameters of the best model of `pass`, which code() has just handled.
+void code_best_parameters(Codec& codec, SolverPass& pass, const ProblemSize& size);
 /// Returns true if `pass` can safely be used as input to sum_rows() and solve().
 [[nodiscard]] bool is_valid(const SolverPass& pass, const Problem& problem);
 

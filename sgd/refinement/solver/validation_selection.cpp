@@ -78,13 +78,8 @@ class FoldSearch {
   /// Tries values of λ on the present fold of validation rows. Returns the grid position with the
   /// lowest validation loss, which may lie between two trials.
   double run() {
-    try {
-      complete_trials();
-      search_hidden_signal();
-    } catch (const PassCancelled&) {
-      if (best_trial_) return_to_best_trial();
-      throw;
-    }
+    complete_trials();
+    search_hidden_signal();
 
     const LambdaSearch search = review_trials();
     const double best_step = search.interpolate_best_step();

@@ -10,8 +10,7 @@ namespace hogwild::sgd {
 /// Runs SolverStage::kSearchSetup, which chooses the validation rows and the width of the loss.
 void prepare_validation(Fit& fit);
 
-/// Runs SolverStage::kSearch, which sets λ to an average of the best λ of each fold. If a pass is
-/// cancelled, `fit` is left at the best trial so far.
+/// Runs SolverStage::kSearch, which sets λ to an average of the best λ of each fold.
 ///
 /// Small data sets need several folds. A λ that is too small can be detected only through
 /// misclassified rows, and a single small fold often contains no such rows.

@@ -192,6 +192,14 @@ SolverPass make_pass(PassKind kind) {
   pass.pairs.push_back({.step = PassVector(count_from(0.0F, kParameters)),
                         .change = PassVector(count_from(4.0F, kParameters)),
                         .l2 = 8});
+  pass.best = {.pass = 14,
+               .function = function,
+               .training_loss = 15,
+               .validation_loss = 16,
+               .l2 = 0.25,
+               .scales = {17},
+               .score_factor = 1.5,
+               .parameters = PassVector(count_from(18.0, kParameters))};
   return pass;
 }
 
