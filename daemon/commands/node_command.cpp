@@ -201,6 +201,9 @@ int run_job(NodeOptions& options, NodeHooks hooks, Logging& log, JobInputs input
   }
 
   if (*checkpoint) inputs.saved = SavedReading::of((*checkpoint)->spec);
+  if (options.cannot_check_min_loss() && !*checkpoint) {
+    return report_error("node", kMinLossRequirement, kUsage);
+  }
   if (options.lacks_shard_count()) {
     if (!*checkpoint) return report_error("node", kShardCountRequirement, kUsage);
     options.learn.job.expect = (*checkpoint)->spec.settings.expect;

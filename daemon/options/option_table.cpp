@@ -239,8 +239,9 @@ constexpr OptionSpec kOptions[] = {
      "and the limit includes the exact passes.",
      parsed_job_target<parse_seconds, &JobOptions::max_time_s>(), ValueRange{0.001, kSecondsPerYear}},
     {"min-loss", "X", kLearning, {}, "off",
-     "Stop SGD when the test loss falls to X. For regression, X is the RMSE. Requires --test. If "
-     "the loss never reaches X, SGD stops after --epochs, or after the default number of epochs.",
+     "Stop SGD when the test loss falls to X. For regression, X is the RMSE. Requires --test, "
+     "and with --split or --shard, a test file. If the loss never reaches X, SGD stops after "
+     "--epochs, or after the default number of epochs.",
      job_target<&JobOptions::min_loss>(), ValueRange{0, 1e6}},
     // Cluster.
     {"name", "NAME", kNodeCommand, {}, "the host name, followed by -PORT if the port is not 7420",

@@ -470,6 +470,9 @@ void validate_node_options(const NodeOptions& options, UsageErrors& errors) {
   // cluster.
   const bool may_create_run = !learn.train.empty() && (options.join.empty() || learn.job.expect);
   if (may_create_run) validate_min_loss(learn, errors);
+  // A node with --state checks this once it knows that it has no run to resume.
+  errors.add_if(options.cannot_check_min_loss() && options.state.empty(), "{}",
+                kMinLossRequirement);
 
   validate_network(options, errors);
   if (learn.settings().is_sharded) validate_shard(options, errors);

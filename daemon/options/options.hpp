@@ -231,6 +231,11 @@ struct NodeOptions : CommonOptions, ResultOptions, HttpServerOptions {
     return learn.job.is_sharded == true && join.empty() && !learn.job.expect;
   }
 
+  /// Returns true if the node's job has --min-loss, but its test rows are divided among the nodes.
+  [[nodiscard]] bool cannot_check_min_loss() const {
+    return learn.job.min_loss > 0.0 && learn.job.holdout && learn.settings().divides_rows();
+  }
+
   FaultSpec fault;
   /// Messages about defaults that were chosen automatically. The node logs them at startup.
   std::vector<std::string> notices;
@@ -240,6 +245,11 @@ struct NodeOptions : CommonOptions, ResultOptions, HttpServerOptions {
 inline constexpr std::string_view kShardCountRequirement =
     "--shard requires --expect with the number of shards, so that training waits for all of them; "
     "to join the job of another node, add --join instead";
+
+/// The error message for a node that NodeOptions::cannot_check_min_loss().
+inline constexpr std::string_view kMinLossRequirement =
+    "--min-loss requires a test file with --split or --shard, because the held-out rows of all "
+    "nodes are evaluated only at the end; use --test DATA, or replace --min-loss by --epochs";
 
 /// The options of `local`.
 struct LocalOptions {

@@ -83,6 +83,17 @@ bool Evaluator::append(HistoryPoint point, std::vector<std::int64_t> scalars, Ru
   return true;
 }
 
+void Evaluator::add_missing_test_metrics(const HistoryPoint& point) {
+  HistoryPoint& last = history_.back();
+  assert(last.updates == point.updates);
+  if (!std::isnan(last.test_loss)) return;
+
+  last.test_loss = point.test_loss;
+  last.test_accuracy = point.test_accuracy;
+  last.test_rmse = point.test_rmse;
+  last.test_r2 = point.test_r2;
+}
+
 void Evaluator::drop_refined_point() {
   if (!history_.empty() && history_.back().exact_passes > 0) history_.pop_back();
 }

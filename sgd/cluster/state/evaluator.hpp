@@ -75,6 +75,10 @@ class Evaluator {
   /// state's counters (SumsSnapshot::scalars) at that point. They are the baseline for the next
   /// point's training loss. Returns false if the history is full.
   bool append(HistoryPoint point, std::vector<std::int64_t> scalars, RunOutbox& out);
+  /// Copies the test metrics of `point` to the last row, unless that row has its own. Only the
+  /// final evaluation covers private test rows. REQUIRES: the last row evaluates the state of
+  /// `point`.
+  void add_missing_test_metrics(const HistoryPoint& point);
   /// Removes the refined model's point from the history, if present, because the run will be
   /// finalized again.
   void drop_refined_point();

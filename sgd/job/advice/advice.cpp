@@ -29,25 +29,22 @@ std::string diagnose_length(const RunSpec& spec, const EvaluationReport& result,
   const HistoryPoint& last = history.back();
   const HistoryPoint& previous = history[history.size() - 2];
 
-  // Look for overfitting. That is impossible if each node has its own (private) test rows, because
-  // the last point of the history then covers other rows than the points before it.
-  if (!spec.has_private_test()) {
-    const HistoryPoint* best = &last;
-    for (const HistoryPoint& point : history) {
-      if (point.test_loss < best->test_loss) best = &point;
-    }
-    if (last.test_loss > (1 + kLossTolerance) * best->test_loss) {
-      return fmt::format(
-          "the test loss was lowest after epoch {:.4g} and then increased; fewer --epochs{} may "
-          "give a better model",
-          spec.to_epochs(best->updates),
-          spec.settings.is_lambda_automatic ? "" : " or a larger --lambda");
-    }
-
-    const bool has_levelled_off =
-        best != &last || last.test_loss > (1 - kLossTolerance) * previous.test_loss;
-    if (has_levelled_off) return {};
+  // Look for overfitting. A test loss that is unknown fails every comparison.
+  const HistoryPoint* best = &last;
+  for (const HistoryPoint& point : history) {
+    if (point.test_loss < best->test_loss) best = &point;
   }
+  if (last.test_loss > (1 + kLossTolerance) * best->test_loss) {
+    return fmt::format(
+        "the test loss was lowest after epoch {:.4g} and then increased; fewer --epochs{} may "
+        "give a better model",
+        spec.to_epochs(best->updates),
+        spec.settings.is_lambda_automatic ? "" : " or a larger --lambda");
+  }
+
+  const bool has_levelled_off =
+      best != &last || last.test_loss > (1 - kLossTolerance) * previous.test_loss;
+  if (has_levelled_off) return {};
 
   // Check whether the training loss is still decreasing. It always does during the first epoch.
   const bool is_in_first_epoch = previous.updates < spec.constants.rows;

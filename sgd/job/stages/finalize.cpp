@@ -236,20 +236,14 @@ class Finalizer {
 EvaluationReport evaluate_state(const EvaluationRequest& request, const RunSpec& spec,
                                 const UpdateRule& rule, const JobRows& rows, unsigned threads) {
   EvaluationReport report{.number = request.number};
-  if (rows.test == nullptr) return report;
-
-  // With --split, use only the held-out rows of the segments that are loaded. One point on the
-  // learning curve is not worth reading the segments of other members.
-  std::vector<Partition> loaded = spec.partitions();
-  std::erase_if(loaded, [&](const Partition& partition) {
-    return partition.rows == 0 || partition.test_rows == 0 || rows.train == nullptr ||
-           !rows.train->is_loaded(partition.first_row);
-  });
+  // One member's private test rows are no fair sample, because files are often divided by region or
+  // by time. Only the final evaluation sums over all members.
+  if (rows.test == nullptr || spec.has_private_test()) return report;
 
   const Weights weights = ModelState{request.sums}.weights(spec, rule);
-  set_test_results(
-      sum_test_metrics(weights, spec, rule, *rows.test, loaded, /*is_final=*/false, threads),
-      report, spec.constants.positive);
+  set_test_results(sum_test_metrics(weights, spec, rule, *rows.test, /*partitions=*/{},
+                                    /*is_final=*/false, threads),
+                   report, spec.constants.positive);
   return report;
 }
 

@@ -20,7 +20,8 @@ struct EvaluationOptions {
 };
 
 /// Evaluates the SGD model in `request` on the test rows, to produce one point on the learning
-/// curve. `rule` is the update rule of the job `spec`. Without test rows, all metrics are unknown.
+/// curve. `rule` is the update rule of the job `spec`. Without test rows, or if they are divided
+/// among the members, all metrics are unknown.
 ///
 /// Makes a pass over the test rows, so do not call it on the network thread.
 [[nodiscard]] EvaluationReport evaluate_state(const EvaluationRequest& request, const RunSpec& spec,

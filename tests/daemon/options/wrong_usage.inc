@@ -38,6 +38,10 @@ $ node --train a.svm --min-loss 0.5
 --min-loss requires test data
 $ node --train a.svm --min-loss 0.5 --epochs 3 --expect 2 --join a
 --min-loss requires test data
+$ node --train a.svm --split --test 10% --min-loss 0.5
+--min-loss requires a test file with --split or --shard
+$ node --train a.svm --shard --expect 2 --test 10% --min-loss 0.5
+--min-loss requires a test file with --split or --shard
 $ train a.svm --min-loss 3
 --min-loss requires test data
 $ local async --mode sync
