@@ -69,11 +69,11 @@ class Measurement:
 
     def make_command(self, index: int) -> Command:
         flags = [*self.data.training_arguments, "--threads", 1, "--solver", self.run.solver]
+        if self.data.train.suffix == ".csv":
+            flags += ["--hash", 18]  # the model must not depend on the memory of a machine
         output = self.find_output(index)
         if self.run.route == "train":
             output.mkdir()
-            if self.data.train.suffix == ".csv":
-                flags += ["--hash", 18]  # `train` would take more bits than --split, and so fit a larger model
             return [self.hogwild, "train", *flags, "--model", output / "model.bin", "--report", output / "report.json"]
         flags += ["--mode", self.run.mode, "--name", output.name, "--out", output, "--log-level", 2]
         flags += ["--gossip", f"{self.hosts[index].address}:7420", "--expect", self.run.machines, "--insecure"]

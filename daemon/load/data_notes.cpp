@@ -134,6 +134,9 @@ std::vector<DataNote> list_notes_on_run(const sgd::RunSpec& spec, const sgd::Tab
 }
 
 std::vector<DataNote> list_notes_on_split(const sgd::RunSpec& spec, bool can_divide) {
+  if (spec.settings.is_split && can_divide) {
+    return {{.text = "--split: each node reads all rows, because the run in --state began so"}};
+  }
   if (spec.settings.is_split) {
     return {{.text = "--split: each node reads all rows, because the data is not in regular files "
                      "or is spread over too many files; see hogwild data convert"}};

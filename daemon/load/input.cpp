@@ -24,6 +24,7 @@
 #include "sgd/base/mix64.hpp"
 #include "sgd/base/strings.hpp"
 #include "sgd/input/table/readers/table_reader.hpp"
+#include "sgd/input/table/stats/row_evidence.hpp"
 #include "sgd/job/run_spec.hpp"
 #include "sgd/rows/io/file_type.hpp"
 #include "sgd/rows/io/line_reader.hpp"
@@ -174,12 +175,20 @@ class GuardedSource final : public sgd::Source {
   }
 
   sgd::Result<bool> confirm() override {
-    return make_retry().run([this]() -> sgd::Result<bool> {
-      if (const auto same = compare_files(); !same) return std::unexpected(same.error());
-      const sgd::Result<bool> is_confirmed = source_->confirm();
-      if (is_confirmed) return is_confirmed;
-      return std::unexpected(diagnose(std::unexpected(is_confirmed.error())).error());
-    });
+    return judge_unchanged_files([this] { return source_->confirm(); });
+  }
+
+  sgd::SharedEvidence collect_evidence(std::span<const std::uint32_t> segments) override {
+    return source_->collect_evidence(segments);
+  }
+
+  sgd::Result<bool> review(std::span<const sgd::SharedEvidence> rounds) override {
+    // A node that has joined late may review before it has read any row.
+    const auto accept = [this] { return accept_touched_files(); };
+    const auto unchanged = make_retry().run(
+        [&] { return blame_storage(run_noticing_faults(accept), input_.was_present); });
+    if (!unchanged) return std::unexpected(unchanged.error());
+    return judge_unchanged_files([&] { return source_->review(rounds); });
   }
 
   sgd::DataError no_rows_error(const std::string& name) const override {
@@ -188,6 +197,16 @@ class GuardedSource final : public sgd::Source {
   }
 
  private:
+  /// Returns the result of `judge`, which may read the sample again, unless the files have changed.
+  sgd::Result<bool> judge_unchanged_files(const std::function<sgd::Result<bool>()>& judge) {
+    return make_retry().run([&]() -> sgd::Result<bool> {
+      if (const auto same = compare_files(); !same) return std::unexpected(same.error());
+      const sgd::Result<bool> is_confirmed = judge();
+      if (is_confirmed) return is_confirmed;
+      return std::unexpected(diagnose(std::unexpected(is_confirmed.error())).error());
+    });
+  }
+
   /// Returns the retry policy for one operation.
   /// A pipe cannot be read again, so it gets no retries.
   [[nodiscard]] ReadRetry make_retry(const sgd::CancelCheck& is_cancelled = {}) const {

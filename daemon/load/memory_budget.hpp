@@ -51,6 +51,8 @@ class MemoryBudget {
       : users_(users), progress_(progress), limits_(find_storage_limits(progress)) {}
 
   [[nodiscard]] const sgd::StorageLimits& limits() const { return limits_; }
+  /// Returns the memory that was available before any rows were read.
+  [[nodiscard]] std::uint64_t initial_bytes() const { return initial_bytes_; }
   /// Returns the limits for the segments of --split, which are read again if they fit nowhere.
   [[nodiscard]] sgd::StorageLimits make_split_limits(sgd::DiskFullHandler on_disk_full) const;
   /// Returns a store for the rows of `split`, which leaves room for the model once that is set.
@@ -78,6 +80,7 @@ class MemoryBudget {
   MemoryUsers users_;
   sgd::ProgressMeter* progress_;
   sgd::StorageLimits limits_;
+  std::uint64_t initial_bytes_ = available_memory_bytes();
   std::optional<ModelMemory> model_;
 };
 

@@ -5,31 +5,45 @@
 namespace hogwild::daemon {
 
 SavedReading::SavedReading(const sgd::RunSpec& spec)
-    : recipe_(spec.recipe),
+    : recipe_(spec.job.options.table.recipe ? nullptr : spec.recipe),
       table_(spec.job.options.table),
       rows_(spec.constants.rows),
-      fingerprint_(spec.job.rows ? spec.job.rows->train.value_or(0) : 0),
+      identity_(spec.job.rows.value_or(sgd::RowIdentity())),
+      test_fingerprint_(spec.constants.test_fingerprint),
       files_id_(spec.constants.files_id) {}
 
 std::optional<SavedReading> SavedReading::of(const sgd::RunSpec& spec) {
   const bool has_fitted_recipe = spec.recipe && !spec.job.options.table.recipe;
-  if (!has_fitted_recipe || spec.settings.is_sharded) return std::nullopt;
+  const bool has_ignored_split = spec.settings.is_split && spec.constants.files_id == 0;
+  if (spec.settings.is_sharded || (!has_fitted_recipe && !has_ignored_split)) return std::nullopt;
   return SavedReading(spec);
 }
 
 bool SavedReading::has_options(const sgd::JobOptions& options) const {
-  return options.table == table_ && !options.is_sharded.value_or(false);
+  return (!recipe_ || options.table == table_) && !options.is_sharded.value_or(false);
 }
 
 bool SavedReading::may_be_refitted(const sgd::LocalData& data) const {
+  if (!is_divided() && data.files_id != 0) return true;
+  if (!recipe_) return false;
+
+  const std::string hash = is_divided() ? identity_.recipe.value_or("") : sgd::hash_recipe(recipe_);
   const bool has_same_size = is_divided() || (data.summary && data.summary->rows() == rows_);
   return data.files_id == files_id_ && has_same_size && data.recipe &&
-         sgd::hash_recipe(data.recipe) != sgd::hash_recipe(recipe_);
+         sgd::hash_recipe(data.recipe) != hash;
 }
 
 bool SavedReading::matches(const sgd::LocalData& data) const {
   if (is_divided()) return data.files_id == files_id_;
-  return data.summary && data.summary->fingerprint == fingerprint_;
+  return data.summary && data.summary->fingerprint == identity_.train;
+}
+
+sgd::RowIdentity SavedReading::identify(std::uint64_t test_fingerprint) const {
+  sgd::RowIdentity identity = identity_;
+  if (test_fingerprint == 0 || test_fingerprint != test_fingerprint_) {
+    identity.test = test_fingerprint;
+  }
+  return identity;
 }
 
 }  // namespace hogwild::daemon

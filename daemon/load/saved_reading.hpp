@@ -12,22 +12,27 @@ namespace hogwild::daemon {
 ///
 /// A node that resumes a run reads its files again, and must get the same features. A later version
 /// of the program may fit another recipe to the same files, and then needs the saved recipe.
+/// It may also divide files that the run has read as a whole.
 class SavedReading {
  public:
-  /// Returns the reading of the run `spec`, or nullopt unless that run has fitted its recipe to
-  /// files that all of its members have.
+  /// Returns the reading of the run `spec`, or nullopt if the options alone determine it, or if the
+  /// members have different files.
   [[nodiscard]] static std::optional<SavedReading> of(const sgd::RunSpec& spec);
 
+  /// Returns the recipe that the run has fitted, or null.
   [[nodiscard]] const sgd::SharedRecipe& recipe() const { return recipe_; }
   /// Returns true if the nodes of the run have divided the files among themselves.
   [[nodiscard]] bool is_divided() const { return files_id_ != 0; }
   /// Returns true if `options` ask for the same reading as the options of the run.
   [[nodiscard]] bool has_options(const sgd::JobOptions& options) const;
-  /// Returns true if `data` may be the run's rows with a different recipe. Only reading them again
-  /// with recipe() can show that they are.
+  /// Returns true if `data` may be the run's rows in a different reading. Only reading them again
+  /// in the saved way can show that they are.
   [[nodiscard]] bool may_be_refitted(const sgd::LocalData& data) const;
   /// Returns true if `data`, which were read with recipe(), are the rows of the run.
   [[nodiscard]] bool matches(const sgd::LocalData& data) const;
+  /// Returns the identity of the run's rows, if the test rows have `test_fingerprint` with
+  /// recipe(). Other test rows keep their fingerprint.
+  [[nodiscard]] sgd::RowIdentity identify(std::uint64_t test_fingerprint) const;
 
  private:
   explicit SavedReading(const sgd::RunSpec& spec);
@@ -35,8 +40,9 @@ class SavedReading {
   sgd::SharedRecipe recipe_;
   sgd::TableOptions table_;
   std::uint64_t rows_;
-  std::uint64_t fingerprint_;  ///< The hash of all rows. Not used with --split.
-  std::uint64_t files_id_;     ///< See sgd::RunConstants::files_id.
+  sgd::RowIdentity identity_;       ///< With --split, its hashes are from before any correction.
+  std::uint64_t test_fingerprint_;  ///< The hash of the test rows, as read with `recipe_`.
+  std::uint64_t files_id_;          ///< See sgd::RunConstants::files_id.
 };
 
 }  // namespace hogwild::daemon

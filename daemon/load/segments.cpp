@@ -184,13 +184,22 @@ sgd::Result<void> SplitSegments::read(std::span<const std::uint32_t> indices, st
   return {};
 }
 
+sgd::Result<bool> SplitSegments::review(std::span<const sgd::SharedEvidence> rounds) {
+  const std::lock_guard lock(mutex_);
+  sgd::Result<bool> are_rows_valid = source_->review(rounds);
+  if (are_rows_valid && !*are_rows_valid) kept_.clear();
+  return are_rows_valid;
+}
+
 sgd::Result<sgd::DataSummary> SplitSegments::count_rows(std::span<const std::uint32_t> indices) {
   const auto count_kept = [this](std::span<const std::uint32_t> added) {
     sgd::DataSummary summary;
     for (const std::uint32_t index : added) summary.columns.rows += kept_[index].summary.rows;
     return summary;
   };
-  return summarize_in_rounds(indices, count_kept);
+  auto summary = summarize_in_rounds(indices, count_kept);
+  if (summary) summary->evidence = source_->collect_evidence(indices);
+  return summary;
 }
 
 sgd::Result<sgd::DataSummary> SplitSegments::summarize(std::span<const std::uint32_t> indices,

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "daemon/load/read_retry.hpp"
+#include "sgd/input/table/stats/row_evidence.hpp"
 #include "sgd/job/local_data.hpp"
 #include "sgd/rows/training/encoding.hpp"
 
@@ -39,7 +40,11 @@ class SplitSegments : public std::enable_shared_from_this<SplitSegments> {
   /// Reads the segments `indices` ahead of summarize(), and keeps them if there is room. The
   /// progress expects further calls, up to the share of one among `readers` nodes.
   [[nodiscard]] sgd::Result<void> read(std::span<const std::uint32_t> indices, std::size_t readers);
-  /// Returns a summary of the segments `indices` that has only the numbers of their rows.
+  /// Passes `rounds` to sgd::Source::review(). If that changes the recipe, drops the segments that
+  /// were read with the old one, and returns false.
+  [[nodiscard]] sgd::Result<bool> review(std::span<const sgd::SharedEvidence> rounds);
+  /// Returns a summary of the segments `indices` that has only the numbers of their rows, and
+  /// their evidence if the recipe is provisional.
   [[nodiscard]] sgd::Result<sgd::DataSummary> count_rows(std::span<const std::uint32_t> indices);
   /// Returns the summary of the segments `indices`. It includes the rows that will be held out,
   /// because their numbers in the whole input are usually not known yet. If `starts` has the number

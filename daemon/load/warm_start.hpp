@@ -21,6 +21,7 @@ struct JobInputs {
   bool was_train_present = false;
   bool was_test_present = false;
   std::optional<SavedReading> saved{};  ///< Set if the node has a checkpoint of a table or text.
+  unsigned local_node_count = 1;  ///< The nodes that `hogwild local` starts with these inputs.
 };
 
 /// Loads the --init model and the --recipe, if they are given, and adds them to `learn.job`.

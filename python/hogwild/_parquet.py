@@ -5,7 +5,7 @@ sgd/input/table/parquet/python_process.hpp describes the transport. Requests and
     request                           frames of the response
     open KEEPS_INDEX SIZES PATH...    a batch without rows; FILE...; HASH CHANGED_MS SEGMENT_BYTES...; any warnings
     version                           HASH CHANGED_MS, as they are now
-    sample NEEDED                     IS_COMPLETE; chunks
+    sample NEEDED                     IS_COMPLETE ALL_ROWS; chunks
     read SEGMENT NEEDED               chunks
 
 SIZES has the fields of Sizes, between spaces. NEEDED has a 1 or a 0 for each column.
@@ -579,7 +579,7 @@ class Table:
             chunks = group.read(needed, sizes.batch_bytes, scanned_share)
             return [end for chunk in chunks for end in _take_ends(chunk, kept_share)]
 
-        yield _join(int(is_complete))
+        yield _join(int(is_complete), sum(group.rows for group in self._groups))
         with ThreadPoolExecutor(_CONCURRENT_FILES) as pool:
             yield from self._encode_chunks(chunk for chunks in pool.map(sample_group, groups) for chunk in chunks)
 

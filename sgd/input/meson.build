@@ -69,6 +69,7 @@ sgd_input_sources = files(
   'table/search/cross_search.cpp',
   'table/search/search_sample.cpp',
   'table/stats/column_sample.cpp',
+  'table/stats/row_evidence.cpp',
   'table/stats/table_stats.cpp',
   'table/table_source.cpp',
   'table/values/arrow_batch.cpp',

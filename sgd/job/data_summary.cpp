@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "sgd/input/table/fitting/shard_statistics.hpp"
+#include "sgd/input/table/stats/row_evidence.hpp"
 #include "sgd/rows/dataset/labels.hpp"
 
 namespace hogwild::sgd {
@@ -164,6 +165,7 @@ void code(Codec& codec, DataSummary& summary) {
   codec.array(summary.groups, kMinGroups);
   codec.flags(summary.class_pairs);
   if (summary.class_pairs) code(codec, *summary.class_pairs);
+  code(codec, summary.evidence);
 
   // Unlike a shard, a segment may have no rows.
   codec.check([&] {
@@ -224,7 +226,9 @@ std::optional<ClassPairs> combine_class_pairs(Summaries parts) {
 DataSummary combine_summaries(std::span<const DataSummary* const> parts) {
   DataSummary all{.labels = combine_labels(parts), .class_pairs = combine_class_pairs(parts)};
   std::vector<const ColumnSummary*> columns;
+  std::vector<SharedEvidence> evidence;
   for (const DataSummary* part : parts) {
+    evidence.push_back(part->evidence);
     all.array_columns = std::max(all.array_columns, part->array_columns);
     if (part->rows() > 0) columns.push_back(&part->columns);
     std::ranges::copy(part->segments, std::back_inserter(all.segments));
@@ -234,6 +238,7 @@ DataSummary combine_summaries(std::span<const DataSummary* const> parts) {
 
   std::ranges::sort(all.segments, {}, &SegmentSummary::index);
   all.columns = combine_columns(columns);
+  all.evidence = merge_evidence(std::move(evidence));
   return all;
 }
 

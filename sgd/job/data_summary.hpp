@@ -28,6 +28,7 @@
 
 namespace hogwild::sgd {
 
+struct RowEvidence;
 struct ShardStatistics;
 
 /// The minimum number of groups in grouped data.
@@ -101,6 +102,9 @@ struct DataSummary {
   std::vector<std::uint32_t> groups{};
   /// Set only if the job needs them; see stages/pattern_rule.hpp.
   std::optional<ClassPairs> class_pairs{};
+  /// Set while the recipe of a --split run is not confirmed; see row_evidence.hpp. The summary then
+  /// only counts the rows.
+  std::shared_ptr<const RowEvidence> evidence{};
 
   [[nodiscard]] std::uint64_t rows() const { return columns.rows; }
   [[nodiscard]] InputSchema schema() const;

@@ -46,6 +46,11 @@ struct LocalData {
   /// The value of ReduceRequest::segment_starts that was used to compute `summary`.
   std::vector<std::uint64_t> segment_starts{};
   UpdateTest update_test{};  ///< Becomes RunSpec::update_test if this process creates the run.
+  /// The result of identify_rounds() for the ReduceRequest::evidence that `recipe` reflects.
+  std::uint64_t evidence_id = 0;
+  /// Set if the rows were read with the corrected recipe of a checkpoint. It has the hashes that
+  /// the recipe and the test rows had before the correction, which identify the job.
+  std::optional<RowIdentity> saved_identity{};
 
   /// Returns how the labels of a job with these `settings` are interpreted.
   [[nodiscard]] LabelKind label_kind(const RunSettings& settings) const;

@@ -6,6 +6,7 @@
 #include <memory>
 #include <ranges>
 #include <span>
+#include <stdexcept>
 #include <utility>
 
 #include "sgd/base/mix64.hpp"
@@ -15,6 +16,8 @@
 
 namespace hogwild::sim {
 namespace {
+
+const sgd::HashedNames kConfirmedNames{.features = {0}, .terms = {0}, .joined = {'a', '\0'}};
 
 bool is_regression(SimTask task) {
   return task == SimTask::kNoisyRegression || task == SimTask::kPreciseRegression;
@@ -186,12 +189,33 @@ void SimData::add_class_pairs() {
   description_.summary = std::make_shared<const sgd::DataSummary>(std::move(summary));
 }
 
+bool SimData::review(const sgd::EvidenceRounds& rounds) {
+  for (const sgd::SharedEvidence& evidence : rounds) {
+    if (evidence->stats.rows != files_.train->rows || rounds.size() > files_.evidence_rounds) {
+      throw std::logic_error("the evidence lost rows, counted them twice, or came too often");
+    }
+  }
+  description_.evidence_id = sgd::identify_rounds(rounds);
+  description_.summary = nullptr;
+
+  // The rows have no recipe. These names stand in for it, because they reach the run in the same
+  // way.
+  const bool is_confirmed = rounds.size() == files_.evidence_rounds;
+  if (files_.evidence_rounds > 0) {
+    description_.names = std::make_shared<const sgd::HashedNames>(
+        is_confirmed ? kConfirmedNames : sgd::HashedNames());
+  }
+  return is_confirmed;
+}
+
 void SimData::summarize(const sgd::command::ComputeStatistics& command) {
   const std::vector<std::uint32_t>& indices = command.segments;
-  if (indices.empty()) {
+  if (indices.empty() && command.evidence.empty()) {
     add_class_pairs();
     return;
   }
+  const bool is_confirmed = review(command.evidence);
+  if (indices.empty()) return;
 
   sgd::Batches batches;
   std::vector<sgd::SegmentSummary> segments;
@@ -202,6 +226,12 @@ void SimData::summarize(const sgd::command::ComputeStatistics& command) {
   }
 
   sgd::DataSummary summary = summarize_batches(*files_.train, batches, /*share=*/1e-3);
+  if (!is_confirmed) {
+    const sgd::RowEvidence evidence{.stats = {.rows = summary.rows()},
+                                    .first_segment = indices.front()};
+    summary = {.columns = {.rows = summary.rows()},
+               .evidence = std::make_shared<const sgd::RowEvidence>(evidence)};
+  }
   summary.fingerprint = indices.front();
   summary.test_fingerprint = description_.test_fingerprint;
   summary.segments = std::move(segments);
@@ -214,6 +244,9 @@ void SimData::summarize(const sgd::command::ComputeStatistics& command) {
 }
 
 void SimData::encode(const sgd::RunSpec& spec) {
+  if (files_.evidence_rounds > 0 && *spec.feature_names != kConfirmedNames) {
+    throw std::logic_error("the run has a recipe that the evidence has not confirmed");
+  }
   if (files_.train) {
     const auto train = encode_file(*files_.train, sgd::DataSplit::kTrain, spec.constants);
     if (!train || (!description_.shard && train->row_count() != spec.constants.rows)) return;

@@ -6,6 +6,7 @@
 
 #include "sgd/cluster/member/local_member.hpp"
 #include "sgd/cluster/messages/events.hpp"
+#include "sgd/input/table/stats/row_evidence.hpp"
 #include "sgd/job/stages/finalize.hpp"
 #include "sgd/rows/training/training_rows.hpp"
 
@@ -51,6 +52,9 @@ struct SimFiles {
   std::optional<SimFile> train{};
   std::optional<SimFile> test{};
   std::uint32_t text_segments = 0;  ///< The segments of text under --split, or 0 to read all rows.
+  /// The rounds of evidence until the recipe of these segments is confirmed, or 0 if they need
+  /// none.
+  std::size_t evidence_rounds = 0;
 };
 
 /// Returns the training rows of the segment `index`.
@@ -98,6 +102,8 @@ class SimData {
  private:
   /// Adds the class pairs of the whole training file to the summary.
   void add_class_pairs();
+  /// Reviews `rounds`, and returns true if they confirm the recipe.
+  [[nodiscard]] bool review(const sgd::EvidenceRounds& rounds);
 
   SimFiles files_;
   sgd::LocalData description_;

@@ -33,8 +33,9 @@ sgd::SourceOptions InputReader::make_options(sgd::SharedRecipe recipe,
       .storage = budget_.limits(),
       .progress = options_.context.progress};
   source_options.fitting.holdout = options_.holdout();
+  source_options.fitting.memory_bytes = budget_.initial_bytes() / options_.count_trainers();
 
-  if (is_train()) source_options.fitted_recipe = options_.context.saved_recipe;
+  if (is_train()) source_options.fitted_recipe = options_.saved_recipe();
   if (is_train() && options_.learn.job.init) {
     source_options.initial_recipe = options_.given_recipe();
     source_options.extension = extension;

@@ -20,8 +20,8 @@ struct LoadContext {
   sgd::OptionalFiles files{};       ///< The memory check leaves room for these.
   /// If set, these nodes train in place of this process, and the memory check covers all of them.
   std::optional<LocalNodes> local_nodes{};
-  /// If set, the training rows are converted with this recipe as if it had just been fitted.
-  sgd::SharedRecipe saved_recipe{};
+  /// If true, the training rows are read as JobInputs::saved says, which must be set.
+  bool repeats_saved_reading = false;
 };
 
 /// The constant configuration of a RowLoader and its inputs.
@@ -35,6 +35,14 @@ struct LoadOptions {
   [[nodiscard]] bool is_node() const { return context.handlers.has_value(); }
   /// Returns the recipe from --recipe, --init or the cluster's job. May be null.
   [[nodiscard]] const sgd::SharedRecipe& given_recipe() const { return learn.job.table.recipe; }
+  /// Returns the recipe of a checkpoint, if the rows are converted as if it had just been fitted.
+  [[nodiscard]] sgd::SharedRecipe saved_recipe() const {
+    return context.repeats_saved_reading ? inputs.saved->recipe() : nullptr;
+  }
+  /// Returns the number of processes of this command that train on this machine.
+  [[nodiscard]] unsigned count_trainers() const {
+    return context.local_nodes ? context.local_nodes->count : inputs.local_node_count;
+  }
   /// Returns the input schema of the --init model, if there is such a model.
   [[nodiscard]] std::optional<sgd::InputSchema> initial_schema() const {
     return inputs.initial ? std::optional(inputs.initial->model.input()) : std::nullopt;

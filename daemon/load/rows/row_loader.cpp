@@ -42,7 +42,7 @@ DataResult<std::optional<sgd::RunSpec>> RowLoader::open() {
   return std::nullopt;
 }
 
-bool RowLoader::may_need_saved_recipe(bool has_opened) {
+bool RowLoader::may_need_saved_reading(bool has_opened) {
   const std::optional<SavedReading>& saved = options_.inputs.saved;
   if (!saved || !saved->has_options(options_.learn.job)) return false;
   if (has_opened && !saved->may_be_refitted(input().description())) return false;
@@ -72,8 +72,8 @@ DataResult<void> RowLoader::validate_arguments() {
 /// Returns true if this process is a node with --split, and its input can be divided.
 DataResult<bool> RowLoader::should_split() const {
   if (!options_.settings.is_split || !options_.is_node()) return false;
-  // The nodes of `hogwild local` have all rows, even with --split.
-  if (options_.context.saved_recipe && !options_.inputs.saved->is_divided()) return false;
+  // In stored runs of `hogwild local`, the nodes may have all rows despite --split.
+  if (options_.context.repeats_saved_reading && !options_.inputs.saved->is_divided()) return false;
   InputReader reader(sgd::DataSplit::kTrain, options_, budget_);
   if (const auto found = reader.locate(); !found) return std::unexpected(found.error());
   return reader.located().can_divide();

@@ -42,8 +42,9 @@ class RowLoader {
   /// training files skips this call.
   [[nodiscard]] DataResult<std::optional<sgd::RunSpec>> open();
   /// Returns true if the input may be that of the node's checkpoint, although open() has failed or
-  /// has fitted another recipe, and a new loader could read it with LoadContext::saved_recipe.
-  [[nodiscard]] bool may_need_saved_recipe(bool has_opened);
+  /// has fitted another recipe, and a new loader could read it with
+  /// LoadContext::repeats_saved_reading.
+  [[nodiscard]] bool may_need_saved_reading(bool has_opened);
   /// Returns true if open() has read the rows of the node's checkpoint with the saved recipe.
   [[nodiscard]] bool has_saved_rows();
 

@@ -117,8 +117,21 @@ DataResult<void> TestInput::scan(const sgd::SharedRecipe& recipe,
   if (!rows) return std::unexpected(rows.error());
 
   fingerprint_ = sgd::compute_fingerprint(rows->batches, options_.learn.threads);
+  scanned_recipe_ = recipe;
   if (!is_provisional) keep(std::move(*rows));
   return {};
+}
+
+void TestInput::postpone() { fingerprint_ = 1; }
+
+DataResult<void> TestInput::rescan(const sgd::SharedRecipe& recipe) {
+  if (!exists() || sgd::hash_recipe(recipe) == sgd::hash_recipe(scanned_recipe_)) return {};
+  if (!is_repeatable()) {
+    return data_failure(kUsage,
+                        "the training rows have changed how the rows are read, so --test must be "
+                        "read again; use a regular file instead of a pipe");
+  }
+  return scan(recipe, options_.initial_schema(), /*features=*/std::nullopt);
 }
 
 DataResult<sgd::TrainingRows> TestInput::encode(const sgd::RunSpec& spec,

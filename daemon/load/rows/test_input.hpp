@@ -43,6 +43,14 @@ class TestInput {
   [[nodiscard]] DataResult<void> scan(const sgd::SharedRecipe& recipe,
                                       const std::optional<sgd::InputSchema>& trained,
                                       std::optional<std::vector<std::uint32_t>> features);
+  /// Returns true if the files can be read more than once. REQUIRES: locate() has succeeded.
+  [[nodiscard]] bool is_repeatable() const { return reader_.located().is_repeatable(); }
+  /// Sets fingerprint() to a constant, after scan() has failed with a recipe that may yet be
+  /// corrected. Call rescan() with the final recipe.
+  void postpone();
+  /// Repeats scan() for a node that has only some of the training rows, unless that has succeeded
+  /// with an equal `recipe`.
+  [[nodiscard]] DataResult<void> rescan(const sgd::SharedRecipe& recipe);
   /// Validates the rows, and encodes them for the run `spec`. REQUIRES: exists().
   [[nodiscard]] DataResult<sgd::TrainingRows> encode(const sgd::RunSpec& spec,
                                                      const sgd::Encoding& encoding);
@@ -59,6 +67,7 @@ class TestInput {
   InputReader reader_;
   sgd::Batches batches_;  ///< Empty unless rows await encoding.
   std::uint64_t fingerprint_ = 0;
+  sgd::SharedRecipe scanned_recipe_;  ///< The recipe that has given `fingerprint_`.
 };
 
 }  // namespace hogwild::daemon

@@ -28,7 +28,7 @@ void record_recipe(const sgd::SourceFindings& findings, const LoadOptions& optio
   const bool has_classes = !sgd::list_class_names(description.recipe).empty() && !findings.fitter;
   description.guesses_task =
       options.learn.job.label_kind() == sgd::LabelKind::kGuess && !has_classes;
-  if (!description.guesses_task) description.loss = options.settings.loss;
+  description.loss = description.guesses_task ? std::nullopt : std::optional(options.settings.loss);
 }
 
 DataResult<void> record_summary(sgd::DataSummary summary, const LoadOptions& options,

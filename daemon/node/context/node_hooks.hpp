@@ -31,6 +31,9 @@ struct NodeHooks {
   std::function<bool()> is_cut_off{};
   /// See sgd::RunOptions::is_known_dead.
   std::function<bool(sgd::PeerId id)> is_known_dead{};
+  /// Called before a message about the data is shown. If it returns false, another node has shown
+  /// the same message on the same screen.
+  std::function<bool(std::string_view message)> claim_message{};
 };
 
 }  // namespace hogwild::daemon

@@ -51,16 +51,16 @@ void DataLoader::load(const sgd::JobOptions& job) {
   auto create_loader =
       [this, job, own = context_.options.learn, inputs = inputs_,
        files = context_.options.optional_files(),
-       handlers = read_monitor_.make_handlers()](bool uses_saved_recipe) -> DataResult<void> {
+       handlers = read_monitor_.make_handlers()](bool repeats_saved_reading) -> DataResult<void> {
     const auto learn = adopt_reading_options(job, own, inputs, handlers);
     if (!learn) return std::unexpected(learn.error());
 
     JobInputs own_inputs = inputs;
-    LoadContext load_context{.progress = &progress_, .handlers = handlers, .files = files};
-    if (uses_saved_recipe) {
-      load_context.saved_recipe = inputs.saved->recipe();
-      own_inputs.loaded.reset();
-    }
+    LoadContext load_context{.progress = &progress_,
+                             .handlers = handlers,
+                             .files = files,
+                             .repeats_saved_reading = repeats_saved_reading};
+    if (repeats_saved_reading) own_inputs.loaded.reset();
     rows_.emplace(*learn, std::move(own_inputs), std::move(load_context));
     return {};
   };
@@ -68,7 +68,7 @@ void DataLoader::load(const sgd::JobOptions& job) {
   // Without training files, there is nothing to load yet, and nothing blocks. Any test data are
   // loaded later, once the run has decided how columns become features.
   if (context_.options.learn.train.empty() || context_.options.mode == NodeMode::kIdle) {
-    if (const auto created = create_loader(/*uses_saved_recipe=*/false)) {
+    if (const auto created = create_loader(/*repeats_saved_reading=*/false)) {
       context_.call_run(&sgd::Run::on_data_loaded, sgd::LocalData{});
     } else {
       reject_data(created.error());
@@ -76,19 +76,19 @@ void DataLoader::load(const sgd::JobOptions& job) {
     return;
   }
 
-  const auto open = [this, create_loader](bool uses_saved_recipe) -> DataResult<void> {
-    if (auto created = create_loader(uses_saved_recipe); !created) return created;
+  const auto open = [this, create_loader](bool repeats_saved_reading) -> DataResult<void> {
+    if (auto created = create_loader(repeats_saved_reading); !created) return created;
     if (const auto opened = rows_->open(); !opened) return std::unexpected(opened.error());
     return {};
   };
   steps_.emplace_back([this, open]() -> DataResult<void> {
-    DataResult<void> opened = open(/*uses_saved_recipe=*/false);
+    DataResult<void> opened = open(/*repeats_saved_reading=*/false);
 
     // A new fit may also refuse rows that the saved recipe can read.
     const bool may_retry = opened || (rows_ && opened.error().exit_code == kBadData);
-    if (!may_retry || !rows_->may_need_saved_recipe(opened.has_value())) return opened;
-    if (open(/*uses_saved_recipe=*/true) && rows_->has_saved_rows()) return {};
-    return open(/*uses_saved_recipe=*/false);  // The files have changed since the checkpoint.
+    if (!may_retry || !rows_->may_need_saved_reading(opened.has_value())) return opened;
+    if (open(/*repeats_saved_reading=*/true) && rows_->has_saved_rows()) return {};
+    return open(/*repeats_saved_reading=*/false);  // The files have changed since the checkpoint.
   });
   run_next_step();
 }
@@ -117,9 +117,15 @@ void DataLoader::run_next_step() {
   steps_.pop_front();
 }
 
+bool DataLoader::claim_message(const SensitiveText& message) const {
+  return !context_.hooks.claim_message || context_.hooks.claim_message(message.text);
+}
+
 void DataLoader::reject_data(const DataFailure& failure) {
   if (is_failure(context_.exit_code)) return;  // The first failure has been reported.
-  context_.log.log_sensitive(kLogError, "data_load_failed", "reason", failure.message);
+  if (claim_message(failure.message)) {
+    context_.log.log_sensitive(kLogError, "data_load_failed", "reason", failure.message);
+  }
   context_.leave(failure.exit_code, redact_data_failure(failure));
 }
 
@@ -128,11 +134,17 @@ void DataLoader::log_note(const SensitiveText& note) {
   if (!context_.options.log.is_watched) {
     context_.log.log_sensitive(LogLevel::kEvaluations, "data_note", "note", note);
   } else if (context_.options.log.level > 0) {
-    // On a terminal, the note overwrites the live status line.
-    if (terminal_width(STDOUT_FILENO)) redraw_line(stdout);
-    print_prose(stdout, note.text);
-    std::fflush(stdout);  // Another process prints the summary, which must come last.
+    print_note(note);
   }
+}
+
+void DataLoader::print_note(const SensitiveText& note) const {
+  if (!claim_message(note)) return;
+
+  // On a terminal, the note overwrites the live status line.
+  if (terminal_width(STDOUT_FILENO)) redraw_line(stdout);
+  print_prose(stdout, note.text);
+  std::fflush(stdout);  // Another process prints the summary, which must come last.
 }
 
 void DataLoader::log_posted_notes(bool with_previews) {
@@ -145,6 +157,8 @@ void DataLoader::log_notes(const TrainingData& data) {
   for (const SensitiveText& warning : data.notes.warnings) {
     context_.log.log_sensitive({LogLevel::kMembership, Severity::kWarn}, "data_warning", "reason",
                                warning);
+    // `hogwild local` prints the warnings at every log level.
+    if (context_.hooks.claim_message && context_.options.log.level == 0) print_note(warning);
   }
 
   for (const SensitiveText& note : data.notes.lines) log_note(note);
@@ -213,6 +227,12 @@ void DataLoader::run_statistics_pass(const sgd::command::ComputeStatistics& comm
     return;
   }
 
+  if (command.segments.empty() && !command.evidence.empty()) {
+    start_loading(
+        [command](RowLoader& rows) { return rows.split_input().review(command.evidence); });
+    return;
+  }
+
   if (command.segments.empty()) {
     start_loading([](RowLoader& rows) { return rows.shard_input().add_class_pairs(); });
     return;
@@ -223,6 +243,7 @@ void DataLoader::run_statistics_pass(const sgd::command::ComputeStatistics& comm
       LogLevel::kMembership, "statistics_pass_started",
       {{"segments", segments.size()}, {"total", data_->description.segment_bytes.size()}});
   start_loading([command](RowLoader& rows) {
+    if (auto done = rows.split_input().review(command.evidence); !done) return done;
     return rows.split_input().summarize(command.segments, command.segment_starts,
                                         command.needs_class_pairs);
   });
@@ -231,7 +252,12 @@ void DataLoader::run_statistics_pass(const sgd::command::ComputeStatistics& comm
 void DataLoader::read(const std::vector<std::uint32_t>& segments) {
   context_.log.event(LogLevel::kMembership, "segments_taken", {{"count", segments.size()}});
   const std::size_t readers = 1 + context_.count_peers_with_rows();
-  start_loading([segments, readers](RowLoader& rows) {
+  const sgd::RunState* const run = context_.run().state();
+  const auto spec = run != nullptr ? run->shared_spec() : nullptr;
+  start_loading([segments, readers, spec](RowLoader& rows) {
+    if (spec) {
+      if (auto done = rows.split_input().adopt_recipe(*spec); !done) return done;
+    }
     return rows.split_input().read_ahead(segments, readers);
   });
 }

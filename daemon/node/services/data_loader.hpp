@@ -73,7 +73,10 @@ class DataLoader {
   void start_loading(LoadStep step);
   void run_next_step();
   void on_loaded(DataResult<TrainingData> loaded);
+  /// Returns false if another node of the same command has already shown `message`.
+  [[nodiscard]] bool claim_message(const SensitiveText& message) const;
   void log_note(const SensitiveText& note);
+  void print_note(const SensitiveText& note) const;
   void log_notes(const TrainingData& data);
   void log_training_rows(const TrainingData& data, double load_s);
   void offer(sgd::DataSplit split, const sgd::TrainingRows& rows);

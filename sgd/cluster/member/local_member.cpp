@@ -14,11 +14,16 @@ void LocalMember::set_data(LocalData data) {
     settings_.loss = data.loss.value_or(settings_.loss);
     settings_.recipe = data.shares_shard_statistics() ? "" : hash_recipe(data.recipe);
     const bool has_all_rows = data.summary && !data.shard;
-    set_job(RowIdentity{.loss = data.guesses_task ? std::nullopt : std::optional(settings_.loss),
-                        .files_id = data.files_id,
-                        .train = has_all_rows ? data.summary->fingerprint : 0,
-                        .recipe = settings_.recipe,
-                        .test = data.has_test ? data.test_fingerprint : 0});
+    RowIdentity rows{.loss = data.guesses_task ? std::nullopt : std::optional(settings_.loss),
+                     .files_id = data.files_id,
+                     .train = has_all_rows ? data.summary->fingerprint : 0,
+                     .recipe = settings_.recipe,
+                     .test = data.has_test ? data.test_fingerprint : 0};
+    if (data.saved_identity) {
+      rows.recipe = data.saved_identity->recipe;
+      rows.test = data.saved_identity->test;
+    }
+    set_job(std::move(rows));
   }
 
   data_ = std::make_shared<const LocalData>(std::move(data));

@@ -56,6 +56,9 @@ struct ComputeStatistics {
   std::vector<std::uint64_t> segment_starts{};
   /// If true, the summary includes its ClassPairs. A shard adds them to its present summary.
   bool needs_class_pairs = false;
+  /// With --split, the rounds to review first; see row_evidence.hpp. If there are rounds but no
+  /// `segments`, the command only reviews them.
+  std::vector<std::shared_ptr<const RowEvidence>> evidence{};
 };
 /// Encode the local rows using the run's constants, then call Run::on_data_loaded().
 struct EncodeRows {};

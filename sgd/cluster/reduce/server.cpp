@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "sgd/input/table/fitting/shard_statistics.hpp"
+#include "sgd/input/table/stats/row_evidence.hpp"
 #include "sgd/job/data_summary.hpp"
 
 namespace hogwild::sgd {
@@ -287,18 +288,20 @@ void ReduceServer::compute_statistics(Computation& work, RunOutbox& out) {
   const bool needs_pairs = work.request->needs_class_pairs;
   const bool lacks_pairs = needs_pairs && !(data.summary && data.summary->class_pairs);
 
-  // With --split, the summary must cover exactly the requested segments.
+  // With --split, the summary must cover exactly the requested segments, and reflect the evidence.
   if (has_segments) {
     const std::vector<std::uint32_t>& indices = work.partitions.indices;
     const std::vector<std::uint64_t>& starts = work.request->segment_starts;
     const bool is_current =
         data.summary && data.segment_starts == starts && !lacks_pairs &&
+        data.evidence_id == identify_rounds(work.request->evidence) &&
         std::ranges::equal(data.summary->segments, indices, {}, &SegmentSummary::index);
     if (!is_current) {
-      local_.request_data(
-          command::ComputeStatistics{
-              .segments = indices, .segment_starts = starts, .needs_class_pairs = needs_pairs},
-          out);
+      local_.request_data(command::ComputeStatistics{.segments = indices,
+                                                     .segment_starts = starts,
+                                                     .needs_class_pairs = needs_pairs,
+                                                     .evidence = work.request->evidence},
+                          out);
       return;
     }
   }

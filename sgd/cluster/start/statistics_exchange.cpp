@@ -1,11 +1,13 @@
 #include "sgd/cluster/start/statistics_exchange.hpp"
 
+#include <algorithm>
 #include <map>
 #include <numeric>
 #include <ranges>
 #include <utility>
 
 #include "sgd/input/table/fitting/shard_statistics.hpp"
+#include "sgd/input/table/stats/row_evidence.hpp"
 #include "sgd/job/data_summary.hpp"
 #include "sgd/job/stages/pattern_rule.hpp"
 
@@ -28,6 +30,7 @@ bool should_balance_reading(const LocalMember& local, std::size_t readers) {
 std::optional<StatisticsExchange::Obstacle> StatisticsExchange::step(
     const std::vector<PeerId>& readers, Instant now, RunOutbox& out) {
   if (auto wait = await_statistics(readers, now, out)) return std::move(*wait);
+  if (auto wait = await_own_review(now, out)) return std::move(*wait);
   if (auto obstacle = agree_on_recipe(now)) return obstacle;
   if (ask_for_class_pairs()) return with_timer(wait_for_own_data(), now);
   return std::nullopt;
@@ -40,9 +43,12 @@ void StatisticsExchange::complete_plan(Instant now, RunPlan& plan) const {
 
   const bool is_split = data.files_id != 0;
   if (is_split) {
-    // The members have read in parallel, so one member alone would need this much time.
+    // The members have read in parallel, so one member alone would need this much time. They have
+    // read their segments once for each round of evidence.
+    const std::size_t readings = std::max<std::size_t>(1, request_->evidence.size());
     const auto elapsed_ms = (now - reading_since_) / std::chrono::milliseconds(1);
-    plan.reading_time_ms = static_cast<std::uint64_t>(elapsed_ms) * plan.initial_members.size();
+    plan.reading_time_ms =
+        static_cast<std::uint64_t>(elapsed_ms) * plan.initial_members.size() / readings;
   }
 }
 
@@ -65,7 +71,7 @@ std::vector<Partition> StatisticsExchange::list_partitions(
   return partitions;
 }
 
-/// Collects the statistics of all partitions from the `readers`, which takes up to three
+/// Collects the statistics of all partitions from the `readers`, which takes a few
 /// reductions. Returns nothing once `total_` is complete or is not needed.
 ///
 /// A reduction is one request to all readers. start_reduction() clears `total_`, and the collector
@@ -92,6 +98,8 @@ std::optional<Wait> StatisticsExchange::await_statistics(const std::vector<PeerI
     total_ = collector_.on_tick(readers, now, out);
   }
 
+  if (ask_to_review_evidence()) total_ = collector_.on_tick(readers, now, out);
+
   // To leave out the held-out rows, members must know at which row each segment starts. The first
   // statistics have only counted the rows, so ask again with these starts.
   if (total_ && local_.settings().needs_segment_starts() && request_->segment_starts.empty()) {
@@ -102,6 +110,38 @@ std::optional<Wait> StatisticsExchange::await_statistics(const std::vector<PeerI
 
   if (total_) return std::nullopt;
   return with_timer(wait_for_readers(), now);
+}
+
+/// If the readers have answered with evidence on their recipe, merges it, and sends it back to them
+/// in the next request. Returns true if it has started that reduction.
+bool StatisticsExchange::ask_to_review_evidence() {
+  if (!total_) return false;
+  std::vector<SharedEvidence> parts;
+  for (const auto& summary : total_->summaries) parts.push_back(summary->evidence);
+  const SharedEvidence merged = merge_evidence(std::move(parts));
+  if (!merged) return false;
+
+  // If the evidence confirms the recipe, the rows that the readers have counted stay valid.
+  ReduceRequest request{.kind = ReduceKind::kStatistics,
+                        .evidence = add_round(request_->evidence, *merged)};
+  if (local_.settings().needs_segment_starts()) {
+    request.segment_starts = find_segment_starts(total_->summaries);
+  }
+  start_reduction(std::move(request));
+  return true;
+}
+
+/// Makes sure that this member has the confirmed recipe, which the run will get. It may have had no
+/// segments to read, or may since have answered another creator. Returns nothing once it has.
+std::optional<Wait> StatisticsExchange::await_own_review(Instant now, RunOutbox& out) {
+  if (!request_ || request_->evidence.empty()) return std::nullopt;
+  if (local_.data()->evidence_id == identify_rounds(request_->evidence)) return std::nullopt;
+
+  if (!local_.awaits_data()) {
+    local_.request_data(command::ComputeStatistics{.segments = {}, .evidence = request_->evidence},
+                        out);
+  }
+  return with_timer(wait_for_own_data(), now);
 }
 
 /// Returns the wait for the members whose statistics are missing. If some of them fail, this member

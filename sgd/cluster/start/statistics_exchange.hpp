@@ -19,6 +19,7 @@ namespace hogwild::sgd {
 /// training rows:
 ///
 /// * With --split, each reader parses some segments of the input, and answers with their summary.
+///   For tables and text, the readers first confirm or correct their recipe; see row_evidence.hpp.
 /// * With --shard, each reader answers with the summary of its shard. Tables and text data take
 ///   several rounds, because the readers must first agree on one recipe. For example, a column may
 ///   look numeric in one shard and categorical in another.
@@ -57,6 +58,8 @@ class StatisticsExchange {
   [[nodiscard]] std::vector<Partition> list_partitions(const std::vector<PeerId>& readers) const;
   [[nodiscard]] std::optional<Wait> await_statistics(const std::vector<PeerId>& readers,
                                                      Instant now, RunOutbox& out);
+  [[nodiscard]] bool ask_to_review_evidence();
+  [[nodiscard]] std::optional<Wait> await_own_review(Instant now, RunOutbox& out);
   [[nodiscard]] Wait wait_for_readers();
   void start_reduction(ReduceRequest request);
   [[nodiscard]] std::optional<Obstacle> agree_on_recipe(Instant now);

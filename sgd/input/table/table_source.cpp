@@ -23,6 +23,7 @@
 #include "sgd/input/table/readers/frame_file.hpp"
 #include "sgd/input/table/readers/text_table.hpp"
 #include "sgd/input/table/recipe/input_schema.hpp"
+#include "sgd/input/table/stats/row_evidence.hpp"
 #include "sgd/input/table/stats/segment_stats.hpp"
 #include "sgd/rows/io/file_type.hpp"
 
@@ -77,10 +78,7 @@ class TableSource final : public Source {
     if (auto opened = open_reader(); !opened) return opened;
     if (options_.initial_recipe) use_initial_recipe(*options_.initial_recipe);
 
-    if (may_extend_recipe()) return extend_recipe();
-    if (!options_.recipe && !options_.fitted_recipe) return fit_recipe();
-    use_recipe(options_.recipe ? options_.recipe : options_.fitted_recipe);
-    return {};
+    return choose_first_recipe();
   }
 
   Result<void> validate_header() override {
@@ -134,42 +132,58 @@ class TableSource final : public Source {
     const Result<void> done = reader_->read(index, request, consume);
 
     const std::lock_guard lock(mutex_);
-    if (done) segment_stats_.add(index, std::move(stats));
     keys_.add(keys.list());
+    if (!done) return done;
+
+    if (!is_confirmed_in_rounds()) {
+      segment_stats_.add(index, std::move(stats));
+    } else if (findings().is_recipe_provisional) {
+      segment_evidence_.add(index, std::move(stats));
+    }
     return done;
   }
 
   /// Checks the recipe against the rows that were read. Returns true if the rows stand, and false
   /// if the recipe was corrected, so that they must be read again.
   Result<bool> confirm() override {
-    // Resume a correction that an error has interrupted.
-    if (is_revising_) return revise_recipe();
-    if (fitter_ && !has_sought_late_keys_ && !list_late_keys(*recipe_, keys_).empty()) {
-      return refit_with_late_keys();
+    if (is_confirmed_in_rounds()) return true;  // review() does the work.
+    if (is_revising_) return revise_recipe();   // An error has interrupted that correction.
+    return confirm_recipe(
+        {.stats = segment_stats_.take(), .late_keys = list_late_keys(*recipe_, keys_)});
+  }
+
+  SharedEvidence collect_evidence(std::span<const std::uint32_t> segments) override {
+    if (!findings().is_recipe_provisional) return nullptr;
+    RowEvidence evidence = segment_evidence_.collect(segments);
+    evidence.late_keys = list_late_keys(*recipe_, keys_);
+    evidence.memory_bytes = options_.fitting.memory_bytes;
+    return std::make_shared<const RowEvidence>(std::move(evidence));
+  }
+
+  Result<bool> review(std::span<const SharedEvidence> rounds) override {
+    if (!is_confirmed_in_rounds()) return true;
+
+    // Another creator of the run has started over, or has merged other evidence.
+    const bool is_continued = reviewed_rounds_ <= rounds.size() &&
+                              identify_rounds(rounds.first(reviewed_rounds_)) == reviewed_id_;
+    if (!is_continued) {
+      options_.fitting.late_keys.clear();
+      is_revising_ = true;
+      fitter_.reset();
+      passes_ = 0;
+      reviewed_rounds_ = reviewed_id_ = 0;
     }
-    if (auto valid = validate_all_keys(); !valid) return std::unexpected(valid.error());
-
-    const TableStats stats = segment_stats_.take();
-    findings().skipped_records = options_.fitting.needs_labels ? stats.unlabeled.count : 0;
-
-    const bool may_correct_recipe = fitter_.has_value();
-    if (may_correct_recipe) {
-      const Result<bool> is_confirmed = confirm_recipe(stats);
-      // Stop after an error or a correction. With a preliminary recipe, the warnings would be
-      // premature.
-      if (!is_confirmed || !*is_confirmed || is_preliminary()) return is_confirmed;
-    } else if (take_up_placeholders(stats)) {
-      return false;
-    } else if (const auto valid = check_and_widen_recipe(stats); !valid) {
-      return std::unexpected(valid.error());
+    if (is_revising_) {
+      if (const auto revised = revise_recipe(); !revised) return revised;
     }
 
-    // Publish the readable names of the hashed features, if they were collected, and the warnings.
-    if (names_) findings().names = names_->list();
-    add_warnings("", reader_->list_guesses());
-    warn_of_keys();
-    warn_of_values(stats);
-    return true;
+    for (const SharedEvidence& evidence : rounds.subspan(reviewed_rounds_)) {
+      if (auto valid = validate_evidence(*evidence); !valid) return std::unexpected(valid.error());
+      ++reviewed_rounds_;
+      reviewed_id_ = evidence->id;
+      if (const auto judged = confirm_recipe(*evidence); !judged) return judged;
+    }
+    return !std::exchange(are_rows_outdated_, false);
   }
 
   Result<InputVersion> fetch_version() const override { return reader_->fetch_version(); }
@@ -294,30 +308,52 @@ class TableSource final : public Source {
   /// Returns true if the recipe only serves to collect statistics, and is not reported to the user.
   [[nodiscard]] bool is_preliminary() const { return options_.fitting.is_shard; }
 
+  /// Returns true if several nodes read the rows, and confirm the recipe together.
+  [[nodiscard]] bool is_confirmed_in_rounds() const {
+    if (!options_.is_divided) return false;
+    return options_.recipe ? may_gain_placeholders() : options_.fitted_recipe == nullptr;
+  }
+
+  /// Starts to use the recipe that no rows have corrected yet, apart from those of the sample.
+  Result<void> choose_first_recipe() {
+    if (may_extend_recipe()) return extend_recipe();
+    if (!options_.recipe && !options_.fitted_recipe) return fit_recipe();
+    use_recipe(options_.recipe ? options_.recipe : options_.fitted_recipe);
+    return {};
+  }
+
   /// Fits a recipe on a sample of the input, and starts to use it.
   Result<void> fit_recipe() {
     const auto sample = reader_->sample(options_.fitting);
     if (!sample) return std::unexpected(sample.error());
 
+    // All nodes must fit the same recipe, so their memory counts only as part of the evidence.
     options_.fitting = respell_columns(options_.fitting, sample->chunks.front().file->names);
-    fitter_.emplace(options_.fitting, input_.name, is_preliminary());
-    if (auto fitted = fitter_->fit(*sample, options_.threads); !fitted) return fitted;
-    if (auto chosen = choose_auto_features(*sample); !chosen) return chosen;
+    RecipeOptions fitting = options_.fitting;
+    if (options_.is_divided) fitting.memory_bytes = UINT64_MAX;
 
-    const auto recipe = std::make_shared<const Recipe>(
-        options_.is_divided ? fitter_->make_provisional_recipe() : fitter_->recipe());
-    if (options_.is_divided) {
-      // All nodes must keep the same recipe, so the rows of this node may not correct it.
-      report_decisions(*fitter_);
-      fitter_.reset();
-    }
-    use_recipe(recipe);
+    RecipeFitter fitter(std::move(fitting), input_.name, is_preliminary());
+    if (auto fitted = fitter.fit(*sample, options_.threads); !fitted) return fitted;
+    if (auto done = complete_recipe(fitter, *sample); !done) return done;
+    fitter_.emplace(std::move(fitter));
+    use_fitted_recipe();
     return {};
   }
 
-  Result<void> choose_auto_features(const TableSample& sample) {
-    return fitter_->choose_auto_features(sample, *reader_, segment_bytes().size(),
-                                         options_.threads);
+  /// Lets `fitter` make the decisions that need the fitted columns.
+  Result<void> complete_recipe(RecipeFitter& fitter, const TableSample& sample) {
+    const Result<void> chosen =
+        fitter.choose_auto_features(sample, *reader_, segment_bytes().size(), options_.threads);
+    return chosen ? fitter.fit_hash_bits(sample, options_.threads) : chosen;
+  }
+
+  /// Starts to use the recipe of the fitter, which the rows have yet to confirm.
+  void use_fitted_recipe() {
+    use_recipe(std::make_shared<const Recipe>(fitter_->recipe()));
+    if (!options_.is_divided) return;
+
+    // The nodes read their test rows with this recipe, and compare it before any of them reads on.
+    findings().recipe = std::make_shared<const Recipe>(fitter_->make_provisional_recipe());
   }
 
   [[nodiscard]] bool may_extend_recipe() const {
@@ -341,9 +377,9 @@ class TableSource final : public Source {
     return {};
   }
 
-  /// Returns true for an update that one process reads whole, and that has numbers or dates.
+  /// Returns true for an update that has numbers or dates.
   [[nodiscard]] bool may_gain_placeholders() const {
-    return options_.extension == Extension::kByValues && !options_.is_divided &&
+    return options_.extension == Extension::kByValues &&
            !list_number_columns(options_.recipe).empty();
   }
 
@@ -352,7 +388,7 @@ class TableSource final : public Source {
   bool take_up_placeholders(const TableStats& stats) {
     if (!may_gain_placeholders()) return false;
     std::optional<Recipe> extended = add_new_placeholders(
-        *recipe_, stats, respell_columns(options_.fitting, list_column_names(*recipe_)));
+        *findings().recipe, stats, respell_columns(options_.fitting, list_column_names(*recipe_)));
     if (!extended) return false;
 
     add_warnings("", {describe_placeholders(extended->columns, recipe_->columns).value()});
@@ -368,16 +404,13 @@ class TableSource final : public Source {
                                   .model_features = options_.model_features});
   }
 
-  void report_decisions(const RecipeFitter& fitter) {
-    findings().summary = fitter.summary();
-    add_warnings("", fitter.warnings());
-  }
-
   /// Publishes `recipe` in the findings, and prepares the conversion of rows with it.
   void use_recipe(const SharedRecipe& recipe) {
     findings().recipe = recipe;
+    findings().is_recipe_provisional = is_confirmed_in_rounds();
+    are_rows_outdated_ = recipe_ != nullptr;
     // The ranges do not cover the segments of other nodes yet, so they must not clamp any value.
-    recipe_ = options_.is_divided ? copy_without_ranges(recipe) : recipe;
+    recipe_ = options_.is_divided && !fitter_ ? copy_without_ranges(recipe) : recipe;
 
     if (options_.initial_recipe) {
       hiding_recipe_ = hide_new_placeholders(*options_.initial_recipe, *recipe_);
@@ -393,18 +426,60 @@ class TableSource final : public Source {
     converter_.emplace(*recipe_, fitter_ ? fitter_->conversion_options() : given);
     date_orders_.emplace(*reader_, segment_bytes().size(), *converter_);
     segment_stats_.clear();
+    segment_evidence_.clear();
     keys_ = JsonKeys(converter_->list_needed_columns());
     if (fitter_ && !is_preliminary()) findings().summary = fitter_->summary();
     if (options_.finds_names) names_.emplace(*recipe_);
   }
 
-  /// Checks the fitted recipe against `stats`, which cover all rows. Returns true if the recipe is
-  /// final, and false if it was corrected.
-  Result<bool> confirm_recipe(const TableStats& stats) {
-    const Result<bool> is_confirmed = fitter_->confirm(stats);
+  /// Fails if `evidence`, which has come from other nodes, cannot be used with the present recipe.
+  [[nodiscard]] Result<void> validate_evidence(const RowEvidence& evidence) {
+    const TableStats& stats = evidence.stats;
+    if (stats.rows == 0) {
+      return std::unexpected(stats.unlabeled.count > 0 ? no_labels_error(input_.name)
+                                                       : no_rows_error(input_.name));
+    }
+    const bool has_same_columns = stats.numbers.size() == recipe_->columns.size();
+    if (findings().is_recipe_provisional && has_same_columns) return {};
+    return file_error(input_.name,
+                      "the nodes derived different recipes from the same statistics; use the same "
+                      "files, options and version of tzdata on all nodes");
+  }
+
+  /// Checks the recipe against the `evidence` of all rows. Returns true if the recipe is final, and
+  /// false if it was corrected.
+  Result<bool> confirm_recipe(const RowEvidence& evidence) {
+    Result<bool> is_confirmed =
+        fitter_ ? confirm_fitted_recipe(evidence) : confirm_given_recipe(evidence.stats);
+    if (is_confirmed.value_or(false)) {
+      findings().is_recipe_provisional = false;
+      segment_evidence_.clear();
+    }
+    return is_confirmed;
+  }
+
+  Result<bool> confirm_given_recipe(const TableStats& stats) {
+    if (auto valid = validate_all_keys(); !valid) return std::unexpected(valid.error());
+    if (take_up_placeholders(stats)) return false;
+    if (auto valid = check_and_widen_recipe(stats); !valid) return std::unexpected(valid.error());
+    report_rows(stats);
+    return true;
+  }
+
+  Result<bool> confirm_fitted_recipe(const RowEvidence& evidence) {
+    // The sample has missed some keys of JSON Lines. Fit anew, on a sample that has them.
+    if (!evidence.late_keys.empty() && options_.fitting.late_keys.empty()) {
+      options_.fitting.late_keys = evidence.late_keys;
+      fitter_.reset();
+      return revise_recipe();
+    }
+    if (auto valid = validate_all_keys(); !valid) return std::unexpected(valid.error());
+
+    const Result<bool> is_confirmed = fitter_->confirm(evidence.stats);
     if (!is_confirmed) return is_confirmed;
-    if (*is_confirmed) {
-      finish_fitting();
+    const bool needs_fewer_bits = fitter_->limit_memory(evidence.memory_bytes);
+    if (*is_confirmed && !needs_fewer_bits) {
+      finish_fitting(evidence.stats);
       return true;
     }
 
@@ -418,39 +493,45 @@ class TableSource final : public Source {
                         "the rows changed between two reads of the input; do not modify the files "
                         "while they are being read");
     }
-
-    is_revising_ = true;  // If revise_recipe() fails, the next confirm() calls it again.
     return revise_recipe();
   }
 
-  /// Publishes the confirmed recipe, and gives up the fitter.
-  void finish_fitting() {
+  /// Publishes the recipe that `stats` have confirmed, and gives up the fitter.
+  void finish_fitting(const TableStats& stats) {
     findings().recipe = std::make_shared<const Recipe>(fitter_->recipe());
+
+    // With a preliminary recipe, the warnings would be premature.
     if (is_preliminary()) {
+      count_skipped_records(stats);
       findings().fitter = std::make_shared<const RecipeFitter>(std::move(*fitter_));
     } else {
-      report_decisions(*fitter_);
+      findings().summary = fitter_->summary();
+      add_warnings("", fitter_->warnings());
+      report_rows(stats);
     }
     fitter_.reset();
   }
 
-  /// Refits the parameters and the crosses after a correction of the recipe. Returns false, which
-  /// tells the caller of confirm() to read the rows again.
+  /// Refits the recipe to the sample after a correction, from scratch if the fitter has been given
+  /// up. Returns false, which tells the caller of confirm() to read the rows again.
   Result<bool> revise_recipe() {
+    is_revising_ = true;  // After an error, the next confirm() or review() calls this again.
+    const Result<void> done = fitter_ ? refit_parameters() : choose_first_recipe();
+    if (!done) return std::unexpected(done.error());
+    is_revising_ = false;
+    return false;
+  }
+
+  /// Refits the parameters, the crosses and the hash bits to the corrected columns and labels.
+  Result<void> refit_parameters() {
     // The sample is read again, because keeping it would take memory during the pass over all rows.
     const auto sample = reader_->sample(options_.fitting);
     if (!sample) return std::unexpected(sample.error());
 
-    if (auto listed = fitter_->observe_sample(*sample, options_.threads); !listed) {
-      return std::unexpected(listed.error());
-    }
-    if (auto chosen = choose_auto_features(*sample); !chosen) {
-      return std::unexpected(chosen.error());
-    }
-
-    is_revising_ = false;
-    use_recipe(std::make_shared<const Recipe>(fitter_->recipe()));
-    return false;
+    if (auto listed = fitter_->observe_sample(*sample, options_.threads); !listed) return listed;
+    if (auto done = complete_recipe(*fitter_, *sample); !done) return done;
+    use_fitted_recipe();
+    return {};
   }
 
   /// Checks `stats` against a recipe that cannot be corrected, and widens its ranges.
@@ -464,22 +545,10 @@ class TableSource final : public Source {
       widen_ranges(stats, *widened);
       findings().recipe = widened;
     }
-
-    if (options_.recipe || options_.fitted_recipe) return {};
-    // With --split, the kinds come from a sample, and no pass has checked them yet.
-    return validate_column_kinds(*recipe_, stats, options_.fitting);
+    return {};
   }
 
   // ── The keys of JSON Lines ──
-
-  /// Fits a new recipe, on a sample that also has the keys which the first sample has missed.
-  /// Returns false, which tells the caller of confirm() to read the rows again.
-  Result<bool> refit_with_late_keys() {
-    options_.fitting.late_keys = list_late_keys(*recipe_, keys_);
-    if (auto fitted = fit_recipe(); !fitted) return std::unexpected(fitted.error());
-    has_sought_late_keys_ = true;
-    return false;
-  }
 
   /// Records which columns of a given recipe, and which --keep columns, are missing from the `keys`
   /// of `origin`. Fails if the file seems to use different names for all inputs. No conclusion is
@@ -557,6 +626,20 @@ class TableSource final : public Source {
 
   // ── Warnings ──
 
+  void count_skipped_records(const TableStats& stats) {
+    findings().skipped_records = options_.fitting.needs_labels ? stats.unlabeled.count : 0;
+  }
+
+  /// Publishes the warnings about the rows with these `stats`, and the readable names of the hashed
+  /// features, if they were collected.
+  void report_rows(const TableStats& stats) {
+    count_skipped_records(stats);
+    if (names_) findings().names = names_->list();
+    add_warnings("", reader_->list_guesses());
+    warn_of_keys();
+    warn_of_values(stats);
+  }
+
   void add_warnings(const std::string& prefix, const std::vector<std::string>& lines) {
     for (const std::string& line : lines) findings().warnings.push_back(prefix + line);
   }
@@ -566,10 +649,10 @@ class TableSource final : public Source {
     const Recipe& recipe = *findings().recipe;
     const bool is_test = options_.use == TableUse::kTest;
     // Say where the values are if that is not evident: in the test file, or in the part of the
-    // input that this node reads under --split (`is_divided`).
-    const std::string place =
-        options_.is_divided ? "in this node's part of the data, " : input_.name + ": ";
-    const std::string prefix = is_test || options_.is_divided ? place : "";
+    // input that this node reads under --split.
+    const bool is_part = options_.is_divided && !is_confirmed_in_rounds();
+    const std::string place = is_part ? "in this node's part of the data, " : input_.name + ": ";
+    const std::string prefix = is_test || is_part ? place : "";
 
     add_warnings(prefix, describe_invalid_values(recipe, stats));
     if (options_.use == TableUse::kPredict) {
@@ -608,9 +691,11 @@ class TableSource final : public Source {
   std::unique_ptr<TableReader> reader_;
   std::optional<RecipeFitter> fitter_;  ///< Set while the rows may still correct the recipe.
   int passes_ = 0;
-  bool is_revising_ = false;  ///< True while a correction of the recipe awaits the sample.
-  bool has_sought_late_keys_ = false;
-  SharedRecipe recipe_;  ///< The recipe of `converter_`.
+  bool is_revising_ = false;        ///< True while a correction of the recipe awaits the sample.
+  bool are_rows_outdated_ = false;  ///< True if the recipe has changed since review() returned.
+  std::size_t reviewed_rounds_ = 0;
+  std::uint64_t reviewed_id_ = 0;  ///< The result of identify_rounds() for these rounds.
+  SharedRecipe recipe_;            ///< The recipe of `converter_`.
   std::optional<RowConverter> converter_;
   std::optional<Recipe> hiding_recipe_;               ///< See hide_new_placeholders().
   std::optional<RowConverter> init_model_converter_;  ///< Applies SourceOptions::initial_recipe.
@@ -618,6 +703,7 @@ class TableSource final : public Source {
 
   std::mutex mutex_;  ///< Guards the changes that read() makes to the members below.
   SegmentStats segment_stats_{/*expects_gaps=*/options_.is_divided};
+  SegmentEvidence segment_evidence_;  ///< Replaces `segment_stats_` if is_confirmed_in_rounds().
   std::optional<FeatureNames> names_;
   JsonKeys keys_;  ///< Of all rows that were read with `recipe_`.
   std::map<std::string, std::set<std::string>> files_without_key_;

@@ -47,7 +47,7 @@ enum class Extension : std::uint8_t { kNone, kDeclared, kByValues };
 /// Options for reading an input. Formats with numeric features use only `is_divided` and `storage`.
 struct SourceOptions {
   /// True if each node reads only some segments. Large files are then split into several segments,
-  /// and the recipe is never corrected, because it must be identical on all nodes.
+  /// and a fitted recipe is corrected by Source::review(), so that it stays equal on all nodes.
   bool is_divided = false;
   /// The recipe to apply. If it is null, a recipe is fitted on a sample of the input.
   SharedRecipe recipe{};

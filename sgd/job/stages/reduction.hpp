@@ -20,6 +20,7 @@
 namespace hogwild::sgd {
 
 struct DataSummary;
+struct RowEvidence;
 struct ShardStatistics;
 
 /// Selects what a ReduceRequest asks for.
@@ -50,6 +51,8 @@ struct ReduceRequest {
   std::vector<std::uint64_t> segment_starts{};
   /// For kStatistics, true if the summaries must include their ClassPairs.
   bool needs_class_pairs = false;
+  /// For kStatistics, the evidence on the recipe of a --split run from each earlier round.
+  std::vector<std::shared_ptr<const RowEvidence>> evidence{};
 
   /// Returns true if the request contains weights from which a refinement could resume.
   [[nodiscard]] bool has_weights() const { return pass || model; }

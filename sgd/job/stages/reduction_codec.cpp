@@ -4,6 +4,7 @@
 #include <numeric>
 
 #include "sgd/input/table/fitting/shard_statistics.hpp"
+#include "sgd/input/table/stats/row_evidence.hpp"
 #include "sgd/job/data_summary.hpp"
 #include "sgd/job/explanation/term_means.hpp"
 #include "sgd/job/stages/result_codec.hpp"
@@ -60,6 +61,7 @@ void code(Codec& codec, ReduceRequest& request, const ReduceFormat& format) {
     codec.array(request.segment_starts, kMaxSegments);
     code(codec, request.shard_statistics);
     codec.flags(request.needs_class_pairs);
+    code_rounds(codec, request.evidence);
     return;
   }
 

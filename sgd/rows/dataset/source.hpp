@@ -18,6 +18,7 @@ namespace hogwild::sgd {
 
 struct Recipe;
 class RecipeFitter;
+struct RowEvidence;
 
 /// Human-readable names for hashed features. They reveal the training data, so they are never
 /// stored in a model.
@@ -63,6 +64,8 @@ struct SourceFindings {
   /// The fitter that ShardRounds uses to continue fitting the recipe. Set only if `recipe` is
   /// preliminary (RecipeOptions::is_shard).
   std::shared_ptr<const RecipeFitter> fitter{};
+  /// True if the input is divided, and Source::review() may still correct `recipe`.
+  bool is_recipe_provisional = false;
 };
 
 /// Options for reading rows.
@@ -106,6 +109,19 @@ class Source {
   /// Returns false if a guess had to be corrected, in which case these segments must be read again.
   /// The call may be retried after a storage error.
   [[nodiscard]] virtual Result<bool> confirm() { return true; }
+  /// Returns the evidence of `segments`, which are ascending, and have been read with the present
+  /// recipe. Returns null unless SourceFindings::is_recipe_provisional is set.
+  [[nodiscard]] virtual std::shared_ptr<const RowEvidence> collect_evidence(
+      std::span<const std::uint32_t> /*segments*/) {
+    return nullptr;
+  }
+  /// Does the work of confirm() for a divided input, with the evidence that all nodes have merged
+  /// in each of the `rounds` so far; see row_evidence.hpp. Returns false if the segments that were
+  /// read before must be read again. The call may be retried after a storage error.
+  [[nodiscard]] virtual Result<bool> review(
+      std::span<const std::shared_ptr<const RowEvidence>> /*rounds*/) {
+    return true;
+  }
   /// Fetches the current version of an input in an object store, where callers cannot inspect the
   /// files directly.
   [[nodiscard]] virtual Result<InputVersion> fetch_version() const { return InputVersion{}; }

@@ -10,6 +10,7 @@
 #include "sgd/cluster/replica/delta.hpp"
 #include "sgd/cluster/transfer/transfer.hpp"
 #include "sgd/input/table/fitting/shard_statistics.hpp"
+#include "sgd/input/table/stats/row_evidence.hpp"
 #include "sgd/job/data_summary.hpp"
 #include "sgd/model/initial_model.hpp"
 #include "sgd/refinement/passes/census.hpp"
@@ -402,6 +403,8 @@ ShardStatistics make_shard_statistics() {
                        .label_unit = "m",
                        .rows = 2};
   profile.labels["yes"].count = 3;
+  profile.hash_demand = {.sampled_rows = 1, .rows = 2, .memory_bytes = 3};
+  profile.hash_demand.buckets.add(4);
 
   const NumberStats numbers{1, 2, 3, 4, {5, 6}, 7};
   const ColumnSample column{.quantiles = {{1, 2}},
@@ -418,6 +421,24 @@ ShardStatistics make_shard_statistics() {
                        .is_complete = true};
   sample.stats.unexpected[0] = {.other_type = {.count = 5}, .misfits = 6};
   return {.profile = profile, .sample = sample, .recipe_hash = "abc", .id = 7};
+}
+
+RowEvidence make_row_evidence() {
+  const Occurrences values{
+      .count = 1, .value = "a", .file = "b", .position = {2, 3}, .has_true_line = true, .rank = 4};
+  const NumberStats numbers{1, 2, 3, 4, {5, 6}, 7};
+  TableStats stats{.rows = 1, .numbers = {numbers}, .unlisted = {2}};
+  stats.extremes = {{.values = {{1, 2}}, .numbers = 3, .zeros = 4}};
+  stats.unexpected[0] = {.invalid = values,
+                         .other_type = values,
+                         .misfits = 3,
+                         .examples = {"c"},
+                         .missing = {{"NA"}},
+                         .other_offset = values,
+                         .has_day_first = true};
+  stats.joined = stats.unlabeled = stats.extreme_target = stats.labels["yes"] = values;
+  stats.targets = numbers;
+  return {.stats = stats, .late_keys = {"d"}, .memory_bytes = 4, .first_segment = 5, .id = 6};
 }
 
 DataSummary make_data_summary() {
@@ -445,7 +466,8 @@ DataSummary make_data_summary() {
           .ranges = {{4, {{5, 6}, 7}}},
           .shard_statistics = share(make_shard_statistics()),
           .groups = {8},
-          .class_pairs = ClassPairs{.pairs = {{1, 2, 3}}, .classes = {{2, 4}}}};
+          .class_pairs = ClassPairs{.pairs = {{1, 2, 3}}, .classes = {{2, 4}}},
+          .evidence = share(make_row_evidence())};
 }
 
 // ---- Reductions ---------------------------------------------------------------------------------
@@ -502,7 +524,8 @@ void add_reductions(Fingerprints& fingerprints) {
   add("statistics", before_run,
       {.kind = ReduceKind::kStatistics,
        .shard_statistics = share(make_shard_statistics()),
-       .needs_class_pairs = true},
+       .needs_class_pairs = true,
+       .evidence = {share(make_row_evidence())}},
       {.summaries = {share(make_data_summary())}});
 
   const RunSpec update = make_update_spec();

@@ -8,6 +8,7 @@
 #include "daemon/load/rows/download.hpp"
 #include "sgd/input/formats/row_file.hpp"
 #include "sgd/input/table/fitting/shard_statistics.hpp"
+#include "sgd/input/table/stats/row_evidence.hpp"
 #include "sgd/job/stages/plan.hpp"
 #include "sgd/job/training_sums.hpp"
 #include "sgd/model/model_file.hpp"
@@ -68,13 +69,22 @@ struct LoaderFixture {
     return sgd::plan_job(sgd::derive_spec(learn.settings(), data, summaries).value()).value();
   }
 
-  /// Opens two files with --split, lets each loader summarize one file, and returns the run.
+  /// Opens two files with --split, lets the loaders confirm their recipe and summarize one file
+  /// each, and returns the run.
   sgd::RunSpec plan_split_run(RowLoader& first, RowLoader& second) const {
     BOOST_TEST(!require_loaded(first.open()).has_value());
     BOOST_TEST(!require_loaded(second.open()).has_value());
-    require_loaded(first.split_input().summarize(std::array{0U}, {}, /*needs_class_pairs=*/false));
     require_loaded(second.split_input().read_ahead(std::array{1U}, /*readers=*/2));
-    require_loaded(second.split_input().summarize(std::array{1U}, {}, /*needs_class_pairs=*/false));
+
+    sgd::EvidenceRounds rounds;
+    const auto answer = [&rounds](RowLoader& node, std::uint32_t segment) {
+      require_loaded(node.split_input().review(rounds));
+      require_loaded(node.split_input().summarize({&segment, 1}, {}, /*needs_class_pairs=*/false));
+      return node.split_input().description().summary->evidence;
+    };
+    while (const auto evidence = sgd::merge_evidence({answer(first, 0), answer(second, 1)})) {
+      rounds = sgd::add_round(rounds, *evidence);
+    }
     return plan_run(first, second);
   }
 

@@ -154,17 +154,6 @@ def test_each_csv_record_is_read_once_and_the_model_predicts_the_table(swarm, tr
     assert sum(a == b for a, b in zip(predicted, labels)) > 0.95 * len(labels)
 
 
-def test_a_class_that_is_not_in_the_sample_must_be_listed_in_labels(swarm):
-    # The sample of more than 16 MiB of text has a gap after its first 128 KiB.
-    lines = [f"{row % 2},{'-' * 500},{['no', 'yes'][row % 2]}\n" for row in range(40_000)]
-    table = write(swarm, "table.csv.gz", ["x,padding,label\n", *lines[:400], "2,-,maybe\n", *lines[400:]])
-    arguments = ["--split", "--train", table, *SGD, "--epochs", 1]
-    swarm.launch("one", *arguments).assert_ends(3, r"table.csv.gz:402:5: found the label \S+maybe.*--labels")
-    node = swarm.launch("two", *arguments, "--labels", "no,yes,maybe")
-    node.assert_ends()
-    assert node.report()["run"]["rows"] == 40001
-
-
 @pytest.mark.parametrize(
     ("bad", "reason"),
     [("1 5:x\n", "15001:5: found"), ("5:1\n", "15001:1: the row has no label")],

@@ -53,6 +53,18 @@ std::optional<SimFile> find_file(const std::string& name) {
                  .seed = sgd::hash_chunk(name)};
 }
 
+/// Returns the files of a node with the options `learn`.
+SimFiles find_files(const daemon::LearnOptions& learn) {
+  SimFiles files{.train = find_file(learn.train), .test = find_file(learn.test)};
+  if (!learn.settings().is_split) return files;
+
+  const std::string& name = learn.train;
+  if (name.ends_with(".svm") || name.ends_with(".csv")) files.text_segments = 8;
+  if (name.ends_with(".csv.gz")) files.text_segments = 1;
+  if (name.contains(".csv")) files.evidence_rounds = name.starts_with("late") ? 2 : 1;
+  return files;
+}
+
 /// Returns the options of `hogwild node` with `arguments`. They are cached for the other variants.
 const daemon::NodeOptions& parse_node_options(const std::vector<std::string>& arguments) {
   static std::map<std::vector<std::string>, daemon::NodeOptions> cache;
@@ -258,9 +270,7 @@ void ScriptRunner::start(const std::string& name) {
   process.run = daemon::make_run_options(options);
   process.run.reads_by_job = process.run.brings_rows() && !defines_job;
   if (process.run.is_trainer) {
-    process.files = {
-        find_file(options.learn.train), find_file(options.learn.test),
-        options.learn.settings().is_split && options.learn.train.ends_with(".svm") ? 8U : 0U};
+    process.files = find_files(options.learn);
   }
   for (const http::HostPort& peer : options.join) {
     process.seeds.push_back(find_or_add_machine(peer.host).address);

@@ -84,7 +84,6 @@ class RowConverter::Conversion {
     out_.stats.rows = out_.rows.label.size();
     out_.rows.feature_count = block_.feature_count();
     out_.rows.rows = std::move(block_).take_rows();
-    if (is_fitting()) probe_buckets();
     out_.rows.term_entries = std::move(term_entries_);
     out_.rows.kept = std::move(kept_);
     out_.json_keys.assign(reader_.json_keys().begin(), reader_.json_keys().end());
@@ -98,19 +97,6 @@ class RowConverter::Conversion {
   [[nodiscard]] bool is_fitting() const { return options_.use == TableUse::kFit; }
   [[nodiscard]] std::size_t match_field(const std::string& name) const {
     return file_.match_field(name, converter_.column_names_);
-  }
-
-  /// Records the hash buckets that the finished rows use. A sample has only those of its texts.
-  void probe_buckets() {
-    BucketProbe& probe = out_.stats.buckets;
-    for (const ColumnValues& values : out_.values) {
-      for (const std::uint32_t bucket : values.terms) probe.add(bucket);
-    }
-
-    if (out_.rows.feature_count <= converter_.layout_.first_hashed) return;
-    // For a feature that is not hashed, the difference wraps around to a number beyond the probe.
-    const std::uint32_t first_hashed = converter_.layout_.first_hashed;
-    for (const std::uint32_t id : out_.rows.rows.all_features()) probe.add(id - first_hashed);
   }
 
   /// Looks up the file's field index for the label and for each column that has an encoder. Fails

@@ -255,17 +255,28 @@ std::vector<std::string> describe_invalid_values(const Recipe& recipe, const Tab
 std::optional<std::string> describe_hashed_categories(const Recipe& recipe,
                                                       const TableStats& stats) {
   std::vector<std::string> hashed;
+  bool has_full_list = false;
+  bool has_missed_values = false;
   for (std::size_t i = 0; i < stats.unlisted.size(); ++i) {
-    if (stats.unlisted[i] > 0) {
-      hashed.push_back(
-          fmt::format("{} ({} of {} rows)", recipe.columns[i].name, stats.unlisted[i], stats.rows));
-    }
+    if (stats.unlisted[i] == 0) continue;
+    const Column& column = recipe.columns[i];
+    hashed.push_back(fmt::format("{} ({} of {} rows)", column.name, stats.unlisted[i], stats.rows));
+
+    const bool is_full = column.count_features().listed >= kMaxCategories;
+    has_full_list |= is_full;
+    has_missed_values |= !is_full;
   }
   if (hashed.empty()) return std::nullopt;
-  return fmt::format(
-      "some categories are hashed, and may share a weight: {}. A model stores only up to {} "
-      "categories per column, sampled from its initial training data",
-      format_name_list(hashed), kMaxCategories);
+
+  std::string note =
+      "some categories are hashed, and may share a weight: " + format_name_list(hashed);
+  if (has_missed_values) {
+    note += ". A model lists only the categories that were in a sample of its first training data";
+  }
+  if (has_full_list) {
+    note += fmt::format(". A model stores only up to {} categories per column", kMaxCategories);
+  }
+  return note;
 }
 
 std::vector<std::string> describe_novel_values(const Recipe& recipe, const TableStats& stats,

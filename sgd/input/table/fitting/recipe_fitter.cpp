@@ -153,10 +153,8 @@ Result<void> RecipeFitter::fit(const TableSample& sample, unsigned threads) {
     if (!must_repeat) break;
   }
 
-  // Both of these decisions change what the sample shows.
-  const bool has_placeholders = revise_placeholders();
-  const bool has_new_hash_bits = raise_hash_bits();
-  if (has_placeholders || has_new_hash_bits) {
+  // Placeholders change what the sample shows.
+  if (revise_placeholders()) {
     if (auto observed = observe_sample(sample, threads); !observed) return observed;
   }
 
@@ -175,12 +173,8 @@ Result<bool> RecipeFitter::confirm(const TableStats& stats) {
   if (!has_new_kinds) return has_new_kinds;
   const auto has_new_labels = update_labels(/*is_complete=*/true);
   if (!has_new_labels) return has_new_labels;
-  const bool has_new_hash_bits = !*has_new_kinds && raise_hash_bits();
   const bool has_new_placeholders = !*has_new_kinds && revise_placeholders();
-  if (*has_new_kinds || *has_new_scales || *has_new_labels || has_new_hash_bits ||
-      has_new_placeholders) {
-    return false;
-  }
+  if (*has_new_kinds || *has_new_scales || *has_new_labels || has_new_placeholders) return false;
 
   if (auto valid = validate_numbers(); !valid) return std::unexpected(valid.error());
   recipe_ = add_observations(recipe_, stats, /*is_complete=*/true);
@@ -344,12 +338,13 @@ Result<void> RecipeFitter::validate_crosses() const {
 /// Returns true if the curves have more weights than there are rows, and more than the limit for a
 /// small model. The solver would then not use a separate penalty for each curve.
 /// Test: test_few_rows_of_many_numbers_get_no_curves.
-bool RecipeFitter::has_excess_curves() const {
+bool RecipeFitter::has_excess_curves(double sampled_share) const {
   std::uint64_t weights = 0;
   for (const Column& column : recipe_.columns) {
     weights += column.traits().is_quantity ? column.count_features().listed : 0;
   }
-  return weights > std::max(kMaxSmallModelParameters, recipe_.document_count);
+  const double rows = static_cast<double>(recipe_.document_count) / sampled_share;
+  return weights > kMaxSmallModelParameters && static_cast<double>(weights) > rows;
 }
 
 void RecipeFitter::omit_curves() {
@@ -380,10 +375,12 @@ Result<void> RecipeFitter::choose_auto_features(const TableSample& sample, Table
       (!options_.needs_labels && recipe_.classes.empty() && has_numbers_to_predict());
   const Loss loss = has_targets ? options_.loss.value_or(Loss::kSquared) : Loss::kLogistic;
 
-  // --auto-features implies curves, but a small table may do better with straight lines.
-  const bool is_small_table = is_sample_complete_;  // The sample holds all of its rows.
-  if (options_.may_omit_curves && is_small_table &&
-      (has_excess_curves() || !are_curves_worthwhile(*rows, recipe_, column_summaries_, loss))) {
+  // --auto-features implies curves, but a table with few rows may do better with straight lines. A
+  // trial on only some of the rows would understate the gain of the curves.
+  const auto are_curves_useless = [&] {
+    return is_sample_complete_ && !are_curves_worthwhile(*rows, recipe_, column_summaries_, loss);
+  };
+  if (options_.may_omit_curves && (has_excess_curves(sample.share) || are_curves_useless())) {
     omit_curves();
   }
 
@@ -419,11 +416,13 @@ Result<void> RecipeFitter::validate_numbers() const {
 // read only some of the rows get the same features as a process that reads all of them.
 Result<void> RecipeFitter::observe_sample(const TableSample& sample, unsigned threads) {
   if (auto found = find_crosses(); !found) return found;  // Drops any searched crosses.
+  recipe_.hash_bits = options_.hash_bits;
   auto summary = summarize_sample(sample, recipe_, conversion_options(), options_.holdout, threads);
   if (!summary) return std::unexpected(summary.error());
   add_misfit_categories(recipe_, *summary);
   fit_parameters(*summary);
   stats_ = std::move(summary->stats);
+  word_buckets_ = std::move(summary->word_buckets);
   for (const std::size_t i : std::exchange(columns_to_rescale_, {})) {
     recipe_.columns[i].fit_scale(stats_.numbers[i], options_.has_intercept);
   }
@@ -476,22 +475,6 @@ bool RecipeFitter::revise_placeholders() {
   return !columns_to_rescale_.empty();
 }
 
-/// Raises the number of hash bits if stats_ shows many collisions. Returns true if it has. The
-/// document frequencies must then be counted again. A shard leaves this to the common recipe.
-bool RecipeFitter::raise_hash_bits() {
-  if (!options_.may_raise_hash_bits || is_shard_) return false;
-
-  const std::size_t classes = std::max(recipe_.classes.size(), stats_.labels.size());
-  const std::size_t outputs = profile_.is_regression || classes <= 2 ? 1 : classes;
-  const unsigned needed =
-      estimate_needed_hash_bits(recipe_.hash_bits, stats_.buckets.estimate_used_share());
-  const unsigned bits = std::min(needed, limit_automatic_hash_bits(outputs));
-  if (bits <= recipe_.hash_bits) return false;
-
-  recipe_.hash_bits = bits;
-  return true;
-}
-
 /// Sets the mean and the deviation of all columns from stats_, if `is_forced` or if the scale of
 /// some column is far off. Returns true if the scales have changed.
 Result<bool> RecipeFitter::update_scales(bool is_forced) {
@@ -499,10 +482,14 @@ Result<bool> RecipeFitter::update_scales(bool is_forced) {
   if (auto plain = fit_term_matrix(recipe_, stats_)) {
     const bool was_plain = recipe_.is_plain_matrix();
     recipe_ = std::move(*plain);
+    is_term_matrix_ = true;
     return !was_plain;
   }
 
-  bool needs_new_scales = is_forced;
+  // The sample may have looked like such a matrix. A shard's own recipe identifies the shard in
+  // stored checkpoints, so only the common recipe is corrected.
+  const bool was_term_matrix = std::exchange(is_term_matrix_, false);
+  bool needs_new_scales = is_forced || (was_term_matrix && !is_shard_);
   for (std::size_t i = 0; i < stats_.numbers.size(); ++i) {
     const NumberStats& numbers = stats_.numbers[i];
     if (numbers.count == 0) continue;
@@ -520,6 +507,75 @@ Result<bool> RecipeFitter::update_scales(bool is_forced) {
     recipe_.columns[i].fit_scale(stats_.numbers[i], options_.has_intercept);
   }
   return true;
+}
+
+// ── The hash bits ──
+
+Result<void> RecipeFitter::fit_hash_bits(const TableSample& sample, unsigned threads) {
+  if (!options_.may_raise_hash_bits) return {};
+
+  const auto sampled_rows = static_cast<double>(stats_.rows);
+  HashDemand& demand = profile_.hash_demand;
+  demand = {.buckets = word_buckets_,
+            .sampled_rows = sampled_rows,
+            .rows = sampled_rows / sample.share,
+            .memory_bytes = options_.memory_bytes};
+  demand.buckets.merge(probe_categories(sample, is_shard_ ? add_own_crosses() : recipe_, threads));
+  if (is_shard_) return {};  // The common recipe gets the bits for all shards together.
+
+  recipe_.hash_bits = find_hash_bits();
+  if (recipe_.hash_bits == options_.hash_bits || !recipe_.has_text()) return {};
+
+  // The words now fall into other buckets, so count them again.
+  auto summary = summarize_sample(sample, recipe_, conversion_options(), options_.holdout, threads);
+  if (!summary) return std::unexpected(summary.error());
+  recipe_.document_frequency = std::move(summary->frequencies);
+  for (std::size_t i = 0; i < recipe_.columns.size(); ++i) {
+    Column& column = recipe_.columns[i];
+    if (column.kind() == ColumnKind::kText) column.fit(summary->columns[i], recipe_.document_count);
+  }
+  return {};
+}
+
+bool RecipeFitter::limit_memory(std::uint64_t bytes) {
+  if (bytes >= options_.memory_bytes) return false;
+  options_.memory_bytes = profile_.hash_demand.memory_bytes = bytes;
+  return find_hash_bits() < recipe_.hash_bits;
+}
+
+/// Returns the number of weights per feature, as far as the labels in stats_ show it.
+std::size_t RecipeFitter::count_outputs() const {
+  const std::size_t classes = std::max(recipe_.classes.size(), stats_.labels.size());
+  return profile_.is_regression || classes <= 2 ? 1 : classes;
+}
+
+/// Returns the number of hash bits for the demand in profile_.
+unsigned RecipeFitter::find_hash_bits() const {
+  if (!options_.may_raise_hash_bits) return options_.hash_bits;
+  return choose_affordable_hash_bits(profile_.hash_demand, options_.hash_bits, count_outputs(),
+                                     FeatureLayout(recipe_).first_hashed);
+}
+
+/// Returns a shard's own recipe with those crosses of --cross that suit its columns.
+Recipe RecipeFitter::add_own_crosses() const {
+  Recipe crossed = recipe_;
+  crossed.crosses = list_given_crosses(options_, crossed.columns).value_or(std::vector<Cross>());
+  std::erase_if(crossed.crosses,
+                [&](const Cross& cross) { return !cross.validate(crossed.columns); });
+  return crossed;
+}
+
+/// Returns a warning if the recipe would have more hash bits on a machine with more memory.
+std::optional<std::string> RecipeFitter::describe_lowered_hash_bits() const {
+  if (!options_.may_raise_hash_bits) return std::nullopt;
+  const unsigned wanted =
+      choose_hash_bits(profile_.hash_demand, options_.hash_bits, count_outputs());
+  if (wanted <= recipe_.hash_bits) return std::nullopt;
+
+  return fmt::format(
+      "words and categories are hashed with {0} bits instead of {1}, so that the model fits into "
+      "the memory; to get the same model on every machine, use --hash {0}",
+      recipe_.hash_bits, wanted);
 }
 
 // ── Messages ──
@@ -555,6 +611,7 @@ std::vector<std::string> RecipeFitter::warnings() const {
   std::vector<std::string> notes = profile_.notes;
   std::ranges::move(list_column_notes(decisions_), std::back_inserter(notes));
   if (auto note = describe_placeholders(recipe_.columns)) notes.push_back(std::move(*note));
+  if (auto note = describe_lowered_hash_bits()) notes.push_back(std::move(*note));
   if (!options_.text_option.empty() && !recipe_.has_text()) {
     notes.push_back(fmt::format(
         "{} has no effect, because no column is a text; declare one with --columns 'NAME=text'",
@@ -589,23 +646,6 @@ std::vector<std::string> RecipeFitter::warnings() const {
   add_label_notes(recipe_, stats_, profile_.is_regression,
                   /*has_counts=*/options_.loss == Loss::kPoisson, notes);
   return notes;
-}
-
-Result<void> validate_column_kinds(const Recipe& recipe, const TableStats& stats,
-                                   const RecipeOptions& options) {
-  for (const auto& [index, unexpected] : stats.unexpected) {
-    const Column& column = recipe.columns[index];
-    const bool is_inferred = options.find_declaration(column.name) == nullptr;
-    const bool is_wrong = is_inferred && unexpected.invalid.count > 0 &&
-                          column.is_contradicted_by(stats.column(index));
-    if (!is_wrong) continue;
-
-    return unexpected.invalid.error(fmt::format(
-        R"(column "{0}" was {1} in a sample of the rows, but has {2} values such as {3}; set its kind with --columns '{0}=KIND')",
-        column.name, column.scale() ? column.traits().name : "empty", unexpected.invalid.count,
-        quote_value(unexpected.invalid.value)));
-  }
-  return {};
 }
 
 }  // namespace hogwild::sgd

@@ -14,7 +14,30 @@
 // over the files. The conversion pass then collects statistics on all rows. If these contradict the
 // recipe, for example because a class was missing from the sample, the recipe is corrected and the
 // input is read again. The alternative, a separate full pass for the statistics, would double the
-// time of every large job for the sake of a rare case.
+// time of every large job for the sake of a rare case. With --split, the nodes merge these
+// statistics, and each makes the same corrections (stats/row_evidence.hpp). A shard confirms its
+// profile on all of its rows before it shares it.
+//
+// Each decision that uses the sample is therefore confirmed on all rows, or tolerates a poor
+// sample:
+//
+//   decision            if the sample is misleading
+//   kinds of columns    corrected, if the values that do not fit a kind are too many
+//   keys of JSON        corrected
+//   classes, task       corrected, from the counts of all labels
+//   placeholders        corrected, from the extreme values of all rows
+//   scales              corrected, if they are far too small. The learner rescales smaller errors
+//   term matrix         corrected in both directions
+//   ranges, leniency    taken from all rows, which needs no second reading
+//   categories          a missed category is hashed, and so still gets a weight. A note says so
+//   hash bits           extrapolated to the size of the input (hash_bits.hpp). If the table is
+//                       crowded all the same, a warning says so
+//   knots, bins         quantiles of the sample set only the resolution. Beyond the outer knots, a
+//                       curve keeps its linear term
+//   word frequencies    they only scale a word. A missed word counts as rare, which it usually is
+//   sparse columns      both forms of a column give the same models
+//   --auto-features     searches a bounded number of rows at any size. The limit for curves uses
+//                       the estimated rows of the whole input
 
 #include <map>
 #include <optional>
@@ -29,7 +52,8 @@ namespace hogwild::sgd {
 
 /// Fits a Recipe on a sample of a table, and corrects it if the full data contradicts the sample.
 ///
-/// Call fit() first. Then convert all rows with recipe() and pass their statistics to confirm().
+/// Call fit(), choose_auto_features() and fit_hash_bits() first. Then convert all rows with
+/// recipe() and pass their statistics to confirm().
 /// Repeat the conversion until confirm() returns true. The result does not depend on the number of
 /// threads.
 /// Thread safety: not thread-safe.
@@ -58,6 +82,13 @@ class RecipeFitter {
   /// Returns the same errors as draw_search_sample().
   [[nodiscard]] Result<void> choose_auto_features(const TableSample& sample, TableReader& reader,
                                                   std::size_t segments, unsigned threads);
+
+  /// Without --hash, chooses the number of hash bits. Call this after choose_auto_features(), with
+  /// the same `sample`. Returns the same errors as observe_sample().
+  [[nodiscard]] Result<void> fit_hash_bits(const TableSample& sample, unsigned threads);
+  /// Lowers RecipeOptions::memory_bytes to `bytes`. Returns true if the hash bits are too many for
+  /// that memory. The recipe must then be fitted to the sample again, as after a correction.
+  [[nodiscard]] bool limit_memory(std::uint64_t bytes);
 
   /// Returns a recipe that can be used without confirm(), for nodes that each read only some of the
   /// rows. Unless the sample was complete, the recipe tolerates invalid values and keeps constant
@@ -93,12 +124,15 @@ class RecipeFitter {
   [[nodiscard]] Result<bool> revise_column(std::size_t index);
   [[nodiscard]] Result<void> find_crosses();
   [[nodiscard]] Result<void> validate_crosses() const;
-  [[nodiscard]] bool has_excess_curves() const;
+  [[nodiscard]] bool has_excess_curves(double sampled_share) const;
   void omit_curves();
   void add_misfit_categories(const Recipe& recipe, SampleSummary& summary) const;
   void fit_parameters(const SampleSummary& summary);
   bool revise_placeholders();
-  bool raise_hash_bits();
+  [[nodiscard]] std::size_t count_outputs() const;
+  [[nodiscard]] unsigned find_hash_bits() const;
+  [[nodiscard]] Recipe add_own_crosses() const;
+  [[nodiscard]] std::optional<std::string> describe_lowered_hash_bits() const;
   [[nodiscard]] Result<bool> update_scales(bool is_forced);
   [[nodiscard]] Result<bool> update_labels(bool is_complete);
   [[nodiscard]] Result<std::vector<std::string>> list_class_labels(
@@ -127,6 +161,8 @@ class RecipeFitter {
   std::vector<ColumnSample> column_summaries_;
   /// The columns whose placeholders have changed since the sample was last observed.
   std::vector<std::size_t> columns_to_rescale_;
+  BucketProbe word_buckets_;     ///< See SampleSummary::word_buckets.
+  bool is_term_matrix_ = false;  ///< True if the numbers are left unscaled for that reason.
   bool is_sample_complete_ = false;
   bool is_sample_spread_ = true;
   /// If the cross search sampled only from the start of the input, this is the number of rows in
@@ -134,10 +170,5 @@ class RecipeFitter {
   std::optional<std::uint64_t> searched_prefix_rows_;
   bool may_memorize_neighbours_ = false;  ///< See ChosenCrosses.
 };
-
-/// Fails if `stats` shows so many invalid values in a column of `recipe` that the column's kind
-/// must be wrong. The error names the column. `options` must be the options used to fit the recipe.
-[[nodiscard]] Result<void> validate_column_kinds(const Recipe& recipe, const TableStats& stats,
-                                                 const RecipeOptions& options);
 
 }  // namespace hogwild::sgd

@@ -13,7 +13,7 @@ namespace hogwild::sgd {
 ShardStatistics RecipeFitter::share_profile() const {
   TableProfile profile = profile_;
   profile.rows = stats_.rows;
-  if (options_.may_raise_hash_bits) profile.buckets = stats_.buckets;
+  profile.hash_demand.rows = static_cast<double>(stats_.rows);
   if (!profile.is_regression) profile.labels = stats_.labels;
 
   for (std::size_t i = 0; i < profile.columns.size(); ++i) {
@@ -80,8 +80,7 @@ Result<RecipeFitter> RecipeFitter::adopt(const ShardStatistics& all) const {
   // Rounds 2 and 3: decide the kinds of the columns, and the classes.
   if (auto decided = common.decide_columns(); !decided) return std::unexpected(decided.error());
   if (auto valid = common.validate_crosses(); !valid) return std::unexpected(valid.error());
-  common.stats_ = {
-      .rows = all.profile.rows, .labels = all.profile.labels, .buckets = all.profile.buckets};
+  common.stats_ = {.rows = all.profile.rows, .labels = all.profile.labels};
   if (auto labeled = common.update_labels(/*is_complete=*/true); !labeled) {
     return std::unexpected(labeled.error());
   }
@@ -89,7 +88,7 @@ Result<RecipeFitter> RecipeFitter::adopt(const ShardStatistics& all) const {
     common.stats_.extremes.push_back(column.extremes);
   }
   common.revise_placeholders();
-  common.raise_hash_bits();
+  common.recipe_.hash_bits = common.find_hash_bits();
   if (!all.sample) return common;
 
   // Round 3: fit the parameters and the scales to the merged summary.

@@ -99,6 +99,15 @@ void append_column_values(const ColumnValues& later, ColumnValues& all) {
   merge_each(later.dimensions, all.dimensions);
 }
 
+/// Returns the buckets that the texts in the `columns` of one chunk use.
+BucketProbe probe_words(std::span<const ColumnValues> columns) {
+  BucketProbe probe;
+  for (const ColumnValues& column : columns) {
+    for (const std::uint32_t bucket : column.terms) probe.add(bucket);
+  }
+  return probe;
+}
+
 /// Accumulates the converted chunks of a sample into a SampleSummary.
 /// Thread safety: calls must not overlap.
 class SampleSummarizer {
@@ -114,6 +123,7 @@ class SampleSummarizer {
   /// Adds the next `chunk`, in input order.
   void add(ConvertedChunk&& chunk) {
     std::vector<ColumnValues>& values = chunks_.emplace_back(std::move(chunk.values));
+    summary_.word_buckets.merge(probe_words(values));
 
     // Count the terms of the rows that are not held out. After a gap in the sample, the true row
     // numbers are unknown, so the skipped rows may differ from the real test rows.

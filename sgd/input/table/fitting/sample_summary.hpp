@@ -9,6 +9,7 @@
 #include "sgd/input/table/features/row_converter.hpp"
 #include "sgd/input/table/readers/table_reader.hpp"
 #include "sgd/input/table/recipe/recipe.hpp"
+#include "sgd/input/table/stats/bucket_probe.hpp"
 
 namespace hogwild::sgd {
 
@@ -20,7 +21,8 @@ struct SampleSummary {
   std::vector<ColumnSample> columns{};  ///< One summary for each of Recipe::columns.
   std::uint64_t documents = 0;          ///< The number of rows that are not held out.
   DocumentFrequencies frequencies{};
-  bool is_complete = false;  ///< True if `stats` includes the misfits from all rows.
+  bool is_complete = false;    ///< True if `stats` includes the misfits from all rows.
+  BucketProbe word_buckets{};  ///< The buckets that the texts of each chunk use. Not serialized.
 };
 
 /// Summarizes `sample` using only the columns and classes of `recipe`. Words in the rows selected

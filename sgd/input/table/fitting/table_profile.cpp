@@ -488,7 +488,7 @@ std::expected<TableProfile, std::string> merge_profiles(
     all.is_regression |= part->is_regression;
     merge_labels(part->labels, all.labels);
     all.rows += part->rows;
-    all.buckets.merge(part->buckets);
+    all.hash_demand.merge(part->hash_demand);
   }
   if (!all.is_regression) return all;
 
@@ -506,9 +506,8 @@ std::expected<TableProfile, std::string> merge_profiles(
 
 void code(Codec& codec, TableProfile& profile) {
   codec.fixed(profile.options_hash, profile.delimiter, profile.decimal_separator);
-  bool has_buckets = !profile.buckets.words.empty();
-  codec.flags(profile.has_header, profile.is_regression, profile.has_optional_columns, has_buckets);
-  if (has_buckets) codec.raw(profile.buckets.words, BucketProbe::kWords);
+  codec.flags(profile.has_header, profile.is_regression, profile.has_optional_columns);
+  code(codec, profile.hash_demand);
   codec.array(profile.label_column, Codec::kAnySize);
   codec.array(profile.label_unit, Codec::kAnySize);
   codec.strings(profile.names, kMaxFeatures, Codec::kAnySize);

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "sgd/input/table/fitting/column_profile.hpp"
+#include "sgd/input/table/fitting/hash_bits.hpp"
 #include "sgd/input/table/readers/table_reader.hpp"
 #include "sgd/input/table/recipe/recipe.hpp"
 
@@ -39,7 +40,7 @@ struct TableProfile {
   bool is_regression = false;
   LabelOccurrences labels{};
   std::uint64_t rows = 0;  ///< The number of rows counted in `labels`.
-  BucketProbe buckets{};   ///< The hash buckets that these rows use.
+  HashDemand hash_demand{};
 };
 
 /// Profiles a subset of rows spread across `sample`, leaving TableProfile::labels empty. `name` is

@@ -184,13 +184,22 @@ Result<TableSample> ParquetTable::sample(const RecipeOptions& given) {
   };
   PythonProcess::Response response = send("sample" + select_columns(is_needed));
 
-  // The first frame says whether the sample has all rows of the table. The chunks follow.
-  const auto is_complete = response.next();
+  // The first frame says whether the sample is complete, and how many rows the table has. The
+  // chunks follow.
+  const auto extent = response.next();
   TableSample sample;
   std::shared_ptr<TableFile> file;
   while (auto chunk = next_chunk(response, file)) sample.chunks.push_back(std::move(*chunk));
   if (!response.status()) return std::unexpected(response.status().error());
-  sample.is_complete = is_complete.value().view() == "1";
+
+  std::string_view fields = extent.value().view();
+  sample.is_complete = take_number_field(fields) == 1;
+  const std::uint64_t all_rows = take_number_field(fields);
+  std::uint64_t rows = 0;
+  for (const TableChunk& chunk : sample.chunks) rows += chunk.line_count;
+  if (rows > 0 && rows < all_rows) {
+    sample.share = static_cast<double>(rows) / static_cast<double>(all_rows);
+  }
   return sample;
 }
 

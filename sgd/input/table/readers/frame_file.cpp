@@ -43,7 +43,8 @@ class FrameFile final : public TableReader {
     const std::size_t max_batches = 2 * sizes.max_complete_bytes / sizes.chunk_bytes;
     const InputFile input(path_);
     const std::size_t count = std::min(batches_.size(), max_batches);
-    TableSample sample{.is_complete = count == batches_.size()};
+    TableSample sample{.is_complete = count == batches_.size(),
+                       .share = static_cast<double>(count) / static_cast<double>(batches_.size())};
     for (std::size_t i = 0; i < count; ++i) {
       // Take evenly spaced batches, including the first and the last.
       const std::size_t index = i == 0 ? 0 : i * (batches_.size() - 1) / (count - 1);

@@ -33,6 +33,7 @@ struct TableSample {
   std::vector<TableChunk> chunks{};
   bool is_complete = false;  ///< True if the chunks hold all records.
   bool is_spread = true;     ///< False if any file was sampled only at its start.
+  double share = 1.0;  ///< The estimated fraction of all records that the chunks hold. Never 0.
 };
 
 /// Reads one input as a sequence of chunks. Implemented for CSV or text, Parquet, and frame files.

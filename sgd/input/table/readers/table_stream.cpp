@@ -119,6 +119,7 @@ struct SampledFile {
   std::vector<std::uint64_t> offsets;  ///< The places that remain to be read, ascending.
 
   std::vector<TableChunk> chunks{};
+  double expansion = 1.0;     ///< The bytes of text per byte of the file.
   bool is_cut_short = false;  ///< True if the chunks come only from a first part of the text.
   Result<void> status{};
 };
@@ -132,7 +133,9 @@ Result<void> sample_compressed_file(std::uint64_t max_bytes, SampledFile& file) 
   constexpr std::size_t kMinCandidates = 16;
   SpacedChunks spaced(std::max(kMinCandidates, 2 * file.offsets.size()));
   const std::size_t place_bytes = get_input_sizes().bytes_per_place;
-  TableFileReader reader(file.syntax, {.file = file.path, .is_whole = true}, place_bytes);
+  ProgressMeter compressed_bytes;
+  TableFileReader reader(file.syntax, {.file = file.path, .is_whole = true}, place_bytes,
+                         &compressed_bytes);
   std::uint64_t bytes = 0;
   while (auto chunk = reader.next()) {
     file.is_cut_short = bytes > max_bytes;
@@ -141,6 +144,8 @@ Result<void> sample_compressed_file(std::uint64_t max_bytes, SampledFile& file) 
     spaced.add(std::move(*chunk));
   }
   std::vector<TableChunk> candidates = std::move(spaced).take();
+  file.expansion = static_cast<double>(bytes) /
+                   static_cast<double>(std::max<std::uint64_t>(1, compressed_bytes.read().done));
 
   std::size_t first_unused = 0;
   for (const std::uint64_t offset : file.offsets) {
@@ -287,6 +292,8 @@ Result<std::vector<SampledFile>> choose_places(const TableInput& input, const Ta
       missing_bytes -= std::min<std::uint64_t>(missing_bytes, count_sampled_bytes(*whole));
       sharer.share(*whole);
       chosen.push_back({file.path, size, /*is_compressed=*/false, whole->file, /*offsets=*/{}});
+      chosen.back().expansion = static_cast<double>(whole->text.size()) /
+                                static_cast<double>(std::max<std::uint64_t>(1, size));
       chosen.back().chunks.push_back(std::move(*whole));
     } else {
       missing_bytes = 0;
@@ -294,6 +301,24 @@ Result<std::vector<SampledFile>> choose_places(const TableInput& input, const Ta
     }
   }
   return chosen;
+}
+
+/// Estimates the share of `chunks` in the text of an input of `total` bytes. They come from
+/// `files`, each of which represents an equal part of the input for each of its places.
+double estimate_sampled_share(std::span<const TableChunk> chunks,
+                              std::span<const SampledFile> files, std::uint64_t total) {
+  double places = 0;
+  double expansions = 0;
+  for (const SampledFile& file : files) {
+    const auto own_places = static_cast<double>(std::max<std::size_t>(1, file.offsets.size()));
+    places += own_places;
+    expansions += own_places * file.expansion;
+  }
+  const double text_bytes = static_cast<double>(total) * expansions / places;
+
+  double sampled_bytes = 1;
+  for (const TableChunk& chunk : chunks) sampled_bytes += static_cast<double>(chunk.text.size());
+  return sampled_bytes / std::max(sampled_bytes, text_bytes);
 }
 
 /// Fills `sample` from evenly spaced places of the concatenated files, which have `total` bytes.
@@ -319,6 +344,7 @@ Result<void> sample_places(const TableInput& input, const TableHints& hints, std
   }
 
   if (sample.chunks.empty()) return file_error(input.name, "no rows");
+  sample.share = estimate_sampled_share(sample.chunks, *files, total);
   return {};
 }
 

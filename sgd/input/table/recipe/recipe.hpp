@@ -83,6 +83,9 @@ struct RecipeOptions {
   std::vector<std::string> late_keys{};  ///< JSON Lines keys that an earlier sample missed.
   /// True if the user has not given `hash_bits`, so that it may be raised to suit the data.
   bool may_raise_hash_bits = false;
+  /// The memory that one process has for training. The hash bits are raised only as far as it
+  /// allows.
+  std::uint64_t memory_bytes = UINT64_MAX;
 
   /// Returns the declaration for the column `name`, or null.
   [[nodiscard]] const DeclaredColumn* find_declaration(std::string_view name) const;

@@ -152,7 +152,6 @@ void TableStats::merge(TableStats later) {
     extreme_target = later.extreme_target;
   }
   targets.merge(later.targets);
-  buckets.merge(later.buckets);
 }
 
 void merge_labels(const LabelOccurrences& later, LabelOccurrences& labels) {

@@ -18,7 +18,6 @@
 #include <vector>
 
 #include "sgd/base/error.hpp"
-#include "sgd/input/table/stats/bucket_probe.hpp"
 #include "sgd/rows/dataset/labels.hpp"
 #include "sgd/rows/training/extreme_values.hpp"
 
@@ -196,7 +195,6 @@ struct TableStats {
   LabelOccurrences labels{};
   NumberStats targets{};         ///< Statistics of the numeric labels.
   Occurrences extreme_target{};  ///< The target with the largest magnitude.
-  BucketProbe buckets{};         ///< The hash buckets in use. Only collected while fitting.
 
   /// Returns the statistics of Recipe::columns[index]. They are empty if there were no rows.
   [[nodiscard]] ColumnStats column(std::size_t index) const;
