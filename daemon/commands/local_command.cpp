@@ -37,9 +37,11 @@
 #include "daemon/secrets/user_key.hpp"
 #include "http/util/strings.hpp"
 #include "membership/types/member.hpp"
+#include "sgd/base/block_hash.hpp"
 #include "sgd/base/strings.hpp"
 #include "sgd/cluster/member/local_member.hpp"
 #include "sgd/job/options/settings.hpp"
+#include "sgd/rows/io/input_file.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -76,6 +78,25 @@ class SilenceTimer {
 
  private:
   std::atomic<milliseconds::rep> elapsed_ms_ = 0;
+};
+
+/// Remembers which messages the nodes have shown, so that equal messages appear only once. It lives
+/// in shared memory.
+class ShownMessages {
+ public:
+  /// Returns true if no node has claimed `message` before, or if there is no room to remember it.
+  bool claim(std::string_view message) {
+    const std::uint64_t hash = sgd::hash_chunk(message) | 1U;
+    for (std::atomic<std::uint64_t>& slot : hashes_) {
+      std::uint64_t found = 0;
+      if (slot.compare_exchange_strong(found, hash)) return true;
+      if (found == hash) return false;
+    }
+    return true;
+  }
+
+ private:
+  std::array<std::atomic<std::uint64_t>, 1024> hashes_{};
 };
 
 /// Status information that a node reports to its parent process.
@@ -174,7 +195,7 @@ void suggest_command(std::string_view label, std::string_view start, std::string
 }
 
 /// Implements `hogwild local`: loads the data once, forks the nodes, prints their progress, and
-/// waits for them to exit.
+/// waits for them to exit. With --split, the nodes read the data themselves, as separate nodes do.
 ///
 /// Nodes that the user has added may outlive all of these. They know nothing of --out, --model and
 /// --upload. So this process then forks an observer, an
@@ -291,8 +312,21 @@ class LocalCluster {
 
   // ── Data ──
 
-  /// Loads the rows before the nodes are forked, so that all of them share one copy. Fails if the
-  /// nodes would not fit in memory.
+  /// Returns true if the job has --split, and each node can open all of its files.
+  [[nodiscard]] bool can_nodes_divide_rows() const {
+    const LearnOptions& learn = options_.learn;
+    if (!learn.settings().is_split) return false;
+
+    // If a file is missing, the loader reports it.
+    const auto train = locate_input(learn.train, learn.job.table.format, sgd::DataSplit::kTrain);
+    if (!train || !train->can_divide()) return false;
+    if (learn.test.empty() || learn.job.holdout) return true;
+    const auto test = locate_input(learn.test, learn.job.table.format, sgd::DataSplit::kTest);
+    return test && test->is_repeatable();
+  }
+
+  /// Loads the rows before the nodes are forked, so that all of them share one copy, unless the
+  /// nodes divide them. Fails if the nodes would not fit in memory.
   DataResult<void> load_rows() {
     const auto start = std::chrono::steady_clock::now();
     const auto watchdog = start_memory_watchdog();
@@ -300,6 +334,12 @@ class LocalCluster {
                              .notes = options_.log.level > 0 ? stdout : nullptr});
     auto inputs = load_job_inputs(options_.learn);
     if (!inputs) return std::unexpected(inputs.error());
+    if (can_nodes_divide_rows()) {
+      inputs_ = std::move(*inputs);
+      inputs_.local_node_count = node_count_;
+      return {};
+    }
+
     RowLoader loader(options_.learn, *inputs,
                      {.progress = display.progress(),
                       .files = options_.optional_files(),
@@ -432,6 +472,7 @@ class LocalCluster {
       facts->phase = std::max(facts->phase.load(), phase);
     };
     hooks.is_known_dead = [this](sgd::PeerId id) { return has_died_without_result(id); };
+    hooks.claim_message = [this](std::string_view text) { return shown_messages_->claim(text); };
     hooks.should_leave = [this] { return is_stopping_->load(); };
     return hooks;
   }
@@ -501,7 +542,8 @@ class LocalCluster {
 
   /// Prints the command that starts another node, which joins through `seed`.
   void suggest_join(const NodeProcess& seed) const {
-    // The command must work as it is, in any directory, so the new node gets its rows from a peer.
+    // The command must work as it is, in any directory. The new node gets its rows from a peer,
+    // unless they are divided.
     NodeOptions joiner = options_;
     joiner.learn.job.is_split = false;
     if (!joiner.key_file.empty()) joiner.key_file = std::filesystem::absolute(joiner.key_file);
@@ -509,9 +551,18 @@ class LocalCluster {
     std::error_code error;
     const auto program = std::filesystem::read_symlink("/proc/self/exe", error);
     const std::string address = fmt::format("127.0.0.1:{}", seed.facts->gossip_port.load());
+    std::string arguments = format_join_arguments(joiner, address);
+    if (!inputs_.loaded) arguments += " --train " + http::shell_quote(locate_training_data());
     suggest_command(
         "Add a node:", as_this_user(http::shell_quote(error ? "hogwild" : program.string())),
-        format_join_arguments(joiner, address));
+        arguments);
+  }
+
+  /// Returns --train in a form that is valid in any directory.
+  [[nodiscard]] std::string locate_training_data() const {
+    const std::string& train = options_.learn.train;
+    std::error_code error;
+    return sgd::is_bucket_url(train) ? train : std::filesystem::absolute(train, error).string();
   }
 
   /// Suggests killing the coordinator `name`, unless the other suggestions depend on that node.
@@ -543,7 +594,7 @@ class LocalCluster {
          .is_cut_off = [this](std::size_t node) { return is_cut_off(node); },
          .history = watched_.history});
 
-    while (!has_termination_signal() && is_any_running()) {
+    while (!has_termination_signal() && is_any_running() && !find_data_failure()) {
       if (has_run_ended() && options_.on_finish != OnFinish::kServe) kill_cut_off_nodes();
       wait(kHangCheckInterval);
 
@@ -578,6 +629,19 @@ class LocalCluster {
       return !node.is_running() || node.is_hung();
     };
     return !added_names_->empty() && std::ranges::all_of(nodes_, is_lost);
+  }
+
+  /// Returns the exit code of a node that has found the data or the options unusable before the
+  /// run. The other nodes would only take over its rows, and find the same error.
+  [[nodiscard]] std::optional<int> find_data_failure() const {
+    if (has_run_started()) return std::nullopt;
+    for (const NodeProcess& node : nodes_) {
+      if (node.exit_code == kBadData || node.exit_code == kUsage) return node.exit_code;
+
+      // The nodes have equal options, so without a checkpoint only the data can prevent their run.
+      if (node.exit_code == kRefused && !inputs_.loaded && options_.state.empty()) return kBadData;
+    }
+    return std::nullopt;
   }
 
   [[nodiscard]] bool has_run_started() const {
@@ -659,7 +723,8 @@ class LocalCluster {
 
   /// Returns true if all nodes of this process have gone without a result, but others remain.
   [[nodiscard]] bool needs_observer() const {
-    return !has_termination_signal() && !has_run_ended() && !list_added_members().empty();
+    return !has_termination_signal() && !has_run_ended() && !find_data_failure() &&
+           !list_added_members().empty();
   }
 
   /// Starts the observer as the last of nodes_. Returns true once it listens.
@@ -730,7 +795,7 @@ class LocalCluster {
       if (!has_exited || node.was_killed_as_hung) continue;
 
       const bool is_run_under_way = !*is_stopping_ && watcher_.valid();
-      if (node.facts->has_result || !is_run_under_way) continue;
+      if (node.facts->has_result || !is_run_under_way || find_data_failure()) continue;
 
       // The watcher reports a killed node when the other nodes notice its death. The last node has
       // to wait for finalize(), because added nodes may yet complete the run.
@@ -842,6 +907,7 @@ class LocalCluster {
     if (were_all_killed && watched_code) return *watched_code;
     if (has_result) return best->exit_code.value_or(kFailed);
 
+    if (const auto failure = find_data_failure()) return *failure;
     if (last_killed_) print_early_exit(*last_killed_);
     // An idle node exits with 0 when it is told to leave, but without a result that is no success.
     return best->exit_code > kDone ? *best->exit_code : kFailed;
@@ -861,6 +927,7 @@ class LocalCluster {
   InterruptTracker interrupts_;
   bool should_abort_ = false;  ///< Set by a second Ctrl-C.
   std::shared_ptr<std::atomic<bool>> is_stopping_ = share_with_children<std::atomic<bool>>();
+  std::shared_ptr<ShownMessages> shown_messages_ = share_with_children<ShownMessages>();
   std::atomic<bool> is_result_printed_ = false;  ///< Set by the watcher thread.
   boost::synchronized_value<std::vector<std::string>, std::mutex> added_names_;  ///< Likewise.
   std::stop_source stop_watcher_;
