@@ -45,6 +45,20 @@ Response make_unauthorized_response(std::string_view detail) {
       .with_header("WWW-Authenticate", "Bearer realm=\"hogwild\"");
 }
 
+/// Returns the sentence that says why `client` does not count as the owner.
+const char* explain_need_for_token(ClientIdentity client) {
+  if (client == ClientIdentity::kHiddenByContainer) {
+    return "The owner needs the token too, because the server runs in a rootless container or "
+           "another user namespace, where it cannot tell its owner from the clients of a published "
+           "port";
+  }
+  if (client == ClientIdentity::kHiddenByKernel) {
+    return "The owner needs the token too, because this kernel does not report which user has "
+           "opened a connection";
+  }
+  return "Only the owner on the same machine needs no token";
+}
+
 }  // namespace
 
 std::optional<Response> check_access_headers(const Request& request) {
@@ -103,12 +117,13 @@ Credential verify_credential(const Request& request, const AccessPolicy& access)
   return is_right ? Credential::kToken : Credential::kWrongToken;
 }
 
-Audience select_audience(const Request& request, Credential credential, bool is_owners_socket) {
-  const bool is_owner = is_owners_socket && !is_forwarded(request);
+Audience select_audience(const Request& request, Credential credential, ClientIdentity client) {
+  const bool is_owner = client == ClientIdentity::kOwner && !is_forwarded(request);
   return is_owner || credential == Credential::kToken ? Audience::kTrusted : Audience::kPublic;
 }
 
-Response refuse_row_values(Credential credential, const AccessPolicy& access) {
+Response refuse_row_values(Credential credential, ClientIdentity client,
+                           const AccessPolicy& access) {
   if (access.token && credential == Credential::kWrongToken) {
     return make_unauthorized_response(kWrongTokenMessage);
   }
@@ -118,7 +133,8 @@ Response refuse_row_values(Credential credential, const AccessPolicy& access) {
   return make_unauthorized_response(
       detail +
       "send the header Authorization: Bearer TOKEN, or add #token=TOKEN to the address of the web "
-      "page. Only the owner on the same machine needs no token");
+      "page. " +
+      explain_need_for_token(client));
 }
 
 }  // namespace hogwild::http

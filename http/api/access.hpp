@@ -4,6 +4,7 @@
 #include <string_view>
 
 #include "http/api/backend.hpp"
+#include "http/api/client_identity.hpp"
 #include "http/api/message.hpp"
 
 // The checks of an AccessPolicy. Each check_...() function returns an error response, or
@@ -33,13 +34,13 @@ enum class Credential {
 
 [[nodiscard]] Credential verify_credential(const Request& request, const AccessPolicy& access);
 
-/// Decides whether the response to `request` may have values from the rows. `is_owners_socket` is
-/// true if the owner of this process has opened the connection. That does not count for a request
-/// that names a proxy, because the owner's proxy forwards the requests of others.
+/// Decides whether the response to `request` may have values from the rows. A request that
+/// names a proxy is never the owner's, because the owner's proxy forwards the requests of others.
 [[nodiscard]] Audience select_audience(const Request& request, Credential credential,
-                                       bool is_owners_socket);
+                                       ClientIdentity client);
 
 /// Returns the 401 response for a client that asks for values from the rows, and may not have them.
-[[nodiscard]] Response refuse_row_values(Credential credential, const AccessPolicy& access);
+[[nodiscard]] Response refuse_row_values(Credential credential, ClientIdentity client,
+                                         const AccessPolicy& access);
 
 }  // namespace hogwild::http

@@ -26,6 +26,7 @@ struct ApiCall {
   PredictionBackend& backend;
   const AccessPolicy& access;
   Credential credential = Credential::kNone;
+  ClientIdentity client = ClientIdentity::kStranger;
   Audience audience = Audience::kPublic;
 
   /// Returns the node. REQUIRES: the route is not shared with `hogwild serve`.
@@ -242,7 +243,7 @@ HandlerResult get_report_file(const ApiCall& call) {
   const bool is_public_file =
       call.argument.ends_with("_stats.csv") || call.argument.ends_with("_logs.txt");
   if (!is_public_file && call.audience != Audience::kTrusted) {
-    return refuse_row_values(call.credential, call.access);
+    return refuse_row_values(call.credential, call.client, call.access);
   }
 
   // The model on disk may hold the training state. Without the token, export a model that has none.
@@ -613,7 +614,7 @@ bool offers_token_for_model(const ApiCall& call) {
 
 // Checks `request` and calls its handler. The result includes the route's pattern, for the metrics.
 RouteResult route_request(const Request& request, const AccessPolicy& access,
-                          PredictionBackend& backend, bool is_owners_socket) {
+                          PredictionBackend& backend, ClientIdentity client) {
   auto target = parse_target(request.target());
   if (!target) {
     return {
@@ -645,9 +646,10 @@ RouteResult route_request(const Request& request, const AccessPolicy& access,
                .backend = backend,
                .access = access,
                .credential = credential,
-               .audience = select_audience(request, credential, is_owners_socket)};
+               .client = client,
+               .audience = select_audience(request, credential, client)};
   if (route->exposure == Exposure::kTrusted && call.audience != Audience::kTrusted) {
-    return {route->pattern, refuse_row_values(credential, access)};
+    return {route->pattern, refuse_row_values(credential, client, access)};
   }
 
   // A change needs the token. For a download of the model, the token is optional, and adds the

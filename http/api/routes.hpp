@@ -27,6 +27,7 @@
 #include <variant>
 
 #include "http/api/backend.hpp"
+#include "http/api/client_identity.hpp"
 #include "http/api/message.hpp"
 
 namespace hogwild::http {
@@ -55,15 +56,15 @@ struct RouteResult {
 
 /// Validates `request`, authorizes it against the token and host names in `access`, and calls the
 /// handler of its route, which queries or controls the node through `backend`. Performs no I/O. An
-/// invalid request results in an error response. `is_owners_socket` is true if the owner of this
-/// process has opened the connection.
+/// invalid request results in an error response. `client` has opened the connection.
 ///
 /// Unless `backend` is a node, only the shared routes exist.
 ///
 /// HEAD is handled like GET, and the server drops the body. `backend` must outlive a returned
 /// DeferredResponse.
 [[nodiscard]] RouteResult route_request(const Request& request, const AccessPolicy& access,
-                                        PredictionBackend& backend, bool is_owners_socket = false);
+                                        PredictionBackend& backend,
+                                        ClientIdentity client = ClientIdentity::kStranger);
 
 struct ApiCall;
 

@@ -388,8 +388,7 @@ class Server::Session {
   /// Routes `request` and waits for any deferred work. The result is never a DeferredResponse.
   asio::awaitable<RouteResult> dispatch(const Request& request) {
     try {
-      RouteResult routed =
-          route_request(request, server_->access, *server_->backend, is_owners_socket_);
+      RouteResult routed = route_request(request, server_->access, *server_->backend, client_);
 
       if (auto* const deferred = std::get_if<DeferredResponse>(&routed.result)) {
         routed.result = co_await wait_for(std::move(*deferred));
@@ -532,7 +531,7 @@ class Server::Session {
   Connection& connection_ = slot_.connection;
   /// The time that this connection spent in the listen queue. It counts only for the first request.
   std::chrono::milliseconds queue_time_ = measure_queue_time(connection_.socket());
-  const bool is_owners_socket_ = is_connected_to_owner(connection_.socket());
+  const ClientIdentity client_ = identify_client(connection_.socket());
 };
 
 std::size_t claim_connections(std::size_t wanted, std::size_t other_files) {

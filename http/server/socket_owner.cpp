@@ -1,12 +1,16 @@
 #include "http/server/socket_owner.hpp"
 
+#include <fcntl.h>
 #include <linux/inet_diag.h>
 #include <linux/netlink.h>
+#include <linux/nsfs.h>
 #include <linux/sock_diag.h>
 #include <netinet/in.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <cerrno>
 #include <cstdint>
 #include <cstring>
 #include <fstream>
@@ -75,40 +79,71 @@ std::optional<inet_diag_msg> query_socket(const inet_diag_req_v2& query) {
   return reply.message;
 }
 
-/// Returns true if `user` may stand for several users. In a user namespace, the kernel reports all
-/// users without a mapping under the id of `nobody` (user_namespaces(7)).
-bool is_ambiguous_user(uid_t user) {
-  constexpr uid_t kOverflowUser = 65534;
-  if (user != kOverflowUser) return false;
+/// How the users of this process's user namespace relate to those of the machine.
+enum class UserMapping : std::uint8_t {
+  kComplete,  ///< Every user has its own id.
+  kPartial,   ///< Some users have their own ids, as with systemd's PrivateUsers, and the rest none.
+  kRootless,  ///< An unprivileged user may have set up the network, or the mapping is unknown.
+};
+
+/// Returns true if the network namespace of this process belongs to a user namespace above its own.
+bool has_outer_network() {
+  const int network = ::open("/proc/self/ns/net", O_RDONLY | O_CLOEXEC);
+  if (network < 0) return false;
+
+  const int owner = ::ioctl(network, NS_GET_USERNS);
+  const bool is_outside = owner < 0 && errno == EPERM;
+  if (owner >= 0) ::close(owner);
+  ::close(network);
+  return is_outside;
+}
+
+/// Classifies the user namespace of this process; see user_namespaces(7).
+UserMapping find_user_mapping() {
+  std::ifstream map("/proc/self/uid_map");
+  if (!map) {
+    const bool lacks_user_namespaces = errno == ENOENT && ::access("/proc/self/stat", F_OK) == 0;
+    return lacks_user_namespaces ? UserMapping::kComplete : UserMapping::kRootless;
+  }
 
   // A line of the map has the first id inside, the first id outside, and the number of ids.
   std::uint64_t inside = 0;
   std::uint64_t outside = 0;
   std::uint64_t count = 0;
-  std::ifstream("/proc/self/uid_map") >> inside >> outside >> count;
-  return count != UINT32_MAX;
+  while (map >> inside >> outside >> count) {
+    if (count == UINT32_MAX) return UserMapping::kComplete;
+    if (inside != outside) return UserMapping::kRootless;
+  }
+  return has_outer_network() ? UserMapping::kPartial : UserMapping::kRootless;
 }
 
 }  // namespace
 
-bool is_connected_to_owner(const ip::tcp::socket& socket) {
+ClientIdentity identify_client(const ip::tcp::socket& socket) {
+  using enum ClientIdentity;
+  static const UserMapping kMapping = find_user_mapping();
+  if (kMapping == UserMapping::kRootless) return kHiddenByContainer;
+
   boost::system::error_code error;
   const ip::tcp::endpoint client = socket.remote_endpoint(error);
-  if (error) return false;
+  if (error) return kStranger;
   const ip::tcp::endpoint server = socket.local_endpoint(error);
-  if (error) return false;
+  if (error) return kStranger;
 
+  const bool is_loopback = unmap_address(client.address()).is_loopback();
   const auto found = query_socket(make_socket_query(client, server));
-  if (!found) return false;
+  if (!found) return is_loopback ? kHiddenByKernel : kStranger;
 
   // If the connection is not on this machine, the kernel may answer with a socket that listens on
   // the client's port. A closed socket has no inode, and may be reported as root's.
   const bool is_clients_socket = found->id.idiag_dport == htons(server.port());
-  if (!is_clients_socket || found->idiag_inode == 0) return false;
+  if (!is_clients_socket || found->idiag_inode == 0) return kStranger;
 
+  // The kernel reports all users without a mapping under the id of `nobody`.
+  constexpr uid_t kOverflowUser = 65534;
   const uid_t user = found->idiag_uid;
-  if (user == ::geteuid()) return !is_ambiguous_user(user);
-  return user == 0 && unmap_address(client.address()).is_loopback();
+  if (user == kOverflowUser && kMapping == UserMapping::kPartial) return kStranger;
+  return user == ::geteuid() || (user == 0 && is_loopback) ? kOwner : kStranger;
 }
 
 }  // namespace hogwild::http

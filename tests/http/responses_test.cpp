@@ -122,7 +122,7 @@ void fill_with_edge_cases(FakeBackend& node) {
 std::string fetch_body(FakeBackend& node, const std::string& target) {
   const Request request(boost::beast::http::verb::get, target, 10);
   const auto response =
-      std::get<Response>(route_request(request, {}, node, /*is_owners_socket=*/true).result);
+      std::get<Response>(route_request(request, {}, node, ClientIdentity::kOwner).result);
   BOOST_TEST(response.result_int() == 200U, target);
   return std::get<std::string>(response.body);
 }

@@ -39,7 +39,7 @@ struct Node : FakeBackend {
     }
     request.body() = text;
     calls.clear();
-    auto [pattern, result] = route_request(request, access, *this, is_owners_socket);
+    auto [pattern, result] = route_request(request, access, *this, client);
     Response response(200, "text/event-stream", {});
     if (auto* immediate = std::get_if<Response>(&result)) response = *immediate;
     if (auto* deferred = std::get_if<DeferredResponse>(&result)) {
@@ -78,7 +78,7 @@ struct Node : FakeBackend {
   }
 
   AccessPolicy access{"t", {}};
-  bool is_owners_socket = true;
+  ClientIdentity client = ClientIdentity::kOwner;
 };
 
 const Texts kTables{"/v1/status", "/v1/members", "/v1/training/history", "/v1/model", "/v1/logs",
@@ -396,13 +396,20 @@ BOOST_AUTO_TEST_CASE(values_from_the_rows_need_the_owner_without_a_proxy_or_the_
     expect("\n" + header + ": 127.0.0.1", true);
   }
 
-  is_owners_socket = false;
+  client = ClientIdentity::kStranger;
   expect("\n-Authorization", false);
   expect("\nAuthorization: Bearer x", false);
   expect("\nAuthorization: Bearer t", true);
   access.token.reset();
   expect("\n-Authorization", false);
   check("GET /v1/model.csv\nAuthorization: Bearer", 401, {"--http-token-file"});
+
+  client = ClientIdentity::kHiddenByContainer;
+  expect("\n-Authorization", false);
+  check("GET /v1/model.csv\n-Authorization", 401, {"rootless container"});
+  client = ClientIdentity::kHiddenByKernel;
+  expect("\n-Authorization", false);
+  check("GET /v1/report/report.json\n-Authorization", 401, {"this kernel does not report"});
 }
 
 BOOST_AUTO_TEST_CASE(mutating_requests_need_the_token_and_the_same_origin) {

@@ -8,6 +8,10 @@ namespace {
 
 using boost::asio::ip::tcp;
 
+bool is_connected_to_owner(const tcp::socket& socket) {
+  return identify_client(socket) == ClientIdentity::kOwner;
+}
+
 /// Both ends of a TCP connection within this process.
 struct ConnectedSockets {
   ConnectedSockets() {

@@ -225,3 +225,40 @@ def test_the_owner_is_recognized_at_every_address_of_the_machine(swarm, listenin
 def test_users_outside_a_user_namespace_do_not_pass_as_its_nobody(swarm):
     port = start_listening(swarm, "127.0.0.1", ["unshare", f"--map-user={NOBODY}", HOGWILD])
     assert not is_trusted(["setpriv", "--reuid=51001", "curl"], f"127.0.0.1:{port}")
+
+
+# The forwarder of a rootless container connects from the inside, as the server's own user or as the container's root.
+CONTAINERS = {
+    "root": ["--map-root-user", "--net"],
+    "other user": ["--map-user=65532", "--keep-caps", "--net"],
+    "same id": ["--map-current-user", "--keep-caps", "--net"],
+}
+
+
+@pytest.mark.system
+@pytest.mark.smoke
+@needs_root
+@pytest.mark.parametrize("container", CONTAINERS)
+def test_the_forwarder_of_a_rootless_container_is_not_the_owner(swarm, container):
+    hogwild("train", *write_table(swarm), "--model", swarm.directory / "model")
+    token = swarm.write("token", TOKEN)
+    for path in [swarm.directory, swarm.directory / "model", token]:
+        os.chown(path, NOBODY, NOBODY)
+    enter = [*AS_NOBODY, "unshare", *CONTAINERS[container], "sh", "-c", 'ip link set lo up && exec "$@"', "sh"]
+    program = [*enter, swarm.as_nobody()[-1]]
+    server = swarm.serve(swarm.directory / "model", "--http-token-file", token, program=program)
+
+    forwarder = ["nsenter", f"--net=/proc/{server.process.pid}/ns/net", *OTHER_USER]
+    status, body = fetch(forwarder, server.http, "/v1/model.csv")
+    assert status == 401
+    assert "rootless container" in body
+    assert CATEGORY in fetch(forwarder, server.http, "/v1/model.csv", *WITH_TOKEN)[1]
+
+
+@pytest.mark.system
+@pytest.mark.smoke
+@needs_root
+def test_the_owner_is_recognized_with_the_private_users_of_systemd(swarm):
+    port = start_listening(swarm, "127.0.0.1", ["unshare", "--map-current-user", HOGWILD])
+    assert is_trusted(OWNER, f"127.0.0.1:{port}")
+    assert not is_trusted(OTHER_USER, f"127.0.0.1:{port}")

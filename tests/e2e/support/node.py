@@ -189,9 +189,9 @@ class Node:
 class Server(Node):
     """A `hogwild serve` process on a free loopback port. Only the methods for HTTP, signals and the log apply to it."""
 
-    def __init__(self, name, out, arguments, **options):
+    def __init__(self, name, out, arguments, program=(HOGWILD,), **options):
         self.name, self.out = name, out
-        self._run([HOGWILD, "serve", *arguments, "--http", "127.0.0.1:0"], clean_environment(), options)
+        self._run([*program, "serve", *arguments, "--http", "127.0.0.1:0"], clean_environment(), options)
 
     def await_started(self):
         """Waits until the server listens, stores its address in `http`, and returns the server."""
