@@ -17,6 +17,7 @@
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/memory_limits.hpp"
 #include "daemon/os/messages.hpp"
+#include "daemon/os/output_access.hpp"
 #include "daemon/os/output_file.hpp"
 #include "http/util/json.hpp"
 #include "sgd/input/data_source.hpp"
@@ -268,6 +269,7 @@ DataResult<void> describe_or_convert(const DataOptions& options, ProgressDisplay
   if (!options.recipe.empty()) {
     auto recipe = read_with_retries([&] { return sgd::load_recipe(options.recipe.string()); });
     if (!recipe) return bad_data(recipe.error());
+    record_input_file(options.recipe);
     format = format.value_or((*recipe)->format);
     reading.recipe = *recipe;
   }

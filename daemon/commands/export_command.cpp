@@ -5,6 +5,7 @@
 #include "daemon/load/read_retry.hpp"
 #include "daemon/log/errors.hpp"
 #include "daemon/os/exit_code.hpp"
+#include "daemon/os/output_access.hpp"
 #include "daemon/os/output_file.hpp"
 #include "sgd/model/feature_importance.hpp"
 #include "sgd/model/liblinear.hpp"
@@ -47,6 +48,7 @@ sgd::WriteResult export_to(OutputFile& file, const sgd::LinearModel& model, unsi
 int run_export(const ExportOptions& options) {
   auto model = read_with_retries([&] { return sgd::load_model(options.model.string()); });
   if (!model) return report_error("export", model.error().message(), to_exit_code(model.error()));
+  record_input_file(options.model);
 
   if (const auto set = sgd::set_decision(options.positive, options.threshold, *model); !set) {
     return report_error("export", set.error(), kBadData);

@@ -23,6 +23,7 @@
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/memory_limits.hpp"
 #include "daemon/os/messages.hpp"
+#include "daemon/os/output_access.hpp"
 #include "daemon/os/process.hpp"
 #include "daemon/secrets/user_key.hpp"
 #include "http/util/strings.hpp"
@@ -253,6 +254,7 @@ int run_node(NodeOptions options, NodeHooks hooks, const JobInputs* loaded) {
     protect_secrets();
   }
 
+  if (options.learn.train.empty() || options.learn.job.is_sharded == true) record_foreign_input();
   const auto inputs = loaded != nullptr ? *loaded : load_node_inputs(options);
   if (!inputs) return report_error("node", inputs.error().message, inputs.error().exit_code);
   const int exit_code = run_job(options, std::move(hooks), **log, *inputs);

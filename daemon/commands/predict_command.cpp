@@ -16,6 +16,7 @@
 #include "daemon/log/progress_display.hpp"
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/messages.hpp"
+#include "daemon/os/output_access.hpp"
 #include "daemon/os/output_file.hpp"
 #include "daemon/os/version.hpp"
 #include "daemon/report/html_report.hpp"
@@ -227,6 +228,7 @@ DataResult<sgd::LinearModel> load_prediction_model(const PredictOptions& options
     return data_failure(to_exit_code(model.error()),
                         model.error().message() + describe_swapped_arguments(options));
   }
+  record_input_file(options.model);
 
   if (const auto set = sgd::set_decision(options.positive, options.threshold, *model); !set) {
     return data_failure(kBadData, set.error());

@@ -7,6 +7,7 @@
 #include "daemon/log/errors.hpp"
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/messages.hpp"
+#include "daemon/os/output_access.hpp"
 #include "daemon/os/output_file.hpp"
 #include "daemon/os/version.hpp"
 #include "daemon/report/html_report.hpp"
@@ -92,6 +93,7 @@ int run_report(ReportOptions options) {
                         file + " cannot be read: expected the --out directory of a finished run",
                         kBadData);
   }
+  record_input_file(file);
 
   const boost::json::value content = http::parse_json(*text);
   if (!http::get_member(content, "node").is_object()) {

@@ -19,6 +19,7 @@
 #include <mutex>
 #include <utility>
 
+#include "daemon/os/output_access.hpp"
 #include "sgd/base/block_hash.hpp"
 #include "sgd/base/decimal.hpp"
 #include "sgd/base/mix64.hpp"
@@ -58,6 +59,7 @@ sgd::Result<void> stamp_files(LocatedInput& input) {
   using enum sgd::DataSource::Kind;
   const sgd::DataSource& source = input.source;
   input.files.clear();
+  if (source.kind == kLyrl2004) record_input_file(source.path);
   if (source.kind == kSynthetic || source.kind == kLyrl2004 || sgd::is_bucket_url(source.path)) {
     return {};
   }
@@ -74,6 +76,9 @@ sgd::Result<void> stamp_files(LocatedInput& input) {
     auto stamp = sgd::stamp_file(path);
     if (!stamp) return std::unexpected(stamp.error());
     input.files.push_back(std::move(*stamp));
+
+    const sgd::StorageCall call(path);
+    record_input_file(path);
   }
   input.was_present = true;
   return {};

@@ -12,6 +12,7 @@
 
 #include "daemon/load/input.hpp"
 #include "daemon/os/exit_code.hpp"
+#include "daemon/os/output_access.hpp"
 #include "sgd/input/table/recipe/recipe.hpp"
 #include "sgd/input/table/stats/table_stats.hpp"
 #include "sgd/learn/losses/loss.hpp"
@@ -150,6 +151,7 @@ DataResult<JobInputs> load_job_inputs(LearnOptions& learn, bool defines_job) {
   if (!learn.recipe.empty()) {
     const auto recipe = read_with_retries([&] { return sgd::load_recipe(learn.recipe.string()); });
     if (!recipe) return bad_data(recipe.error());
+    record_input_file(learn.recipe);
     job.table.recipe = *recipe;
 
     const std::vector<std::string>& names = job.table.recipe->classes;
@@ -173,6 +175,7 @@ DataResult<JobInputs> load_job_inputs(LearnOptions& learn, bool defines_job) {
   if (!model) {
     return data_failure(to_exit_code(model.error()), "--init: " + model.error().message());
   }
+  record_input_file(learn.init);
   if (const auto valid = validate_init_model(*model, learn); !valid) {
     return std::unexpected(valid.error());
   }

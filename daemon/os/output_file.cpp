@@ -14,6 +14,7 @@
 #include <utility>
 
 #include "daemon/os/messages.hpp"
+#include "daemon/os/output_access.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -227,6 +228,7 @@ std::expected<void, std::string> OutputFile::commit(std::string_view rest) {
 bool OutputFile::replace_target() const {
   const auto old = try_lstat(target_);
   if (old && S_ISREG(old->st_mode)) copy_permissions(descriptor_, *old);
+  limit_access(descriptor_);
 
   // linkat() cannot replace a file, so link or copy the content to a temporary name first.
   const fs::path name = make_sibling_name(target_);
@@ -256,6 +258,7 @@ bool OutputFile::copy_to(const fs::path& path) const {
   const off_t old_size = ::lseek(to, 0, SEEK_END);
   const bool is_new_temporary_file = old_size == 0 && can_replace_;
   if (is_new_temporary_file) copy_permissions(to, content);
+  limit_access(to);
 
   // posix_fallocate() returns its error instead of setting errno.
   errno = content.st_size > old_size ? ::posix_fallocate(to, 0, content.st_size) : 0;
@@ -273,6 +276,12 @@ bool OutputFile::copy_to(const fs::path& path) const {
   ::close(to);
   errno = saved_errno;
   return is_copied;
+}
+
+/// Closes the file `descriptor` to the users who may not read the content.
+void OutputFile::limit_access(int descriptor) const {
+  limit_output_access(descriptor, parent_directory(target_));
+  if (is_private_) ::fchmod(descriptor, S_IRUSR | S_IWUSR);
 }
 
 std::unexpected<std::string> OutputFile::write_error() const {

@@ -19,6 +19,7 @@ namespace hogwild::daemon {
 /// leaves nothing behind. Readers see either the old or the new content, even after a crash. The
 /// target keeps its mode and owner, and symlinks to it are followed. Another user's symlink or FIFO
 /// is replaced instead: the link could point to any file, and the FIFO may have no reader.
+/// No file stays open to a user who cannot read the inputs of this process; see output_access.hpp.
 ///
 /// Two cases are not atomic. Pipes, devices and standard output are written directly. Mount points
 /// and files in unwritable directories cannot be replaced, so commit() overwrites them in place.
@@ -55,6 +56,8 @@ class OutputFile {
   [[nodiscard]] std::expected<void, std::string> write(std::string_view content);
   /// Returns true if the content goes directly to standard output, a pipe or a device.
   [[nodiscard]] bool is_stream() const { return target_.empty(); }
+  /// Lets only the owner read the file, whatever the mode of the file that it replaces.
+  void make_private() { is_private_ = true; }
   /// Appends `rest`, syncs the file and replaces the target with it. Recreates the directory if it
   /// was moved or removed since open(). REQUIRES: nothing is written afterwards.
   [[nodiscard]] std::expected<void, std::string> commit(std::string_view rest = {});
@@ -66,11 +69,13 @@ class OutputFile {
   [[nodiscard]] std::expected<void, std::string> open_for_overwrite();
   [[nodiscard]] bool replace_target() const;
   [[nodiscard]] bool copy_to(const std::filesystem::path& path) const;
+  void limit_access(int descriptor) const;
   [[nodiscard]] std::unexpected<std::string> write_error() const;
 
   std::filesystem::path path_;    ///< The path as the user gave it.
   std::filesystem::path target_;  ///< With symlinks resolved; empty if written directly.
   bool can_replace_ = true;       ///< False if the target must be overwritten in place.
+  bool is_private_ = false;
   int descriptor_ = -1;
   gzFile_s* gzip_ = nullptr;
 };

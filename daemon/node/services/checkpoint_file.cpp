@@ -52,6 +52,7 @@ std::expected<std::size_t, std::string> write_checkpoint(const std::filesystem::
   std::filesystem::create_directories(path.parent_path(), ignored);
   const auto file = OutputFile::open(path);
   if (!file) return std::unexpected(file.error());
+  (*file)->make_private();
   auto written = (*file)->write(view_as_chars(header));
   if (written) written = (*file)->commit(view_as_chars(content));
   if (!written) return std::unexpected(written.error());
