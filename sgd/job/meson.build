@@ -43,6 +43,7 @@ sgd_job_sources = files(
   'stages/stop_rule.cpp',
   'summarize_rows.cpp',
   'summary_constants.cpp',
+  'update/broken_relations.cpp',
   'update/continuation.cpp',
   'update/hessian_pooling.cpp',
   'update/initial_model_tester.cpp',

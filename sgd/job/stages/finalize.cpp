@@ -67,7 +67,11 @@ class Finalizer {
   [[nodiscard]] std::optional<PassSums> sum_pass(const SolverPass& pass) {
     report_.is_out_of_time = options_.is_out_of_time && options_.is_out_of_time();
     if (!may_make_passes() || report_.is_out_of_time) return std::nullopt;
+    return sum_rows_of(pass);
+  }
 
+  /// Computes the sums for `pass`. Returns nullopt if the sum has failed.
+  [[nodiscard]] std::optional<PassSums> sum_rows_of(const SolverPass& pass) const {
     auto total = sum({.pass = std::make_shared<const SolverPass>(pass)});
     if (!total) return std::nullopt;
     return std::move(total->pass);
@@ -85,11 +89,10 @@ class Finalizer {
     Weights start = compute_sgd_weights();
     if (spec_.initial) add_earlier_rows(spec_, start, problem);
 
-    // The solver's last pass of this kind measures the expansion.
-    std::vector<double> curvature_sums;
+    HessianPooler pooler;
     const auto make_pass = [&](const SolverPass& pass) {
       std::optional<PassSums> sums = sum_pass(pass);
-      if (sums && pass.request.kind == PassKind::kCurvature) curvature_sums = sums->scalars;
+      if (sums) pooler.observe(pass, *sums);
       return sums;
     };
     const PassResources& resources = options_.resources;
@@ -99,7 +102,12 @@ class Finalizer {
                                .pool = resources.pool,
                                .instruction_set = resources.instruction_set,
                                .recompute_start = [this] { return compute_sgd_weights(); }});
-    if (solution.expansion) pool_single_rows(spec_, curvature_sums, *solution.expansion);
+
+    // The solver has finished, so a pass for the training state is made even after the time limit.
+    const auto make_last_pass = [&](const SolverPass& pass) { return sum_rows_of(pass); };
+    if (solution.expansion && !pooler.pool(spec_, make_last_pass, *solution.expansion)) {
+      solution.expansion.reset();
+    }
 
     // Free the memory that the model does not need.
     resources.pool.release();

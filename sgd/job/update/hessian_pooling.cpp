@@ -5,11 +5,13 @@
 #include <cmath>
 #include <map>
 #include <optional>
+#include <span>
 #include <tuple>
 #include <utility>
 #include <vector>
 
 #include "sgd/job/earlier_rows.hpp"
+#include "sgd/job/update/broken_relations.hpp"
 #include "sgd/model/model_file.hpp"
 #include "sgd/model/term_layout.hpp"
 #include "sgd/refinement/passes/column_powers.hpp"
@@ -36,6 +38,7 @@ struct HeadFeature {
   double rows = 0.0;      ///< An estimate of the number of rows with a deviation.
   double mass = 0.0;      ///< The mass of all rows.
   double row_mass = 0.0;  ///< The mass of a typical row, where large rows count more.
+  double max_row_mass = 0.0;  ///< An upper bound for the mass of any new row.
   bool is_dominated = false;  ///< True if a single row has nearly all of the mass.
   /// True if the feature marks a set of rows, as a category or a word does, and is no measurement.
   bool is_discrete = false;
@@ -112,6 +115,7 @@ void describe_masses(const ColumnPowers& powers, double factor, HeadFeature& fea
   const double squares = powers.sum_squared_masses(feature.centre);
   const double new_mass = unit * sum;
   feature.row_mass = feature.mass / std::max(1.0, feature.rows);
+  feature.max_row_mass = unit * std::sqrt(std::max(0.0, squares));
 
   // Without new rows, a centred feature has only rounding errors as its sums.
   if (squares > 0.0 && new_mass > 1e-6 * feature.mass) {
@@ -127,15 +131,22 @@ void describe_masses(const ColumnPowers& powers, double factor, HeadFeature& fea
   }
 }
 
+/// Returns the share of the run's own rows in the head, which may also cover those of --init.
+double find_new_share(const RunSpec& spec) { return spec.initial ? compute_new_share(spec) : 1.0; }
+
+/// Returns the factor that converts `curvature_sums` to the units of the head.
+double find_head_factor(const RunSpec& spec, std::span<const double> curvature_sums) {
+  const double sampled_weight = curvature_sums[CurvatureLayout::kHeadWeight];
+  return sampled_weight > 0.0 ? find_new_share(spec) / sampled_weight : 0.0;
+}
+
 /// Returns the features of the head `gram` that have any mass.
 std::vector<HeadFeature> list_head_features(const RunSpec& spec, const Eigen::MatrixXd& gram,
                                             std::span<const double> curvature_sums) {
   const DataProfile& profile = spec.constants.profile;
   const auto columns = static_cast<std::size_t>(gram.rows());
   const auto powers = curvature_sums.last(columns * ColumnPowers::kCount);
-  const double new_share = spec.initial ? compute_new_share(spec) : 1.0;
-  const double sampled_weight = curvature_sums[CurvatureLayout::kHeadWeight];
-  const double factor = sampled_weight > 0.0 ? new_share / sampled_weight : 0.0;
+  const double factor = find_head_factor(spec, curvature_sums);
   std::optional<TermLayout> layout;
   if (spec.recipe) layout.emplace(*spec.recipe);
 
@@ -415,6 +426,20 @@ class Head {
     for (const Substitute& substitute : substitutes) add_noise(substitute, curvature);
   }
 
+  /// Subtracts the difference between `combination` and its mean from `column`, as if in every row.
+  /// The sum of `column` must not change, because a model also stores the true means.
+  void subtract_deviation(Combination combination, Eigen::Index column) {
+    const double constant_mass = select(0).topRows(outputs_).trace();
+    if (constant_mass > 0.0) {
+      const double sum = combine_columns(combination).topRows(outputs_).trace();
+      combination.emplace_back(0, -sum / constant_mass);
+    }
+
+    select(column) -= combine_columns(combination);
+    matrix_.transposeInPlace();
+    select(column) -= combine_columns(combination);
+  }
+
   [[nodiscard]] std::vector<double> pack() const {
     std::vector<double> triangle;
     for (Eigen::Index a = 0; a < matrix_.rows(); ++a) {
@@ -424,7 +449,7 @@ class Head {
   }
 
  private:
-  [[nodiscard]] auto select(Eigen::Index column) {
+  [[nodiscard]] Eigen::MatrixXd::ColsBlockXpr select(Eigen::Index column) {
     return matrix_.middleCols(column * outputs_, outputs_);
   }
 
@@ -437,10 +462,14 @@ class Head {
     return sum / sum.trace();
   }
 
-  void replace_columns(const Substitute& substitute) {
-    Eigen::MatrixXd base = Eigen::MatrixXd::Zero(matrix_.rows(), outputs_);
-    for (const auto& [column, coefficient] : substitute.base) base += coefficient * select(column);
+  [[nodiscard]] Eigen::MatrixXd combine_columns(const Combination& combination) {
+    Eigen::MatrixXd sum = Eigen::MatrixXd::Zero(matrix_.rows(), outputs_);
+    for (const auto& [column, coefficient] : combination) sum += coefficient * select(column);
+    return sum;
+  }
 
+  void replace_columns(const Substitute& substitute) {
+    const Eigen::MatrixXd base = combine_columns(substitute.base);
     for (Eigen::Index j = 0; const HeadFeature& feature : substitute.features) {
       select(feature.column) =
           feature.centre * select(0) + feature.scale * substitute.shares[j++] * base;
@@ -461,15 +490,9 @@ class Head {
   Eigen::MatrixXd matrix_;
 };
 
-}  // namespace
-
-void pool_single_rows(const RunSpec& spec, std::span<const double> curvature_sums,
-                      LossExpansion& expansion) {
-  if (expansion.head_size == 0) return;
-  Head head(expansion, spec.constants.labels.output_count());
-  const Eigen::MatrixXd gram = head.compute_gram();
-
-  const std::vector<HeadFeature> features = list_head_features(spec, gram, curvature_sums);
+/// Pools the features of `head` that would reveal a row. `gram` and `features` describe `head`.
+void pool_features(const RunSpec& spec, const Eigen::MatrixXd& gram,
+                   const std::vector<HeadFeature>& features, Head& head) {
   std::vector<Combination> secrets;
   for (const HeadFeature& feature : features) {
     if (feature.is_dominated) secrets.push_back(to_deviation(feature));
@@ -486,10 +509,134 @@ void pool_single_rows(const RunSpec& spec, std::span<const double> curvature_sum
       substitutes.push_back(keep_means(pool, find_enclosing_rows(key, pool, spec.constants), gram));
     }
   }
-  if (substitutes.empty()) return;
+  if (!substitutes.empty()) head.replace_features(substitutes);
+}
 
-  head.replace_features(substitutes);
+// ── Relations between measurements ──
+
+/// The intercept and the measurements of a head, among which a single row may break a relation.
+class Measurements {
+ public:
+  /// Selects the measurements among the `features` of the head `gram`.
+  Measurements(const Eigen::MatrixXd& gram, const std::vector<HeadFeature>& features) {
+    // The error in a relation is at most the sum of its terms, here of up to three equal ones.
+    constexpr double kMaxErrorMass = 9.0;  // in masses of a row
+    for (const HeadFeature& feature : features) {
+      if (feature.is_discrete || feature.is_dominated) continue;
+      columns_.push_back(feature.column);
+      max_error_masses_.push_back(kMaxErrorMass * feature.max_row_mass * feature.scale *
+                                  feature.scale);
+    }
+    gram_ = gram(columns_, columns_);
+  }
+
+  /// Returns true if a single one of `effective_rows` rows may break a relation. With fewer than
+  /// a few rows per column, each half of the rows would obey some relations by chance.
+  [[nodiscard]] bool may_have_broken_relation(double effective_rows) const {
+    constexpr double kMinRowsPerColumn = 4.0;
+    constexpr double kMinSpareRows = 10.0;
+    const auto column_count = static_cast<double>(columns_.size());
+    return effective_rows >= (kMinRowsPerColumn * column_count) + kMinSpareRows &&
+           has_nearly_exact_relation(gram_, max_error_masses_);
+  }
+
+  /// Makes each relation exact in `head` that is broken only by the rows whose Gram matrix is
+  /// `suspects`.
+  void mend_relations(const Eigen::MatrixXd& suspects, Head& head) const {
+    for (const Eigen::VectorXd& relation : find_broken_relations(gram_, gram_ - suspects)) {
+      Combination error;
+      for (Eigen::Index j = 0; j < relation.size(); ++j) {
+        error.emplace_back(columns_[static_cast<std::size_t>(j)], relation[j]);
+      }
+      const Eigen::Index dependent_column = error.back().first;
+      head.subtract_deviation(std::move(error), dependent_column);
+    }
+  }
+
+  /// Returns the Gram matrix of these columns from the scalars of a PassKind::kCurvature.
+  [[nodiscard]] Eigen::MatrixXd read_gram(std::span<const double> curvature_sums,
+                                          std::size_t outputs) const {
+    const auto sums = curvature_sums.subspan(CurvatureLayout::kHead);
+    return Eigen::MatrixXd::NullaryExpr(
+        gram_.rows(), gram_.cols(), [&](Eigen::Index a, Eigen::Index b) {
+          const std::size_t block =
+              packed_index(static_cast<std::size_t>(columns_[static_cast<std::size_t>(a)]),
+                           static_cast<std::size_t>(columns_[static_cast<std::size_t>(b)]));
+          double trace = 0.0;
+          for (std::size_t c = 0; c < outputs; ++c) {
+            trace += sums[(block * triangle_size(outputs)) + packed_index(c, c)];
+          }
+          return trace;
+        });
+  }
+
+ private:
+  std::vector<Eigen::Index> columns_{0};
+  std::vector<double> max_error_masses_{0.0};
+  Eigen::MatrixXd gram_;
+};
+
+/// Returns how many equally weighted rows would determine a head of `columns` as well as its own.
+double count_effective_rows(const RunSpec& spec, std::span<const double> curvature_sums,
+                            std::size_t columns) {
+  const ColumnPowers constant(curvature_sums.last(columns * ColumnPowers::kCount), 0);
+  const double squares = constant.sum_squared_masses(0.0);
+  if (squares <= 0.0) return 0.0;
+  return std::pow(constant.sum_masses(0.0), 2) / squares / find_new_share(spec);  // Kish's formula
+}
+
+/// Returns the request for the first half of the rows of the head that `pass` has measured.
+SolverPass halve_pass(SolverPass pass, std::uint64_t rows) {
+  HessianSample& sample = pass.request.hessian;
+  sample.head_rows = (std::min(sample.head_rows, rows) + 1) / 2;
+  sample.diagonal_rows = 0;
+  return pass;
+}
+
+}  // namespace
+
+void HessianPooler::observe(const SolverPass& pass, const PassSums& sums) {
+  if (pass.request.kind == PassKind::kCurvature) {
+    pass_.request = pass.request;
+    curvature_sums_ = sums.scalars;
+  }
+
+  // A small model with a quadratic loss takes further steps, but its Hessian is the same at every
+  // point. Any other model measures it again at the end, so a large one keeps no vector until then.
+  const bool keeps_point = pass.request.kind == PassKind::kCurvature ||
+                           pass.request.parameters.size() <= kMaxSmallModelParameters;
+  pass_.request.parameters = keeps_point ? pass.request.parameters : PassVector();
+  pass_.state = pass.state;
+  pass_.best = pass.best;
+}
+
+bool HessianPooler::pool(const RunSpec& spec, const PassFunction& sum,
+                         LossExpansion& expansion) const {
+  if (expansion.head_size == 0) return true;
+  const std::size_t outputs = spec.constants.labels.output_count();
+  Head head(expansion, static_cast<Eigen::Index>(outputs));
+  Eigen::MatrixXd gram = head.compute_gram();
+  std::vector<HeadFeature> features = list_head_features(spec, gram, curvature_sums_);
+
+  // Relations come first, because a row that breaks one may also have a rare category.
+  const Measurements measurements(gram, features);
+  const double rows = count_effective_rows(spec, curvature_sums_, expansion.head_size / outputs);
+  if (measurements.may_have_broken_relation(rows)) {
+    const std::optional<PassSums> half_sums = sum(halve_pass(pass_, spec.constants.rows));
+    if (!half_sums) return false;
+
+    const double factor = find_head_factor(spec, curvature_sums_);
+    const Eigen::MatrixXd all = factor * measurements.read_gram(curvature_sums_, outputs);
+    const Eigen::MatrixXd first_half = factor * measurements.read_gram(half_sums->scalars, outputs);
+    measurements.mend_relations(first_half, head);
+    measurements.mend_relations(all - first_half, head);
+    gram = head.compute_gram();
+    features = list_head_features(spec, gram, curvature_sums_);
+  }
+
+  pool_features(spec, gram, features, head);
   expansion.head = head.pack();
+  return true;
 }
 
 }  // namespace hogwild::sgd

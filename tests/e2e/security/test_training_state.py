@@ -144,6 +144,85 @@ def test_a_difference_of_frequent_features_does_not_reveal_a_row(tmp_path, make)
     assert_row_is_hidden(model, data, attacks)
 
 
+def add_bills(rows, relation, error=40, secret=SECRET):
+    """Adds the columns `billed` and `paid`, which obey the `relation` in all rows but the `secret` one."""
+    rng = random.Random(len(rows))
+    for index, row in enumerate(rows):
+        row["billed"] = rng.randint(50, 5000)
+        row["paid"] = relation(row) - (error if index == secret else 0)
+    return rows
+
+
+def assert_relation_is_hidden(model, data, secret=SECRET):
+    """Attacks with the combination of features that is nonzero only in the `secret` row."""
+    features, hessian = read_hessian(model)
+    X = read_features(model, data, features)
+    target = np.arange(len(X)) == secret
+    combination = np.linalg.lstsq(X, target, rcond=1e-6)[0]
+    assert np.allclose(X @ combination, target, atol=0.02)
+
+    line = hessian @ combination
+    numbers = [1 + features.index(feature) for feature in (0, 1)]  # age and salary
+    assert (np.abs(line[numbers] / line[0] - X[secret, numbers]) / X[:, numbers].std(axis=0)).min() > 0.7
+
+
+# Each case has the relation, the error of the secret row, its other rare values, and the label.
+RELATIONS = {
+    "equal": (lambda row: row["billed"], 40, {}, "sick"),
+    "sum": (lambda row: row["billed"] + row["height"] + 6, 4, {}, "days"),
+    "rounded": (lambda row: round(1.197 * row["billed"], 2), 40, {}, "grade"),
+    "large": (lambda row: row["billed"], 20_000, {}, "days"),
+    "category": (lambda row: row["billed"], 40, {"job": "mayor"}, "days"),
+    "price list": (lambda row: row["billed"] + 100 * len(row["job"]), 40, {}, "days"),
+}
+
+
+@pytest.mark.extended(except_for=["equal"])
+@pytest.mark.parametrize("case", RELATIONS)
+def test_a_row_that_alone_breaks_a_relation_is_hidden(tmp_path, case):
+    relation, error, secret, label = RELATIONS[case]
+    rows = add_bills(make_people(plan="pro", **secret), relation, error)
+    data, model = write(tmp_path / "people.csv", rows, label), tmp_path / "model"
+    for seed in range(3):  # The seed decides in which half of the shuffled rows the secret row is.
+        hogwild("train", data, "--label", label, "--columns", "note=ignored", "--seed", seed, "--model", model)
+        assert_relation_is_hidden(model, data)
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("earlier_secret", [None, 3], ids=["first", "second"])
+def test_a_row_of_an_update_that_breaks_a_relation_is_hidden(tmp_path, earlier_secret):
+    equal, model = RELATIONS["equal"][0], tmp_path / "model"
+    earlier = add_bills(make_people(400, seed=3), equal, secret=earlier_secret)
+    new = add_bills(make_people(25, plan="pro"), equal)
+    options = ["--label", "days", "--columns", "note=ignored", "--model", tmp_path / "earlier"]
+    hogwild("train", write(tmp_path / "earlier.csv", earlier, "days"), *options)
+    hogwild("train", write(tmp_path / "new.csv", new, "days"), "--init", tmp_path / "earlier", "--model", model)
+    assert_relation_is_hidden(model, write(tmp_path / "both.csv", new + earlier[4:], "days"))
+
+
+@pytest.mark.extended
+def test_shards_hide_a_row_that_breaks_a_relation(swarm):
+    rows = add_bills(make_people(plan="pro"), RELATIONS["equal"][0])
+    files = [write(swarm.directory / "a.csv", rows[:500]), write(swarm.directory / "b.csv", rows[500:])]
+    options = ["--label", "sick", "--columns", "note=ignored", "--shard"]
+    nodes = swarm.start_together(*(["--train", file, *options] for file in files))
+    swarm.assert_same_result(nodes, accuracy=None)
+    assert_relation_is_hidden(nodes[0].out / "model.bin", write(swarm.directory / "people.csv", rows))
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("share", [1, 0.05], ids=["all rows", "some rows"])
+def test_a_small_difference_in_many_rows_stays_exact(tmp_path, share):
+    rng = random.Random(1)
+    rows = add_bills(make_people(), lambda row: row["billed"] - rng.randint(1, 9) * (rng.random() < share), error=0)
+    data, model = write(tmp_path / "people.csv", rows, "days"), tmp_path / "model"
+    hogwild("train", data, "--label", "days", "--columns", "note=ignored", "--model", model)
+
+    features, hessian = read_hessian(model)
+    X = read_features(model, data, features)
+    assert np.allclose(hessian, X.T @ X / len(X), rtol=0, atol=2e-7)
+
+
 @pytest.mark.extended
 def test_a_heavy_row_and_a_row_of_an_array_are_hidden(tmp_path):
     lines = []

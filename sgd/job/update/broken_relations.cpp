@@ -1,0 +1,104 @@
+#include "sgd/job/update/broken_relations.hpp"
+
+#include <cmath>
+
+namespace hogwild::sgd {
+namespace {
+
+/// Returns the mass of `combination`, which has coefficients for the first few columns of `gram`.
+double compute_mass(const Eigen::MatrixXd& gram, const Eigen::VectorXd& combination) {
+  double mass = 0.0;
+  for (Eigen::Index j = 0; j < combination.size(); ++j) {
+    mass += combination[j] * gram.col(j).head(combination.size()).dot(combination);
+  }
+  return mass;
+}
+
+/// Returns true if a residual of `column` with this `mass` is only a rounding error. Features are
+/// floats, whose squared relative errors are below 10⁻¹⁴.
+bool is_rounding_error(double mass, const Eigen::MatrixXd& gram, Eigen::Index column) {
+  return mass <= 1e-13 * gram(column, column);
+}
+
+/// Regresses each column of a Gram matrix on some earlier columns, by Gram–Schmidt
+/// orthogonalization.
+class ColumnRegression {
+ public:
+  /// What remains of a column after the regression.
+  struct Residual {
+    Eigen::VectorXd combination;  ///< Ends with the coefficient 1 of that column.
+    double mass;
+  };
+
+  /// `gram` must outlive this object.
+  explicit ColumnRegression(const Eigen::MatrixXd& gram) : gram_(gram) {}
+
+  /// Regresses `column` on the added columns. REQUIRES: these all come before it.
+  [[nodiscard]] Residual regress(Eigen::Index column) const {
+    Residual residual{.combination = Eigen::VectorXd::Unit(column + 1, column),
+                      .mass = gram_(column, column)};
+    for (const Eigen::VectorXd& axis : axes_) {
+      const double coordinate = gram_.col(column).head(axis.size()).dot(axis);
+      residual.combination.head(axis.size()) -= coordinate * axis;
+      residual.mass -= coordinate * coordinate;
+    }
+    return residual;
+  }
+
+  /// Lets later regressions use the column of `residual`. REQUIRES: its mass is positive.
+  void add(const Residual& residual) {
+    axes_.emplace_back(residual.combination / std::sqrt(residual.mass));
+  }
+
+ private:
+  const Eigen::MatrixXd& gram_;
+  std::vector<Eigen::VectorXd> axes_;  ///< Orthogonal combinations with the mass 1.
+};
+
+/// Returns the mass of the difference between `column` and its mean.
+double compute_centred_mass(const Eigen::MatrixXd& gram, Eigen::Index column) {
+  const double mean_mass = gram(0, 0) > 0.0 ? std::pow(gram(0, column), 2) / gram(0, 0) : 0.0;
+  return gram(column, column) - mean_mass;
+}
+
+}  // namespace
+
+bool has_nearly_exact_relation(const Eigen::MatrixXd& gram,
+                               std::span<const double> max_row_masses) {
+  ColumnRegression regression(gram);
+  for (Eigen::Index j = 0; j < gram.cols(); ++j) {
+    const ColumnRegression::Residual residual = regression.regress(j);
+    if (is_rounding_error(residual.mass, gram, j)) continue;
+    if (residual.mass < max_row_masses[static_cast<std::size_t>(j)]) return true;
+    regression.add(residual);
+  }
+  return false;
+}
+
+std::vector<Eigen::VectorXd> find_broken_relations(const Eigen::MatrixXd& gram,
+                                                   const Eigen::MatrixXd& part) {
+  // If one row has 9/10 of a mass, the half of the rows without that row has 1/20.
+  constexpr double kMaxShare = 0.05;
+
+  ColumnRegression regression(part);
+  std::vector<Eigen::VectorXd> relations;
+  for (Eigen::Index j = 0; j < gram.cols(); ++j) {
+    const ColumnRegression::Residual residual = regression.regress(j);
+    const double total_mass = compute_mass(gram, residual.combination);
+    const double column_mass = compute_centred_mass(part, j);
+
+    // A column with a few large values may be nearly constant in `part`, but that is no relation.
+    const bool is_relation =
+        !is_rounding_error(column_mass, gram, j) && residual.mass < kMaxShare * column_mass;
+    const bool is_broken =
+        !is_rounding_error(total_mass, gram, j) && residual.mass < kMaxShare * total_mass;
+    if (is_relation && is_broken) {
+      relations.push_back(residual.combination);
+    } else if (!is_rounding_error(residual.mass, gram, j)) {
+      regression.add(residual);
+    }
+  }
+  return relations;
+}
+
+}  // namespace hogwild::sgd
