@@ -38,6 +38,12 @@
 
 namespace hogwild::sgd {
 
+/// Returns how many rows to sample for the shares of `columns` columns in a model with `outputs`
+/// scores. The sample has the `needed_rows` for a precise result, unless they would take over about
+/// a second, and has more rows if these cost next to nothing.
+[[nodiscard]] std::uint64_t choose_share_sample_size(std::uint64_t needed_rows, std::size_t columns,
+                                                     std::size_t outputs);
+
 /// Splits the scores of a model into the contributions of the columns.
 class ColumnContributions {
  public:
