@@ -126,7 +126,7 @@ def test_a_text_without_a_known_word_is_reported_even_if_it_is_empty(swarm):
     server = swarm.serve(model)
     assert server.predict(["a great zebra"]).get("warnings", []) == []
     for text in "", "!!!", "zebra":
-        assert server.predict([text])["warnings"] == [f'1 of 1 texts have no known word, such as "{text}" in row 1']
+        assert server.predict([text])["warnings"] == [f'the text "{text}" has no known word']
 
 
 def test_commands_say_that_they_load_an_incomplete_model(swarm, old):

@@ -21,13 +21,13 @@ AWKWARD_ROWS = {
     "next year": (ORDINARY | {"year": "2016"}, None),
     "other case": (ORDINARY | {"purpose": "NEW CAR"}, None),
     "usual gaps": (ORDINARY | {"debt": "", "purpose": ""}, None),
-    "missing rate": (ORDINARY | {"rate": ""}, '"rate": 1 of 1 values are missing'),
-    "larger rate": (ORDINARY | {"rate": "1350"}, '"rate": 1 of 1 values are far outside'),
+    "missing rate": (ORDINARY | {"rate": ""}, '"rate": values such as "" are missing'),
+    "larger rate": (ORDINARY | {"rate": "1350"}, '"rate": values such as "1350" are far outside'),
     "smaller rate": (ORDINARY | {"rate": "0.135"}, "check whether the unit has changed"),
     "percent sign": (ORDINARY | {"rate": "13.5%"}, "check whether the unit has changed"),
-    "new region": (ORDINARY | {"region": "north"}, '"region": 1 of 1 values did not occur in training'),
-    "unknown words": (ORDINARY | {"purpose": "neues Auto"}, '"purpose": 1 of 1 texts have no known word'),
-    "no words": (ORDINARY | {"purpose": "!!!"}, '"purpose": 1 of 1 texts have no known word'),
+    "new region": (ORDINARY | {"region": "north"}, '"region": values such as "north" did not occur in training'),
+    "unknown words": (ORDINARY | {"purpose": "neues Auto"}, '"purpose": the text "neues Auto" has no known word'),
+    "no words": (ORDINARY | {"purpose": "!!!"}, '"purpose": the text "!!!" has no known word'),
 }
 
 

@@ -467,7 +467,12 @@ std::string DateColumn::format_exactly(double days) const {
 
 std::string DateColumn::format_example() const {
   if (is_time_of_day) return zone ? "14:30Z" : "14:30";
-  return format_number(std::floor(scale.mean)) + (zone ? "T14:30Z" : "");
+  const std::string date = format_number(std::floor(scale.mean));
+  if (zone) return date + "T14:30Z";
+
+  constexpr std::uint64_t kAllHours = (std::uint64_t{1} << kCalendarParts[1].first) - 1;
+  const bool has_constant_hour = (calendar_baseline & kAllHours) != 0;
+  return has_constant_hour ? date : date + " 14:30";
 }
 
 }  // namespace hogwild::sgd

@@ -89,6 +89,13 @@ ColumnPoint make_number_point(const NumericColumn& column, const ColumnFeatures&
   return point;
 }
 
+/// Returns the name of the decimal mark that the rejected `text` should have used, or an empty
+/// string if `text` is no number with either mark.
+std::string_view name_expected_mark(const NumericColumn& column, std::string_view text) {
+  if (column.parse(text, ',')) return "decimal point";
+  return column.parse(text, '.') ? "decimal comma" : "";
+}
+
 /// The encoder of a NumericColumn. It represents a missing number as NaN.
 class NumericEncoder final : public ColumnEncoder {
  public:
@@ -141,11 +148,22 @@ class NumericEncoder final : public ColumnEncoder {
       const std::string_view text = texts[row];
       const auto number = text.empty() ? kMissingNumber : column_.parse(text, separator);
       numbers[row] = number.value_or(kMissingNumber);
-      if (!number && !input.check_missing(text)) {
-        column_.scale.reject(input, row, describe_value_type(text), expected_);
-      }
+      if (!number && !input.check_missing(text)) reject(input, row, text);
     }
     return numbers;
+  }
+
+  /// Reports the `text` in `row`, which is neither a number nor a missing value.
+  void reject(ColumnInput& input, std::size_t row, std::string_view text) const {
+    const std::string_view mark = name_expected_mark(column_, text);
+    if (mark.empty()) {
+      column_.scale.reject(input, row, describe_value_type(text), expected_);
+      return;
+    }
+
+    NumberScale::Expectation expected = expected_;
+    expected.value += fmt::format(" with a {},", mark);
+    column_.scale.reject(input, row, describe_value_type(text), expected);
   }
 
   /// Returns `numbers` clamped to `range`. An infinite number stays, and is reported later.
@@ -293,7 +311,12 @@ std::vector<std::string> NumericColumn::describe_invalid(const std::string& name
                                                          const ColumnStats& stats) const {
   const Occurrences& invalid = stats.unexpected.invalid;
   if (invalid.count == 0) return {};
-  return {describe_values(name, invalid, stats.rows, "are not numbers and are treated as missing")};
+
+  std::string note =
+      describe_values(name, invalid, stats.rows, "are not numbers and are treated as missing");
+  const std::string_view mark = name_expected_mark(*this, invalid.value);
+  if (!mark.empty()) note += fmt::format("; write numbers with a {}", mark);
+  return {note};
 }
 
 std::string NumericColumn::describe_novel(const std::string& name, const ColumnStats& stats) const {

@@ -181,6 +181,9 @@ std::optional<std::string> describe_unknown_texts(const Column& column, const Co
   if (!is_only_input && 2 * unknown.count <= filled_rows) return std::nullopt;
 
   const std::string place = column.name.empty() ? "" : fmt::format(R"(column "{}": )", column.name);
+  if (stats.rows == 1) {
+    return fmt::format("{}the text {} has no known word", place, quote_value(unknown.value));
+  }
   return fmt::format("{}{} of {} texts have no known word, {}", place, unknown.count, stats.rows,
                      unknown.format_example());
 }

@@ -173,6 +173,11 @@ void merge_labels(const LabelOccurrences& later, LabelOccurrences& labels) {
 
 std::string describe_values(const std::string& name, const Occurrences& values, std::uint64_t rows,
                             std::string_view problem) {
+  // A single row, as from the form of the web page, needs neither a count nor a place.
+  if (rows == 1) {
+    return fmt::format(R"(column "{}": values such as {} {})", name, quote_value(values.value),
+                       problem);
+  }
   return fmt::format(R"(column "{}": {} of {} values {}, {})", name, values.count, rows, problem,
                      values.format_example());
 }
