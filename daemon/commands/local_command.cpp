@@ -358,6 +358,7 @@ class LocalCluster {
          options_.log.level > 0 ? data->notes.lines : data->notes.warnings) {
       print_prose(stdout, note.text);
     }
+    data->notes.shown_warnings = data->notes.warnings;
     data->notes.lines = data->notes.warnings = {};
 
     // start_nodes() hands the --init model and the rows to every node.

@@ -35,10 +35,15 @@
 namespace hogwild::daemon {
 namespace {
 
-/// Returns the report on the `metrics` of the labelled rows. `classes` names the labels.
+/// What the report says about the input, apart from its metrics.
+struct InputRemarks {
+  std::vector<std::string> classes;  ///< The names of the labels in the metrics.
+  std::vector<std::string> warnings{};
+};
+
+/// Returns the report on the `metrics` of the labelled rows.
 NodeReport make_prediction_report(const PredictOptions& options, const sgd::Predictor& predictor,
-                                  const sgd::Metrics& metrics,
-                                  const std::vector<std::string>& classes) {
+                                  const sgd::Metrics& metrics, const InputRemarks& remarks) {
   const sgd::LinearModel& model = predictor.model();
   NodeReport report;
   // The report has the format of a training run, so that the same code can print and render it.
@@ -51,7 +56,7 @@ NodeReport make_prediction_report(const PredictOptions& options, const sgd::Pred
   const bool has_class_weights = model.settings && !model.settings->class_weight.empty();
   if (model.threshold || has_class_weights) report.result.is_accuracy_misleading = true;
 
-  report.result.metrics = make_metrics_report(metrics, model.ascending_labels(), classes);
+  report.result.metrics = make_metrics_report(metrics, model.ascending_labels(), remarks.classes);
   if (!report.result.metrics) return report;
   report.result.test_accuracy = if_finite(metrics.accuracy());
   report.result.test_rmse = report.result.metrics->rmse;
@@ -59,7 +64,8 @@ NodeReport make_prediction_report(const PredictOptions& options, const sgd::Pred
   // Add the most important features. Only a web page also shows charts of their effects.
   report.data = explain_model(model, {}, metrics);
   if (is_html_path(options.report)) explain_terms(model, {}, *report.data);
-  report.data->classes = classes;
+  report.data->classes = remarks.classes;
+  report.data->warnings = remarks.warnings;
   report.data->model = options.model;
   report.data->test = options.data;
   return report;
@@ -97,14 +103,13 @@ std::string format_prediction_json(const PredictOptions& options, const sgd::Pre
 /// Prints the metrics of the labelled rows, and writes them to `file` unless that is null. Returns
 /// the exit code.
 int report_metrics(const PredictOptions& options, const sgd::Predictor& predictor,
-                   sgd::PredictionStats stats, const std::vector<std::string>& classes,
-                   OutputFile* file) {
+                   sgd::PredictionStats stats, const InputRemarks& remarks, OutputFile* file) {
   const sgd::Metrics metrics =
       stats.labelled > 0 && stats.metrics.rows > 0
           ? sgd::compute_metrics(std::move(stats.metrics), predictor.model().positive_index(),
                                  options.threads)
           : sgd::Metrics();
-  const NodeReport report = make_prediction_report(options, predictor, metrics, classes);
+  const NodeReport report = make_prediction_report(options, predictor, metrics, remarks);
   const std::string json = format_prediction_json(options, predictor, stats, metrics.rows, report);
 
   if (options.format == OutputFormat::kJson) {
@@ -147,11 +152,13 @@ sgd::PredictionFormat select_prediction_format(const PredictOptions& options) {
 
 /// Predicts the rows of `located`, passes the output to `write`, and prints the warnings. If
 /// `table` is set, the output is the input table in that format, with the predictions as additional
-/// columns. May append a name to `classes`, the label names used in the metrics.
-sgd::Result<sgd::PredictionStats> predict_input(
-    const PredictOptions& options, const LocatedInput& located, const sgd::Predictor& predictor,
-    const sgd::SharedRecipe& recipe, std::optional<sgd::TableFormat> table,
-    const sgd::ByteSink& write, std::vector<std::string>& classes) {
+/// columns. Adds the warnings to `remarks`, and possibly the name of a class.
+sgd::Result<sgd::PredictionStats> predict_input(const PredictOptions& options,
+                                                const LocatedInput& located,
+                                                const sgd::Predictor& predictor,
+                                                const sgd::SharedRecipe& recipe,
+                                                std::optional<sgd::TableFormat> table,
+                                                const sgd::ByteSink& write, InputRemarks& remarks) {
   const sgd::DataSource& input = located.source;
   const sgd::LinearModel& model = predictor.model();
   // With --recipe, the user states that numeric rows come from `hogwild data convert`.
@@ -196,8 +203,11 @@ sgd::Result<sgd::PredictionStats> predict_input(
 
   const sgd::SourceFindings& findings = (*source)->findings();
   for (const std::string& warning : findings.warnings) report_data_warning(warning);
+  remarks.warnings = findings.warnings;
   // If the input has just one class that the model does not know, the metrics can show its name.
-  if (findings.unknown_classes.size() == 1) classes.push_back(findings.unknown_classes.front());
+  if (findings.unknown_classes.size() == 1) {
+    remarks.classes.push_back(findings.unknown_classes.front());
+  }
   return stats;
 }
 
@@ -375,8 +385,8 @@ int predict_and_report(const PredictOptions& options, const sgd::LinearModel& mo
                        OutputFile* report) {
   const sgd::DataSource& source = located.source;
   const bool uses_recipe = source.format.has_value();  // Only tables and text have a format.
-  std::vector<std::string> classes = uses_recipe ? recipe->classes : model.class_names;
-  const sgd::Predictor predictor(model, classes);
+  InputRemarks remarks{.classes = uses_recipe ? recipe->classes : model.class_names};
+  const sgd::Predictor predictor(model, remarks.classes);
 
   // If the input and the output are both tables, the output repeats the input's columns.
   std::optional<sgd::TableFormat> table;
@@ -395,7 +405,7 @@ int predict_and_report(const PredictOptions& options, const sgd::LinearModel& mo
     written = (*output)->write(lines);
     return written;
   };
-  auto stats = predict_input(options, located, predictor, recipe, table, write, classes);
+  auto stats = predict_input(options, located, predictor, recipe, table, write, remarks);
   if (stats) written = (*output)->commit();
   if (!written) return report_error("predict", written.error(), kFailed);
   if (!stats) {
@@ -403,7 +413,7 @@ int predict_and_report(const PredictOptions& options, const sgd::LinearModel& mo
                         to_exit_code(stats.error()));
   }
 
-  return report_metrics(options, predictor, std::move(*stats), classes, report);
+  return report_metrics(options, predictor, std::move(*stats), remarks, report);
 }
 
 }  // namespace

@@ -129,6 +129,11 @@ struct TrainJob {
     return progress_format == ProgressFormat::kText && options.log.level >= level;
   }
 
+  /// Returns the wall time since the job began to read its data.
+  [[nodiscard]] double elapsed_s() const {
+    return sgd::seconds_between(started_at, std::chrono::steady_clock::now());
+  }
+
   const TrainOptions& options;
   ProgressFormat progress_format = select_progress_format(options);
   LearnOptions learn = options.learn;  ///< Adapted to the --init model and to the memory.
@@ -140,7 +145,10 @@ struct TrainJob {
   sgd::RunSpec spec;  ///< The settings and the constants of the run.
   std::optional<CrossValidationReport> cross_validation{};
   std::vector<sgd::PredictedValue> fold_predictions{};  ///< A sample, if --cv tests a regression.
+  unsigned workers = 0;                                 ///< The number of threads that run SGD.
   double reading_s = 0;  ///< The wall time for loading the data and planning the job.
+  double folds_s = 0;    ///< The wall time for --cv.
+  std::chrono::steady_clock::time_point started_at{};
 };
 
 // ── Output ──
@@ -192,10 +200,7 @@ std::string describe_objective(const TrainJob& job) {
 /// Returns the warnings about the training and test data.
 boost::json::array list_data_warnings(const TrainingData& data, const DataNames& names) {
   boost::json::array warnings;
-  for (const SensitiveText& warning : data.notes.warnings) warnings.emplace_back(warning.text);
-  if (!data.notes.feature_warning.text.empty()) {
-    warnings.emplace_back(data.notes.feature_warning.text);
-  }
+  for (const std::string& warning : data.notes.list_warnings()) warnings.emplace_back(warning);
   if (names.leak_warning) warnings.emplace_back(*names.leak_warning);
   return warnings;
 }
@@ -207,7 +212,7 @@ boost::json::object describe_command(const TrainJob& job, const sgd::TrainedMode
   return {{"data", learn.train},
           {"test", learn.test},
           {"init", learn.init.string()},
-          {"threads", learn.threads},
+          {"threads", job.workers},
           {"instructions", sgd::to_string(learn.instructions)},
           {"nonzeros", trained.progress.nonzeros},
           {"unknown_test_labels", job.data.count_unknown_test_labels()},
@@ -225,10 +230,9 @@ std::string describe_job_size(const TrainJob& job) {
   }
 
   const sgd::TrainingRows& rows = *job.data.train;
-  const unsigned workers = sgd::choose_worker_count(rows, job.spec, /*nodes=*/1, job.learn.threads);
   return fmt::format("training on {} rows with {} features{} and {} nonzeros (seed {}, {})",
                      rows.row_count(), rows.feature_count(), classes, rows.nonzero_count(),
-                     job.spec.settings.seed, sgd::format_count(workers, "thread"));
+                     job.spec.settings.seed, sgd::format_count(job.workers, "thread"));
 }
 
 /// Returns the name of the positive class. REQUIRES: the job has two classes.
@@ -360,6 +364,10 @@ StageResult prepare_run(TrainJob& job) {
   auto planned = sgd::plan_job(std::move(job.spec));
   if (!planned) return data_failure(kBadData, planned.error());
   job.spec = std::move(*planned);
+
+  const sgd::ThreadBudget threads{.count = job.learn.threads,
+                                  .is_requested = job.options.sources.contains("threads")};
+  job.workers = sgd::choose_worker_count(*data.train, job.spec, /*nodes=*/1, threads);
   return {};
 }
 
@@ -372,11 +380,10 @@ DataResult<sgd::TrainedModel> train_job(const TrainJob& job) {
   // From here on, Ctrl-C saves the model so far, unless that is only the model of a --cv fold.
   if (!job.fold) Interruption::begin_training();
 
-  const unsigned workers =
-      sgd::choose_worker_count(*job.data.train, job.spec, /*nodes=*/1, learn.threads);
   const sgd::TrainingResources resources{.threads = learn.threads,
+                                         .workers = job.workers,
                                          .instructions = learn.instructions,
-                                         .set_up_worker = make_pinner(learn.pin, workers),
+                                         .set_up_worker = make_pinner(learn.pin, job.workers),
                                          .memory_bytes = available_memory_bytes(),
                                          .read_clock = std::chrono::steady_clock::now,
                                          .progress = job.display->progress()};
@@ -490,7 +497,7 @@ ResultWriter::FullDiskPolicy wait_briefly_for_room(const TrainJob& job) {
           }};
 }
 
-/// Returns the content of report.json and report.html.
+/// Returns the content of report.json and report.html. REQUIRES: the model has just been written.
 NodeReport make_train_report(const TrainJob& job, const sgd::TrainedModel& trained,
                              const sgd::Outcome& outcome, const SavedResult& saved) {
   NodeReport report = make_job_report(job.spec, trained.progress.updates, trained.evaluation,
@@ -501,7 +508,12 @@ NodeReport make_train_report(const TrainJob& job, const sgd::TrainedModel& train
   report.train = describe_command(job, trained, saved.names);
   report.result.outcome = outcome.name();
   report.result.outcome_reason = outcome.reason();
+  report.data->warnings = job.data.notes.list_warnings();
+
+  const double training_s = report.result.elapsed_seconds.value_or(0);
   report.result.reading_seconds = job.reading_s;
+  if (job.cross_validation) report.result.folds_seconds = job.folds_s;
+  report.result.finishing_seconds = job.elapsed_s() - job.reading_s - job.folds_s - training_s;
 
   if (!report.result.metrics) {
     for (const auto& [actual, predicted] : job.fold_predictions) {
@@ -658,11 +670,12 @@ int run_train(const TrainOptions& options) {
   ProgressDisplay display(choose_train_display(job));
   job.display = &display;
 
-  const auto start = std::chrono::steady_clock::now();
+  job.started_at = std::chrono::steady_clock::now();  // Opening a pipe may have taken any time.
   if (const StageResult done = prepare_run(job); !done) return fail(done.error());
-  job.reading_s = std::chrono::duration<double>(std::chrono::steady_clock::now() - start).count();
+  job.reading_s = job.elapsed_s();
 
   if (const StageResult done = cross_validate(job); !done) return fail(done.error());
+  if (job.cross_validation) job.folds_s = job.elapsed_s() - job.reading_s;
 
   print_start(job);
   const auto trained = train_job(job);

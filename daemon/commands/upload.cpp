@@ -16,6 +16,7 @@ namespace hogwild::daemon {
 
 http::UploadOutcome upload_results(const ResultOptions& options, NodeReport& report,
                                    const std::function<void(UploadPlan&)>& on_start) {
+  ensure_run_id(report);
   report.upload = {options.upload->text(), {}};
   http::UploadOutcome outcome;
   if (auto plan = plan_upload(options, report)) {

@@ -91,9 +91,12 @@ std::string format_live_line(const http::NodeStatus& status,
   const http::TrainingInfo& training = status.training;
   std::string text = to_display(status.node.state);
   // The bar of a brief pass would only flicker.
-  const bool has_long_pass = training.refinement && progress && progress->seconds >= 1;
-  if (has_long_pass) return text + "  " + format_progress(*progress);
-  if (training.refinement) return text + "  " + http::format_refinement(*training.refinement);
+  const bool has_long_stage = training.stop_reason && progress && progress->seconds >= 1;
+  if (has_long_stage) return text + "  " + format_progress(*progress);
+  if (const auto& refinement = training.refinement) {
+    return fmt::format("{}  {}  {} since SGD", text, http::format_refinement(*refinement),
+                       http::format_elapsed(refinement->seconds));
+  }
 
   if (training.epoch) text += "  epoch " + format_fixed(training.epoch, 2);
   if (training.updates_per_second > 0) {
@@ -101,7 +104,9 @@ std::string format_live_line(const http::NodeStatus& status,
   }
   text += "  " + sgd::format_count(status.cluster.members.alive, "node");
   if (!history.empty()) text += "  " + format_quality(history.back());
-  if (training.eta_seconds) text += "  " + http::format_elapsed(*training.eta_seconds) + " left";
+  if (training.eta_seconds) {
+    text += "  " + http::format_elapsed(*training.eta_seconds) + " of SGD left";
+  }
   return text;
 }
 
@@ -393,6 +398,7 @@ class RunWatcher {
     }
 
     has_run_ = status.run.id.has_value();
+    has_shards_ = status.run.rows_missing.has_value();
     if (std::exchange(has_deferred_member_, false)) catch_up(node);
     announce_resumption(status);
     handle_coordinator(status.cluster.coordinator);
@@ -491,8 +497,10 @@ class RunWatcher {
       print_prose(stdout, fmt::format("{} {}; the cluster now has {}", member.name,
                                       is_new ? "joined" : "is back", nodes));
     } else {
-      print_prose(stdout, fmt::format("{} {}; {} {}", member.name, describe_departure(member),
-                                      nodes, live_count == 1 ? "continues" : "continue"));
+      // A run pauses while one of its shards is missing.
+      const char* const verb = has_shards_ ? "remain" : "continue";
+      print_prose(stdout, fmt::format("{} {}; {} {}{}", member.name, describe_departure(member),
+                                      nodes, verb, live_count == 1 ? "s" : ""));
     }
   }
 
@@ -559,6 +567,7 @@ class RunWatcher {
   std::map<std::string, http::MemberStatus> members_;  ///< The known members, by id.
   std::string coordinator_id_;  ///< The id of the last coordinator that was announced.
   bool has_run_ = false;
+  bool has_shards_ = false;           ///< True if the run uses --shard.
   bool has_deferred_member_ = false;  ///< True if a change is waiting for kPartitionSettleTime.
   bool has_announced_resumption_ = false;
   bool has_responded_ = false;                  ///< True once the current node has sent an event.

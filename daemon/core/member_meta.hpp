@@ -25,13 +25,15 @@ struct MemberMeta {
   std::string version;                ///< Version of the program.
   std::vector<std::uint16_t> keys{};  ///< Ids of the node's cluster keys; the first encrypts.
   bool has_upload_url = false;        ///< True if the node writes output files and has --upload.
+  /// True once other nodes need not wait for this node's upload: it has ended, or will never begin.
+  bool is_upload_over = false;
 
   friend bool operator==(const MemberMeta&, const MemberMeta&) = default;
   friend void code(sgd::Codec& codec, MemberMeta& meta) {
     codec.array(meta.http, kMaxHttpBytes);
     codec.array(meta.version, kMaxVersionBytes);
     codec.array(meta.keys, kMaxKeys);
-    codec.flags(meta.has_upload_url);
+    codec.flags(meta.has_upload_url, meta.is_upload_over);
   }
 };
 

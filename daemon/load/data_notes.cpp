@@ -45,6 +45,14 @@ std::optional<std::string> describe_task(const sgd::RunSpec& spec, bool is_loss_
 
 }  // namespace
 
+std::vector<std::string> LoadNotes::list_warnings() const {
+  std::vector<std::string> texts;
+  for (const SensitiveText& warning : shown_warnings) texts.push_back(warning.text);
+  for (const SensitiveText& warning : warnings) texts.push_back(warning.text);
+  if (!feature_warning.text.empty()) texts.push_back(feature_warning.text);
+  return texts;
+}
+
 void LoadNotes::add(const std::vector<DataNote>& notes) {
   for (const DataNote& note : notes) {
     lines.emplace_back(note.text);

@@ -21,10 +21,15 @@ struct DataNote {
 struct LoadNotes {
   std::vector<SensitiveText> lines{};     ///< All notes in order, including the warnings.
   std::vector<SensitiveText> warnings{};  ///< The notes that point to a possible mistake.
+  /// The warnings that another process has already shown, and that only the reports repeat.
+  std::vector<SensitiveText> shown_warnings{};
   /// The warnings that may explain why a run with --init refuses the new rows.
   std::vector<SensitiveText> suspicious_values{};
   SensitiveText feature_warning{};         ///< A warning about badly scaled features, or empty.
   std::uint64_t unknown_test_entries = 0;  ///< Test values of features that no training row has.
+
+  /// Returns all warnings, for a report. They may quote the data.
+  [[nodiscard]] std::vector<std::string> list_warnings() const;
 
   void add(const std::vector<DataNote>& notes);
   void add_warning(const std::string& text);

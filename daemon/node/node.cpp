@@ -359,7 +359,11 @@ void Node::wait_for_signal() {
 
 void Node::handle_exit_signal(int signal) {
   context_.log.event(LogLevel::kMinimal, "leaving", {{"signal", name_exit_signal(signal)}});
-  context_.leave(signal == SIGINT ? kInterrupted : context_.leave_code(), "signal");
+  if (signal == SIGINT) {
+    context_.leave(kInterrupted, "signal");
+  } else {
+    services_.results.leave_after_upload("signal");
+  }
 }
 
 // Takes the node through the end of its life: export, report, upload, linger and leave. run_turn()
@@ -370,11 +374,12 @@ Coroutine Node::run_to_end() {
   const auto has_left = [&] {
     return context_.is_leaving && run.has_left() && context_.core->has_left(Clock::now());
   };
-  const auto is_needed = [&](Instant now) {
-    return run.local().options().keeps_serving || !run.can_exit(now) ||
-           services_.results.must_outlast_uploader(now);
-  };
+  const bool keeps_serving = run.local().options().keeps_serving;
   Instant earliest_exit{};
+  const auto is_needed = [&](Instant now) {
+    if (services_.results.must_outlast_uploader(now) || now < earliest_exit) return true;
+    return !services_.results.is_asked_to_leave() && (keeps_serving || !run.can_exit(now));
+  };
 
   while (run.phase() != sgd::Phase::kDone && !has_left()) co_await kNextTurn;
   if (run.phase() == sgd::Phase::kDone) {
@@ -384,9 +389,9 @@ Coroutine Node::run_to_end() {
     services_.results.write_report();
     services_.results.log_outcome();
 
-    // Upload. Ctrl-C cancels it. SIGTERM does not, because a Kubernetes Job terminates all pods as
-    // soon as one has succeeded.
-    if (services_.results.start_upload()) {
+    // Upload. Ctrl-C cancels it, but SIGTERM does not.
+    const bool is_uploader = services_.results.start_upload();
+    if (is_uploader) {
       backend_->publish_result();
       // A `hogwild watch` that follows another node needs time to come here for the links.
       if (context_.members().all().size() > 1) earliest_exit = Clock::now() + kWatcherHandoverTime;
@@ -397,8 +402,12 @@ Coroutine Node::run_to_end() {
     services_.results.complete();
     backend_->publish_result();
 
+    // An uploader that exits now releases the other nodes by its departure, so that it exits first.
+    if (!is_uploader || keeps_serving) services_.transport.announce_upload_over();
+
     // Stay for as long as the result is served, or other members need this node.
     while (!context_.is_leaving && is_needed(Clock::now())) co_await kNextTurn;
+    if (!context_.is_leaving) backend_->announce_exit();
     context_.leave(kDone, "finished");
   } else {
     // This node has left a run that is not over, so it has no model to report.

@@ -202,9 +202,10 @@ constexpr OptionSpec kOptions[] = {
      "final model is trained on all rows. Use this for data sets that are too small for --test.",
      member_target<&TrainOptions::folds>(), ValueRange{2, 1000}},
     {"threads", "T", kThreaded, {}, "the available CPUs (affinity mask, cgroup quota)",
-     "Maximum number of worker threads. Small data sets and small requests use a single thread, "
-     "and SGD uses fewer threads if more would make the model worse. The number is also reduced "
-     "if memory is low or the system limits threads. Using more threads than CPUs is slower.",
+     "Maximum number of worker threads. SGD uses fewer threads if more would make the model worse, "
+     "and without this option also if the job is small. Small requests use a single thread. The "
+     "number is also reduced if memory is low or the system limits threads. Using more threads "
+     "than CPUs is slower.",
      member_target<&LearnOptions::threads, &ModelOptions::threads, &DataOptions::threads>(),
      ValueRange{1, 1024}},
     {"instructions", "SET", kLearning, "auto", {},
@@ -353,8 +354,9 @@ constexpr OptionSpec kOptions[] = {
      "shorter interval, less work is lost in a crash, but more is written to disk.",
      member_target<&NodeOptions::checkpoint_interval>(), ValueRange{0.1, 24 * 3600}},
     {"upload", {"URL|none", ValueKind::kUrl}, kLearning | kReportCommand, "none", {},
-     "Upload statistics and logs to this server. Each file is sent with PUT URL/NAME. If the "
-     "server needs a password, write https://USER:PASSWORD@HOST. The "
+     "Upload statistics and logs to this server. Each file is sent with PUT URL/RUN-NAME, where "
+     "RUN is the id of the run. If the server needs a password, write "
+     "https://USER:PASSWORD@HOST. The "
      "variables http_proxy, https_proxy and no_proxy are respected. With `train`, this option "
      "requires --out, and no logs are sent.",
      parsed_target<parse_upload_url, &ResultOptions::upload>()},

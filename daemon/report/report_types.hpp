@@ -54,8 +54,9 @@ struct ReportedNode {
   std::string gossip;                        ///< The member's gossip address, as HOST:PORT.
   std::optional<std::uint64_t> exit_code{};  ///< Set only if it has left because of a failure.
   std::optional<std::string> failure{};      ///< The reason that it gave for that failure.
+  http::Omissible<bool> has_result{};        ///< Present if it has confirmed the result of the run.
 };
-BOOST_DESCRIBE_STRUCT(ReportedNode, (), (id, name, state, gossip, exit_code, failure))
+BOOST_DESCRIBE_STRUCT(ReportedNode, (), (id, name, state, gossip, exit_code, failure, has_result))
 
 /// A membership event, such as a join or a failure, as listed under `members` in report.json.
 struct MemberChange {
@@ -69,12 +70,12 @@ BOOST_DESCRIBE_STRUCT(MemberChange, (), (time, name, event, reason, t_seconds))
 
 /// Identifies a run and describes its data. This is the `run` object of report.json.
 struct ReportedRun {
-  std::optional<std::string> id;  ///< Empty in `hogwild train`, as is `train_fingerprint`.
+  std::optional<std::string> id;  ///< In `hogwild train`, it is empty until an upload.
   std::uint64_t rows = 0;         ///< The number of training rows.
   std::uint64_t features = 0;
   std::uint64_t labels = 0;                      ///< The number of distinct labels.
   bool multilabel = false;                       ///< True if a row may have several labels.
-  std::optional<std::string> train_fingerprint;  ///< A hash of the training data, in hex.
+  std::optional<std::string> train_fingerprint;  ///< A hash of the training data on a node, in hex.
   std::optional<std::string> test_fingerprint;   ///< Empty without test data.
   double row_scale = 0;  ///< The power of two by which feature values were multiplied for training.
   std::optional<std::string> resumed_from{};  ///< The run id of the checkpoint, if one was resumed.
@@ -103,10 +104,11 @@ struct DataNames {
   std::vector<sgd::TermChart> charts{};
   std::vector<http::FeatureEffect> words{};  ///< The most important words of the texts.
   std::optional<std::string> leak_warning{};
+  std::vector<std::string> warnings{};  ///< About the rows that this process has read.
 };
 BOOST_DESCRIBE_STRUCT(DataNames, (),
                       (train, classes, effects, label, test, model, predictions, charts, words,
-                       leak_warning))
+                       leak_warning, warnings))
 
 /// Returns the classes and the most important features of `model`, and a sample of the predictions
 /// in its test `metrics`. The caller adds the names of the files, and may call explain_terms().
@@ -118,9 +120,10 @@ void explain_terms(const sgd::LinearModel& model, const sgd::FeatureInfo& info, 
 /// Identifies the node that wrote a report. This is the `node` object of report.json.
 struct ReportingNode {
   std::string name;
-  std::string state;  ///< "finished", "left" or "failed".
+  std::string state;                         ///< "finished", "left" or "failed".
+  http::Omissible<std::uint64_t> threads{};  ///< On a node, the number of threads that ran SGD.
 };
-BOOST_DESCRIBE_STRUCT(ReportingNode, (), (name, state))
+BOOST_DESCRIBE_STRUCT(ReportingNode, (), (name, state, threads))
 
 /// Describes this node's upload of the output files. This is the `upload` object of report.json.
 struct ReportedUpload {

@@ -241,22 +241,26 @@ int count_time_decimals(double seconds) {
   return seconds < 10 ? 2 : 1;
 }
 
-/// Formats the total time of a job, and its parts: reading, SGD and the exact passes.
+/// Formats the total time of a job, and its parts in their order.
 std::string describe_time(const http::ResultInfo& result) {
-  const double total = result.reading_seconds.value_or(0) + *result.elapsed_seconds;
+  const double total = result.reading_seconds.value_or(0) + result.folds_seconds.value_or(0) +
+                       *result.elapsed_seconds + result.finishing_seconds.value_or(0);
   const int digits = count_time_decimals(total);
   const auto format = [digits](std::optional<double> seconds) {
     return format_fixed(seconds, digits, " s");
   };
 
-  std::string text = fmt::format("{}: reading {}, Hogwild! {}", format(total),
-                                 format(result.reading_seconds), format(result.sgd_seconds));
+  std::string text = fmt::format("{}: reading {}", format(total), format(result.reading_seconds));
+  if (result.folds_seconds) text += ", folds " + format(result.folds_seconds);
+  text += ", Hogwild! " + format(result.sgd_seconds);
   if (result.exact_passes == 0) {
-    return text + fmt::format(" for {} epochs", format_fixed(result.epochs, 2));
+    text += fmt::format(" for {} epochs", format_fixed(result.epochs, 2));
+  } else {
+    text += fmt::format(", {} exact {} {}", result.exact_passes,
+                        result.exact_passes == 1 ? "pass" : "passes", format(result.exact_seconds));
   }
-  return text + fmt::format(", {} exact {} {}", result.exact_passes,
-                            result.exact_passes == 1 ? "pass" : "passes",
-                            format(result.exact_seconds));
+  if (result.finishing_seconds) text += ", finishing " + format(result.finishing_seconds);
+  return text;
 }
 
 /// Says where the model was saved, and how many nodes have confirmed that they have the same bits.

@@ -10,6 +10,7 @@
 #include <cassert>
 #include <cerrno>
 #include <cmath>
+#include <random>
 
 #include "daemon/os/messages.hpp"
 #include "daemon/os/output_file.hpp"
@@ -43,6 +44,12 @@ http::UploadVeto yield_to_majority(const NodeReport& report) {
   return {.name = "report.json",
           .applies_to = is_from_majority,
           .reason = "the majority of the nodes has already uploaded its result of this run"};
+}
+
+/// Returns a random id in the format of a run's id.
+std::string generate_run_id() {
+  std::random_device device;
+  return sgd::hex(std::uniform_int_distribution<std::uint64_t>()(device));
 }
 
 /// Renames the logs in `directory` if their process was killed, which shows in a missing report.
@@ -150,11 +157,17 @@ std::expected<void, std::string> validate_output_names(const ResultOptions& opti
   return {};
 }
 
+void ensure_run_id(NodeReport& report) {
+  if (report.run && !report.run->id) report.run->id = generate_run_id();
+}
+
 std::expected<UploadPlan, std::string> plan_upload(const ResultOptions& options,
                                                    NodeReport report) {
   auto server = http::make_upload_options(*options.upload, options.ca_file);
   if (!server) return std::unexpected(server.error());
   UploadPlan upload{std::move(*server)};
+  const bool has_id = report.run && report.run->id;  // A node may never have joined a run.
+  upload.destination.name_prefix = (has_id ? *report.run->id : generate_run_id()) + '-';
   if (report.result.may_differ && report.run) upload.destination.veto = yield_to_majority(report);
 
   const std::filesystem::path& directory = options.out;

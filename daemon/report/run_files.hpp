@@ -58,11 +58,16 @@ struct UploadPlan {
   bool withholds_model = false;  ///< True if model.bin is left out in spite of --upload-model.
 };
 
+/// Gives the run of `report` a random id if it has none, as after `hogwild train`. A repeated
+/// upload of that report then uses the same names.
+void ensure_run_id(NodeReport& report);
+
 /// Selects the files in --out to upload: the statistics and the filtered log, or all files with
 /// --upload-model. report.html and report.json come last, so that they can link to the others. They
 /// are rendered from `report`, without the parts that quote the data. Fails if the URL or the proxy
 /// is invalid. REQUIRES: report.upload is set.
 ///
+/// On the server, each name begins with the id of the run, so that runs do not replace each other.
 /// The model of an incomplete result is never uploaded. A result that may differ from that of other
 /// nodes does not replace the upload of their majority.
 [[nodiscard]] std::expected<UploadPlan, std::string> plan_upload(const ResultOptions& options,

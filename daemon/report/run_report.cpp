@@ -82,6 +82,16 @@ std::optional<http::SamplingInfo> to_sampling_info(const sgd::ReplicaStatus& rep
            replica.repeated_blocks}};
 }
 
+bool has_confirmed_result(const sgd::Run& run, sgd::PeerId id) {
+  if (!run.final_record()) return false;
+  if (id == run.local().id()) return run.phase() >= sgd::Phase::kConfirmed;
+
+  // Unlike the list of peers, the participants include the members that have left.
+  const std::vector<sgd::RunMember> members = run.local().participants().others();
+  const auto member = std::ranges::find(members, id, &sgd::RunMember::id);
+  return member != members.end() && member->confirmed_record == run.final_record()->id();
+}
+
 NodeReport make_node_report(const sgd::Run& run) {
   NodeReport report;
   report.version = version();

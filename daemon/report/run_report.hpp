@@ -32,4 +32,8 @@ namespace hogwild::daemon {
 /// node, the history, the members, the timeline, the links and the upload.
 [[nodiscard]] NodeReport make_node_report(const sgd::Run& run);
 
+/// Returns true if the member `id` has confirmed this node's result of `run`, even if it has left
+/// since.
+[[nodiscard]] bool has_confirmed_result(const sgd::Run& run, sgd::PeerId id);
+
 }  // namespace hogwild::daemon

@@ -118,7 +118,7 @@ struct ResultInfo {
   Omissible<double> init_accuracy, init_rmse, init_loss;
   // The metrics of the best constant prediction on those new rows, for comparison.
   Omissible<double> init_baseline_accuracy, init_baseline_rmse, init_baseline_loss;
-  /// The number of rows that the --init model was trained on. Absent if that is unknown.
+  /// The number of earlier rows that the --init model was trained on. Absent if that is unknown.
   Omissible<std::uint64_t> init_rows;
 
   // The work.
@@ -130,12 +130,15 @@ struct ResultInfo {
   std::optional<double> optimality_gap;    ///< A proven bound on (objective − minimum)/objective.
   double score_factor = 1.0;  ///< The factor of temperature scaling, included in the weights.
 
-  // Wall times. Except for `reading_seconds`, they are equal on all nodes, and are unset if the
-  // node left before the run ended.
+  // Wall times. Except for `reading_seconds`, they are unset if the node left before the run ended.
+  // The times of SGD and of the exact passes are equal on all nodes.
   std::optional<double> reading_seconds;  ///< For reading and converting rows, before training.
   std::optional<double> sgd_seconds;
   std::optional<double> exact_seconds;    ///< From the end of SGD to the refined model.
   std::optional<double> elapsed_seconds;  ///< The sum of `sgd_seconds` and `exact_seconds`.
+  Omissible<double> folds_seconds;        ///< Present only with --cv.
+  /// The remaining time until the model was written, for measuring, explaining and saving it.
+  Omissible<double> finishing_seconds;
 
   // The cluster.
   std::optional<std::string> state_digest;  ///< A checksum of the state, equal on nodes that agree.
@@ -153,8 +156,9 @@ BOOST_DESCRIBE_STRUCT(ResultInfo, (),
                        digest, nonzero_weights, outcome, outcome_reason, stop_reason, advice,
                        diverged, updates, epochs, exact_passes, convergence, far_from_optimum,
                        optimality_gap, score_factor, reading_seconds, sgd_seconds, exact_seconds,
-                       elapsed_seconds, state_digest, sampling, nodes, lost, may_differ,
-                       rows_missing, shards, metrics, is_accuracy_misleading))
+                       elapsed_seconds, folds_seconds, finishing_seconds, state_digest, sampling,
+                       nodes, lost, may_differ, rows_missing, shards, metrics,
+                       is_accuracy_misleading))
 
 /// One line of the summary of a result. Its wording may change, so programs should read ResultInfo.
 struct SummaryRow {

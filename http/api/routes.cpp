@@ -105,12 +105,19 @@ HandlerResult get_report(const ApiCall& call) {
   return render(call, call.node().report(call.audience));
 }
 
+/// Returns why the token has not made the client of `call` trusted.
+std::string name_token_problem(const ApiCall& call) {
+  if (!call.access.token) return "not_configured";
+  return call.credential == Credential::kWrongToken ? "wrong" : "missing";
+}
+
 /// Describes the current model, as far as the client may see it.
 ModelSummary describe_model_for_client(const ApiCall& call) {
   ModelSummary model = call.backend.model_summary();
   if (call.audience == Audience::kTrusted) return model;
 
   model.redacted = true;
+  model.token_problem = name_token_problem(call);
   for (InputColumn& column : model.columns) {
     column = {.name = column.name, .kind = column.kind, .mean = std::nullopt};
   }

@@ -165,22 +165,44 @@ std::string format_status_test_metric(const RunOverview& run, const TrainingInfo
   return metric_name + ' ' + format_percent(training.test_accuracy);
 }
 
+/// Appends the row about the work that follows SGD, if any is under way. `progress` describes this
+/// node's own part.
+void add_finishing_stage(std::string& summary, const std::optional<RefinementInfo>& refinement,
+                         const std::optional<ProgressInfo>& progress) {
+  const bool is_in_pass = refinement && (!progress || progress->pass);
+  if (!is_in_pass && !progress) return;
+
+  const bool has_ratio = progress && progress->done_ratio;
+  add_row(summary, "stage",
+          {is_in_pass ? format_refinement(*refinement) : to_printable(progress->stage),
+           has_ratio ? format_fixed(100 * *progress->done_ratio, 0, " % done here") : "",
+           refinement ? format_elapsed(refinement->seconds) + " since SGD" : ""});
+}
+
 /// Appends the rows about a run in progress: its settings, its speed and its latest metrics.
-void add_training(std::string& summary, const RunOverview& run, const TrainingInfo& training) {
+void add_training(std::string& summary, const NodeStatus& status) {
+  const RunOverview& run = status.run;
+  const TrainingInfo& training = status.training;
   add_row(summary, "run",
           {to_display(run.loss), format_display("lambda {}", run.lambda),
            format_display("{} rows", run.rows), format_display("{} features", run.features),
            format_display("seed {}", run.seed)});
 
+  // The speed, the time left and the losses all describe SGD.
+  const bool has_sgd_ended = training.stop_reason.has_value();
+  const bool has_rate = training.updates_per_second && !has_sgd_ended;
   add_row(
       summary, "progress",
       {"epoch " + format_fixed(training.epoch, 2), format_if_known("round {}", training.round),
        format_display("{} updates ({} here)", training.updates_total, training.node_updates_total),
-       training.updates_per_second ? format_si(*training.updates_per_second) + " rows/s" : "",
-       training.eta_seconds ? format_elapsed(*training.eta_seconds) + " left" : ""});
+       has_rate ? format_si(*training.updates_per_second) + " rows/s" : "",
+       training.eta_seconds ? format_elapsed(*training.eta_seconds) + " of SGD left" : "",
+       format_if_known("SGD has ended ({})", training.stop_reason)});
+  if (has_sgd_ended) add_finishing_stage(summary, training.refinement, status.node.progress);
 
   add_row(summary, "loss",
-          {"train " + format_fixed(training.train_loss, 5),
+          {(training.refinement ? "after SGD: train " : "train ") +
+               format_fixed(training.train_loss, 5),
            "test " + format_fixed(training.test_loss, 5),
            "best " + format_fixed(training.best_test_loss, 5),
            format_status_test_metric(run, training)});
@@ -378,12 +400,8 @@ std::string format_status_summary(const NodeStatus& status, std::string_view sch
       add_row(summary, to_printable(label), {to_printable(text)});
     }
   } else if (status.run.id) {
-    add_training(summary, status.run, status.training);
-    if (const auto& refinement = status.training.refinement) {
-      add_row(summary, "stage", {format_refinement(*refinement)});
-    }
+    add_training(summary, status);
     add_state(summary, status);
-    add_row(summary, "stopped", {status.training.stop_reason.value_or("")});
   } else {
     add_row(summary, "run", {"none yet"});
   }

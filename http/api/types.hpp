@@ -109,10 +109,12 @@ struct NodeInfo {
   std::optional<ProgressInfo> progress{};  ///< Empty if the node has no work.
   /// The shell command that starts another node. Present only with WaitReason::kMoreNodes.
   Omissible<std::string> join_command{};
+  Omissible<bool> is_leaving{};  ///< Present once the node leaves the cluster in order to exit.
 };
 BOOST_DESCRIBE_STRUCT(NodeInfo, (),
                       (id, name, version, state, waiting_for, wait_reason, join_error,
-                       uptime_seconds, gossip, http, loaded_ratio, progress, join_command))
+                       uptime_seconds, gossip, http, loaded_ratio, progress, join_command,
+                       is_leaving))
 
 /// The number of cluster members in each state.
 struct MemberCounts {
@@ -193,8 +195,9 @@ inline constexpr std::size_t kMaxStopReasonBytes = 200;
 struct RefinementInfo {
   std::uint64_t pass = 0;  ///< The number of the current pass over the rows, from 1.
   std::vector<std::string> working_nodes;  ///< The names of the live nodes that share the passes.
+  double seconds = 0;                      ///< The time since the end of SGD.
 };
-BOOST_DESCRIBE_STRUCT(RefinementInfo, (), (pass, working_nodes))
+BOOST_DESCRIBE_STRUCT(RefinementInfo, (), (pass, working_nodes, seconds))
 
 /// The progress and the latest metrics of the run: the `training` field of `GET /v1/status`. One
 /// update is one training row processed.
@@ -214,7 +217,7 @@ struct TrainingInfo {
   /// The lowest test loss of the run so far.
   std::optional<double> best_test_loss;
   std::optional<std::uint64_t> round;  ///< The current round of a synchronous run.
-  std::optional<double> eta_seconds;   ///< The estimated time until the run reaches a limit.
+  std::optional<double> eta_seconds;   ///< The estimated time until SGD reaches a limit.
   std::optional<std::string> stop_reason;
   std::optional<SamplingInfo> sampling;
   /// The fraction of time in which workers wait for the network. Unset in synchronous runs.
@@ -334,11 +337,12 @@ struct MemberStatus {
   std::optional<std::string> failure{};      ///< The failure reason reported by the member.
   /// Present if this process has departed, and a later process has its name. It is not counted.
   Omissible<bool> replaced{};
+  Omissible<bool> has_result{};  ///< Present if the member has confirmed the result of the run.
 };
 BOOST_DESCRIBE_STRUCT(MemberStatus, (),
                       (id, name, state, gossip, http, incarnation, rtt_seconds, since, self,
                        version, keys, suspected_by, reason, roles, change, updates_per_second,
-                       exit_code, failure, replaced))
+                       exit_code, failure, replaced, has_result))
 
 /// A notice from another node that it rejects this node's messages, for example because it has a
 /// different key. The notice is not authenticated.
@@ -427,6 +431,8 @@ struct ModelSummary {
   std::vector<InputColumn> columns{};  ///< The keys of a JSON row. Empty for svmlight.
   /// Present if the client may not see values from the rows, so `columns` has only names and kinds.
   Omissible<bool> redacted{};
+  /// Present with `redacted`: "missing", "wrong", or "not_configured" if the server has no token.
+  Omissible<std::string> token_problem{};
   /// Present if numbers in strings and in CSV are written like 1.234,5.
   Omissible<bool> has_decimal_comma{};
 };
@@ -434,7 +440,7 @@ BOOST_DESCRIBE_STRUCT(ModelSummary, (),
                       (state_digest, updates, features, nonzero_weights, norm, file, digest, rows,
                        loaded_at, reload_error, task, loss, link, classes, positive_class,
                        has_probabilities, threshold, input_format, label_column, columns, redacted,
-                       has_decimal_comma))
+                       token_problem, has_decimal_comma))
 
 /// One line of the node's log: an entry of `GET /v1/logs`.
 struct LogLine {
@@ -517,10 +523,13 @@ struct ReportStatus {
   std::vector<std::string> details{};  ///< The lines that log level 2 shows above the summary.
   /// Present if the model is suspiciously good. It names columns, but quotes no values.
   Omissible<std::string> leak_warning{};
+  /// Present if this node has warned about the training or test rows. The warnings may quote
+  /// values, so a client that may not see these gets only a sentence that counts them.
+  Omissible<std::vector<std::string>> data_warnings{};
 };
 BOOST_DESCRIBE_STRUCT(ReportStatus, (),
-                      (complete, directory, files, effects, upload, uploader, details,
-                       leak_warning))
+                      (complete, directory, files, effects, upload, uploader, details, leak_warning,
+                       data_warnings))
 
 // Event data for /v1/events. The other events carry a NodeStatus, a MemberStatus or a HistoryRow.
 

@@ -155,6 +155,11 @@ class Uploader::UploadTask {
   }
   void restart_stall_timeout() { stall_deadline_ = Clock::now() + options_.stall_timeout; }
 
+  /// Returns the path at which the server stores the file `name`.
+  [[nodiscard]] std::string make_target(const std::string& name) const {
+    return options_.url.target(options_.name_prefix + name);
+  }
+
   /// Adds the link or the error of the file `name` to the outcome.
   void record_result(const std::string& name, const AttemptResult& result) {
     if (result.kind == AttemptResult::kStored) {
@@ -248,7 +253,7 @@ class Uploader::UploadTask {
     ResponseParser parser;
     parser.body_limit(64 * 1024 * 1024);
     const unsigned status =
-        co_await try_request(format_head("GET", options_.url.target(veto.name)), parser);
+        co_await try_request(format_head("GET", make_target(veto.name)), parser);
     co_return status == 200 && veto.applies_to(parser.get().body());
   }
 
@@ -282,7 +287,7 @@ class Uploader::UploadTask {
     if (failed) co_return *failed;
 
     // Send the file in chunks. The head goes out with the first chunk, even if the file is empty.
-    std::string head = format_head("PUT", options_.url.target(upload.name),
+    std::string head = format_head("PUT", make_target(upload.name),
                                    fmt::format("Content-Type: {}\r\nContent-Length: {}\r\n",
                                                guess_content_type(upload.name), body->size()));
     Connection::Error error;
@@ -417,7 +422,8 @@ class Uploader::UploadTask {
     if (is_success) {
       // Some servers respond with a download link. Otherwise the file is where it was put.
       const bool has_link = parser.is_done() && is_link(body);
-      return {AttemptResult::kStored, has_link ? std::string(body) : options_.url.link(name)};
+      return {AttemptResult::kStored,
+              has_link ? std::string(body) : options_.url.link(options_.name_prefix + name)};
     }
 
     std::string text = options_.url.authority() + " responded with " + format_status(parser);

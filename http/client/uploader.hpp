@@ -31,7 +31,7 @@ struct UploadOutcome {
 
 /// A file for Uploader to send.
 struct Upload {
-  std::string name;  ///< The file name, which is the last segment of its URL.
+  std::string name;  ///< The file name, with which its URL ends.
   Body content{};
   /// If set, generates the content just before the upload, from the outcome so far. A report uses
   /// it to link to the earlier files. Such a file is skipped if all earlier files have failed.
@@ -50,6 +50,7 @@ struct UploadOptions {
   using Time = std::chrono::milliseconds;
 
   Url url;                          ///< The base URL. Each file is sent to URL/NAME.
+  std::string name_prefix{};        ///< Begins each NAME on the server, also that of the veto.
   std::filesystem::path ca_file{};  ///< The CAs to trust (PEM). If empty, the system's CAs.
   std::optional<Proxy> proxy{};
   std::optional<UploadVeto> veto{};

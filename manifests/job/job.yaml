@@ -10,6 +10,7 @@ spec:
   backoffLimit: 50
   # A pod that leaves an unfinished run exits with code 143, and an incomplete result gives 1 or 5. Neither is a success.
   # Once one pod succeeds, the run is over for all. A replacement pod would then find no cluster to join.
+  # The Job then deletes the other pods with their logs. So the pod that uploads exits first, and its log keeps the links.
   successPolicy:
     rules:
       - succeededCount: 1
@@ -39,7 +40,8 @@ spec:
       automountServiceAccountToken: false
       # hogwild would read Service variables such as HOGWILD_HTTP_PORT as options.
       enableServiceLinks: false
-      # On SIGTERM, a node leaves the cluster and writes its report within seconds. An upload can take up to a minute.
+      # On SIGTERM, a node leaves the cluster and writes its report within seconds, unless it first waits for an upload.
+      # A failing upload is retried for a minute.
       terminationGracePeriodSeconds: 75
       securityContext:
         runAsNonRoot: true

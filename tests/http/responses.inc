@@ -286,15 +286,14 @@ cluster   hogwild, sync, 4 alive, 1 suspect, 2 dead, 3 left, coordinator b
 rounds    3 contributors, 20.0 ms each, waiting: coordinator
 run       hinge, lambda 0.0001, 200000 rows, 47236 features,
           seed 18446744073709551615
-progress  epoch 1.50, round 3, 300000 updates (75000 here), 1.00 M rows/s,
-          8.5 s left
+progress  epoch 1.50, round 3, 300000 updates (75000 here), 8.5 s of SGD left,
+          SGD has ended (epochs)
 loss      train 0.31000, test 0.22000, best 0.21000, RMSE 12.5
 limit     25.00 % of the time workers wait for the network,
           so more nodes will not help
 network   1 B sent, 2 B received, 3 lost, 4 repaired, 5 rejected
 missing   3000 rows of shards whose nodes are gone
 saved     300000 updates, 1.5 s ago, 1 failed
-stopped   epochs
 
 === odd: /v1/status?format=json
 {"node":{"id":"\u001b[2J\"\\\n\t�\u009bé","name":"\u001b[2J\"\\\n\t�\u009bé","version":"\u001b[2J\"\\\n\t�\u009bé","state":"failed","waiting_for":"\u001b[2J\"\\\n\t�\u009bé","wait_reason":null,"join_error":null,"uptime_seconds":1e+300,"gossip":"\u001b[2J\"\\\n\t�\u009bé","http":"\u001b[2J\"\\\n\t�\u009bé","loaded_ratio":null,"progress":null},"cluster":{"name":"\u001b[2J\"\\\n\t�\u009bé","mode":"","members":{"alive":0,"suspect":0,"dead":0,"left":0},"coordinator":null,"unreachable":[]},"run":{"id":"\u001b[2J\"\\\n\t�\u009bé","task":null,"loss":null,"link":null,"lambda":1e-09,"features":null,"rows":18446744073709551615,"seed":null,"rows_missing":null,"resumed_from":null,"resumed_updates":null,"started_at":null,"has_test_data":null},"training":{"epoch":1e+15,"updates_total":null,"node_updates_total":null,"updates_per_second":123456.789,"nonzeros_per_second":null,"train_loss":null,"test_loss":null,"test_accuracy":null,"majority_accuracy":null,"test_rmse":null,"test_r2":null,"best_test_loss":null,"round":null,"eta_seconds":1000000,"stop_reason":null,"sampling":null,"waiting_ratio":null,"refinement":null},"replica":{"state_digest":null,"pending_updates":null,"lag":null,"published_seq":null},"network":{"sent_bytes_total":0,"received_bytes_total":0,"datagrams_lost_total":0,"datagrams_repaired_total":0,"datagrams_rejected_total":0},"rounds":null,"checkpoint":null,"result":null,"summary":[]}
@@ -438,7 +437,7 @@ waiting   for ?[2J"\??�?é
 cluster   ?[2J"\??�?é, 0 alive
 run       -, lambda 1e-09, 18446744073709551615 rows, - features, seed -
 progress  epoch 1000000000000000, - updates (- here), 123 k rows/s,
-          11 d 13 h left
+          11 d 13 h of SGD left
 loss      train -, test -, best -, accuracy -
 network   0 B sent, 0 B received, 0 lost, 0 repaired, 0 rejected
 )~"

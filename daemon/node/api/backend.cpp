@@ -10,6 +10,7 @@
 #include "daemon/report/run_files.hpp"
 #include "daemon/secrets/http_token.hpp"
 #include "http/util/json.hpp"
+#include "sgd/base/strings.hpp"
 #include "sgd/job/stages/export_model.hpp"
 #include "sgd/job/stages/stop_rule.hpp"
 #include "sgd/model/liblinear.hpp"
@@ -112,9 +113,9 @@ http::Timeline NodeBackend::timeline() const {
 }
 
 bool NodeBackend::is_page_awaiting_result(Instant now) const {
-  if (!page_polled_at_ || !finished_at_) return false;
-  const bool was_page_open = *finished_at_ - *page_polled_at_ < kMaxPagePollInterval;
-  const bool may_not_have_polled = now - *finished_at_ < kMaxPagePollInterval;
+  if (!page_polled_at_ || !final_news_at_) return false;
+  const bool was_page_open = *final_news_at_ - *page_polled_at_ < kMaxPagePollInterval;
+  const bool may_not_have_polled = now - *final_news_at_ < kMaxPagePollInterval;
   return was_page_open && may_not_have_polled;
 }
 
@@ -144,6 +145,12 @@ NodeReport NodeBackend::build_report_for(http::Audience audience) const {
   for (const http::FeatureEffect& effect : report.data->effects) {
     if (effect.label.empty()) names.effects.push_back(effect);
   }
+  if (const std::size_t count = report.data->warnings.size(); count > 0) {
+    names.warnings = {
+        fmt::format("the rows have caused {}, which only the owner and clients with "
+                    "the token may read",
+                    sgd::format_count(count, "warning"))};
+  }
   report.data = std::move(names);
   return report;
 }
@@ -154,6 +161,7 @@ http::ReportStatus NodeBackend::report(http::Audience audience) const {
   report.complete = services_.results.stage() == RunResults::Stage::kComplete;
   report.effects = result.data->effects;
   if (result.data->leak_warning) report.leak_warning = *result.data->leak_warning;
+  if (!result.data->warnings.empty()) report.data_warnings = result.data->warnings;
   report.upload = services_.results.upload_status();
   if (const auto& id = services_.results.uploader_id()) {
     report.uploader = membership::to_string(*id);
@@ -303,7 +311,7 @@ void NodeBackend::publish_result() {
   using enum http::Audience;
   const http::FinishedEvent end{status(kPublic), report(kPublic)};
   const http::FinishedEvent trusted_end{status(kTrusted), report(kTrusted)};
-  if (end.report.complete) finished_at_ = Clock::now();
+  if (end.report.complete) final_news_at_ = Clock::now();
   server_.publish(end.report.complete ? "finished" : "uploading", format_json(end),
                   format_json(trusted_end));
 }
@@ -343,7 +351,7 @@ http::ApiResult<void> NodeBackend::request_stop(std::string_view reason) {
 }
 
 http::ApiResult<void> NodeBackend::request_leave() {
-  context_.leave(context_.leave_code(), "requested");
+  services_.results.leave_after_upload("requested");
   return {};
 }
 

@@ -82,8 +82,10 @@ class NodeBackend final : public http::Backend {
   void publish_result();
   /// Sends a `coordinator` event to the clients of /v1/events if `current` is new in that role.
   void publish_coordinator(sgd::PeerId current);
-  /// Returns true if a web page is open that may not have polled the run's result yet. The node
-  /// then delays its exit, for a few seconds at most.
+  /// Gives an open web page time to learn from the status that this finished node is leaving.
+  void announce_exit() { final_news_at_ = Clock::now(); }
+  /// Returns true if a web page is open that may not have learned of the run's result, or of an
+  /// announced exit. The node then delays its exit, for a few seconds at most.
   [[nodiscard]] bool is_page_awaiting_result(Instant now) const;
 
   /// Adds the duration of a synchronous round to its Prometheus histogram.
@@ -224,7 +226,8 @@ class NodeBackend final : public http::Backend {
   http::Histogram round_duration_{{0.005, 0.01, 0.02, 0.03, 0.05, 0.1, 0.2, 0.5, 1.0, 3.0}};
   http::Histogram evaluation_duration_{{0.001, 0.003, 0.01, 0.03, 0.1, 0.3, 1.0, 3.0}};
   mutable std::optional<Instant> page_polled_at_;
-  std::optional<Instant> finished_at_;  ///< The time of the `finished` event.
+  /// The time of the `finished` event, or of a later announce_exit().
+  std::optional<Instant> final_news_at_;
   std::filesystem::path generated_token_file_;
   http::Server server_;
 };

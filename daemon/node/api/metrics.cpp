@@ -101,6 +101,12 @@ void NodeBackend::add_training_metrics(http::MetricsWriter& out) const {
               "Number of passes that the cluster has made over the training rows.")
       .sample(info.epoch);
 
+  out.counter("hogwild_exact_passes_total", "Exact passes that the cluster has begun.")
+      .sample(services_.progress_monitor.count_exact_passes());
+  out.gauge("hogwild_finishing_idle_seconds",
+            "Time in which no node has made progress, between the end of SGD and the result.")
+      .sample(services_.progress_monitor.finishing_idle_s());
+
   out.gauge("hogwild_rows_missing", "Training rows in shards whose nodes are gone.")
       .sample(context_.run_status().rows_missing);
   out.gauge("hogwild_sampling_blocks",

@@ -33,22 +33,6 @@ std::optional<double> estimate_nonzeros(double rows, const DataLoader& loader) {
                    static_cast<double>(set.row_count()));
 }
 
-/// Returns the latest pass of the refinement, and the members that work on it. Returns nullopt
-/// unless the refinement is under way.
-std::optional<http::RefinementInfo> describe_refinement(const sgd::Run& run) {
-  http::RefinementInfo info;
-  const auto add_member = [&](const std::string& name, std::uint64_t pass) {
-    info.pass = std::max(info.pass, pass);
-    if (pass > 0) info.working_nodes.push_back(name);
-  };
-  add_member(run.local().options().name, run.state()->refinement().last_pass());
-  for (const auto& peer : run.list_peers(Clock::now())) add_member(peer.name, peer.refinement_pass);
-
-  if (info.pass == 0 || run.final_record()) return std::nullopt;
-  std::ranges::sort(info.working_nodes, node_name_less);
-  return info;
-}
-
 /// Sets the losses and the test metrics in `training` to the latest values that `run` has.
 void fill_latest_quality(const sgd::Run& run, http::TrainingInfo& training) {
   // Either loss may be missing from an evaluation, so each value comes from the last point that has
@@ -167,7 +151,7 @@ http::TrainingInfo NodeBackend::training() const {
   }
   fill_latest_quality(run, training);
 
-  training.refinement = describe_refinement(run);
+  training.refinement = services_.progress_monitor.describe_refinement();
   if (run.stop_order()) training.stop_reason = run.stop_order()->text();
   if (run.final_record()) training.stop_reason = run.final_record()->stop.text();
   training.eta_seconds = if_finite(run_status.remaining_s);
@@ -256,6 +240,7 @@ http::NodeInfo NodeBackend::node_info() const {
   info.uptime_seconds = sgd::seconds_between(context_.started_at, Clock::now());
   info.gossip = to_host_port(self.gossip).text();
   info.http = context_.options.http.text();
+  if (context_.is_leaving) info.is_leaving = true;
 
   if (const std::optional<WaitStatus> wait = services_.wait_monitor.status()) {
     info.waiting_for = wait->text;
@@ -349,6 +334,7 @@ http::MemberStatus NodeBackend::to_member_status(const membership::Member& membe
   const sgd::Run& run = context_.run();
   const sgd::PeerId id(member.short_id());
   const sgd::RunStatus run_status = context_.run_status();
+  if (has_confirmed_result(run, id)) row.has_result = true;
   if (run_status.coordinator == id) row.roles.emplace_back("coordinator");
   const auto peer = run.peer_status(id, Clock::now());
   if (member.is_self ? run_status.is_on_standby : peer && peer->is_on_standby) {
@@ -445,6 +431,8 @@ http::Health NodeBackend::health() const {
   const bool is_loading = services_.loader.is_loading() || services_.loader.is_fetching();
   const bool has_data = is_loaded && (!is_loading || run.phase() == sgd::Phase::kDone);
 
+  const bool is_leaving = context_.is_leaving || services_.results.is_asked_to_leave();
+
   // Each check has a name and the reason why it fails, which is empty if it passes.
   return {.live = {{"not_failed",
                     context_.has_failed ? "this node has encountered a fatal error" : ""}},
@@ -452,7 +440,7 @@ http::Health NodeBackend::health() const {
           .ready = {{"data_loaded", has_data ? "" : "data is being loaded"},
                     {"joined", describe_pending_join(context_)},
                     {"result", services_.results.withholds_model() ? kIncompleteModelNotice : ""},
-                    {"not_leaving", context_.is_leaving ? "this node is leaving the cluster" : ""}},
+                    {"not_leaving", is_leaving ? "this node is leaving the cluster" : ""}},
           .startup = {{"data_loaded", is_loaded ? "" : "data is being loaded"}}};
 }
 

@@ -26,6 +26,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "daemon/core/node_core.hpp"
 #include "daemon/log/errors.hpp"
@@ -67,8 +68,10 @@ struct NodeContext {
   boost::asio::io_context io{1};   ///< The event loop of the network thread.
   std::unique_ptr<NodeCore> core;  ///< Null until the sockets are open.
   int exit_code = 0;               ///< The process's exit code, as known so far.
-  double reading_s = 0;     ///< The wall time spent on downloading, reading and converting rows.
-  bool has_failed = false;  ///< True after fail().
+  double reading_s = 0;  ///< The wall time spent on downloading, reading and converting rows.
+  std::vector<std::string> data_warnings;  ///< About the rows read so far. They may quote the data.
+  unsigned max_workers = 0;  ///< The largest number of threads that have run SGD at the same time.
+  bool has_failed = false;   ///< True after fail().
   std::atomic<bool> is_leaving = false;  ///< True after leave(). Any thread may read it.
   bool is_closed = false;                ///< True after shutdown. Scheduled actions no longer run.
   /// True once reductions should make no exact pass and load no rows. Any thread may read it.

@@ -258,6 +258,7 @@ Bytes Transport::member_meta(const KeyRing& keys) const {
   }
   for (const ClusterKey& key : keys) meta.keys.push_back(key.id);
   meta.has_upload_url = context_.options.upload && context_.options.writes_results();
+  meta.is_upload_over = is_upload_over_;
   return encode_meta(meta);
 }
 
@@ -399,10 +400,18 @@ void Transport::reload_keys() {
       {{"key_id", format_key_id(keys->front().id)}, {"accepts", format_key_ids(*keys, ",")}});
   tcp_->set_keys(*keys);
   context_.core->set_keys(*keys);
+  gossip_meta(*keys);
+}
 
-  // Tell the other members which keys this node now has.
+void Transport::announce_upload_over() {
+  is_upload_over_ = true;
+  if (context_.options.upload) gossip_meta(context_.core->channel().keys());
+}
+
+// Sends this node's changed metadata to the other members. The node now has these `keys`.
+void Transport::gossip_meta(const KeyRing& keys) {
   membership::Profile self = context_.members().self().profile;
-  self.meta = member_meta(*keys);
+  self.meta = member_meta(keys);
   if (!context_.is_leaving) {
     context_.core->call_swim(Clock::now(), &membership::Swim::set_profile, self);
   }

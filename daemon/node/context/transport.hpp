@@ -83,6 +83,8 @@ class Transport {
   /// Returns the encoded metadata that this node gossips: its HTTP address, its version and the
   /// ids of `keys`.
   [[nodiscard]] Bytes member_meta(const KeyRing& keys) const;
+  /// Gossips that no member needs to wait for an upload by this node.
+  void announce_upload_over();
   /// Returns the UDP socket for membership gossip. REQUIRES: open() has succeeded.
   [[nodiscard]] const UdpSocket& gossip_socket() const { return *gossip_socket_; }
   /// Returns the UDP socket for model updates and other traffic of the training run.
@@ -90,6 +92,7 @@ class Transport {
   [[nodiscard]] const UdpSocket& data_socket() const { return *data_socket_; }
 
  private:
+  void gossip_meta(const KeyRing& keys);
   /// The origin of the advertised address.
   enum class AddressSource {
     kOption,  ///< --advertise or --gossip names it, so it never changes.
@@ -138,6 +141,7 @@ class Transport {
   bool follows_route_ = false;  ///< True once this machine has lost its route to that network.
   std::optional<Endpoint> route_address_;  ///< This node's address on the route to that network.
   Instant route_since_{};
+  bool is_upload_over_ = false;
   std::filesystem::file_time_type key_file_mtime_;
   TrafficTotals sent_;
   TrafficTotals received_;

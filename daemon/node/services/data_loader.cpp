@@ -153,6 +153,11 @@ void DataLoader::log_posted_notes(bool with_previews) {
 
 // Tells the user how the data were interpreted, and what looks wrong about them.
 void DataLoader::log_notes(const TrainingData& data) {
+  for (std::string& warning : data.notes.list_warnings()) {
+    const bool is_new = !std::ranges::contains(context_.data_warnings, warning);
+    if (is_new) context_.data_warnings.push_back(std::move(warning));
+  }
+
   // The notes below include these warnings. This separate event lets a program recognize them.
   for (const SensitiveText& warning : data.notes.warnings) {
     context_.log.log_sensitive({LogLevel::kMembership, Severity::kWarn}, "data_warning", "reason",

@@ -27,6 +27,8 @@ namespace {
 
 /// The maximum number of membership changes in report.json. Later changes are only in the logs.
 constexpr std::size_t kMaxMemberChanges = 10'000;
+/// The time in which the uploader's process ends after it has left the cluster.
+constexpr std::chrono::milliseconds kProcessExitTime{500};
 /// The time in which Kubernetes notices that the uploader's pod has ended.
 constexpr std::chrono::seconds kPodExitTime{6};
 
@@ -143,7 +145,9 @@ bool RunResults::withholds_model() const {
 NodeReport RunResults::build_short_report() const {
   NodeReport report = make_node_report(context_.run());
   report.result.reading_seconds = context_.reading_s;
+  if (finishing_s_) report.result.finishing_seconds = *finishing_s_;
   saved_.add_to(report, context_.options.learn);
+  report.data->warnings = context_.data_warnings;
   return report;
 }
 
@@ -151,6 +155,7 @@ NodeReport RunResults::build_short_report() const {
 NodeReport RunResults::build_report() const {
   NodeReport report = build_short_report();
   report.node = {context_.options.name, is_failure(context_.exit_code) ? "failed" : "left"};
+  report.node.threads = context_.max_workers;
   if (has_final_model() && !context_.run().lifecycle().is_interrupted()) {
     report.node.state = "finished";
   }
@@ -168,6 +173,9 @@ NodeReport RunResults::build_report() const {
     if (const auto failure = find_failure_report(member)) {
       node.exit_code = failure->exit_code;
       node.failure = failure->reason;
+    }
+    if (has_confirmed_result(context_.run(), sgd::PeerId(member.short_id()))) {
+      node.has_result = true;
     }
     report.add_node(std::move(node));
   }
@@ -234,9 +242,17 @@ void RunResults::export_model(std::shared_ptr<const sgd::FeatureIndex> order) {
   context_.log.event(
       LogLevel::kMembership, "run_finished",
       {{"digest", sgd::hex(run.state()->digest())}, {"updates", run.state()->updates()}});
-  context_.exit_code = choose_exit_code(*run.outcome(), context_.exit_code);
   is_cut_off_ = context_.hooks.is_cut_off && context_.hooks.is_cut_off();
-  if (!is_cut_off_) choose_uploader();
+
+  // A result that existed before this process entered the run is not uploaded again.
+  const std::optional<membership::NodeId> uploader = choose_uploader();
+  if (!is_result_old_) uploader_id_ = uploader;
+  if (uploader != context_.id) awaited_uploader_ = uploader;
+
+  // A node that is already leaving cannot wait for the uploader, so it must not report success.
+  const int code = choose_exit_code(*run.outcome(), context_.exit_code);
+  const bool would_succeed_early = code == kDone && awaited_uploader_;
+  if (!would_succeed_early) context_.exit_code = code;
 
   // A node with --mode idle has not opened --out. It does so now only if no member that trains is
   // left to write the model.
@@ -262,21 +278,22 @@ void RunResults::write_model(sgd::ModelState state,
   const auto report_full_disk = [this](const std::string& error) {
     post_task(context_.io, [this, error] { on_full_disk(error); });
   };
-  FinalModelJob job{.state = std::move(state),
-                    .order = std::move(order),
-                    .spec = run.state()->shared_spec(),
-                    .rule = run.state()->rule(),
-                    .history = run.history(),
-                    .outcome = *run.outcome(),
-                    .evaluation = run.final_record()->result,
-                    .options = make_writer_options(),
-                    .earlier_files = earlier_files_,
-                    .is_majority = !run.confirmation().may_differ && !is_result_old_,
-                    .has_lost_nodes = !run.confirmation().lost.empty(),
-                    .pass_vectors = run.state()->pass_vectors(),
-                    .log = context_.log,
-                    .full_disk_policy = {.on_first_wait = report_full_disk,
-                                         .should_wait = [this] { return !context_.is_leaving; }}};
+  const auto should_wait = [this] { return !context_.is_leaving && !is_asked_to_leave_; };
+  FinalModelJob job{
+      .state = std::move(state),
+      .order = std::move(order),
+      .spec = run.state()->shared_spec(),
+      .rule = run.state()->rule(),
+      .history = run.history(),
+      .outcome = *run.outcome(),
+      .evaluation = run.final_record()->result,
+      .options = make_writer_options(),
+      .earlier_files = earlier_files_,
+      .is_majority = !run.confirmation().may_differ && !is_result_old_,
+      .has_lost_nodes = !run.confirmation().lost.empty(),
+      .pass_vectors = run.state()->pass_vectors(),
+      .log = context_.log,
+      .full_disk_policy = {.on_first_wait = report_full_disk, .should_wait = should_wait}};
   // An idle node that has not opened --out builds the model, but writes no files.
   if (!has_opened_directory()) job.options.out.clear();
 
@@ -311,9 +328,20 @@ void RunResults::on_full_disk(const std::string& error) {
 void RunResults::on_model_written(SavedResult saved) {
   full_disk_error_.reset();
   saved_ = std::move(saved);
+  finishing_s_ = measure_finishing_s();
   for (const std::string& error : saved_.errors) fail_export(error);
   if (saved_.is_rescued) context_.log.warning("model_rescued", {{"file", saved_.paths.model}});
   stage_ = Stage::kExported;
+}
+
+// Returns the time since the last evaluation of the run, or since this node entered the run if that
+// was later.
+double RunResults::measure_finishing_s() const {
+  const Instant now = Clock::now();
+  const sgd::RunClock& clock = context_.run().state()->clock();
+  const double evaluated_s = context_.run().final_record()->history.back().t_seconds;
+  return std::clamp(clock.elapsed_s(now) - evaluated_s, 0.0,
+                    sgd::seconds_between(clock.entered_at(), now));
 }
 
 void RunResults::fail_export(const std::string& reason) {
@@ -325,16 +353,14 @@ void RunResults::fail_export(const std::string& reason) {
 
 // Chooses the member that uploads, among the run's members with --upload: the coordinator that
 // announced the result, or else the oldest. Each member applies this rule by itself.
-void RunResults::choose_uploader() {
+std::optional<membership::NodeId> RunResults::choose_uploader() const {
   const sgd::Run& run = context_.run();
-  // Upload neither an interrupted run, nor a result that existed before this process entered
-  // the run.
-  if (run.lifecycle().is_interrupted() || is_result_old_) return;
+  if (run.lifecycle().is_interrupted() || is_cut_off_) return std::nullopt;
 
   const auto is_candidate = [&](const membership::Member& member) {
     const auto meta = decode_meta(member.profile.meta);
     if (!meta || !meta->has_upload_url) return false;
-    if (member.is_self) return true;
+    if (member.is_self) return !is_result_old_;
     const auto peer = run.peer_status(sgd::PeerId(member.short_id()), Clock::now());
     return peer && peer->is_in_run;
   };
@@ -348,16 +374,32 @@ void RunResults::choose_uploader() {
   for (const membership::Member& member : context_.members().all()) {
     if (is_candidate(member) && (first == nullptr || rank(member) < rank(*first))) first = &member;
   }
-  if (first != nullptr) uploader_id_ = first->profile.id;
+  if (first == nullptr) return std::nullopt;
+  return first->profile.id;
 }
 
 bool RunResults::must_outlast_uploader(Instant now) const {
-  if (!uploader_id_ || uploader_id_ == context_.id) return false;
-  const bool is_in_kubernetes_job = !http::get_env("JOB_COMPLETION_INDEX").empty();
-  if (!is_in_kubernetes_job) return false;
+  if (!awaited_uploader_) return false;
+  const membership::Member* uploader = context_.members().find(awaited_uploader_->short_id());
+  if (uploader == nullptr) return false;
 
-  const membership::Member* uploader = context_.members().find(uploader_id_->short_id());
-  return uploader != nullptr && (uploader->is_live() || now - uploader->since < kPodExitTime);
+  const auto meta = decode_meta(uploader->profile.meta);
+  const auto peer = context_.run().peer_status(sgd::PeerId(uploader->short_id()), now);
+  const bool has_changed_run = peer && !peer->is_in_run;
+  if (!meta || meta->is_upload_over || has_changed_run) return false;
+  if (uploader->is_live()) return true;
+
+  const bool is_in_kubernetes_job = !http::get_env("JOB_COMPLETION_INDEX").empty();
+  return now - uploader->since < (is_in_kubernetes_job ? kPodExitTime : kProcessExitTime);
+}
+
+void RunResults::leave_after_upload(std::string_view reason) {
+  const bool will_upload = is_uploader() && stage_ != Stage::kComplete;
+  if (will_upload || must_outlast_uploader(Clock::now())) {
+    is_asked_to_leave_ = true;
+  } else {
+    context_.leave(context_.leave_code(), reason);
+  }
 }
 
 std::optional<http::UploadStatus> RunResults::upload_status() const {

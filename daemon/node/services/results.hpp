@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <expected>
 #include <filesystem>
 #include <map>
@@ -21,7 +22,9 @@ namespace hogwild::daemon {
 /// Produces this node's output for a run: it writes the model and the reports to --out, uploads
 /// them, and logs the result.
 ///
-/// One member uploads, after the run is over. No other member waits for it or takes over.
+/// One member uploads, after the run is over. No other member takes over, but they all wait until
+/// the uploader has gone, or has announced the end of its upload. The uploader itself waits for no
+/// upload, so members that disagree about its identity cannot wait for each other.
 ///
 /// Thread safety: network thread only. The model is written on the background thread.
 class RunResults {
@@ -54,6 +57,9 @@ class RunResults {
   bool start_upload();
   /// Cancels any upload that is still under way, and records the links.
   void complete();
+  /// Leaves the cluster, for SIGTERM or `hogwild leave`. If the run has ended and its upload has
+  /// not, this only sets is_asked_to_leave(), so that the node leaves after the upload.
+  void leave_after_upload(std::string_view reason);
 
   [[nodiscard]] Stage stage() const { return stage_; }
   /// Returns true if the run has ended with an incomplete result. Its model must then leave the
@@ -73,8 +79,11 @@ class RunResults {
   [[nodiscard]] const std::optional<membership::NodeId>& uploader_id() const {
     return uploader_id_;
   }
-  /// Returns true while this pod of a Kubernetes Job must not succeed. The Job would then delete
-  /// the uploader's pod, and with it the only log that has the links.
+  /// Returns true if leave_after_upload() has put off the node's departure.
+  [[nodiscard]] bool is_asked_to_leave() const { return is_asked_to_leave_; }
+  /// Returns true while this node must not exit, because another member may still be uploading. A
+  /// supervisor such as a Kubernetes Job takes one successful exit for the end of the run, and then
+  /// deletes the uploader, whose log has the only copy of the links.
   [[nodiscard]] bool must_outlast_uploader(Instant now) const;
   /// Returns true if this process writes its logs and reports to directory().
   [[nodiscard]] bool writes_records() const { return out_ && !keeps_records_; }
@@ -88,7 +97,8 @@ class RunResults {
   void on_full_disk(const std::string& error);
   void on_model_written(SavedResult saved);
   void fail_export(const std::string& reason);
-  void choose_uploader();
+  [[nodiscard]] std::optional<membership::NodeId> choose_uploader() const;
+  [[nodiscard]] double measure_finishing_s() const;
   [[nodiscard]] NodeOptions make_writer_options() const;
   void on_upload_finished(http::UploadOutcome outcome);
   [[nodiscard]] NodeReport build_report() const;
@@ -106,7 +116,11 @@ class RunResults {
   std::optional<std::filesystem::path> out_;
   std::vector<MemberChange> member_changes_;
   std::optional<membership::NodeId> uploader_id_;
-  std::optional<http::Uploader> uploader_;  ///< Set while files are being sent.
+  /// The other member that may upload. Unlike `uploader_id_`, it is also set for an old result.
+  std::optional<membership::NodeId> awaited_uploader_;
+  std::atomic<bool> is_asked_to_leave_ = false;  ///< The background thread reads it too.
+  std::optional<double> finishing_s_;            ///< Set once the model is written.
+  std::optional<http::Uploader> uploader_;       ///< Set while files are being sent.
   http::UploadOutcome upload_;
   SavedResult saved_;
   std::optional<std::string> full_disk_error_;

@@ -46,7 +46,7 @@ struct NodeServices {
   TimelineRecorder timeline{context};
   CoordinatorMonitor coordinator_monitor{context, timeline};
   RunResults results{context, timeline};
-  WaitMonitor wait_monitor{context, seeds, loader, results};
+  WaitMonitor wait_monitor{context, seeds, loader, progress_monitor, results};
 };
 
 }  // namespace hogwild::daemon

@@ -59,7 +59,8 @@ void Trainer::start(std::shared_ptr<const TrainingData> data) {
   // Some initial members may still be unknown, and other members may have joined since.
   const std::size_t nodes =
       std::max(spec.initial_members.size(), context_.count_peers_with_rows() + 1);
-  const unsigned threads = data_->limit_threads(learn.threads);
+  const sgd::ThreadBudget threads{.count = data_->limit_threads(learn.threads),
+                                  .is_requested = context_.options.sources.contains("threads")};
   const unsigned workers = sgd::choose_worker_count(*data_->train, spec, nodes, threads);
 
   // The workers' state is as large as the model, so another thread allocates it.
@@ -84,6 +85,7 @@ void Trainer::start_session(std::unique_ptr<Session> session, unsigned workers) 
   waiting_ratio_ = 0;
   step(stepped_at_);  // Queues the first rows for the workers.
   session_->pool.start();
+  context_.max_workers = std::max(context_.max_workers, workers);
 
   const LearnOptions& learn = context_.options.learn;
   context_.log.event(LogLevel::kMembership, "training_started",

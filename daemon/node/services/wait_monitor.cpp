@@ -14,6 +14,8 @@ using std::chrono::seconds;
 /// Waits that are shorter than this interval are not logged.
 constexpr seconds kPollInterval{1};
 constexpr seconds kWaitLogInterval{30};
+/// Exact passes that show no progress for this long stand still. It spans several heartbeats.
+constexpr double kMaxIdlePassS = 5;
 /// Threads that use less CPU time between two polls are idle or blocked.
 constexpr std::chrono::milliseconds kMinBusyTime{10};
 
@@ -100,6 +102,12 @@ std::optional<WaitStatus> WaitMonitor::status() const {
   const sgd::RunStatus run_status = context_.run_status();
   const bool is_brief = Clock::now() - run_status.waiting_since < kPollInterval;
   if (run.joined() != nullptr && is_brief && !run_status.lacks_coordinator) return std::nullopt;
+
+  // Nor is it a wait to take part in exact passes that another member leads, while they advance.
+  const bool follows_passes = run.wait()->reason == sgd::Wait::Reason::kPeers &&
+                              run_status.rows_missing.value_or(0) == 0 &&
+                              progress_.describe_refinement();
+  if (follows_passes && progress_.finishing_idle_s() < kMaxIdlePassS) return std::nullopt;
 
   // Both enums have the same order.
   static_assert(static_cast<Reason>(sgd::Wait::Reason::kTrainingRows) == Reason::kTrainingData);

@@ -6,6 +6,7 @@
 #include "daemon/node/context/node_context.hpp"
 #include "daemon/node/context/seeds.hpp"
 #include "daemon/node/services/data_loader.hpp"
+#include "daemon/node/services/progress_monitor.hpp"
 #include "daemon/node/services/results.hpp"
 #include "http/api/types.hpp"
 
@@ -27,10 +28,11 @@ struct WaitStatus {
 class WaitMonitor {
  public:
   /// Creates a monitor that queries `seeds` for the progress of joining, `loader` for that of
-  /// loading data, and `results` for that of saving the model. All arguments must outlive it.
+  /// loading data, `progress` for that of the exact passes, and `results` for that of saving the
+  /// model. All arguments must outlive it.
   WaitMonitor(NodeContext& context, const SeedJoiner& seeds, const DataLoader& loader,
-              const RunResults& results)
-      : context_(context), seeds_(seeds), loader_(loader), results_(results) {}
+              const ProgressMonitor& progress, const RunResults& results)
+      : context_(context), seeds_(seeds), loader_(loader), progress_(progress), results_(results) {}
 
   /// Starts to poll once per second. Logs the wait when it changes and every 30 s.
   void start();
@@ -53,6 +55,7 @@ class WaitMonitor {
   NodeContext& context_;
   const SeedJoiner& seeds_;
   const DataLoader& loader_;
+  const ProgressMonitor& progress_;
   const RunResults& results_;
   std::chrono::nanoseconds cpu_time_{};  ///< The CPU time of the other threads at the last poll.
   std::uint64_t loaded_ = 0;             ///< The progress of the loader at the last poll.

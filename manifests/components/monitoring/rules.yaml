@@ -34,7 +34,10 @@ spec:
             summary: 'Nodes disagree on the number of live members'
             description: 'Possible causes are a partition, a one-way link failure, or a node with a different key. Compare /v1/members on both sides.'
         - alert: HogwildStandsStill
-          expr: hogwild_training_state{state="training"} == 1 and on (instance) sum without (source) (rate(hogwild_updates_total[2m])) == 0
+          # The first condition covers SGD, and the second the exact passes, however long one pass takes.
+          expr: >-
+            (hogwild_training_state{state="training"} == 1 and on (instance) sum without (source) (rate(hogwild_updates_total[2m])) == 0)
+            or hogwild_finishing_idle_seconds > 120
           for: 2m
           labels: {severity: critical}
           annotations:

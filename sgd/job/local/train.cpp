@@ -112,7 +112,7 @@ class Training {
                         spec_.rule(),
                         spec_,
                         get_kernels(resources_.instructions),
-                        choose_worker_count(*rows_.train, spec_, /*nodes=*/1, resources_.threads),
+                        resources_.workers,
                         resources_.set_up_worker,
                         is_interrupted_,
                         resources_.read_clock,

@@ -50,8 +50,8 @@ class TrainingObserver {
 
 /// The machine resources that train() may use.
 struct TrainingResources {
-  /// The maximum number of threads. SGD may use fewer; see choose_worker_count().
-  unsigned threads = 1;
+  unsigned threads = 1;  ///< The threads of the evaluations and of the refinement.
+  unsigned workers = 1;  ///< The threads of SGD; see choose_worker_count().
   InstructionSet instructions = best_instruction_set();
   WorkerSetup set_up_worker{};
   /// The available memory. The refinement is skipped if it needs more than this.

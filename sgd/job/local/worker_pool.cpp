@@ -7,7 +7,7 @@
 namespace hogwild::sgd {
 
 unsigned choose_worker_count(const TrainingRows& rows, const RunSpec& spec, std::size_t nodes,
-                             unsigned max_workers) {
+                             ThreadBudget threads) {
   // Both values were chosen by hand. Lower values use more cores, but cause more exchanges and
   // stale gradients.
   constexpr std::uint64_t kMinWorkPerWorker = 500'000;  // Multiplications per epoch.
@@ -23,8 +23,9 @@ unsigned choose_worker_count(const TrainingRows& rows, const RunSpec& spec, std:
 
   const std::uint64_t max_busy_workers =
       rows.nonzero_count() * rows.output_count() / kMinWorkPerWorker;
-  return static_cast<unsigned>(
-      std::clamp<std::uint64_t>(std::min(max_stable_workers, max_busy_workers), 1, max_workers));
+  const std::uint64_t max_workers =
+      threads.is_requested ? max_stable_workers : std::min(max_stable_workers, max_busy_workers);
+  return static_cast<unsigned>(std::clamp<std::uint64_t>(max_workers, 1, threads.count));
 }
 
 WorkerPool::WorkerPool(const WorkerContext& context, std::function<void()> on_all_exited,

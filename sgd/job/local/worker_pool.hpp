@@ -12,12 +12,18 @@
 
 namespace hogwild::sgd {
 
-/// Returns how many worker threads a node should use to train on `rows`, from 1 to `max_workers`.
-/// `nodes` is the number of nodes taking part in the run described by `spec`. The result is less
-/// than `max_workers` if additional workers would have too little work to speed up training, or
-/// would make the model worse.
+/// The threads that a process may use for SGD.
+struct ThreadBudget {
+  unsigned count = 1;
+  bool is_requested = false;  ///< True if the user has given --threads.
+};
+
+/// Returns how many worker threads a node should use to train on `rows`, from 1 to `threads.count`.
+/// `nodes` is the number of nodes taking part in the run described by `spec`. The result is lower
+/// if additional workers would make the model worse. Unless the threads are requested, it is also
+/// lower if additional workers would have too little work to speed up training.
 [[nodiscard]] unsigned choose_worker_count(const TrainingRows& rows, const RunSpec& spec,
-                                           std::size_t nodes, unsigned max_workers);
+                                           std::size_t nodes, ThreadBudget threads);
 
 /// A callback that runs on each worker's thread before it trains, for example to pin the thread to
 /// a CPU. May be empty.

@@ -89,9 +89,11 @@ void add_node_messages(Fingerprints& fingerprints) {
   add_swim_tcp_messages(fingerprints);
 
   // The membership protocol carries these two records without reading them.
-  fingerprints.add(
-      "member_meta",
-      daemon::MemberMeta{.http = "a:80", .version = "1.2.3", .keys = {4}, .has_upload_url = true});
+  fingerprints.add("member_meta", daemon::MemberMeta{.http = "a:80",
+                                                     .version = "1.2.3",
+                                                     .keys = {4},
+                                                     .has_upload_url = true,
+                                                     .is_upload_over = true});
   fingerprints.add_bytes("failure_report",
                          daemon::encode_failure_report({.exit_code = 3, .reason = "no data"}));
 }

@@ -62,6 +62,7 @@ struct SingleNodeFixture : TemporaryDirectory {
   Transport transport{context};
   SeedJoiner seeds{context, transport};
   DataLoader loader{context, {}};
+  ProgressMonitor progress{context, loader};
   TimelineRecorder timeline{context};
   RunResults results{context, timeline};
 };
@@ -71,7 +72,7 @@ struct SingleNodeFixture : TemporaryDirectory {
 BOOST_FIXTURE_TEST_CASE(a_node_waits_for_its_data_and_then_for_members, SingleNodeFixture) {
   context.options.learn.job.expect = 3;
   start();
-  const WaitMonitor wait_monitor(context, seeds, loader, results);
+  const WaitMonitor wait_monitor(context, seeds, loader, progress, results);
   loader.load();
   BOOST_CHECK(wait_monitor.status().value().reason == http::WaitReason::kLoading);
   run_until([&] { return !loader.is_loading(); });
@@ -85,7 +86,7 @@ BOOST_FIXTURE_TEST_CASE(a_node_that_cannot_join_reports_the_address_and_the_caus
   context.options.join = {{"127.0.0.1", 1}};
   start();
   context.core->on_tick(now());
-  const WaitStatus wait = WaitMonitor(context, seeds, loader, results).status().value();
+  const WaitStatus wait = WaitMonitor(context, seeds, loader, progress, results).status().value();
   BOOST_CHECK(wait.reason == http::WaitReason::kJoin);
   BOOST_TEST(wait.join_error.value().starts_with("127.0.0.1:1: "));
 }

@@ -3,12 +3,14 @@
 import csv
 import datetime
 import json
+import os
 import re
+import select
 import time
 
 import pytest
 
-from support import DATA, HOGWILD, REPOSITORY, hogwild
+from support import DATA, HOGWILD, LIMIT_SECONDS, REPOSITORY, SGD, hogwild
 from support.terminal import Terminal
 
 PENGUINS = [REPOSITORY / "docs/examples/penguins.csv", "--label", "species", "--test", "20%"]
@@ -31,11 +33,33 @@ def check_clock(report, wall_seconds):
     assert 0 < sgd["t_seconds"] == result["sgd_seconds"] < finished["t_seconds"] == result["elapsed_seconds"]
     assert result["elapsed_seconds"] == pytest.approx(result["sgd_seconds"] + result["exact_seconds"])
     assert 0 < result["reading_seconds"] < wall_seconds - result["elapsed_seconds"]
+    assert 0 < result["finishing_seconds"] < wall_seconds - result["elapsed_seconds"] - result["reading_seconds"]
 
 
 def test_train_times_each_phase():
     start = time.monotonic()
     check_clock(json.loads(hogwild("train", *MOSTLY_EXACT, "--report", "-").stdout), time.monotonic() - start)
+
+
+def test_the_total_time_covers_the_folds_and_the_writing_of_the_model(swarm):
+    """The table of weights is larger than a pipe holds, so its writing lasts until this test reads the rest."""
+    pipe, out = swarm.directory / "weights.csv", swarm.directory / "out"
+    os.mkfifo(pipe)
+    reader = os.open(pipe, os.O_RDWR)
+    swarm.defer(os.close, reader)
+    process = swarm.spawn("train", *DATA, *SGD, "--cv", 2, "--epochs", 1, "--weights-csv", pipe, "--out", out)
+    assert select.select([reader], [], [], LIMIT_SECONDS)[0]
+    delay_seconds = 0.3
+    time.sleep(delay_seconds)
+    while process.poll() is None:
+        if select.select([reader], [], [], 0.01)[0]:
+            os.read(reader, 1 << 20)
+
+    result = json.loads((out / "report.json").read_text())["result"]
+    assert result["finishing_seconds"] > delay_seconds
+    total, *parts = map(float, re.findall(r"([\d.]+) s\b", parse_summary(hogwild("report", out).stdout)["time"]))
+    expected = sum(result[f"{part}_seconds"] for part in ["reading", "folds", "sgd", "exact", "finishing"])
+    assert [total, sum(parts)] == pytest.approx([expected] * 2, rel=0.03)
 
 
 @pytest.mark.parametrize("mode", ["async", "sync"])
@@ -67,7 +91,9 @@ def test_all_commands_end_with_the_same_summary(swarm, level):
         summary = parse_summary(output)
         assert re.match(r'9\d\.\d\d % on 69 test rows \(always "Adelie": ', summary["accuracy"])
         assert summary["relies on"].startswith("bill_length_mm, ")
-        assert re.fullmatch(r"\S+ s: reading \S+ s, Hogwild! \S+ s, \d+ exact passes \S+ s", summary["time"])
+        assert re.fullmatch(
+            r"\S+ s: reading \S+ s, Hogwild! \S+ s, \d+ exact passes \S+ s, finishing \S+ s", summary["time"]
+        )
         assert ("true/pred" in output) == (level == 2)
     assert parse_summary(train)["model"] == str(model)
     assert parse_summary(train)["accuracy"] == parse_summary(local)["accuracy"]

@@ -123,12 +123,12 @@ def test_the_model_of_the_daily_job_predicts_the_same_when_it_is_served(isolated
 
 
 def write_small_rcv1(swarm):
-    """Writes the six files of RCV1-v2, with 400 generated documents in each file of vectors."""
+    """Writes the six files of RCV1-v2, with 1,000 generated documents in each file of vectors."""
     rng = random.Random(1)
     ids, topics, files = itertools.count(2286), [], {}
     for part in "train", "test_pt0", "test_pt1", "test_pt2", "test_pt3":
         lines = files[f"lyrl2004_vectors_{part}.dat"] = []
-        for document in itertools.islice(ids, 400):
+        for document in itertools.islice(ids, 1000):
             is_corporate = rng.random() < 0.5
             words = [50 * k + rng.randint(1, 30) + 15 * is_corporate for k in range(8)]
             lines.append(f"{document}  " + " ".join(f"{word}:0.35" for word in words))
@@ -147,8 +147,10 @@ def test_the_guide_to_rcv1_works_on_small_files_with_the_same_layout(swarm, read
             reader.run(example.command.replace("sh run.sh", run_script), example.output)
 
     result = json.loads((swarm.directory / "hogwild-out/node-1/report.json").read_text())["result"]
-    assert (result["stop_reason"], result["metrics"]["rows"]) == ("min_loss", 400)
+    assert (result["stop_reason"], result["metrics"]["rows"]) == ("min_loss", 1000)
     assert result["test_accuracy"] > 0.9
+    reports = [json.loads((swarm.directory / f"threads-{count}.json").read_text()) for count in [1, 2, 10]]
+    assert [report["train"]["threads"] for report in reports] == [1, 2, 2]  # 4,000 rows allow two workers
 
 
 @pytest.mark.parametrize("data", ["rcv1", "rcv1/lyrl2004_vectors_train.dat.gz", "'rcv1/*_pt*'", "rcv1/*_pt*"])

@@ -15,6 +15,7 @@ from support import (
     HOGWILD,
     LIMIT_SECONDS,
     REPOSITORY,
+    SGD,
     SIGKILL,
     clean_environment,
     hogwild,
@@ -23,7 +24,7 @@ from support import (
     wait_until,
 )
 from support.terminal import Terminal, strip_ansi_escapes
-from support.upload_server import SENT_FILES, Target, make_server_tls
+from support.upload_server import SENT_FILES, Target, make_server_tls, strip_run_id
 
 TABLE_HEADING = r" +seconds +epoch +rows .* test_loss +accuracy +passes\n"
 
@@ -39,7 +40,7 @@ def test_a_busy_server_is_retried_and_the_report_is_sent_last_with_all_links(swa
         node = train(swarm, "--upload", target.url, "--upload-model")
         assert sorted(target.stored) == FILES
         assert len(target.requests) == len(FILES) + 1
-        assert target.requests[-1] == "/report.json"
+        assert strip_run_id(target.requests[-1]) == "report.json"
         for name in ["model.bin", "val_stats.csv", "train_stats.csv"]:
             assert target.stored[name] == (node.out / name).read_bytes()
         sent = json.loads(target.stored["report.json"])
@@ -93,7 +94,7 @@ def test_a_proxy_from_the_environment_is_used_and_reported(swarm):
             env=clean_environment(http_proxy=proxy.url),
         )
         assert f"through the proxy {proxy.url[7:]}" in completed.stderr
-        assert proxy.requests[0] == "http://upload.invalid/x/model.bin"
+        assert proxy.requests[0] == f"http://upload.invalid/x/{node.report()['run']['id']}-model.bin"
 
 
 @needs_tool("openssl")
@@ -176,19 +177,87 @@ def test_ctrl_c_cancels_the_upload_and_does_not_hide_the_result(swarm):
         assert (node.report()["node"]["state"], target.stored) == ("finished", {})
 
 
-@pytest.mark.extended
-def test_nobody_waits_for_the_uploader_and_it_completes_after_sigterm(swarm):
+def start_stalled_upload(swarm, count, *arguments):
+    """Finishes a run whose upload stalls, and returns the server, the uploader and the other nodes."""
     target = swarm.enter(Target(["stall"]))
-    nodes = swarm.start_swarm(3, "--epochs", "1", "--upload", target.url)
+    nodes = swarm.start_swarm(count, *SGD, "--epochs", 1, "--upload", target.url, *arguments)
     uploader = await_uploader(target, nodes)
-    for node in set(nodes) - {uploader}:
-        node.assert_ends(0, rf'(?s)event=result .*event=uploader node={uploader.name} retry_command="hogwild report ')
-    uploader.process.terminate()
-    uploader.await_log("event=leaving")
+    others = [node for node in nodes if node is not uploader]
+    for node in others:
+        node.await_log(rf'(?s)event=result .*event=uploader node={uploader.name} retry_command="hogwild report ')
+    return target, uploader, others
+
+
+def assert_stays(node):
+    """Checks that a finished node has not begun to leave, after it has had time to exchange heartbeats."""
+    sent_bytes = node.status()["network"]["sent_bytes_total"]
+    node.await_status(lambda status: status["network"]["sent_bytes_total"] > sent_bytes, "a heartbeat is sent")
+    assert "is_leaving" not in node.status()["node"]
+
+
+def test_no_node_exits_before_the_upload_has_ended_even_after_sigterm_or_leave(swarm):
+    target, uploader, (terminated, asked, untouched) = start_stalled_upload(swarm, 4)
+    for node in uploader, terminated:
+        node.process.terminate()
+        node.await_log("event=leaving")
+    asked.text("/v1/leave", "POST", status=202)
+    assert "leaving" in asked.text("/readyz", status=503)
+    for node in uploader, terminated, asked, untouched:
+        assert_stays(node)
+
     target.released.set()
-    uploader.assert_ends(0, "event=link file=report.json")
+    for node in terminated, asked, untouched:
+        node.assert_ends(0)
+        assert "event=link file=report.json" in uploader.log
+    uploader.assert_ends(0)
     assert sorted(uploader.report()["links"]) == SENT_FILES
     assert len(target.requests) == len(SENT_FILES) + 1  # the stalled request was repeated
+
+
+def test_a_node_that_joins_during_the_upload_waits_for_it_too(swarm):
+    target, uploader, _ = start_stalled_upload(swarm, 1)
+    replacement = swarm.start("replacement", "--join", uploader.gossip, *DATA, "--upload", target.url)
+    replacement.await_finished()
+    assert_stays(replacement)
+
+    target.released.set()
+    replacement.assert_ends(0)
+    assert len(target.requests) == len(SENT_FILES) + 1
+
+
+def test_the_nodes_do_not_wait_for_an_uploader_that_has_died(swarm):
+    _, uploader, others = start_stalled_upload(swarm, 3)
+    uploader.signal(SIGKILL)
+    for node in others:
+        node.assert_ends(0)
+
+
+def test_ctrl_c_ends_the_wait_for_the_uploader(swarm):
+    _, _, (other,) = start_stalled_upload(swarm, 2)
+    other.signal(signal.SIGINT)
+    other.assert_ends(130)
+
+
+def test_the_nodes_do_not_wait_for_an_uploader_that_goes_on_to_serve(swarm):
+    target = swarm.enter(Target())
+    job = [*DATA, *SGD, "--epochs", 1, "--expect", 2]
+    uploader = swarm.start("node-1", *job, "--upload", target.url, "--on-finish", "serve")
+    swarm.start("node-2", *job, "--join", uploader.gossip).assert_ends(0)
+    assert sorted(target.stored) == SENT_FILES
+    uploader.text("/readyz")
+
+
+@pytest.mark.parametrize("command", [["train"], ["node", *ANY_PORTS]], ids=["train", "node"])
+def test_each_run_has_its_own_names_on_the_server_and_a_retry_uses_the_same(swarm, command):
+    target, out, ids = swarm.enter(Target()), swarm.directory / "out", set()
+    for _ in range(2):
+        hogwild(*command, *DATA, *SGD, "--epochs", 1, "--seed", 1, "--out", out, "--upload", target.url)
+        ids.add(json.loads((out / "report.json").read_text())["run"]["id"])
+    hogwild("report", out, "--upload", target.url)
+
+    assert len(ids) == 2
+    assert set(target.files) == {f"{run_id}-{name}" for run_id in ids for name in target.stored}
+    assert all(json.loads(target.files[f"{run_id}-report.json"])["run"]["id"] == run_id for run_id in ids)
 
 
 @pytest.mark.parametrize("uploader", [0, 1], ids=["coordinator", "joiner"])
@@ -303,7 +372,7 @@ def test_a_linked_report_is_printed_but_not_uploaded(tmp_path):
 def test_a_permanent_server_error_is_not_retried(swarm, status):
     with Target([status] * 2) as target:
         completed = hogwild("train", *DATA, "--epochs", 1, "--out", swarm.directory / "out", "--upload", target.url)
-    assert target.requests == ["/val_stats.csv", "/train_stats.csv"]
+    assert list(map(strip_run_id, target.requests)) == ["val_stats.csv", "train_stats.csv"]
     assert f"responded with {status}" in completed.stderr
 
 

@@ -44,11 +44,11 @@ def url(swarm):
 @needs_tool("nginx")
 def test_every_file_arrives_and_its_link_is_printed(swarm, url):
     nodes = swarm.start_swarm(2, "--epochs", "2", "--upload", url, "--upload-model")
-    swarm.assert_same_result(nodes, accuracy=0.5)
+    run_id = swarm.assert_same_result(nodes, accuracy=0.5)["run"]["id"]
     stored = swarm.directory / "files/runs/today"
-    assert sorted(path.name for path in stored.iterdir()) == FILES
-    assert (stored / "model.bin").read_bytes() == (nodes[0].out / "model.bin").read_bytes()
+    assert sorted(path.name for path in stored.iterdir()) == [f"{run_id}-{name}" for name in FILES]
+    assert (stored / f"{run_id}-model.bin").read_bytes() == (nodes[0].out / "model.bin").read_bytes()
     [uploader] = [node for node in nodes if node.report()["links"]]
     assert set(uploader.report()["links"]) == set(FILES)
     for name in FILES:
-        uploader.await_log(f"{url}/{name}")
+        uploader.await_log(f"{url}/{run_id}-{name}")

@@ -39,6 +39,8 @@ FAULTS = {
     "CoordinatorChanges": ("hogwild_elections_total", "0+1x9"),
     "UploadFailed": ('hogwild_uploads_total{result="failure"}', "0x4 1x4"),
 }
+# Further faults that must raise the same alerts.
+OTHER_FAULTS = [("StandsStill", ("hogwild_finishing_idle_seconds", "0+60x9"))]
 
 
 def make_input_series(pod, values):
@@ -76,7 +78,8 @@ def test_panels_have_data_and_alerts_fire_for_their_faults_only(swarm):
     healthy['hogwild_updates_total{source="local"}'] = "0+1000x9"
     # These two depend on the load of the machine.
     healthy["hogwild_local_health_score"] = healthy["hogwild_replica_lag_deltas"] = "0x9"
-    assert [alert for alert, (name, _) in FAULTS.items() if name not in healthy] == []
+    faults = [*FAULTS.items(), *OTHER_FAULTS]
+    assert [alert for alert, (name, _) in faults if name not in healthy] == []
     queries = [
         target["expr"].replace("$namespace", "ns").replace("[1m]", "[5m]")
         for panel in PANELS
@@ -91,7 +94,7 @@ def test_panels_have_data_and_alerts_fire_for_their_faults_only(swarm):
             ],
         }
     ]
-    for alert, (name, values) in FAULTS.items():
+    for alert, (name, values) in faults:
         tests.append(
             {
                 "input_series": make_input_series("a", healthy) + make_input_series("b", {**healthy, name: values}),

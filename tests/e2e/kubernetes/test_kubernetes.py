@@ -357,6 +357,36 @@ def test_a_job_replaces_evicted_pods_and_ends_with_a_result(namespace):
         {JOB_RESULT}""")
 
 
+def find_node_address(namespace):
+    query = '{.items[0].status.addresses[?(@.type=="InternalIP")].address}'
+    return namespace.shell(f"kubectl get nodes -o 'jsonpath={query}'").split()[0]
+
+
+def test_a_job_keeps_the_log_with_the_links_of_a_slow_upload(cluster, namespace, swarm):
+    node_address = find_node_address(namespace)
+    with cluster.reachable_network():
+        target = swarm.enter(Target(["stall"], host=find_own_address(node_address)))
+
+    define_operator_resources(namespace)
+    overlay = namespace.write_overlay("job", 2, "A Job")
+    file, setting = overlay / "kustomization.yaml", "        HOGWILD_LOSS: logistic\n"
+    file.write_text(file.read_text().replace(setting, f"{setting}        HOGWILD_UPLOAD: {target.url}\n"))
+    namespace.shell(DEPLOY, cwd=overlay)
+    namespace.shell("kubectl delete networkpolicy --all")  # The target has none of the permitted ports.
+
+    logs = "kubectl logs -l job-name=hogwild --tail=-1 --ignore-errors"
+    namespace.shell(f"""
+        {WAIT} --for=jsonpath={{.status.ready}}=2 job/hogwild
+        until {logs} | grep -q event=evaluation; do sleep 1; done
+        {STOP.replace("statefulset", "job")}
+        until {logs} | grep -q 'event=uploader '; do sleep 1; done""")
+    assert target.stalled.wait(TIMEOUT_SECONDS)
+    target.released.set()
+
+    output = namespace.shell(f"{WAIT} --for=condition=complete job/hogwild\n{JOB_RESULT}")
+    assert sorted(re.findall(r"event=link file=(\S+)", output)) == SENT_FILES
+
+
 def test_a_pod_uploads_over_https_only_to_a_server_that_its_roots_cover(cluster, namespace, swarm):
     def upload(name, roots):
         """Runs a node that has the file `roots` in place of the image's certificates, and returns its log."""
@@ -371,8 +401,7 @@ def test_a_pod_uploads_over_https_only_to_a_server_that_its_roots_cover(cluster,
         run_pod(namespace, name, [container], volumes)
         return namespace.shell(f"kubectl logs {name}")
 
-    query = '{.items[0].status.addresses[?(@.type=="InternalIP")].address}'
-    node_address = namespace.shell(f"kubectl get nodes -o 'jsonpath={query}'").split()[0]
+    node_address = find_node_address(namespace)
     with cluster.reachable_network():
         address = find_own_address(node_address)
         certificate, key = swarm.certificate(address)

@@ -1,8 +1,10 @@
 """Neither the number of threads nor the model that SGD leaves behind decides the quality of the result."""
 
+import json
+
 import pytest
 
-from support import SGD, trained
+from support import SGD, hogwild, trained
 
 np = pytest.importorskip("numpy")
 
@@ -64,3 +66,20 @@ def test_the_refinement_gets_as_far_from_a_bad_start_as_from_a_good_one(images):
 def test_an_optimality_gap_is_reported_only_if_it_is_tight(images):
     assert train(images, "--lambda", 0.001)["optimality_gap"] is None
     assert trained("synth:rcv1?n=500", "--lambda", 0.001)["result"]["optimality_gap"] <= 0.01
+
+
+# The rows are enough for three stable workers, but their work is too little to keep two busy.
+SMALL_JOB = ["synth:rcv1?n=10000", "--loss", "hinge", *SGD, "--epochs", 1]
+
+
+@pytest.mark.parametrize(("options", "workers"), [([], 1), (["--threads", 2], 2), (["--threads", 10], 3)])
+def test_given_threads_train_up_to_the_limit_and_the_report_has_their_number(swarm, options, workers):
+    report = swarm.directory / "report.json"
+    assert f", {workers} thread" in hogwild("train", *SMALL_JOB, *options, "--report", report).stdout
+    assert json.loads(report.read_text())["train"]["threads"] == workers
+
+
+def test_a_node_trains_on_given_threads_and_reports_their_number(swarm):
+    node = swarm.start("node", *SMALL_JOB, "--threads", 10, "--log-level", 2)
+    node.assert_ends(0, "event=training_started threads=3 ")
+    assert node.report()["node"]["threads"] == 3

@@ -2,6 +2,7 @@
 
 import base64
 import http.server
+import re
 import ssl
 import threading
 
@@ -15,6 +16,11 @@ SENT_FILES = [
 ]
 
 
+def strip_run_id(path):
+    """Returns the name of an uploaded file in --out, from its `path` on the server, which must have a run's id."""
+    return re.fullmatch(r".*/[0-9a-f]{16}-([^/]+)", path)[1]
+
+
 def make_server_tls(certificate, key):
     """Returns the `tls` of a Target, from the paths of two PEM files."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
@@ -23,7 +29,9 @@ def make_server_tls(certificate, key):
 
 
 class Target(http.server.ThreadingHTTPServer):
-    """An upload server on a free port of `host`. It keeps each file in `stored`, and each path in `requests`.
+    """An upload server on a free port of `host`. It records the path of each request in `requests`.
+
+    `files` has each file by its name on the server, and `stored` has the latest file of each name without the run's id.
 
     Each of the first requests consumes one entry of `faults`. An entry is either an HTTP error status, or "stall",
     which sets `stalled` and blocks until `released` is set. `tls` is an optional ssl.SSLContext. With `credentials`,
@@ -39,6 +47,7 @@ class Target(http.server.ThreadingHTTPServer):
         self.faults = list(faults)
         self.authorization = credentials and "Basic " + base64.b64encode(credentials.encode()).decode()
         self.folders = folders
+        self.files = {}
         self.stored = {}
         self.requests = []
         self.stalled, self.released = threading.Event(), threading.Event()
@@ -71,8 +80,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
         if fault:
             self.send_error(fault)
             return
-        name = self.path.rsplit("/", 1)[1]
-        self.server.stored[name] = content
+        name = strip_run_id(self.path)
+        self.server.files[self.path.rsplit("/", 1)[1]] = self.server.stored[name] = content
         link = f"{self.server.url}/link/{name}\n".encode()
         self.send_response(200)
         self.send_header("Content-Length", str(len(link)))
@@ -80,7 +89,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.wfile.write(link)
 
     def do_GET(self):
-        content = self.server.stored.get(self.path.rsplit("/", 1)[1])
+        folder, name = self.path.rsplit("/", 1)
+        content = (self.server.stored if folder == "/link" else self.server.files).get(name)
         if content is None:
             self.send_error(404)
             return

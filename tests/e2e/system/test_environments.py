@@ -36,7 +36,7 @@ from support import (
     wait_until,
 )
 from support.host import control_group
-from support.upload_server import SENT_FILES, Target, make_server_tls
+from support.upload_server import SENT_FILES, Target, make_server_tls, strip_run_id
 from support.wordnet import needs_wordnet, read_noun_topics
 
 PENGUINS = REPOSITORY / "docs/examples/penguins.csv"
@@ -441,7 +441,7 @@ def test_the_example_runs_with_a_german_locale_a_proxy_and_blanks_in_all_paths(s
     output = run_command(*command, cwd=folder, HOME=str(folder), TMPDIR=str(folder), **german, **settings)
     assert re.search(r"accuracy +9\d\.\d\d %", output)
     # The requests to the nodes have bypassed the proxy.
-    assert sorted(request.rpartition("/")[2] for request in proxy.requests) == SENT_FILES
+    assert sorted(map(strip_run_id, proxy.requests)) == SENT_FILES
 
 
 @pytest.mark.parametrize(

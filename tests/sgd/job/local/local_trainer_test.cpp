@@ -41,13 +41,14 @@ BOOST_AUTO_TEST_CASE(workers_are_limited_by_the_work_of_the_node_and_the_rows_of
   constexpr std::uint32_t kRows = 64'000;
   RunSpec spec;
   spec.constants.rows = kRows;
-  const auto workers = [&](std::uint64_t row_length, std::size_t nodes, unsigned max_workers) {
+  const auto workers = [&](std::uint64_t row_length, std::size_t nodes, unsigned max_workers,
+                           bool is_requested = false) {
     RowMatrix matrix(kRows, kRows * row_length);
     std::ranges::fill(matrix.all_features(), 0U);
     std::ranges::fill(matrix.all_values(), 1.0F);
     for (std::uint32_t row = 0; row <= kRows; ++row) matrix.starts()[row] = row * row_length;
     const TrainingRows rows(std::move(matrix), std::vector(kRows, 1.0F), 1000);
-    return choose_worker_count(rows, spec, nodes, max_workers);
+    return choose_worker_count(rows, spec, nodes, {max_workers, is_requested});
   };
   BOOST_TEST(workers(1, 1, 64) == 1U);
   BOOST_TEST(workers(16, 1, 64) == 2U);
@@ -55,6 +56,8 @@ BOOST_AUTO_TEST_CASE(workers_are_limited_by_the_work_of_the_node_and_the_rows_of
   BOOST_TEST(workers(80, 1, 64) == 8U);
   BOOST_TEST(workers(80, 4, 64) == 2U);
   BOOST_TEST(workers(80, 100, 64) == 1U);
+  BOOST_TEST(workers(1, 1, 4, /*is_requested=*/true) == 4U);
+  BOOST_TEST(workers(1, 4, 64, /*is_requested=*/true) == 2U);
   spec.settings.updates = kRows / 4;
   BOOST_TEST(workers(80, 1, 64) == 4U);
 }
