@@ -97,7 +97,8 @@ function makeTooltipOptions({ xAxis, formatValue, formatFooter }) {
     itemSort: (a, b) => b.datasetIndex - a.datasetIndex,
     callbacks: {
       title: ([first]) => first && joinFacts([first.raw.name ?? formatX(first.raw.x), first.raw.note]),
-      label: ({ dataset, raw }) => `${dataset.label}: ${formatValue(raw.y)}`,
+      // A canvas has no <bdi>, so two control characters isolate a label that may run from right to left.
+      label: ({ dataset, raw }) => `\u2068${dataset.label}\u2069: ${formatValue(raw.y)}`,
       footer: (items) => formatFooter?.(items.map(({ raw }) => raw.y)),
     },
   };

@@ -6,9 +6,27 @@
 
 const $ = (id) => document.getElementById(id);
 
-/// Converts strings to text nodes, and drops the false and null of conditional children.
+/// The blocks of the right-to-left scripts, and the control characters that begin such text.
+const kRightToLeft = String.raw`\u0590-\u08ff\ufb1d-\ufdff\ufe70-\ufefc\u{10800}-\u{10fff}\u{1e800}-\u{1efff}` +
+  String.raw`\u200f\u202b\u202e\u2067`;
+
+/// Matches a right-to-left name: all text between quotes, or else the words and numbers up to the next punctuation.
+const kRightToLeftName = new RegExp(
+  `((?<=[“"])(?=[^“”"]*[${kRightToLeft}])[^“”"]+(?=[”"])|[${kRightToLeft}](?:[${kRightToLeft}\\d _-]*[${kRightToLeft}\\d])?)`,
+  "u",
+);
+
+/// Converts `text` to nodes. Each right-to-left name gets a <bdi>, because it would swap places with a number beside
+/// it. Names also arrive within the sentences of the program, so they are recognized by their script.
+function toTextNodes(text) {
+  const parts = text.split(kRightToLeftName); // The names have the odd indices.
+  if (parts.length === 1) return [new Text(text)];
+  return parts.map((part, index) => (index % 2 === 1 ? element("bdi", {}, new Text(part)) : new Text(part)));
+}
+
+/// Converts strings to nodes, and drops the false and null of conditional children.
 function toNodes(children) {
-  return children.flat().filter(Boolean).map((child) => (child instanceof Node ? child : new Text(child)));
+  return children.flat().filter(Boolean).flatMap((child) => (child instanceof Node ? child : toTextNodes(`${child}`)));
 }
 
 /// Creates an element. An attribute whose name starts with "--" sets a CSS variable, because the

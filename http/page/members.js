@@ -37,18 +37,22 @@ function findOtherPages(members) {
   return new Map(others.map((each) => [each.id, `${location.protocol}//${getHttpAddress(each)}/`]));
 }
 
-function describeMember({ state, change, since, self, roles, updates_per_second: rate }, isFinished) {
-  let activity = rate ? "training" : "alive";
-  if (roles.includes("standby")) activity = "too slow";
-  // The members exit together after a run, so the last response still lists them as alive.
-  if (isFinished) activity = "finished";
-  if (state !== "alive") activity = `${change === "unreachable" ? change : state} since ${formatTime(since)}`;
-  return [activity, self && "this node", ...roles].filter(Boolean).join(", ");
+/// Returns what `member` is doing. `passWorkers` has the names of the nodes that share the exact passes.
+function describeActivity(member, passWorkers) {
+  const { name, state, change, since, roles, updates_per_second: rate } = member;
+  if (hasFinished(member)) return "finished";
+  if (state !== "alive") return `${change === "unreachable" ? change : state} since ${formatTime(since)}`;
+  if (passWorkers.includes(name)) return "in the exact passes";
+  if (roles.includes("standby")) return "too slow";
+  return rate ? "training" : "alive";
 }
 
+const describeMember = (member, passWorkers) =>
+  [describeActivity(member, passWorkers), member.self && "this node", ...member.roles].filter(Boolean).join(", ");
+
 /// Shows `members`, as in GET /v1/members, with their colours in the chart of `timeline`.
-/// `isFinished` is true if the run has ended.
-function renderMembers(members, timeline, isFinished) {
+/// `passWorkers` has the names of the nodes that share the exact passes.
+function renderMembers(members, timeline, passWorkers) {
   const pages = findOtherPages(members);
   const colours = findNodeColours(timeline);
 
@@ -57,7 +61,7 @@ function renderMembers(members, timeline, isFinished) {
     pages.has(id) ? element("a", { href: pages.get(id) }, name) : name,
   ];
   const createStatus = (member) =>
-    element("span", { class: kMemberStates[member.state] }, describeMember(member, isFinished));
+    element("span", { class: kMemberStates[member.state] }, describeMember(member, passWorkers));
   const ifAlive = (getText) => (member) => (member.state === "alive" ? getText(member) : "–");
   const columns = [
     { title: "Node", cell: createName },

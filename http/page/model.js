@@ -62,15 +62,16 @@ function hasLongName(names) {
   return names.some(({ length }) => length > kMaxShortLength);
 }
 
-/// Returns the nodes of a class `name` that may wrap after its underscores.
-const allowWrapping = (name) => name.split(/(?<=_)/).flatMap((part) => [part, element("wbr")]);
+/// Creates the element of a class `name` that may wrap after its underscores.
+const allowWrapping = (name) =>
+  element("bdi", {}, name.split(/(?<=_)/).flatMap((part) => [new Text(part), element("wbr")]));
 
 /// Creates the confusion matrix. Each cell is shaded by its share of the rows of its true class.
 function createConfusionMatrix(confusion, names) {
   const isNumbered = hasLongName(names); // Long names do not fit above the columns.
   const createRowName = (
     index,
-  ) => [isNumbered && element("span", { class: "soft" }, `${index + 1}. `), ...allowWrapping(names[index])];
+  ) => [isNumbered && element("span", { class: "soft" }, `${index + 1}. `), allowWrapping(names[index])];
 
   const createRow = (counts, actual) => {
     const total = Math.max(1, counts.reduce((a, b) => a + b, 0));

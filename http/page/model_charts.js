@@ -95,10 +95,32 @@ function drawCalibrationChart({ calibration, weight: total }, positive) {
   });
 }
 
-/// Draws a sample of the test rows of a regression, of which there are `rows` in all.
-function drawPredictionChart(points, label, rows) {
+/// Returns `points` without the few that lie so far from the others that they would flatten a chart.
+function dropFarPoints(points) {
+  const kMinPoints = 20;
+  const kTailShare = 0.01;
+  const kMaxWidths = 3; // As in the program's warning about far numbers.
+  if (points.length < kMinPoints) return points;
+
+  // Find the range that both coordinates cover without their tails.
+  const tail = Math.ceil(kTailShare * points.length);
+  const ends = ["x", "y"].flatMap((axis) => {
+    const sorted = points.map((point) => point[axis]).sort((a, b) => a - b);
+    return [sorted[tail], sorted.at(-1 - tail)];
+  });
+  const [low, high] = [Math.min(...ends), Math.max(...ends)];
+  if (low === high) return points;
+
+  const margin = kMaxWidths * (high - low);
+  const isNear = (value) => value >= low - margin && value <= high + margin;
+  return points.filter(({ x, y }) => isNear(x) && isNear(y));
+}
+
+/// Draws a `sample` of the test rows of a regression, of which there are `rows` in all.
+function drawPredictionChart(sample, label, rows) {
+  const points = dropFarPoints(sample);
   const values = points.map(({ x }) => x);
-  const sampleNote = points.length < rows ? `, for ${formatCount(points.length)} of the rows` : "";
+  const sampleNote = sample.length < rows ? `, for ${formatCount(sample.length)} of the rows` : "";
 
   addChart($("quality"), { id: "predictions", class: "card" }, {
     title: `Predicted against true values${sampleNote}`,
@@ -114,4 +136,9 @@ function drawPredictionChart(points, label, rows) {
     xAxis: { name: `true ${label}` },
     isScatter: true,
   });
+
+  const farCount = sample.length - points.length;
+  if (farCount > 0) {
+    $("predictions").append(createOmissionNote(`${formatCountOf(farCount, "row")} far from the others`));
+  }
 }

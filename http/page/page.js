@@ -138,7 +138,9 @@ function showNoResponse() {
 /// Polls the API once, and shows either the responses or that there were none.
 async function refresh() {
   const isFresh = await fetchLatest().then(() => true, () => false);
-  const hasEnded = !isServer() && latest.status?.node.state === "finished";
+  // Silence alone may be a network fault. It means an exit only if the node has announced one.
+  const node = isServer() ? null : latest.status?.node;
+  const hasEnded = node?.state === "finished" && node.is_leaving === true;
   document.body.classList.toggle("stale", !isFresh && !hasEnded);
   document.body.classList.toggle("exited", !isFresh && hasEnded);
 
@@ -153,7 +155,7 @@ async function refresh() {
 
   lastResponseMs = Date.now();
   failedPolls = 0;
-  renderTokenNote(latest.model);
+  renderTokenNote(latest.model, /* hasDownloads= */ !isServer() && latest.status.node.state === "finished");
   if (isServer()) {
     renderServer(latest.model);
   } else {

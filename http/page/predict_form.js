@@ -7,10 +7,13 @@ let formVersion = null; // Identifies the weights to which the shown answer belo
 let isModelFinal = false;
 let predictionNumber = 0; // Counts the requests, so that a late answer cannot replace a newer one.
 
-function describeFormInput({ input_format: format, has_decimal_comma: hasDecimalComma }) {
+function describeFormInput({ input_format: format, columns, has_decimal_comma: hasDecimalComma }) {
   if (format === "svmlight") return "Features that you leave out are 0.";
   if (format === "text") return "";
-  return `An empty field is a missing value.${hasDecimalComma ? " Numbers have a decimal comma." : ""}`;
+
+  const hasNumbers = columns.some(({ kind }) => kind === "numeric");
+  const notation = hasNumbers ? ` Numbers have a decimal ${hasDecimalComma ? "comma" : "point"}.` : "";
+  return `An empty field is a missing value.${notation}`;
 }
 
 /// Returns `categories` in the order of a menu: numbers by their value, and then words, with "week 2" before "week 10".
@@ -169,6 +172,12 @@ async function predict(event) {
   if (number === predictionNumber) patchChildren($("prediction"), toNodes(content));
 }
 
+/// Removes the shown answer, and discards any answer that is under way.
+function clearPrediction() {
+  predictionNumber++;
+  $("prediction").replaceChildren();
+}
+
 /// Shows the form for `model`, as in GET /v1/model. Keeps the user's input unless the columns changed. Clears the
 /// answer if `version` has changed.
 function renderPredictForm(model, version, isFinal) {
@@ -182,11 +191,9 @@ function renderPredictForm(model, version, isFinal) {
     setContent($("predict-hint"), describeFormInput(model));
   }
 
-  if (version !== formVersion) {
-    predictionNumber++; // An answer that is under way is outdated too.
-    $("prediction").replaceChildren();
-  }
+  if (version !== formVersion) clearPrediction();
   [formModel, formVersion, isModelFinal] = [model, version, isFinal];
 }
 
 $("predict-form").addEventListener("submit", predict);
+$("predict-form").addEventListener("input", clearPrediction);

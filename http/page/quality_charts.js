@@ -36,13 +36,11 @@ function makeSeriesBuilder(history, marked) {
     index % stride === 0 || index === history.length - 1 || history[index] === marked
   );
 
-  return (options, getValue) => ({
-    borderWidth: 2,
-    spanGaps: true,
-    pointRadius: history.length < 3 ? 3 : 0,
-    points: indices.map((index) => ({ x: history[index].t_seconds, y: getValue(history[index], index) })),
-    ...options,
-  });
+  return (options, getValue) => {
+    const points = indices.map((index) => ({ x: history[index].t_seconds, y: getValue(history[index], index) }));
+    const isTooShortForLine = points.filter(({ y }) => isKnown(y)).length < 3;
+    return { borderWidth: 2, spanGaps: true, pointRadius: isTooShortForLine ? 3 : 0, points, ...options };
+  };
 }
 
 const hasValues = ({ points }) => points.some(({ y }) => isKnown(y));

@@ -258,12 +258,14 @@ function renderReportHeader(report, names) {
 function renderReportedNodes({ nodes, timeline }) {
   const colours = findNodeColours(timeline);
   const isDead = ({ state }) => state === "dead";
+  const createState = (node) =>
+    element("span", { class: isDead(node) ? "bad" : "" }, hasFinished(node) ? "finished" : node.state);
   $("cluster").hidden = nodes.length === 0;
   setContent(
     $("members"),
     createTable([
       { title: "Node", cell: ({ name }) => [createSwatch(colours.get(name)), name] },
-      { title: "State at the end", cell: (node) => element("span", { class: isDead(node) ? "bad" : "" }, node.state) },
+      { title: "State at the end", cell: createState },
       { title: "Address", cell: ({ gossip }) => gossip, style: "optional" },
     ], [...nodes].sort((a, b) => isDead(b) - isDead(a))),
   );
@@ -304,6 +306,7 @@ function renderReport(report, classes) {
   renderReportHeader(report, names ?? {});
   renderProblems([
     ...describeFailures(report.nodes),
+    ...describeDataWarnings(names?.warnings),
     ...describeResultProblems(report.result, report.timeline.events, names?.leak_warning),
   ]);
 

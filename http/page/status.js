@@ -8,12 +8,19 @@ function setHeadline(headline, origin) {
   document.title = joinFacts([headline, origin]);
 }
 
-/// Says how to pass the token, if the server has left values out of `model`, as in GET /v1/model.
-function renderTokenNote(model) {
-  const advice = pageToken === null
-    ? "To see them, add #token=TOKEN to the address of this page."
-    : "The token in the link is wrong.";
-  const note = `Values from the rows, such as categories and words, are shown only with the token. ${advice}`;
+/// The advice for each `token_problem` of GET /v1/model.
+const kTokenAdvice = {
+  missing: "To see them, add #token=TOKEN to the address of this page.",
+  wrong: "The token in the link is wrong.",
+  not_configured: "This server has no token. Restart it with --http-token-file FILE, and then add #token=TOKEN to " +
+    "the address of this page.",
+};
+
+/// Says what needs the token and how to pass it, if the server has left values out of `model`, as in GET /v1/model.
+function renderTokenNote(model, hasDownloads) {
+  const values = "from the rows, such as categories and words,";
+  const hidden = hasDownloads ? `The report, the model and values ${values}` : `Values ${values}`;
+  const note = `${hidden} are available only with the token. ${kTokenAdvice[model.token_problem]}`;
   setContent($("token-note"), model.redacted && note);
 }
 
@@ -37,13 +44,22 @@ function formatFinalHeadline({ test_rmse: rmse, test_accuracy: accuracy }, resul
   return outcome;
 }
 
+/// Returns the current exact pass of a finishing node, or null if the node has other work.
+const findExactPass = ({ progress }, { refinement }) => (!progress || progress.pass ? refinement : null);
+
+function formatFinishingHeadline(node, training) {
+  const pass = findExactPass(node, training);
+  if (pass) return `Exact pass ${pass.pass} on ${formatNames(pass.working_nodes)}`;
+  return node.progress ? `Finishing: ${node.progress.stage}` : "Finishing";
+}
+
 /// Returns a line that says what the node is doing, from the response of GET /v1/status.
 function formatHeadline({ node, training, result }) {
   if (node.wait_reason === "join") return "Waiting to join a cluster"; // findProblems() gives the cause.
   if (node.waiting_for) return `Waiting for ${node.waiting_for}`;
 
   const epoch = formatEpoch(training.epoch);
-  const timeLeft = isKnown(training.eta_seconds) ? `, ${formatDuration(training.eta_seconds)} left` : "";
+  const timeLeft = isKnown(training.eta_seconds) ? `, ${formatDuration(training.eta_seconds)} of SGD left` : "";
   switch (node.state) {
     case "starting":
       return "Starting";
@@ -56,10 +72,7 @@ function formatHeadline({ node, training, result }) {
     case "following":
       return `Following: the other nodes are in epoch ${epoch}`;
     case "finishing":
-      if (training.refinement) {
-        return `Exact pass ${training.refinement.pass} on ${formatNames(training.refinement.working_nodes)}`;
-      }
-      return "Finishing: the nodes are agreeing on the final model";
+      return formatFinishingHeadline(node, training);
     case "finished":
       return formatFinalHeadline(training, result);
     case "failed":
@@ -73,12 +86,11 @@ function findProblems({ node, cluster, run, training, result }, { members, refus
   const kMaxWaitingRatio = 0.2;
   const problems = [];
 
-  // Members that died or failed.
+  // Members that died or failed. The headline says whether the run goes on without them.
   const dead = members.filter(({ state }) => state === "dead").sort((a, b) => b.since.localeCompare(a.since));
   if (dead.length > 0 && !result) {
     const when = `${dead.length > 1 ? ", the last one" : ""} at ${formatTime(dead[0].since)}`;
-    const outlook = cluster.members.alive > 1 ? "The other nodes continue." : "This node continues alone.";
-    problems.push(`${formatNames(dead.map(({ name }) => name))} stopped responding${when}. ${outlook}`);
+    problems.push(`${formatNames(dead.map(({ name }) => name))} stopped responding${when}.`);
   }
   problems.push(...describeFailures(members));
 
@@ -95,7 +107,9 @@ function findProblems({ node, cluster, run, training, result }, { members, refus
 
   // Problems of the run.
   if (run.rows_missing && !result) {
-    problems.push(`${formatCount(run.rows_missing)} training rows are missing, because their nodes are gone.`);
+    problems.push(
+      `${formatCount(run.rows_missing)} training rows are missing, because their nodes are gone or not ready.`,
+    );
   }
   if (training.waiting_ratio > kMaxWaitingRatio) {
     problems.push("The workers are waiting for the network. More nodes will not help.");
@@ -112,9 +126,11 @@ function describeLiveNodes({ alive, suspect, dead }) {
 }
 
 /// Returns what the tile on the speed shows between the end of SGD and the result, when no rows are counted.
-function describeFinishing({ refinement, updates_total: rows }) {
-  const note = `after Hogwild! on ${formatCountOf(rows, "row")}`;
-  return { title: "Now", value: refinement ? `Exact pass ${refinement.pass}` : "Finishing", note };
+function describeFinishing(node, training) {
+  const pass = findExactPass(node, training);
+  const elapsed = training.refinement ? `${formatDuration(training.refinement.seconds)} ` : "";
+  const note = `${elapsed}after Hogwild! on ${formatCountOf(training.updates_total, "row")}`;
+  return { title: "Now", value: pass ? `Exact pass ${pass.pass}` : "Finishing", note };
 }
 
 /// Converts the responses of a node to the run object that summary.js describes. `nowMs` is the node's Unix time.
@@ -149,7 +165,7 @@ function toRun({ node, cluster, run, training, result }, history, timeline, nowM
     updates: training.updates_total,
     seconds,
     rate: result ? meanRate : training.updates_per_second,
-    speed: node.state === "finishing" && !result && describeFinishing(training),
+    speed: node.state === "finishing" && !result && describeFinishing(node, training),
     nodes: result ? describeFinalNodes(result) : describeLiveNodes(cluster.members),
   };
 }
@@ -184,7 +200,7 @@ function renderNode({ status, members, history, timeline, model, report, finalRe
   const summary = toRun(status, history, timeline, nowMs);
 
   // The top of the page.
-  const facts = { ...run, lossName: run.loss, mode: cluster.mode, stopReason: training.stop_reason, result };
+  const facts = { ...run, lossName: run.loss, mode: cluster.mode, stopReason: result?.stop_reason, result };
   setHeadline(formatHeadline(status), `${node.name} in cluster ${cluster.name}`);
   setContent($("about"), hasRun && describeRun(facts));
   renderProgress(status, summary.seconds);
@@ -198,9 +214,10 @@ function renderNode({ status, members, history, timeline, model, report, finalRe
   if (hasRun) renderSummary(summary);
   renderProblems([
     ...findProblems(status, members),
+    ...describeDataWarnings(report.data_warnings),
     ...(result ? describeResultProblems(result, timeline.events, report.leak_warning) : []),
   ]);
-  renderMembers(members.members, timeline, summary.isFinished);
+  renderMembers(members.members, timeline, training.refinement?.working_nodes ?? []);
 
   // The model. It changes all the time until the run has a result, but an answer is kept within one state of the node.
   renderPredictForm(model, `${run.id} ${node.state}`, /* isFinal= */ summary.isFinished);

@@ -40,7 +40,7 @@ function renderTiles(parent, tiles) {
 
 /// Returns a note on the marked evaluation of a run. `formatMetric` formats the test metric of an evaluation.
 function describeMarked({ marked, isFinished }, formatMetric) {
-  if (!marked) return "";
+  if (!marked) return isFinished ? "" : "not measured yet";
   if (marked.exact_passes > 0) return `the saved model, after ${formatPasses(marked.exact_passes)}`;
   return isFinished
     ? `the saved model, after epoch ${formatEpoch(marked.epoch)}`
@@ -180,6 +180,13 @@ function describeResultProblems(result, events, leakWarning) {
   return problems;
 }
 
+/// Returns the program's `warnings` about the training and test rows as sentences. They may be missing.
+const describeDataWarnings = (warnings) => (warnings ?? []).map((warning) => `Warning: ${warning}.`);
+
+/// Returns true if a node of GET /v1/members or of report.json has the result, and has neither died nor failed since.
+const hasFinished = ({ state, has_result: hasResult, failure }) =>
+  Boolean(hasResult) && !failure && (state === "alive" || state === "left");
+
 /// Returns a sentence for each of the first few `nodes` that have left because of a failure.
 function describeFailures(nodes) {
   const kMaxFailures = 3;
@@ -191,23 +198,20 @@ function renderProblems(sentences) {
   setContent($("problems"), sentences.map((sentence) => element("p", { class: "card problem" }, sentence)));
 }
 
-function formatLambda(lambda) {
-  const isTiny = lambda > 0 && lambda < 1e-4;
-  return isTiny ? Number(lambda.toPrecision(3)).toExponential() : formatNumber(lambda, 3);
-}
-
 /// Returns the line below the headline, on the data and the settings of a run.
 function describeRun({ rows, features, lossName, lambda, mode, stopReason, result }) {
   return joinFacts([
     formatCountOf(rows, "row"),
     formatCountOf(features, "feature"),
     `${lossName} loss`,
-    isKnown(lambda) && `λ ${formatLambda(lambda)}`,
+    isKnown(lambda) && `λ ${formatNumber(lambda, 3)}`,
     result?.score_factor > 1 && `score factor ${formatNumber(result.score_factor, 3)}`,
     mode,
     stopReason && `stop reason: ${stopReason.replaceAll("_", " ")}`,
     isKnown(result?.sgd_seconds) &&
     `reading ${formatDuration(result.reading_seconds)}, Hogwild! ${formatDuration(result.sgd_seconds)}`,
     result?.exact_passes > 0 && `${formatPasses(result.exact_passes)} ${formatDuration(result.exact_seconds)}`,
+    isKnown(result?.folds_seconds) && `folds ${formatDuration(result.folds_seconds)}`,
+    isKnown(result?.finishing_seconds) && `finishing ${formatDuration(result.finishing_seconds)}`,
   ]);
 }

@@ -216,12 +216,22 @@ def test_without_the_token_the_page_works_but_shows_no_values(swarm, browser, fr
     assert page.text("#headline").startswith("Finished")
     assert note in page.text("#token-note")
     assert not page.page.is_visible("#downloads")
+    assert page.text("#token-note").startswith("The report, the model and values")
     page.open_details()
     assert "Torgersen" not in page.page.content()
 
     page.predict({"island": "Biscoe", "flipper_length_mm": "225", "bill_depth_mm": "14", "body_mass_g": "5500"})
     page.wait_for_text("#prediction .figure", "Gentoo")
     assert_no_errors_or_external_requests(page, url)
+
+
+@pytest.mark.parametrize("fragment", ["", "#token=guess"])
+def test_the_page_of_a_server_without_a_token_says_how_to_give_it_one(swarm, browser, fragment):
+    model = swarm.directory / "my.model"
+    hogwild("train", *write_pets(swarm), "--model", model)
+    note = open_through_proxy(browser, f"http://{swarm.serve(model).http}/{fragment}").text("#token-note")
+    assert "Restart it with --http-token-file" in note
+    assert "wrong" not in note
 
 
 def test_the_page_takes_the_token_from_the_link(swarm, browser):

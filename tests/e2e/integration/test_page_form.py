@@ -66,6 +66,26 @@ def test_numbers_are_read_in_the_notation_of_the_training_file(swarm, browser):
         assert shown == pytest.approx(gross, abs=2)
         assert shown == pytest.approx(predict_file(swarm, model, f"net;other\n{typed};x\n", ";"), abs=0.01)
     assert "decimal comma" in page.text("#predict-hint")
+    assert "expected a number with a decimal comma" in page.ask({"net": "44.5"}).inner_text()
+
+
+@pytest.mark.parametrize("stray", ["", "broken,1\n"], ids=["strict", "lenient"])
+def test_a_number_with_the_wrong_decimal_mark_is_explained(swarm, browser, stray):
+    rows = [f"{i % 90 / 2},{i % 90 + i % 7}\n" for i in range(900)]
+    _, page = serve_form(swarm, browser, swarm.write("t.csv", ["size,label\n", *rows, stray]))
+    assert "with a decimal point" in page.ask({"size": "44,5"}).inner_text()
+    assert "decimal" not in page.ask({"size": "many"}).inner_text()
+
+
+def test_the_example_of_a_date_has_a_time_if_the_model_uses_the_hour_and_a_change_clears_the_answer(swarm, browser):
+    rows = [f"2023-0{1 + i % 9}-1{i % 7} {i % 24:02}:00,2023-0{1 + i % 8}-2{i % 9},{i % 50}\n" for i in range(600)]
+    _, page = serve_form(swarm, browser, swarm.write("t.csv", ["start,due,label\n", *rows]), "--loss", "squared")
+    examples = {name: page.page.get_by_label(name).get_attribute("placeholder")[5:] for name in ["start", "due"]}
+    assert re.fullmatch(r"[\d-]{10} 14:30,[\d-]{10}", ",".join(examples.values()))
+    assert page.ask(examples).locator(".bad, .warning").all_inner_texts() == []
+
+    page.page.get_by_label("due").fill("2023-01-21")
+    assert page.text("#prediction") == ""
 
 
 def test_a_large_prediction_keeps_its_cents(swarm, browser):

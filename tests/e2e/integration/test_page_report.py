@@ -145,3 +145,26 @@ def test_the_copy_that_a_node_uploads_has_charts_and_live_links_but_no_values(sw
     assert "val_stats.csv" in links
     for name, url in links.items():
         assert report.page.request.get(url).body() == target.stored[name]
+
+
+@pytest.mark.parametrize("name", ["דואר זבל", "بريد_مزعج 2"], ids=["hebrew", "arabic"])
+def test_a_right_to_left_name_stays_before_the_number_beside_it(swarm, browser, name):
+    rows = [f"{i % 3 + i % 5 / 4},{name if i % 3 else 'other'}\n" for i in range(300)]
+    table = swarm.write("mail.csv", ["x,label\n", *rows])
+    report = open_report(swarm, browser, table, "--test", "20%", width=800)  # The tile's note fits on one line.
+    assert report.text("#accuracy-tile bdi") == name
+    name_end, number_start = report.evaluate("""() => {
+        const name = document.querySelector("#accuracy-tile bdi"), rest = new Range();
+        rest.selectNode(name.nextSibling);
+        return [name.getBoundingClientRect().right, rest.getBoundingClientRect().left];
+    }""")
+    assert name_end <= number_start + 1
+    save_screenshots(report, "right-to-left")
+
+
+def test_a_tiny_error_has_an_exponent(swarm, browser):
+    rows = [f"{i % 97},{(i % 97 + i % 5) * 1e-10:.4g}\n" for i in range(600)]
+    table = swarm.write("charges.csv", ["x,label\n", *rows])
+    report = open_report(swarm, browser, table, "--loss", "squared", "--test", "20%")
+    assert re.fullmatch(r"1\.\d+e-10", report.text("#rmse-tile .figure"))
+    assert "0.0000" not in report.text("main")
