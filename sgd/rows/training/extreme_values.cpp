@@ -9,6 +9,15 @@
 #include "sgd/base/codec.hpp"
 
 namespace hogwild::sgd {
+namespace {
+
+std::uint64_t count_matches(std::span<const double> block, const auto& predicate) {
+  std::uint64_t count = 0;
+  for (const double number : block) count += predicate(number) ? 1U : 0U;
+  return count;
+}
+
+}  // namespace
 
 ExtremeValues ExtremeValues::from_sketch(const ValueSketch& sketch, std::uint64_t rows) {
   ExtremeValues extremes{.numbers = rows};
@@ -21,49 +30,43 @@ ExtremeValues ExtremeValues::from_sketch(const ValueSketch& sketch, std::uint64_
   return extremes;
 }
 
-// Every number of a table passes through this function, so its usual path has no branch per number.
+// Every number of a table passes through this function, so its usual path only counts, in loops
+// that the compiler vectorizes. Only a block with a new extreme is inspected number by number.
 void ExtremeValues::add_rows(std::span<const double> column) {
   constexpr std::size_t kBlockSize = 64;
-  constexpr double kInfinity = std::numeric_limits<double>::infinity();
-  std::array<double, kBlockSize> outer{};
   values.reserve((2 * kPerEnd) + 1);
 
   for (std::size_t first = 0; first < column.size(); first += kBlockSize) {
-    // Collect the numbers that do not lie between the two ends. NaN fails both comparisons.
-    const bool is_full = values.size() == 2 * kPerEnd;
-    const double low_end = is_full ? values[kPerEnd - 1].value : kInfinity;
-    const double high_end = is_full ? values[kPerEnd].value : kInfinity;
-    std::size_t outer_count = 0;
-    std::uint64_t number_count = 0;
-    std::uint64_t zero_count = 0;
-    for (const double number : column.subspan(first, std::min(kBlockSize, column.size() - first))) {
-      outer[outer_count] = number;
-      outer_count +=
-          static_cast<unsigned>(number <= low_end) | static_cast<unsigned>(number >= high_end);
-      number_count += std::isnan(number) ? 0U : 1U;
-      zero_count += number == 0.0 ? 1U : 0U;
-    }
-    numbers += number_count;
-    zeros += zero_count;
+    const auto block = column.subspan(first, std::min(kBlockSize, column.size() - first));
+    numbers += count_matches(block, [](double x) { return !std::isnan(x); });
+    zeros += count_matches(block, [](double x) { return x == 0.0; });
+    if (count_known(block)) continue;
 
-    const auto candidates = std::span(outer).first(outer_count);
-    if (candidates.empty() || count_known(candidates)) continue;
-    for (const double number : candidates) {
+    for (const double number : block) {
       // Adding 0 turns −0 into 0.
       if (std::isfinite(number)) add({.value = number + 0.0, .weight = 1.0});
     }
   }
 }
 
-/// Counts the `outer` numbers and returns true, if all of them are among `values` already.
-bool ExtremeValues::count_known(std::span<const double> outer) {
-  std::array<std::ptrdiff_t, 2 * kPerEnd> counts{};
-  std::ptrdiff_t total = 0;
-  for (std::size_t i = 0; i < values.size(); ++i) {
-    counts[i] = std::ranges::count(outer, values[i].value);
+/// Adds the rows of `block` to `values` and returns true, unless it has a new extreme.
+bool ExtremeValues::count_known(std::span<const double> block) {
+  // Count the numbers that do not lie between the two ends. NaN fails every comparison.
+  const bool is_full = values.size() == 2 * kPerEnd;
+  const double low = is_full ? values[kPerEnd - 1].value : std::numeric_limits<double>::infinity();
+  std::uint64_t outer_count = count_matches(block, [low](double x) { return x <= low; });
+  if (is_full) {
+    outer_count +=
+        count_matches(block, [high = values[kPerEnd].value](double x) { return x >= high; });
+  }
+
+  std::array<std::uint64_t, 2 * kPerEnd> counts{};
+  std::uint64_t total = 0;
+  for (std::size_t i = 0; i < values.size() && total < outer_count; ++i) {
+    counts[i] = count_matches(block, [known = values[i].value](double x) { return x == known; });
     total += counts[i];
   }
-  if (total != std::ssize(outer)) return false;
+  if (total != outer_count) return false;
 
   for (std::size_t i = 0; i < values.size(); ++i) {
     values[i].weight += static_cast<double>(counts[i]);

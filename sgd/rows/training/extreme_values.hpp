@@ -38,7 +38,7 @@ struct ExtremeValues {
 
  private:
   void insert(WeightedValue value);
-  [[nodiscard]] bool count_known(std::span<const double> outer);
+  [[nodiscard]] bool count_known(std::span<const double> block);
 };
 
 /// Encodes or decodes `extremes`, depending on the direction of `codec`. Decoding validates them.
