@@ -191,7 +191,8 @@ def list_guess_jobs() -> dict[str, Job]:
         return job._replace(source=hide_values(job.source, column, placeholder))
 
     def dated(form: str) -> Job:
-        job = on("hotel-rates", "arrival_date", "lead_time", "adults")
+        # A model of dates serves for other days than those of training.
+        job = on("hotel-rates", "arrival_date", "lead_time", "adults").divided(by_group("arrival_date"))
         return changed(job, "arrival_date", lambda days: pd.to_datetime(days).dt.strftime(form))
 
     def beyond(name: str, column: str) -> Job:
