@@ -19,6 +19,7 @@ from support import hogwild
 CITIES = ["Oslo", "São Paulo", "東京", "17", "True", "NA"]
 LATER_CITIES = ["Oslo", "Łódź", "Lima"]  # An update hashes the categories that the first training did not have.
 WORDS = ["bad", "ÄRGER", "ПЛОХО", "it's", "x_1", "cafe\u0301", "हिन्दी", "非常好", "ΚΑΛΟΣ", "good!"]
+CODES = ["CM7", "Cm7", "10³", "103", "Rome", "ROME", "NULL"]
 COLUMNS = ["id", "size", "price", "wait", "rooms", "time", "born", "city", "note", "vector", "count", "years", "family"]
 KINDS = "id=ignored,time=date@Europe/Rome,born=date:dmy:1930,note=text,count=weight,years=ignored,family=group"
 CROSSES = "size:price,size:city,size@3:city,rooms@values,time@hour:size,time@weekday:size,time@month:size,time:rooms@2"
@@ -51,9 +52,7 @@ def make_row(rng, cities=CITIES):
     row["code"] = f"a{row['shelf']} b{row['shelf']}x{int(row['id'][1:]) % 40}"  # words that each belong to one class
     row["depth"] = -999 if row["rooms"] == 2 else round(score + size, 2)
     row["plan"] = {1: 999, 2: -9}.get(row["rooms"], round(size))
-    row["chord"] = row["gene"] = ["CM7", "Cm7", "10³", "103", "Rome", "ROME", "NULL"][
-        len(row["id"]) * int(size * 100) % 7
-    ]
+    row["chord"] = row["gene"] = CODES[int(row["id"][1:]) % len(CODES)]
     row["brand"] = f"{words[0]}™ {row['chord']}"
     row["key"] = row["time"][:10].replace("-", "") if row["rooms"] > 1 else "99991231"
     if rng.random() < 0.3:

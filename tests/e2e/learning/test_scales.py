@@ -134,7 +134,7 @@ def test_data_info_tells_large_labels_apart(swarm):
 def test_a_placeholder_among_dates_is_reported_as_a_date(swarm):
     days = [f"2024-03-{1 + 7 * i % 29:02}" if i % 10 else "9999-12-31" for i in range(200)]
     table = swarm.write("rows.csv", ["end,label\n", *(f"{day},{i % 2}\n" for i, day in enumerate(days))])
-    assert 'the value 9999-12-31 of feature "end"' in hogwild("train", table, "--columns", "end=date").stderr
+    assert 'model: 9999-12-31 in column "end"' in hogwild("train", table, "--columns", "end=date").stdout
 
 
 def test_init_keeps_the_lack_of_an_intercept(swarm):

@@ -410,8 +410,10 @@ BOOST_AUTO_TEST_CASE(curve_is_flat_beyond_its_reach_and_takes_the_mean_for_a_mis
   BOOST_TEST(std::get<NumericColumn>(recipe.columns[1].reading).knots.empty());
   BOOST_TEST((*valid(parse_recipe(format_recipe(recipe), "r")) == recipe));
   const RowBatch rows = transformed(recipe, "x,flag\n9,\n,\n");
-  // The 9 counts as 4, which is half a width beyond the range.
-  check_entries(rows, 0, {{0, 2 / recipe.columns[0].scale()->deviation}, {3, 1.0}, {4, 4.0}});
+  // The 9 counts as 4, which is half a width beyond the range. Its features continue the last
+  // segment.
+  check_entries(rows, 0,
+                {{0, 2 / recipe.columns[0].scale()->deviation}, {3, 1.0}, {4, 4.0}, {5, -2.0}});
   check_entries(rows, 1, {{2, 1.0}, {3, 1.0}, {5, 2.0}});
 }
 
