@@ -204,6 +204,14 @@ void ScriptRunner::run_until(const Words& words) {
     if (variant_.seed != 0) run_for(random_() % 20 * 1ms);
     return;
   }
+  if (words.size() == 2 && words.back() == "Correcting") {
+    const std::size_t process = find_or_add_machine(words.front()).process.value();
+    const auto has_evidence = [&] {
+      return cluster_.node(process).data.description().evidence_id != 0;
+    };
+    if (advance(has_evidence, kUntilTimeout)) return;
+    throw std::runtime_error(words.front() + " gets no evidence on the recipe");
+  }
   const auto wanted = std::ranges::find(kStateNames, words.back());
   if (wanted == kStateNames.end()) throw std::runtime_error("unknown state: " + words.back());
   for (const std::string& name : std::span(words).first(words.size() - 1)) {
