@@ -449,9 +449,10 @@ def test_the_example_runs_with_a_german_locale_a_proxy_and_blanks_in_all_paths(s
     [
         pytest.param(["train"], marks=pytest.mark.smoke),
         # The heartbeats of a hundred nodes leave no time for rounds if other tests share two cores with them.
-        pytest.param(["local", "sync", 100, "--split", "--first-port", 0], marks=pytest.mark.timing),
+        pytest.param(["local", "sync", 100, "--first-port", 0], marks=pytest.mark.timing),
+        ["local", "sync", 3, "--split", "--first-port", 0],
     ],
-    ids=["train", "local"],
+    ids=["train", "local", "split"],
 )
 def test_1024_descriptors_are_enough_for_more_files_and_a_hundred_nodes(swarm, command):
     (swarm.directory / "parts").mkdir()

@@ -69,7 +69,7 @@ def test_input_of_unknown_size_gives_the_same_model_as_with_enough_memory(swarm)
 
 
 def test_local_nodes_share_rows_on_disk(swarm):
-    arguments = ["local", 2, write_table(swarm, 6 * MILLION), "--split", *JOB, "--out", swarm.directory / "out"]
+    arguments = ["local", 2, write_table(swarm, 6 * MILLION), *JOB, "--out", swarm.directory / "out"]
     report = swarm.directory / "report.json"
     hogwild(*arguments, "--report", report, **limited(swarm, 2 * LIMIT_BYTES))
     assert json.loads(report.read_text())["result"]["train_accuracy"] == pytest.approx(0.8, abs=0.005)
