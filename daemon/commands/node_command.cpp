@@ -23,7 +23,7 @@
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/memory_limits.hpp"
 #include "daemon/os/messages.hpp"
-#include "daemon/os/output_access.hpp"
+#include "daemon/os/permissions/output_access.hpp"
 #include "daemon/os/process.hpp"
 #include "daemon/secrets/user_key.hpp"
 #include "http/util/strings.hpp"

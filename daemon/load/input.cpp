@@ -19,7 +19,7 @@
 #include <mutex>
 #include <utility>
 
-#include "daemon/os/output_access.hpp"
+#include "daemon/os/permissions/output_access.hpp"
 #include "sgd/base/block_hash.hpp"
 #include "sgd/base/decimal.hpp"
 #include "sgd/base/mix64.hpp"

@@ -12,7 +12,7 @@
 
 #include "daemon/load/input.hpp"
 #include "daemon/os/exit_code.hpp"
-#include "daemon/os/output_access.hpp"
+#include "daemon/os/permissions/output_access.hpp"
 #include "sgd/input/table/recipe/recipe.hpp"
 #include "sgd/input/table/stats/table_stats.hpp"
 #include "sgd/learn/losses/loss.hpp"

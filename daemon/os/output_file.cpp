@@ -14,7 +14,7 @@
 #include <utility>
 
 #include "daemon/os/messages.hpp"
-#include "daemon/os/output_access.hpp"
+#include "daemon/os/permissions/output_access.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -19,7 +19,7 @@ namespace hogwild::daemon {
 /// leaves nothing behind. Readers see either the old or the new content, even after a crash. The
 /// target keeps its mode and owner, and symlinks to it are followed. Another user's symlink or FIFO
 /// is replaced instead: the link could point to any file, and the FIFO may have no reader.
-/// No file stays open to a user who cannot read the inputs of this process; see output_access.hpp.
+/// No file stays open to a user who cannot read the inputs of this process; see permissions/.
 ///
 /// Two cases are not atomic. Pipes, devices and standard output are written directly. Mount points
 /// and files in unwritable directories cannot be replaced, so commit() overwrites them in place.

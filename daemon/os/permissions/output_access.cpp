@@ -1,4 +1,4 @@
-#include "daemon/os/output_access.hpp"
+#include "daemon/os/permissions/output_access.hpp"
 
 #include <linux/posix_acl_xattr.h>
 #include <sys/stat.h>
