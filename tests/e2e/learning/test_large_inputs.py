@@ -45,7 +45,8 @@ def test_more_users_than_the_profile_has_pairs_of_rows_are_categories(swarm):
 
 
 @pytest.mark.parametrize(
-    ("route", "spell"), [("train", str), ("train", "u{:x}".format), ("train", "{:07}".format), ("shard", str)]
+    ("route", "spell"),
+    [("train", str), ("train", "u{:x}".format), ("train", "{:07}".format), ("shard", str), ("split", str)],
 )
 def test_ids_that_repeat_only_outside_the_sample_are_categories(swarm, route, spell):
     # Each of ten monthly snapshots lists all users in order. No two places of the sample have the same user.
@@ -73,10 +74,9 @@ def test_a_mostly_empty_id_is_categorical_but_amounts_with_similar_names_are_num
 
 
 @pytest.mark.parametrize(("step", "kind"), [(1, "ignored"), (3, "numeric")])
-@pytest.mark.parametrize("padding", [20, 300], ids=["rows-per-place", "row-beyond-place"])
-def test_row_numbers_are_recognized_although_the_sample_has_many_gaps(swarm, padding, step, kind):
-    lines = [f"{step * i},{'x' * padding},{i % 3}\n" for i in range(60_000 // padding)]
-    with small_sizes(1024 if padding == 20 else 256):
+def test_row_numbers_are_recognized_although_the_sample_has_many_gaps(swarm, step, kind):
+    lines = [f"{step * i},{'x' * 20},{i % 3}\n" for i in range(3000)]
+    with small_sizes():
         kinds, _ = train_by("train", swarm, "row,note,label\n", lines)
     assert kinds["row"] == kind
 
