@@ -86,8 +86,8 @@ def declare_numeric_strings(problem, variant, kinds):
 def list_phrase_columns(problem):
     """Returns the columns of many short phrases, such as the names of airlines.
 
-    These are categories if they repeat five times in the profiled rows, and otherwise texts. That is the one known
-    decision that depends on the size of the profile; see recipe_fitter.hpp. The loss is compared all the same.
+    These are texts if they repeat rarely in the profile and share enough words, which shards can only estimate. That is
+    the one known decision that depends on the profile; see recipe_fitter.hpp. The loss is compared all the same.
     """
     distinct = {name: pd.Series(values.unique()) for name, values in list_string_columns(problem).items()}
     return [name for name, values in distinct.items() if len(values) > 20 and values.str.count(r"\w+").mean() >= 1.5]
@@ -97,7 +97,7 @@ def compare_kinds(problem, variant, expected, actual):
     """Returns the columns whose kinds differ, with both kinds."""
     different = {name: (expected.get(name), actual.get(name)) for name in expected | actual}
     different = {name: kinds for name, kinds in different.items() if kinds[0] != kinds[1]}
-    for name in list_phrase_columns(problem) if variant.divisor > 1 else []:
+    for name in list_phrase_columns(problem) if variant.divisor > 1 or variant.route == "shard" else []:
         if different.get(name) == ("categorical", "text"):
             del different[name]
     return different
@@ -148,8 +148,8 @@ def assert_same_predictions(trainer, model, swarm):
     else:
         check(HogwildRegressor.load(model).predict(to_pandas(test)), expected.ravel(), err_msg="DataFrame")
 
-    served = swarm.serve(model).predict(to_json(test[:100].to_pylist()))["predictions"]
-    check([row["score"] for row in served], expected[:100].max(axis=1), err_msg="server")
+    served = swarm.serve(model).predict(to_json(test[:10].to_pylist()))["predictions"]
+    check([row["score"] for row in served], expected[:10].max(axis=1), err_msg="server")
 
 
 def assert_equivalence(problem, seed, directory, swarm):

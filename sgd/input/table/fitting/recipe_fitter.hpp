@@ -23,6 +23,15 @@
 //
 //   decision            if the sample is misleading
 //   kinds of columns    corrected, if the values that do not fit a kind are too many
+//   integer ids         categories by their name, however rarely the profile repeats them
+//   unique keys         corrected, from the rows of 64 remembered values (ignored_column.cpp). A
+//                       key with a few duplicates may be ignored or categorical. Repeats that occur
+//                       only between shards count only if their profiles show them
+//   row numbers, units  independent of the gaps and of the order of the profiled rows
+//   rare values         not confirmed. Short phrases are texts, and numbers may have a tenth of
+//                       words, if the profile has under five rows per value. The profile has at
+//                       most 10,000 rows, and fewer in a wide table. Both readings keep the signal
+//   record boundaries   found from the nearest quotes, not from the head (record_boundary.hpp)
 //   keys of JSON        corrected
 //   classes, task       corrected, from the counts of all labels
 //   placeholders        corrected, from the extreme values of all rows
