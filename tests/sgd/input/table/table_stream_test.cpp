@@ -149,10 +149,11 @@ BOOST_AUTO_TEST_CASE(alignment_stays_nearby_if_later_rows_have_bare_quotes_or_an
     for (int i = 0; i < 300; ++i) text += fmt::format("{}\n", i % 7 == 6 ? row : "1,lamp");
     const std::string path = write_file("f", text);
 
-    constexpr std::size_t kCycleBytes = 64;  // Seven rows.
-    for (std::size_t cut = 100; cut < 100 + kCycleBytes; ++cut) {
+    // At worst, the cut falls into one such row, and moves to the end of the next.
+    const std::size_t max_shift = 2 * (row.size() + 1) + 6 * std::string_view("1,lamp\n").size();
+    for (std::size_t cut = 100; cut < 100 + max_shift; ++cut) {
       const std::uint64_t end = valid(align_to_records({path, 0, cut}, file)).bytes;
-      BOOST_TEST((end >= cut && end <= cut + kCycleBytes && text[end - 1] == '\n'),
+      BOOST_TEST((end >= cut && end <= cut + max_shift && text[end - 1] == '\n'),
                  row << ": " << cut << " moved to " << end);
     }
   }
