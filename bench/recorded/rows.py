@@ -8,7 +8,7 @@ first rows are a random sample.
 import functools
 import re
 from collections.abc import Callable, Sequence
-from typing import NamedTuple
+from typing import Literal, NamedTuple
 
 import numpy as np
 import pandas as pd
@@ -83,6 +83,21 @@ def read_concepts() -> pd.DataFrame:
     # A concept is identified by its position in the file, which any correction of an earlier entry would move.
     rows[LABEL] = [f"concept-{code}" for code in pd.factorize(rows[LABEL])[0]]
     return shuffle(rows)
+
+
+def generate_portfolio(max_price: int, max_noise: int) -> Source:
+    """Return a source with the opening and closing prices of 260 shares, labelled by the gain of a portfolio.
+
+    No packaged table has so many dense columns and more rows than columns.
+    """
+
+    def read() -> pd.DataFrame:
+        random, shape = np.random.RandomState(1), (2400, 260)
+        opening, change = random.randint(0, max_price, shape), random.randint(-5, 6, shape)
+        gain = change @ random.randint(-9, 10, shape[1]) + random.randint(-max_noise, max_noise + 1, shape[0])
+        return pd.DataFrame(np.c_[opening, opening + change]).add_prefix("price-").assign(**{LABEL: gain})
+
+    return read
 
 
 def keep_classes(source: Source, min_rows: int, max_rows: int) -> Source:
@@ -163,6 +178,54 @@ def recode(alphabet: str) -> Callable[[pd.Series], pd.Series]:
 def alternate(change: Callable[[str], str]) -> Callable[[pd.Series], pd.Series]:
     """Return a change that applies `change` to every other value."""
     return lambda values: values.mask(values.index % 2 == 0, values.map(change))
+
+
+def number_classes(source: Source, numbering: Literal["from-101", "codes", "by-size"]) -> Source:
+    """Return a source whose classes have numbers as names: in alphabetical order, at random, or by falling size."""
+
+    def read() -> pd.DataFrame:
+        rows = source()
+        indices, names = pd.factorize(rows[LABEL], sort=True)
+        numbers = {
+            "from-101": 101 + np.arange(len(names)),
+            "codes": np.random.RandomState(4).choice(100_000, len(names), replace=False),
+            "by-size": np.argsort(np.argsort(-np.bincount(indices), kind="stable")),
+        }
+        return rows.assign(**{LABEL: numbers[numbering][indices].astype(str)})
+
+    return read
+
+
+def grade_labels(source: Source, count: int) -> Source:
+    """Return a source whose numeric labels are replaced by `count` grades of equal size."""
+
+    def read() -> pd.DataFrame:
+        rows = source()
+        ranks = rows[LABEL].astype(float).rank(method="first").astype(int) - 1
+        return rows.assign(**{LABEL: [f"grade-{rank * count // len(rows)}" for rank in ranks]})
+
+    return read
+
+
+def as_differences(source: Source, span: float, *columns: str) -> Source:
+    """Return a source in which a start and an end replace each of `columns`, or each column if none is named.
+
+    The new columns come last. A start is random up to `span` standard deviations, and its end is larger by the value.
+    """
+
+    def read() -> pd.DataFrame:
+        rows = source()
+        names = list(columns or rows.columns.drop(LABEL))
+        rows = rows[(rows[names] != "").all(axis=1)]
+
+        random, pairs = np.random.RandomState(5), {}
+        for name in names:
+            values = rows[name].astype(float)
+            start = pd.Series(random.rand(len(rows)) * span * values.std(), rows.index).round(4)
+            pairs |= {f"{name} start": format_values(start), f"{name} end": format_values(start + values)}
+        return rows.drop(columns=names).join(pd.DataFrame(pairs, rows.index))
+
+    return read
 
 
 def mix_labels(rows: pd.DataFrame, share: float) -> pd.DataFrame:
@@ -252,6 +315,17 @@ def downsampled(frequent: str, factor: int) -> Division:
         is_frequent = train[LABEL] == frequent
         train = train.assign(**{WEIGHT: np.where(is_frequent, str(factor), "1")})
         return Files([train[~is_frequent | (is_frequent.cumsum() % factor == 0)].head(DEFAULT_ROWS)], test)
+
+    return divide
+
+
+def aggregated(size: int) -> Division:
+    """Return a division that writes equal rows among `size` training rows once, with their number as the weight."""
+
+    def divide(rows: pd.DataFrame) -> Files:
+        (train,), test = in_files(size)(rows)
+        counts = train.groupby(list(train.columns), sort=False).size().astype(str)
+        return Files([counts.reset_index(name=WEIGHT)], test.assign(**{WEIGHT: "1"}))
 
     return divide
 
