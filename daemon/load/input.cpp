@@ -21,14 +21,12 @@
 
 #include "daemon/os/permissions/output_access.hpp"
 #include "sgd/base/block_hash.hpp"
-#include "sgd/base/decimal.hpp"
 #include "sgd/base/mix64.hpp"
 #include "sgd/base/strings.hpp"
 #include "sgd/input/table/readers/table_reader.hpp"
 #include "sgd/input/table/stats/row_evidence.hpp"
 #include "sgd/job/run_spec.hpp"
 #include "sgd/rows/io/file_type.hpp"
-#include "sgd/rows/io/line_reader.hpp"
 #include "sgd/rows/io/storage_call.hpp"
 
 namespace hogwild::daemon {
@@ -123,17 +121,6 @@ sgd::Result<std::uint64_t> hash_sample(const sgd::FileStamp& file, std::size_t f
     hash = sgd::mix64(hash) + sgd::hash_chunk(block);
   }
   return hash;
-}
-
-/// Returns true if `text` starts with a line such as `1 3:0.5 7:1`.
-bool starts_like_svmlight(std::string_view text) {
-  std::string_view line = sgd::trim(sgd::take_until(text, '\n'));
-  const std::string_view label = sgd::take_until(line, ' ');
-  std::string_view value = sgd::take_until(line, ' ');
-  const std::string_view id = sgd::take_until(value, ':');
-  return label.find_first_not_of("+-.,0123456789") == std::string_view::npos &&
-         sgd::parse_number<std::uint64_t>(id) && sgd::parse_number<double>(value) &&
-         std::ranges::count(line, ':') >= std::ranges::count(line, ' ') + (line.empty() ? 0 : 1);
 }
 
 /// Adds the rules of open_input() to the Source of any format.
@@ -356,24 +343,14 @@ bool is_input_present(const std::string& text) {
 }
 
 bool may_be_lines_of_text(const std::string& text) {
-  constexpr std::size_t kPrefixBytes = 4096;
   const auto source = sgd::parse_data_source(text);
-  if (!source) return false;
-  const std::string first = sgd::list_files(source->path).front();
+  if (!source || source->kind != sgd::DataSource::Kind::kTableOrText) {
+    return sgd::has_unknown_format(text);
+  }
 
   // A label, a tab and a text are also a table, so such files are often named like one.
-  using enum sgd::DataSource::Kind;
-  if (source->kind == kTableOrText) {
-    const std::filesystem::path name = sgd::to_lower(first);
-    return name.extension() == ".tsv" || name.stem().extension() == ".tsv";
-  }
-  if (source->kind != kSvmlight || sgd::has_svmlight_ending(first)) return false;
-
-  // Reading from a pipe would consume its bytes.
-  if (first == "-" || sgd::regular_file_size(first) == 0) return true;
-  const auto start = sgd::LineReader({.file = first, .is_whole = true}, kPrefixBytes).next();
-  return !start ||
-         (!starts_like_svmlight(start->view()) && !sgd::describe_foreign_format(start->view()));
+  const std::filesystem::path name = sgd::to_lower(sgd::list_files(source->path).front());
+  return name.extension() == ".tsv" || name.stem().extension() == ".tsv";
 }
 
 DataResult<LocatedInput> locate_input(const std::string& text,

@@ -13,6 +13,7 @@
 #include "daemon/load/input.hpp"
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/permissions/output_access.hpp"
+#include "sgd/input/data_source.hpp"
 #include "sgd/input/table/recipe/recipe.hpp"
 #include "sgd/input/table/stats/table_stats.hpp"
 #include "sgd/learn/losses/loss.hpp"
@@ -131,13 +132,20 @@ DataResult<void> validate_init_model(const sgd::LinearModel& model, const LearnO
   return {};
 }
 
-/// Returns true if the inputs of `learn` are lines of text for its --init `model`, although --from
-/// does not say so. With --recipe, the user states that they have been converted to numbers.
-bool implies_lines_of_text(const sgd::LinearModel& model, const LearnOptions& learn) {
-  const bool has_test_file = !learn.test.empty() && !learn.job.holdout;
-  return model.input().format == sgd::InputFormat::kText && !learn.job.table.format &&
-         learn.recipe.empty() && may_be_lines_of_text(learn.train) &&
-         (!has_test_file || may_be_lines_of_text(learn.test));
+/// Returns the format of the inputs of `learn`, if it follows only from its --init `model`. With
+/// --recipe, the user states that they have been converted to numbers.
+std::optional<sgd::InputFormat> find_implied_format(const sgd::LinearModel& model,
+                                                    const LearnOptions& learn) {
+  if (learn.job.table.format || !learn.recipe.empty()) return std::nullopt;
+  const std::string test = learn.job.holdout ? "" : learn.test;
+  const std::optional<sgd::InputFormat> format = model.input().format;
+
+  if (format == sgd::InputFormat::kTable && sgd::needs_table_format(learn.train, test)) {
+    return format;
+  }
+  const bool are_lines = format == sgd::InputFormat::kText && may_be_lines_of_text(learn.train) &&
+                         (test.empty() || may_be_lines_of_text(test));
+  return are_lines ? format : std::nullopt;
 }
 
 }  // namespace
@@ -185,7 +193,7 @@ DataResult<JobInputs> load_job_inputs(LearnOptions& learn, bool defines_job) {
   auto continued = continue_options(job, *model);
   if (!continued) return init_failure(kBadData, path, continued.error());
   if (defines_job) job = std::move(*continued);
-  if (implies_lines_of_text(*model, learn)) job.table.format = sgd::InputFormat::kText;
+  if (const auto format = find_implied_format(*model, learn)) job.table.format = format;
   // Prefer the model's recipe even to an equal --recipe, which may not include the value ranges.
   if (model->recipe) job.table.recipe = model->recipe;
   job.init = sgd::compute_model_digest(sgd::serialize_model(*model));

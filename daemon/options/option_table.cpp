@@ -72,7 +72,7 @@ constexpr OptionSpec kOptions[] = {
     {"label", "COLUMN", kRecipeFitting | kPredictCommand,
      {}, "the label column of the model or recipe, or else the column named label",
      "Name of the column to predict, or `last`. The column may contain numbers or class names. To "
-     "select a nested field, use a dotted name such as meta.topic.",
+     "select a nested field, use a dotted name such as meta.topic. With this option, a file of an unknown format is read as a table.",
      job_target<&TableOptions::label>()},
     {"columns", "NAME=KIND", kRecipeFitting, {}, "inferred from the values",
      "Set column types, as in id=ignored,a=text. KIND is numeric, date, categorical, text, "

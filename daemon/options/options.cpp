@@ -567,6 +567,32 @@ void apply_node_defaults(NodeOptions& options) {
   }
 }
 
+/// Reads files of an unknown format, such as rows.txt, as tables if --label names a column.
+void apply_table_default(Options& options) {
+  // An environment variable may be meant for the command that converted these files.
+  const std::string source = common_options(options).option_source("label");
+  if (source.empty() || source == environment_variable_name("label")) return;
+
+  const auto imply_format = [](sgd::TableOptions& table, const std::string& train,
+                               const std::string& test) {
+    if (!table.format && sgd::needs_table_format(train, test)) {
+      table.format = sgd::InputFormat::kTable;
+    }
+  };
+  const auto apply_to_job = [&](LearnOptions& learn) {
+    if (!learn.recipe.empty()) return;
+    imply_format(learn.job.table, learn.train, learn.job.holdout ? "" : learn.test);
+  };
+
+  if (auto* const node = find_group<NodeOptions>(options)) {
+    apply_to_job(node->learn);
+  } else if (auto* const train = find_group<TrainOptions>(options)) {
+    apply_to_job(train->learn);
+  } else if (auto* const data = find_group<DataOptions>(options)) {
+    if (data->recipe.empty()) imply_format(data->table, data->data, "");
+  }
+}
+
 /// Sets the defaults that depend on the command or on other options.
 void apply_dependent_defaults(Options& options) {
   CommonOptions& common = common_options(options);
@@ -584,6 +610,7 @@ void apply_dependent_defaults(Options& options) {
   }
 
   if (auto* const node = find_group<NodeOptions>(options)) apply_node_defaults(*node);
+  apply_table_default(options);
   if (auto* const server = find_group<HttpServerOptions>(options)) {
     if (server->http.host.empty()) server->http.host = "127.0.0.1";
     if (!common.sources.contains("http")) {

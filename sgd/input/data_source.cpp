@@ -104,6 +104,17 @@ std::string read_leading_text(const std::string& file) {
   return text ? std::string(text->view()) : std::string();
 }
 
+/// Returns true if `text` starts with a line such as `1 3:0.5 7:1`.
+bool starts_like_svmlight(std::string_view text) {
+  std::string_view line = trim(take_until(text, '\n'));
+  const std::string_view label = take_until(line, ' ');
+  std::string_view value = take_until(line, ' ');
+  const std::string_view id = take_until(value, ':');
+  return label.find_first_not_of("+-.,0123456789") == std::string_view::npos &&
+         parse_number<std::uint64_t>(id) && parse_number<double>(value) &&
+         std::ranges::count(line, ':') >= std::ranges::count(line, ' ') + (line.empty() ? 0 : 1);
+}
+
 /// Returns true if `files` hold a table. A stray file beside the shards must not decide that,
 /// because an error would then blame the shards.
 bool are_table_files(const std::vector<std::string>& files) {
@@ -196,6 +207,25 @@ bool is_table_by_name(const std::string& text, std::optional<InputFormat> format
 
   const std::string first = list_files(text).front();
   return format || has_table_ending(first) || first.ends_with(".parquet");
+}
+
+bool has_unknown_format(const std::string& text) {
+  const auto source = parse_data_source(text);
+  if (!source || source->kind != Kind::kSvmlight) return false;
+  const std::string first = list_files(source->path).front();
+  if (has_svmlight_ending(first)) return false;
+
+  // Reading from a pipe would consume its bytes.
+  if (first == "-" || regular_file_size(first) == 0) return true;
+  const std::string start = read_leading_text(first);
+  return !starts_like_svmlight(start) && !describe_foreign_format(start);
+}
+
+bool needs_table_format(const std::string& train, const std::string& test) {
+  const auto is_unknown = [](const std::string& text) {
+    return !is_table_by_name(text, std::nullopt) && has_unknown_format(text);
+  };
+  return is_unknown(train) || (is_table_by_name(train, std::nullopt) && is_unknown(test));
 }
 
 std::vector<std::string> list_source_files(const std::string& text) {

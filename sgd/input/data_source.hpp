@@ -86,6 +86,14 @@ void inherit_topic(std::string_view train, DataSource& test);
 /// format from the content.
 [[nodiscard]] bool is_table_by_name(const std::string& text, std::optional<InputFormat> format);
 
+/// Returns true if neither the name nor the start of the first file of the DATA argument `text`
+/// shows a format. Such input counts as svmlight, unless the job implies another format.
+[[nodiscard]] bool has_unknown_format(const std::string& text);
+
+/// Returns true if a job that expects tables must set InputFormat::kTable to read its DATA
+/// arguments, as for files named `.txt`. `test` may be empty.
+[[nodiscard]] bool needs_table_format(const std::string& train, const std::string& test);
+
 /// Returns all files that the DATA argument `text` refers to.
 [[nodiscard]] std::vector<std::string> list_source_files(const std::string& text);
 
