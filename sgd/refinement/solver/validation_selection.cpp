@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <functional>
 #include <numeric>
 #include <utility>
 
@@ -67,6 +68,24 @@ bool should_probe_smaller_l2(const Fit& fit) {
   const bool is_model_poor = fit.point().loss > estimate_zero_loss(fit.problem()) / 2.0;
   const bool is_penalty_negligible = fit.minimizer().penalty_share() < kNegligiblePenaltyShare;
   return are_passes_cheap || is_model_poor || is_penalty_negligible;
+}
+
+/// Returns true if the deferred L1 term would rival the L2 term after two more steps of the search.
+/// A smaller λ would then hardly enlarge the final weights, but would get a smaller score factor,
+/// and leave the model underconfident.
+/// Test: test_an_l1_penalty_keeps_the_score_factor_of_many_tiny_classes.
+bool would_l1_dominate(const Fit& fit) {
+  const Problem& problem = fit.problem();
+  if (problem.deferred_l1 == 0.0 || !fit.plan().scales_scores) return false;
+
+  // The two terms pull on the weights w with the forces l1·‖w‖₁ and λ·‖w‖².
+  const double l1_norm = fit.point().parameters.visit([&](auto parameters) {
+    const auto weights = parameters.subspan(problem.size.outputs);
+    return std::transform_reduce(weights.begin(), weights.end(), 0.0, std::plus{},
+                                 [](double weight) { return std::abs(weight); });
+  });
+  const double later_l2 = fit.state().l2 / std::pow(LambdaSearch::kFactor, 2);
+  return problem.deferred_l1 * l1_norm > later_l2 * fit.point().weights.squared_norm;
 }
 
 /// Searches for the best λ on one fold of validation rows. The results of its trials are kept in
@@ -164,7 +183,8 @@ class FoldSearch {
     const std::optional<std::int32_t> step = review_trials().find_next_step();
     const LambdaTrial lowest = std::ranges::min(trials_, {}, &LambdaTrial::step);
     const bool is_futile =
-        step && *step < lowest.step && has_hard_margin(fit_.problem().loss, lowest);
+        step && *step < lowest.step &&
+        (has_hard_margin(fit_.problem().loss, lowest) || would_l1_dominate(fit_));
     return is_futile ? std::nullopt : step;
   }
 

@@ -95,3 +95,42 @@ def test_useless_columns_beside_a_text_do_little_harm(swarm, options):
     text_alone = measure_without("source", "dump", "created", "size")
     assert measure_without("source") < 1.4 * text_alone
     assert measure_without("dump", "created", "size") < 0.7 * text_alone
+
+
+def test_many_classes_of_a_small_table_get_a_lambda_near_the_best(swarm):
+    rng = random.Random(2)
+    centres = [[rng.gauss(0, 1.6) for _ in range(12)] for _ in range(32)]
+    mixture = [[rng.gauss(0, 1) for _ in range(12)] for _ in range(12)]
+
+    def draw_row(species):
+        traits = [centre + rng.gauss(0, 1) for centre in centres[species]]
+        measured = (round(sum(a * b for a, b in zip(traits, shares)), 3) for shares in mixture)
+        return {f"x{i}": value for i, value in enumerate(measured)} | {"label": f"species{species}"}
+
+    train, test = (write_rows(swarm, str(rows), [draw_row(i % 32) for i in range(rows)]) for rows in (256, 1000))
+    assert measure(train, test)["test_loss"] < 1.1 * measure(train, test, "--lambda", 0.0003)["test_loss"]
+
+
+def write_tiny_classes(swarm):
+    """Writes training and test files of 400 classes with four titles each. A title has two of four own words."""
+    rng = random.Random(1)
+    own_words = [[rng.randrange(2800) for _ in range(4)] for _ in range(400)]
+
+    def draw_row(label):
+        words = [*rng.sample(own_words[label], 2), rng.randrange(50), rng.randrange(2800)]
+        return {"title": " ".join(f"w{word}" for word in words), "label": f"c{label}"}
+
+    return [write_rows(swarm, name, [draw_row(i % 400) for i in range(1600)]) for name in ("train", "test")]
+
+
+def test_the_seed_does_not_decide_the_model_of_many_tiny_classes(swarm):
+    files = write_tiny_classes(swarm)
+    losses = [measure(*files, "--seed", seed)["test_loss"] for seed in (1, 2, 3)]
+    assert max(losses) < 1.03 * min(losses)
+
+
+def test_an_l1_penalty_keeps_the_score_factor_of_many_tiny_classes(swarm):
+    files = write_tiny_classes(swarm)
+    losses = [measure(*files, "--l1", 1e-5, "--seed", seed)["test_loss"] for seed in (1, 2)]
+    assert max(losses) < 1.03 * min(losses)
+    assert max(losses) < 1.3 * measure(*files)["test_loss"]
