@@ -102,7 +102,12 @@ std::vector<DataNote> list_notes_on_features(const sgd::Recipe& recipe) {
 
 std::vector<DataNote> list_notes_on_run(const sgd::RunSpec& spec, const sgd::TableOptions& table) {
   std::vector<DataNote> notes;
-  if (const auto task = describe_task(spec, !spec.settings.is_loss_automatic)) {
+  if (spec.constants.is_task_unclear) {
+    notes.push_back({.text = "the data do not show whether the labels are quantities or the codes "
+                             "of classes, so this is a regression. Use --loss logistic for "
+                             "classes, or --loss squared for quantities",
+                     .is_warning = true});
+  } else if (const auto task = describe_task(spec, !spec.settings.is_loss_automatic)) {
     notes.push_back({*task});
   }
 

@@ -57,14 +57,16 @@ ReportedRun to_reported_run(const sgd::RunSpec& spec) {
     return hash == 0 ? std::nullopt : std::optional(sgd::hex(hash));
   };
   const sgd::RunConstants& constants = spec.constants;
-  return {.id = format_hash(spec.id.bits),
-          .rows = constants.rows,
-          .features = constants.preconditioner.size(),
-          .labels = constants.labels.labels.size(),
-          .multilabel = constants.labels.is_multilabel,
-          .train_fingerprint = format_hash(constants.train_fingerprint),
-          .test_fingerprint = format_hash(constants.test_fingerprint),
-          .row_scale = std::ldexp(1.0, constants.scale_exponent)};
+  ReportedRun run{.id = format_hash(spec.id.bits),
+                  .rows = constants.rows,
+                  .features = constants.preconditioner.size(),
+                  .labels = constants.labels.labels.size(),
+                  .multilabel = constants.labels.is_multilabel,
+                  .train_fingerprint = format_hash(constants.train_fingerprint),
+                  .test_fingerprint = format_hash(constants.test_fingerprint),
+                  .row_scale = std::ldexp(1.0, constants.scale_exponent)};
+  if (constants.is_task_unclear) run.is_task_unclear = true;
+  return run;
 }
 
 /// Adds the --init model's metrics on the new rows to `result`, omitting any that are unknown.

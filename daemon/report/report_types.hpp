@@ -80,10 +80,12 @@ struct ReportedRun {
   double row_scale = 0;  ///< The power of two by which feature values were multiplied for training.
   std::optional<std::string> resumed_from{};  ///< The run id of the checkpoint, if one was resumed.
   std::optional<std::uint64_t> resumed_updates{};  ///< The update count of that checkpoint.
+  /// Present if the labels of this regression may as well be the codes of classes.
+  http::Omissible<bool> is_task_unclear{};
 };
 BOOST_DESCRIBE_STRUCT(ReportedRun, (),
                       (id, rows, features, labels, multilabel, train_fingerprint, test_fingerprint,
-                       row_scale, resumed_from, resumed_updates))
+                       row_scale, resumed_from, resumed_updates, is_task_unclear))
 
 /// A point of a chart.
 struct ChartPoint {

@@ -368,6 +368,11 @@ http::Summary summarize_result(const NodeReport& report, const ResultPaths& path
   add_quality(report, summary);
   if (!report.run) return summary;
 
+  if (report.run->is_task_unclear) {
+    summary.insert(
+        summary.begin(),
+        {"task", "regression is a guess; if the labels are classes, use --loss logistic"});
+  }
   if (report.data && !report.data->effects.empty()) {
     if (auto effects = list_leading_effects(report.data->effects)) {
       summary.push_back({"relies on", std::move(*effects)});

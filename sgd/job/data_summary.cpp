@@ -151,12 +151,14 @@ static void code(Codec& codec, LabelSummary& labels) {
   codec.flags(labels.may_be_classes, labels.may_be_targets, labels.is_multilabel);
   codec.array(labels.classes, kMaxOutputs);
   codec.array(labels.targets, kMaxSketchValues);
+  code_label_profiles(codec, labels.profiles);
   codec.check([&] { return are_valid_classes(labels.classes) && is_valid_sketch(labels.targets); });
 }
 
 void code(Codec& codec, DataSummary& summary) {
   code(codec, summary.columns);
   code(codec, summary.labels);
+  code_close_pairs(codec, summary.close_pairs);
   codec.bounded(summary.array_columns, kMaxFeatures);
   codec.fixed(summary.fingerprint, summary.test_fingerprint);
   codec.list(summary.segments, kMaxSegments);
@@ -204,12 +206,15 @@ LabelSummary combine_labels(Summaries parts) {
       total.add(count);
     }
     std::ranges::copy(labels.targets, std::back_inserter(all.targets));
+    all.profiles.append_range(labels.profiles);
   }
 
   all.may_be_classes &= classes.size() <= kMaxOutputs;
   if (all.may_be_classes) {
     for (const auto& [label, count] : classes) all.classes.push_back(count);
   }
+  all.profiles =
+      all.may_be_classes ? merge_label_profiles(std::move(all.profiles)) : LabelProfiles();
   if (parts.size() > 1) all.targets = compress_values(std::move(all.targets), kTargetResolution);
   return all;
 }
@@ -233,9 +238,11 @@ DataSummary combine_summaries(std::span<const DataSummary* const> parts) {
     if (part->rows() > 0) columns.push_back(&part->columns);
     std::ranges::copy(part->segments, std::back_inserter(all.segments));
     std::ranges::copy(part->ranges, std::back_inserter(all.ranges));
+    all.close_pairs.append_range(part->close_pairs);
     for (const std::uint32_t group : part->groups) all.add_group(group);
   }
 
+  all.close_pairs = keep_closest_pairs(std::move(all.close_pairs));
   std::ranges::sort(all.segments, {}, &SegmentSummary::index);
   all.columns = combine_columns(columns);
   all.evidence = merge_evidence(std::move(evidence));

@@ -22,6 +22,8 @@
 #include "sgd/input/table/recipe/input_schema.hpp"
 #include "sgd/input/table/recipe/recipe.hpp"
 #include "sgd/job/run_spec.hpp"
+#include "sgd/rows/survey/close_columns.hpp"
+#include "sgd/rows/survey/label_profiles.hpp"
 #include "sgd/rows/training/class_pairs.hpp"
 #include "sgd/rows/training/column_summary.hpp"
 #include "sgd/rows/training/encoding.hpp"
@@ -76,6 +78,8 @@ struct LabelSummary {
   /// The distribution of the targets, weighted by row count. Valid only if `may_be_targets` is
   /// true.
   ValueSketch targets{};
+  /// The features of each label, for guess_task(). Empty unless the task is still open.
+  LabelProfiles profiles{};
 
   friend bool operator==(const LabelSummary&, const LabelSummary&) = default;
 };
@@ -85,6 +89,7 @@ struct LabelSummary {
 struct DataSummary {
   ColumnSummary columns{};
   LabelSummary labels{};
+  ClosePairs close_pairs{};
   /// The number of columns if the input is an array, and 0 otherwise.
   std::uint32_t array_columns = 0;
   /// A hash of the rows, labels and weights. For a summary of segments, this is the index of the

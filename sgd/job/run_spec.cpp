@@ -314,7 +314,7 @@ static void code(Codec& codec, RunConstants& constants) {
   codec.zigzag(constants.scale_exponent, kMaxScaleExponent);
   codec.fixed(constants.train_fingerprint, constants.test_fingerprint);
   codec.flags(constants.labels.is_multilabel, constants.has_groups, constants.is_positive_guessed,
-              constants.may_have_counts, constants.max_rate);
+              constants.may_have_counts, constants.max_rate, constants.is_task_unclear);
 
   // The labels and the sample weights.
   codec.bounded(constants.positive, 1);

@@ -181,9 +181,16 @@ Result<DataSummary> summarize_rows(const RowSelection& rows, LabelKind kind, uns
   auto labels = summarize_labels(rows, kind, threads);
   if (!labels) return std::unexpected(labels.error());
   DataSummary summary{
-      .columns = summarize_columns(rows, threads, share, progress),
       .labels = std::move(*labels),
       .array_columns = rows.batches().empty() ? 0 : rows.batches().front().array_columns};
+
+  const auto visit_sample = [&](std::span<const SampledRow> sample, const ColumnSummary& columns) {
+    summary.close_pairs = find_close_pairs(sample, columns);
+    if (summary.labels.may_be_classes && summary.labels.may_be_targets) {
+      summary.labels.profiles = profile_labels(sample, summary.labels.classes.size());
+    }
+  };
+  summary.columns = summarize_columns(rows, threads, share, progress, visit_sample);
   if (!rows.has_groups()) return summary;
 
   for (const RowBatch& batch : rows.batches()) {

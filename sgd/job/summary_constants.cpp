@@ -3,7 +3,6 @@
 
 #include <algorithm>
 #include <cmath>
-#include <map>
 #include <set>
 #include <utility>
 
@@ -17,6 +16,7 @@
 #include "sgd/job/rate_bound.hpp"
 #include "sgd/model/initial_model.hpp"
 #include "sgd/model/positive_class.hpp"
+#include "sgd/rows/survey/task_guess.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -28,6 +28,22 @@ StandardizationOptions make_standardization_options(const RunSettings& settings,
     options.numeric_ids = static_cast<std::uint32_t>(list_number_columns(recipe).size());
   }
   return options;
+}
+
+/// Moves the close pairs of numeric columns in `all` to the front, if the solver may otherwise miss
+/// their difference; see close_columns.hpp.
+void promote_close_columns(std::uint32_t outputs, const StandardizationOptions& options,
+                           DataSummary& all) {
+  ColumnSummary& columns = all.columns;
+  if (is_small_model(columns.features.size(), outputs)) return;
+
+  if (options.numeric_ids) {
+    std::erase_if(all.close_pairs,
+                  [&](ClosePair pair) { return pair.second >= *options.numeric_ids; });
+  } else if (is_dense_enough(columns.nonzeros, columns.rows, columns.features.size())) {
+    return;  // The solver treats all columns of a dense matrix alike.
+  }
+  move_to_front(all.close_pairs, columns);
 }
 
 /// Sets the feature order, scale, standardization and preconditioner in `constants`.
@@ -123,14 +139,20 @@ void set_sample_weight_by_class(std::vector<ClassCount> classes, RunConstants& c
   }
 }
 
+/// Decides the task for `labels` of the kind LabelKind::kGuess.
+TaskGuess guess_task_from_summary(const LabelSummary& labels) {
+  if (!labels.may_be_targets) return TaskGuess::kClasses;
+  if (!labels.may_be_classes) return TaskGuess::kTargets;
+
+  RowsByLabel counts;
+  for (const ClassCount& count : labels.classes) counts[count.label] = count.rows;
+  return guess_task(std::move(counts), labels.profiles);
+}
+
 /// Returns true if `labels` are to be read as regression targets.
 bool are_targets(const LabelSummary& labels, LabelKind kind) {
   if (kind != LabelKind::kGuess) return is_regression(kind);
-  std::map<double, std::uint64_t> counts;
-  for (const ClassCount& count : labels.classes) {
-    if (count.rows > 0) counts[count.label] = count.rows;
-  }
-  return labels.may_be_targets && (!labels.may_be_classes || look_like_targets(counts));
+  return guess_task_from_summary(labels) != TaskGuess::kClasses;
 }
 
 /// Returns the LabelEncoding::offset for the regression targets of `all`.
@@ -453,7 +475,11 @@ std::expected<RunConstants, std::string> merge_summaries(
   // Decide the task, and with it the outputs of the model.
   const auto encoding = choose_encoding(all, settings, recipe, kind);
   if (!encoding) return std::unexpected(encoding.error());
+  constants.is_task_unclear =
+      kind == LabelKind::kGuess && guess_task_from_summary(all.labels) == TaskGuess::kUnclear;
 
+  promote_close_columns(encoding->output_count(), make_standardization_options(settings, recipe),
+                        all);
   set_distributions(all, *encoding, settings, recipe, constants);
   if (kind == LabelKind::kCounts) {
     constants.max_rate =

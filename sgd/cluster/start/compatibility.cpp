@@ -11,8 +11,10 @@ std::optional<JobConflict> find_run_conflict(Job job, const RunSpec& spec, bool 
   // --expect only says when a run starts, but the shards of a finished run are part of its job.
   if (!is_finished || spec.constants.shards.empty()) job.options.expect = spec.job.options.expect;
 
-  // A node may name the loss that the run has chosen from its labels.
-  if (job.loss() == spec.settings.loss) {
+  // A node may name the loss that the run has chosen from its labels. And the run's guess holds
+  // even if the node's guess differs, as it may for the checkpoint of an earlier version.
+  const bool have_both_guessed = spec.settings.is_loss_automatic && !job.options.loss;
+  if (job.loss() == spec.settings.loss || have_both_guessed) {
     job.options.loss = spec.job.loss();
     if (job.rows) job.rows->loss = spec.job.loss();
   }

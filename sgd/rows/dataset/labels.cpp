@@ -158,6 +158,13 @@ bool look_like_few_counts(const std::map<double, std::uint64_t>& counts) {
   return have_one_peak_and_thin_tail(counts);
 }
 
+/// Returns true if there are several labels, and their `frequencies` are below 2 on average.
+bool rarely_repeat(const std::vector<double>& frequencies) {
+  constexpr std::size_t kMinLabels = 5;
+  const double rows = std::accumulate(frequencies.begin(), frequencies.end(), 0.0);
+  return frequencies.size() >= kMinLabels && rows < 2 * static_cast<double>(frequencies.size());
+}
+
 /// Returns true if the `frequencies` of many ascending labels change gradually and include rare
 /// labels. That is typical of counts and scores, whereas neighbouring classes have unrelated sizes.
 bool have_smooth_frequencies_with_tail(const std::vector<double>& frequencies) {
@@ -300,16 +307,18 @@ bool look_like_targets(const std::map<double, std::uint64_t>& counts) {
     if (label != std::nearbyint(label)) return true;
     frequencies.push_back(static_cast<double>(rows));
   }
-  if (counts.size() <= kManyClasses) return look_like_few_counts(counts);
 
-  // Many classes would be numbered from 0 or 1, with only a few numbers unused.
+  // Classes are often numbered from 0 or 1, with only a few numbers unused.
   constexpr double kMaxNumbersPerClass = 1.25;
   const double smallest = counts.begin()->first;
   const double largest = counts.rbegin()->first;
-  if (smallest != 0 && smallest != 1) return true;
-  if (largest > kMaxNumbersPerClass * static_cast<double>(counts.size())) return true;
+  const bool are_numbered = (smallest == 0 || smallest == 1) &&
+                            largest <= kMaxNumbersPerClass * static_cast<double>(counts.size());
 
-  return have_smooth_frequencies_with_tail(frequencies);
+  if (counts.size() > kManyClasses) {
+    return !are_numbered || have_smooth_frequencies_with_tail(frequencies);
+  }
+  return look_like_few_counts(counts) || (!are_numbered && rarely_repeat(frequencies));
 }
 
 std::expected<void, std::string> validate_class_count(std::uint64_t labels, std::uint64_t rows) {

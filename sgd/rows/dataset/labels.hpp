@@ -33,7 +33,7 @@ enum class LabelKind : std::uint8_t {
   kClasses,
   kRegression,
   kCounts,  ///< Regression targets that must not be negative.
-  /// Treated as regression targets if look_like_targets() returns true, and as classes otherwise.
+  /// Treated as regression targets or as classes, as guess_task() decides.
   kGuess,
 };
 
@@ -258,8 +258,8 @@ inline constexpr std::uint64_t kManyClasses = 20;
 /// sample weights.
 [[nodiscard]] std::expected<void, std::string> reject_rates(std::span<const float> classes);
 
-/// Returns true if numeric labels look more like regression targets than like classes. `counts`
-/// maps each label to its number of rows. See docs/reference/learning.md, "Defaults".
+/// Returns true if numeric labels by themselves look more like regression targets than like
+/// classes. `counts` maps each label to its number of rows. guess_task() also asks the features.
 [[nodiscard]] bool look_like_targets(const std::map<double, std::uint64_t>& counts);
 
 /// Chooses LabelEncoding::offset for regression targets in the range [min, max]. Returns the

@@ -301,9 +301,8 @@ void sketch_columns(std::span<const SampledRow> pilot, std::span<const SampledRo
 }
 
 /// Completes `summary` with the distributions of its most frequent features in a sample.
-void survey_sample(const RowSampler& sampler, unsigned threads, ColumnSummary& summary) {
-  const std::vector<SampledRow> sample = sampler.draw(summary.sampled_rows, threads);
-
+void survey_sample(const RowSampler& sampler, std::span<const SampledRow> sample, unsigned threads,
+                   ColumnSummary& summary) {
   // If rows are longer than 1, find the power of two that shrinks a typical row to at most 1.
   if (summary.max_norm > kUnitRowNorm) {
     summary.scale_exponent = choose_scale_exponent(sample, threads);
@@ -575,7 +574,7 @@ std::int32_t to_scale_exponent(double norm) {
 }
 
 ColumnSummary summarize_columns(const RowSelection& rows, unsigned threads, double share,
-                                ProgressMeter* progress) {
+                                ProgressMeter* progress, const SampleVisitor& visit_sample) {
   ColumnSummary summary{.rows = rows.row_count(), .nonzeros = rows.nonzero_count()};
   if (summary.rows == 0) return summary;
   const SampleWeightSums weights = sum_sample_weights(rows, threads);
@@ -600,7 +599,9 @@ ColumnSummary summarize_columns(const RowSelection& rows, unsigned threads, doub
 
   // The distributions of the values come from a sample.
   summary.sampled_rows = choose_survey_row_count(summary, share);
-  survey_sample(sampler, threads, summary);
+  const std::vector<SampledRow> sample = sampler.draw(summary.sampled_rows, threads);
+  survey_sample(sampler, sample, threads, summary);
+  if (visit_sample) visit_sample(sample, summary);
   return summary;
 }
 

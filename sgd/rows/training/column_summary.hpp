@@ -9,10 +9,12 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <functional>
 #include <span>
 #include <vector>
 
 #include "sgd/rows/io/progress.hpp"
+#include "sgd/rows/training/row_sampler.hpp"
 #include "sgd/rows/training/training_rows.hpp"
 #include "sgd/rows/training/value_sketch.hpp"
 
@@ -95,17 +97,21 @@ struct ColumnSummary {
 /// Rows with a small norm are not scaled up, so the result is at most 0.
 [[nodiscard]] std::int32_t to_scale_exponent(double norm);
 
+/// Receives the random sample of summarize_columns(), in its original order, and the result.
+using SampleVisitor = std::function<void(std::span<const SampledRow>, const ColumnSummary&)>;
+
 /// Computes the statistics of `rows`. `share` is the approximate fraction of the whole data set
 /// that these rows represent. Neither the result nor the memory bound depends on `threads`.
-/// Advances `progress` by the number of batches.
+/// Advances `progress` by the number of batches. Calls `visit_sample` once, if it is set and there
+/// are rows.
 ///
 /// Features that occur at least twice in the sample come first, by descending frequency, so that
 /// their weights share cache lines and the index gaps in deltas are small. The rest follow in the
 /// order in which training first encounters them, so that the rare features of a row are adjacent.
 /// The features of dense rows stay in id order.
 [[nodiscard]] ColumnSummary summarize_columns(const RowSelection& rows, unsigned threads,
-                                              double share = 1.0,
-                                              ProgressMeter* progress = nullptr);
+                                              double share = 1.0, ProgressMeter* progress = nullptr,
+                                              const SampleVisitor& visit_sample = {});
 
 /// Merges the summaries `parts` into one. If there are several parts, the sampled features come
 /// first, sorted by descending frequency and then by id. The rare features follow in order of first

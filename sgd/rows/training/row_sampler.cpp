@@ -35,6 +35,7 @@ void RowSampler::copy_batch(std::size_t index) {
     });
     starts.push_back(values.size());
     copy.keys.push_back(row_key(number));
+    copy.batch.label.push_back(batch.label[row]);
     if (!batch.weight.empty()) copy.batch.weight.push_back(batch.weight[row]);
   });
 

@@ -31,7 +31,7 @@ class RowSampler {
   /// batches.
   void copy_batch(std::size_t index);
   /// Returns about `count` rows in their original order, or all rows if there are fewer. Only the
-  /// entries and sample weights of the returned rows are available.
+  /// entries, first labels and sample weights of the returned rows are available.
   /// REQUIRES: copy_batch() has been called for each batch.
   [[nodiscard]] std::vector<SampledRow> draw(std::uint64_t count, unsigned threads) const;
 

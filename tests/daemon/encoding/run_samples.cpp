@@ -456,9 +456,11 @@ DataSummary make_data_summary() {
       .may_be_classes = false,
       .may_be_targets = true,
       .classes = {{.label = 1, .rows = 2, .weight = 3, .weighted_rows = 1, .max_weight = 4}},
-      .targets = {{4, 5}}};
+      .targets = {{4, 5}},
+      .profiles = {{.label = 1, .rows = 3, .means = {4, 5}, .deviations = {6}}}};
   return {.columns = columns,
           .labels = labels,
+          .close_pairs = {{.gap = 0.01F, .first = 4, .second = 5}},
           .array_columns = 1,
           .fingerprint = 2,
           .test_fingerprint = 3,

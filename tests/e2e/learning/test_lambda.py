@@ -225,6 +225,29 @@ def test_a_rare_class_of_long_visits_is_found_although_a_newton_step_overshoots(
     assert measure_loss(swarm.write("visits.csv", lines), "20%", *options) < 0.015
 
 
+def write_graded_visits(swarm, name, columns):
+    """Writes the `columns` of visits whose ten grades depend only on end − start."""
+    rng, lines = random.Random(1), [",".join([*columns, "label"]) + "\n"]
+    for _ in range(3000):
+        start, length = rng.uniform(0, 3000), rng.uniform(0, 20)
+        row = {f"x{i}": f"{rng.gauss(0, 1):.2f}" for i in range(12)} | {"shop": f"s{rng.randrange(100)}"}
+        row |= {"start": f"{start:.2f}", "end": f"{start + length:.2f}", "copy": row["x0"]}
+        grade = min(9, max(0, int((length + rng.gauss(0, 1.4)) / 2)))
+        lines.append(",".join(row[column] for column in columns) + f",g{grade}\n")
+    return swarm.write(name, lines)
+
+
+def test_the_order_of_the_columns_does_not_decide_whether_a_signal_is_found(swarm):
+    others = ["copy", *(f"x{i}" for i in range(12)), "shop"]
+    for columns in ["start", "end", *others], ["start", *others, "end"], [*others, "start", "end"]:
+        visits = write_graded_visits(swarm, "visits.csv", columns)
+        assert measure_loss(visits, "25%") < 1.2  # A constant has 2.3.
+
+    out = swarm.directory / "out"
+    hogwild("local", "sync", 2, "--train", visits, "--split", "--test=25%", "--out", out)
+    assert json.loads((out / "node-1/report.json").read_text())["result"]["test_loss"] < 1.2
+
+
 def test_nodes_with_divided_rows_find_a_signal_in_the_difference_of_two_columns(swarm):
     visits, out = write_visits(swarm, "visits.csv", "squared", 520, 50_000), swarm.directory / "out"
     hogwild("local", "sync", 2, "--train", visits, "--split", "--test=20%", "--out", out)

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "sgd/cluster/start/compatibility.hpp"
 #include "tests/sgd/cluster/toy_member.hpp"
 
 namespace hogwild::sgd {
@@ -220,6 +221,23 @@ BOOST_AUTO_TEST_CASE(a_checkpoint_with_more_deltas_is_resumed_and_only_expect_ma
   BOOST_TEST(resumed.spec.id == saved.spec.id);
   BOOST_TEST(resumed.spec.settings.expect == 2U);
   BOOST_TEST(resumed.spec.settings.epochs == saved.spec.settings.epochs);
+}
+
+BOOST_AUTO_TEST_CASE(a_run_keeps_its_guessed_task_if_a_member_guesses_another) {
+  const RowIdentity as_classes{.loss = Loss::kLogistic};
+  RunSpec spec;
+  spec.job = define_job({}, RowIdentity{.loss = Loss::kSquared});
+  spec.settings.loss = Loss::kSquared;
+  spec.settings.is_loss_automatic = true;
+  const auto has_conflict = [&](const JobOptions& options) {
+    const Job job = define_job(options, as_classes);
+    return find_run_conflict(job, spec, /*is_finished=*/false).has_value();
+  };
+  BOOST_TEST(!has_conflict({}));
+  BOOST_TEST(has_conflict({.loss = Loss::kLogistic}));
+
+  spec.settings.is_loss_automatic = false;
+  BOOST_TEST(has_conflict({}));
 }
 
 BOOST_AUTO_TEST_SUITE_END()

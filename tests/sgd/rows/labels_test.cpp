@@ -146,6 +146,12 @@ BOOST_AUTO_TEST_CASE(labels_look_like_targets_unless_they_could_number_classes) 
   BOOST_TEST(!look_like_targets({{0, 600}, {1, 300}, {2, 200}, {3, 150}, {4, 120}, {5, 100}}));
 }
 
+BOOST_AUTO_TEST_CASE(few_labels_that_rarely_repeat_are_targets_unless_they_count_up) {
+  BOOST_TEST(look_like_targets({{120, 1}, {135, 2}, {150, 1}, {210, 1}, {400, 1}}));
+  BOOST_TEST(!look_like_targets({{120, 2}, {135, 2}, {150, 2}, {210, 2}, {400, 2}}));
+  BOOST_TEST(!look_like_targets({{1, 1}, {2, 1}, {3, 1}, {4, 1}, {5, 1}}));
+}
+
 BOOST_AUTO_TEST_CASE(targets_that_a_float_would_blur_get_an_offset) {
   const char* const times = "1700000001.25 1:1\n+1700000002.75 1:2\n";
   const LabelEncoding encoding = infer_classes(times, LabelKind::kRegression);

@@ -71,8 +71,8 @@ std::vector<std::string> keep_first_spellings(std::vector<std::string> names,
 }  // namespace
 
 /// Returns true if the labels look like regression targets. This only decides whether labels such
-/// as "$5" are parsed as numbers. The task follows later from the converted labels, as in every
-/// format.
+/// as "$5" are parsed as numbers. guess_task() later decides the task from the converted rows, as
+/// in every format.
 bool RecipeFitter::has_numbers_to_predict() const {
   std::map<double, std::uint64_t> numbers;
   std::uint64_t other_rows = 0;
