@@ -85,7 +85,7 @@ def read_concepts() -> pd.DataFrame:
     return shuffle(rows)
 
 
-def generate_portfolio(max_price: int, max_noise: int) -> Source:
+def generate_portfolio(price_range: int, max_noise: int) -> Source:
     """Return a source with the opening and closing prices of 260 shares, labelled by the gain of a portfolio.
 
     No packaged table has so many dense columns and more rows than columns.
@@ -93,7 +93,7 @@ def generate_portfolio(max_price: int, max_noise: int) -> Source:
 
     def read() -> pd.DataFrame:
         random, shape = np.random.RandomState(1), (2400, 260)
-        opening, change = random.randint(0, max_price, shape), random.randint(-5, 6, shape)
+        opening, change = 2000 + random.randint(0, price_range, shape), random.randint(-5, 6, shape)
         gain = change @ random.randint(-9, 10, shape[1]) + random.randint(-max_noise, max_noise + 1, shape[0])
         return pd.DataFrame(np.c_[opening, opening + change]).add_prefix("price-").assign(**{LABEL: gain})
 
