@@ -86,11 +86,21 @@ def declare_numeric_strings(problem, variant, kinds):
 def list_phrase_columns(problem):
     """Returns the columns of many short phrases, such as the names of airlines.
 
-    These are texts if they repeat rarely in the profile and share enough words, which shards can only estimate. That is
-    the one known decision that depends on the profile; see recipe_fitter.hpp. The loss is compared all the same.
+    These are texts if they repeat rarely in the profile and share enough words, which shards can only estimate. See
+    recipe_fitter.hpp. The loss is compared all the same.
     """
     distinct = {name: pd.Series(values.unique()) for name, values in list_string_columns(problem).items()}
     return [name for name, values in distinct.items() if len(values) > 20 and values.str.count(r"\w+").mean() >= 1.5]
+
+
+def list_nearly_unique_columns(problem):
+    """Returns the columns in which under a tenth of the rows repeat a value.
+
+    Such an id is ignored if the sample has none of its repeats. The loss is compared all the same.
+    """
+    columns = {name: problem.train[name] for name in problem.train.column_names}
+    flat = {name: values for name, values in columns.items() if not pa.types.is_nested(values.type)}
+    return [name for name, values in flat.items() if len(values.unique()) > 0.9 * len(values)]
 
 
 def compare_kinds(problem, variant, expected, actual):
@@ -99,6 +109,9 @@ def compare_kinds(problem, variant, expected, actual):
     different = {name: kinds for name, kinds in different.items() if kinds[0] != kinds[1]}
     for name in list_phrase_columns(problem) if variant.divisor > 1 or variant.route == "shard" else []:
         if different.get(name) == ("categorical", "text"):
+            del different[name]
+    for name in list_nearly_unique_columns(problem) if variant.divisor > 1 else []:
+        if different.get(name) == ("categorical", None):
             del different[name]
     return different
 
