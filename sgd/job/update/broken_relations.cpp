@@ -76,22 +76,34 @@ bool has_nearly_exact_relation(const Eigen::MatrixXd& gram,
 }
 
 std::vector<Eigen::VectorXd> find_broken_relations(const Eigen::MatrixXd& gram,
-                                                   const Eigen::MatrixXd& part) {
+                                                   const Eigen::MatrixXd& suspects,
+                                                   const Eigen::MatrixXd& witnesses) {
   // If one row has 9/10 of a mass, the half of the rows without that row has 1/20.
   constexpr double kMaxShare = 0.05;
+  // By chance, a single witness has so small a part of its expected mass once in 40 times.
+  constexpr double kMaxWitnessedShare = 1e-3;
 
-  ColumnRegression regression(part);
+  const Eigen::MatrixXd others = gram - suspects;
+  ColumnRegression regression(others);
   std::vector<Eigen::VectorXd> relations;
   for (Eigen::Index j = 0; j < gram.cols(); ++j) {
     const ColumnRegression::Residual residual = regression.regress(j);
-    const double total_mass = compute_mass(gram, residual.combination);
-    const double column_mass = compute_centred_mass(part, j);
 
-    // A column with a few large values may be nearly constant in `part`, but that is no relation.
+    // A column with a few large values may be nearly constant without them, but that is no
+    // relation.
+    const double column_mass = compute_centred_mass(others, j);
     const bool is_relation =
         !is_rounding_error(column_mass, gram, j) && residual.mass < kMaxShare * column_mass;
-    const bool is_broken =
-        !is_rounding_error(total_mass, gram, j) && residual.mass < kMaxShare * total_mass;
+
+    // A residual that the witnesses lack is the noise that stands for an earlier hidden row.
+    const double witnessed_mass = compute_mass(witnesses, residual.combination);
+    const bool is_earlier_noise =
+        witnessed_mass * others(0, 0) < kMaxWitnessedShare * residual.mass * witnesses(0, 0);
+    const double real_mass = is_earlier_noise ? witnessed_mass : residual.mass;
+
+    const double suspect_mass = compute_mass(suspects, residual.combination);
+    const bool is_broken = !is_rounding_error(suspect_mass, gram, j) &&
+                           real_mass < kMaxShare * (real_mass + suspect_mass);
     if (is_relation && is_broken) {
       relations.push_back(residual.combination);
     } else if (!is_rounding_error(residual.mass, gram, j)) {

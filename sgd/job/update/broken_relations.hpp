@@ -21,11 +21,13 @@ namespace hogwild::sgd {
 [[nodiscard]] bool has_nearly_exact_relation(const Eigen::MatrixXd& gram,
                                              std::span<const double> max_row_masses);
 
-/// Returns the combinations of columns that are nearly 0 in the rows of `part`, and have their mass
-/// in the other rows of `gram`. Each has coefficients for the first few columns, and its last
-/// coefficient is 1. Takes O(columns³) time.
-/// REQUIRES: `part` has several times as many rows as columns.
+/// Returns the combinations of columns that are nearly 0 in all rows of `gram` but the `suspects`.
+/// The `witnesses` are the other half of the run's own rows; an update has earlier rows too.
+/// Each combination has coefficients for the first few columns, and its last coefficient is 1.
+/// Takes O(columns³) time.
+/// REQUIRES: apart from the suspects, there are several times as many rows as columns.
 [[nodiscard]] std::vector<Eigen::VectorXd> find_broken_relations(const Eigen::MatrixXd& gram,
-                                                                 const Eigen::MatrixXd& part);
+                                                                 const Eigen::MatrixXd& suspects,
+                                                                 const Eigen::MatrixXd& witnesses);
 
 }  // namespace hogwild::sgd

@@ -426,18 +426,21 @@ class Head {
     for (const Substitute& substitute : substitutes) add_noise(substitute, curvature);
   }
 
-  /// Subtracts the difference between `combination` and its mean from `column`, as if in every row.
+  /// Replaces the part `error` of `column` by its mean, plus independent noise of the same mass.
   /// The sum of `column` must not change, because a model also stores the true means.
-  void subtract_deviation(Combination combination, Eigen::Index column) {
+  void replace_by_noise(Combination error, Eigen::Index column) {
     const double constant_mass = select(0).topRows(outputs_).trace();
     if (constant_mass > 0.0) {
-      const double sum = combine_columns(combination).topRows(outputs_).trace();
-      combination.emplace_back(0, -sum / constant_mass);
+      const double sum = combine_columns(error).topRows(outputs_).trace();
+      error.emplace_back(0, -sum / constant_mass);
     }
+    const Eigen::MatrixXd noise =
+        std::max(0.0, multiply(error, compute_gram(), error)) * compute_mean_block();
 
-    select(column) -= combine_columns(combination);
+    select(column) -= combine_columns(error);
     matrix_.transposeInPlace();
-    select(column) -= combine_columns(combination);
+    select(column) -= combine_columns(error);
+    select(column).middleRows(column * outputs_, outputs_) += noise;
   }
 
   [[nodiscard]] std::vector<double> pack() const {
@@ -540,16 +543,16 @@ class Measurements {
            has_nearly_exact_relation(gram_, max_error_masses_);
   }
 
-  /// Makes each relation exact in `head` that is broken only by the rows whose Gram matrix is
-  /// `suspects`.
-  void mend_relations(const Eigen::MatrixXd& suspects, Head& head) const {
-    for (const Eigen::VectorXd& relation : find_broken_relations(gram_, gram_ - suspects)) {
+  /// Hides the error of each relation that only the `suspects` break; see find_broken_relations().
+  void hide_errors(const Eigen::MatrixXd& suspects, const Eigen::MatrixXd& witnesses,
+                   Head& head) const {
+    for (const Eigen::VectorXd& relation : find_broken_relations(gram_, suspects, witnesses)) {
       Combination error;
       for (Eigen::Index j = 0; j < relation.size(); ++j) {
         error.emplace_back(columns_[static_cast<std::size_t>(j)], relation[j]);
       }
       const Eigen::Index dependent_column = error.back().first;
-      head.subtract_deviation(std::move(error), dependent_column);
+      head.replace_by_noise(std::move(error), dependent_column);
     }
   }
 
@@ -628,8 +631,9 @@ bool HessianPooler::pool(const RunSpec& spec, const PassFunction& sum,
     const double factor = find_head_factor(spec, curvature_sums_);
     const Eigen::MatrixXd all = factor * measurements.read_gram(curvature_sums_, outputs);
     const Eigen::MatrixXd first_half = factor * measurements.read_gram(half_sums->scalars, outputs);
-    measurements.mend_relations(first_half, head);
-    measurements.mend_relations(all - first_half, head);
+    const Eigen::MatrixXd second_half = all - first_half;
+    measurements.hide_errors(first_half, second_half, head);
+    measurements.hide_errors(second_half, first_half, head);
     gram = head.compute_gram();
     features = list_head_features(spec, gram, curvature_sums_);
   }

@@ -13,8 +13,8 @@
 // expected Hessian after the pooled categories have been shuffled among their rows. It stays
 // positive semidefinite, and the sums over a column stay exact.
 //
-// Measurements differ from each other in all rows, so that rule would hide too many of them. Only a
-// relation that a single row breaks (broken_relations.hpp) is removed, by making it exact.
+// Measurements differ from each other in all rows, so that rule would hide too many of them. Only
+// the error of a relation that a single row breaks (broken_relations.hpp) is replaced by noise.
 
 #include <vector>
 
