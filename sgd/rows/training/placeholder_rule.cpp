@@ -81,8 +81,11 @@ class EndJudge {
     const bool is_far = gap > kMinCodeGap && (has_clear_range_ || !context_.is_crossed);
 
     // A small negative integer may also start a scale, which then includes 0 or is symmetric.
+    // A scale may skip 0, and a genuine value would lose its products in a cross.
     const bool is_small_negative = value < 0.0 && value > -9.0 && value == std::floor(value);
-    if (is_small_negative) return max_ != -value && (is_far || min_ > 0.0);
+    if (is_small_negative) {
+      return max_ != -value && (is_far || (min_ > 0.0 && !context_.is_crossed));
+    }
 
     const bool has_impossible_sign = value < 0.0 && min_ >= 0.0;
     return (is_far || has_impossible_sign) && has_nines(value);

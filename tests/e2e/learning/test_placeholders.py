@@ -222,6 +222,14 @@ def test_a_far_value_keeps_its_interaction_in_a_cross(swarm):
     )
 
 
+def test_the_negative_end_of_a_scale_without_0_keeps_its_products_in_a_cross(swarm):
+    rows = [(level, dose, level * dose + i % 3 / 10) for i in range(9) for level in (-1, 1, 2, 3) for dose in range(10)]
+    table, model = write(swarm, pd.DataFrame(rows, columns=["level", "dose", "label"])), swarm.directory / "model"
+    hogwild("train", table, "--cross=level:dose", "--model", model)
+    new_rows = pd.DataFrame({"level": -1, "dose": [0, 9]})
+    assert predict_numbers(swarm, model, new_rows) == pytest.approx([0, -9], abs=0.3)
+
+
 def test_a_declared_column_keeps_its_values(swarm):
     table, model = write(swarm, make_people()), swarm.directory / "model"
     notes = hogwild("train", table, "--columns", "age=numeric", "--model", model).stdout
