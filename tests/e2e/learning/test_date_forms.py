@@ -75,3 +75,10 @@ def test_eight_digits_are_a_date_only_if_nearly_all_are_valid(swarm, name):
     values, kind = COLUMNS[name]
     model = train_by_route(swarm, "train", [make_rows(values)], "squared")
     assert read_model(model)["recipe"]["columns"][0]["kind"] == kind
+
+
+def test_ids_that_resemble_dates_are_dates_only_if_their_name_says_so(swarm):
+    ids = [20190000 + 100 * (i % 6 + 1) + i % 11 + 1 for i in range(400)]
+    columns = {"student_id": ids, "CandidateID": ids, "date_id": KEYS, "OrderDayId": KEYS, "paid": KEYS}
+    model = train_by_route(swarm, "train", [pd.DataFrame(columns | {"label": SALES})], "squared")
+    assert [column["kind"] for column in read_model(model)["recipe"]["columns"]] == ["categorical"] * 2 + ["date"] * 3

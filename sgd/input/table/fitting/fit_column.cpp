@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <cmath>
 #include <map>
 #include <ranges>
@@ -109,13 +110,26 @@ DateColumn choose_date_order(const ColumnProfile& profile) {
           .is_order_unknown = !inferred || has_both_orders(profile.other_orders)};
 }
 
-/// Returns true if the last word of `name` is "id", as in user_id, userId or "User ID".
-bool is_named_id(std::string_view name) {
-  if (!to_lower(name).ends_with("id")) return false;
-  const bool is_capitalized = name[name.size() - 2] == 'I';
-  name.remove_suffix(2);
-  if (name.empty() || std::string_view("_-. ").contains(name.back())) return true;
-  return is_capitalized && name.back() >= 'a' && name.back() <= 'z';
+/// Returns the words of `name` before its last, if that is the lower-case `word`. The last word of
+/// user_id, userId and "User ID" is "id".
+std::optional<std::string_view> remove_last_word(std::string_view name, std::string_view word) {
+  if (!to_lower(name).ends_with(word)) return std::nullopt;
+  const bool is_capitalized = name[name.size() - word.size()] != word.front();
+  name.remove_suffix(word.size());
+  if (name.empty() || (is_capitalized && name.back() >= 'a' && name.back() <= 'z')) return name;
+  if (!std::string_view("_-. ").contains(name.back())) return std::nullopt;
+  return name.substr(0, name.size() - 1);
+}
+
+bool is_named_id(std::string_view name) { return remove_last_word(name, "id").has_value(); }
+
+/// Returns true for a name such as student_id, but not for the key of a calendar, such as date_id.
+bool is_named_id_of_no_date(std::string_view name) {
+  const std::optional<std::string_view> subject = remove_last_word(name, "id");
+  const auto is_subject = [&](std::string_view word) {
+    return remove_last_word(*subject, word).has_value();
+  };
+  return subject && std::ranges::none_of(std::array{"date", "day", "dt", "time"}, is_subject);
 }
 
 /// Returns `, such as "VALUE"`, or nothing if only other nodes have such a value.
@@ -294,10 +308,12 @@ class ColumnFitter {
   }
 
   /// Returns true if the values are numbers such as 20260821. Amounts are hardly ever valid dates,
-  /// so a tenth of the rows may have another number, such as 0 for an unknown date.
+  /// so a tenth of the rows may have another number, such as 0 for an unknown date. But ids may
+  /// consist of a year, a class and a seat.
   [[nodiscard]] bool has_compact_dates() const {
     return is_mostly_valid(numbers_.plain) && 10 * dates_.valid >= 9 * profile_.filled_rows &&
-           !has_values(WriterType::kCategory) && !has_values(WriterType::kNumber);
+           !has_values(WriterType::kCategory) && !has_values(WriterType::kNumber) &&
+           !is_named_id_of_no_date(name_);
   }
 
   /// Returns true if the values are durations, and not just numbers with the unit "days".
