@@ -102,7 +102,7 @@ std::vector<DataNote> list_notes_on_features(const sgd::Recipe& recipe) {
 
 std::vector<DataNote> list_notes_on_run(const sgd::RunSpec& spec, const sgd::TableOptions& table) {
   std::vector<DataNote> notes;
-  if (spec.constants.is_task_unclear) {
+  if (spec.constants.is_task_unclear && spec.constants.labels.is_regression()) {
     notes.push_back({.text = "the data do not show whether the labels are quantities or the codes "
                              "of classes, so this is a regression. Use --loss logistic for "
                              "classes, or --loss squared for quantities",

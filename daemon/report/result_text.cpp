@@ -369,9 +369,11 @@ http::Summary summarize_result(const NodeReport& report, const ResultPaths& path
   if (!report.run) return summary;
 
   if (report.run->is_task_unclear) {
-    summary.insert(
-        summary.begin(),
-        {"task", "regression is a guess; if the labels are classes, use --loss logistic"});
+    const char* const doubt =
+        report.run->labels > 0
+            ? "classification is a guess; if the labels are quantities, use --loss squared"
+            : "regression is a guess; if the labels are classes, use --loss logistic";
+    summary.insert(summary.begin(), {"task", doubt});
   }
   if (report.data && !report.data->effects.empty()) {
     if (auto effects = list_leading_effects(report.data->effects)) {

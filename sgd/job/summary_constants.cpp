@@ -139,14 +139,37 @@ void set_sample_weight_by_class(std::vector<ClassCount> classes, RunConstants& c
   }
 }
 
+RowsByLabel count_rows_by_label(const LabelSummary& labels) {
+  RowsByLabel counts;
+  for (const ClassCount& count : labels.classes) counts[count.label] = count.rows;
+  return counts;
+}
+
 /// Decides the task for `labels` of the kind LabelKind::kGuess.
 TaskGuess guess_task_from_summary(const LabelSummary& labels) {
   if (!labels.may_be_targets) return TaskGuess::kClasses;
   if (!labels.may_be_classes) return TaskGuess::kTargets;
+  return guess_task(count_rows_by_label(labels), labels.profiles);
+}
 
-  RowsByLabel counts;
-  for (const ClassCount& count : labels.classes) counts[count.label] = count.rows;
-  return guess_task(std::move(counts), labels.profiles);
+/// Returns true if the rows of `all` have words, or are sparse rows without a recipe.
+bool are_texts_or_sparse(const DataSummary& all, const SharedRecipe& recipe) {
+  if (recipe) return std::ranges::contains(recipe->columns, ColumnKind::kText, &Column::kind);
+  return !is_dense_enough(all.columns.nonzeros, all.columns.rows, all.columns.features.size());
+}
+
+/// Returns true if the labels of `all`, of the kind LabelKind::kGuess, may as well have the other
+/// task.
+bool is_guess_doubtful(const DataSummary& all, const SharedRecipe& recipe) {
+  const TaskGuess guess = guess_task_from_summary(all.labels);
+  if (guess != TaskGuess::kClasses) return guess == TaskGuess::kUnclear;
+  if (!all.labels.may_be_targets || are_texts_or_sparse(all, recipe)) return false;
+
+  // Only the features may have spoken for classes. But the prices of a few products, or the weights
+  // of a few patients, have the same features as codes.
+  RowsByLabel counts = count_rows_by_label(all.labels);
+  std::erase_if(counts, [](const auto& label) { return label.second == 0; });
+  return look_like_targets(counts);
 }
 
 /// Returns true if `labels` are to be read as regression targets.
@@ -475,8 +498,7 @@ std::expected<RunConstants, std::string> merge_summaries(
   // Decide the task, and with it the outputs of the model.
   const auto encoding = choose_encoding(all, settings, recipe, kind);
   if (!encoding) return std::unexpected(encoding.error());
-  constants.is_task_unclear =
-      kind == LabelKind::kGuess && guess_task_from_summary(all.labels) == TaskGuess::kUnclear;
+  constants.is_task_unclear = kind == LabelKind::kGuess && is_guess_doubtful(all, recipe);
 
   promote_close_columns(encoding->output_count(), make_standardization_options(settings, recipe),
                         all);

@@ -42,9 +42,9 @@ def write_table(swarm, rows):
     )
 
 
-def guess_loss(data):
+def guess_loss(data, is_unclear=False):
     report = trained(data, "--solver", "sgd", "--epochs", 1, "--test", "20%")
-    assert "is_task_unclear" not in report["run"]
+    assert ("is_task_unclear" in report["run"]) == is_unclear
     return report["settings"]["loss"]
 
 
@@ -85,7 +85,7 @@ def test_the_features_of_a_table_tell_codes_from_prices(swarm):
     rng = random.Random(1)
     centres = {code: [rng.gauss(0, 1) for _ in range(6)] for code in CODES}
     rows = [(code, *(rng.gauss(centre, 1) for centre in centres[code])) for code in rng.choices(CODES, k=900)]
-    assert guess_loss(write_table(swarm, rows)) == "logistic"
+    assert guess_loss(write_table(swarm, rows), is_unclear=True) == "logistic"
 
     # The same products, with a size that explains their price.
     assert guess_loss(write_table(swarm, [(*row, rng.gauss(row[0], 500)) for row in rows])) == "squared"
@@ -109,6 +109,16 @@ def test_the_summary_begins_with_the_doubt_if_the_features_cannot_tell(swarm):
     assert read_first_row() == "task      regression is a guess; if the labels are classes, use --loss logistic"
     assert "the codes of classes" in json.loads(report.read_text())["train"]["data_warnings"][0]
     assert read_first_row("--loss", "squared").startswith("RMSE")
+
+
+def test_the_summary_begins_with_the_doubt_if_the_prices_of_a_few_products_pass_for_classes(swarm):
+    def read_first_row(labels):
+        table = swarm.write("sales.csv", ["product,label\n", *(f"p{i % 30},{labels[i % 30]}\n" for i in range(900))])
+        return hogwild("train", table, "--test", "20%").stdout.split("\n\n")[-1].splitlines()[0]
+
+    doubt = "task      classification is a guess; if the labels are quantities, use --loss squared"
+    assert read_first_row(CODES) == doubt
+    assert read_first_row(range(30)).startswith("accuracy")
 
 
 @pytest.mark.parametrize("route", ["--shard", "--split"])
