@@ -9,6 +9,7 @@ namespace {
 double compute_mass(const Eigen::MatrixXd& gram, const Eigen::VectorXd& combination) {
   double mass = 0.0;
   for (Eigen::Index j = 0; j < combination.size(); ++j) {
+    if (combination[j] == 0.0) continue;
     mass += combination[j] * gram.col(j).head(combination.size()).dot(combination);
   }
   return mass;
@@ -55,10 +56,11 @@ class ColumnRegression {
   std::vector<Eigen::VectorXd> axes_;  ///< Orthogonal combinations with the mass 1.
 };
 
-/// Returns the mass of the difference between `column` and its mean.
-double compute_centred_mass(const Eigen::MatrixXd& gram, Eigen::Index column) {
-  const double mean_mass = gram(0, 0) > 0.0 ? std::pow(gram(0, column), 2) / gram(0, 0) : 0.0;
-  return gram(column, column) - mean_mass;
+/// Returns the mass of the difference between `combination` and its mean.
+double compute_centred_mass(const Eigen::MatrixXd& gram, const Eigen::VectorXd& combination) {
+  const double sum = gram.col(0).head(combination.size()).dot(combination);
+  const double mean_mass = gram(0, 0) > 0.0 ? sum * sum / gram(0, 0) : 0.0;
+  return compute_mass(gram, combination) - mean_mass;
 }
 
 }  // namespace
@@ -80,7 +82,7 @@ std::vector<Eigen::VectorXd> find_broken_relations(const Eigen::MatrixXd& gram,
                                                    const Eigen::MatrixXd& witnesses) {
   // If one row has 9/10 of a mass, the half of the rows without that row has 1/20.
   constexpr double kMaxShare = 0.05;
-  // By chance, a single witness has so small a part of its expected mass once in 40 times.
+  // By chance, four witnesses have so small a part of their expected mass once in 10,000 times.
   constexpr double kMaxWitnessedShare = 1e-3;
 
   const Eigen::MatrixXd others = gram - suspects;
@@ -91,12 +93,12 @@ std::vector<Eigen::VectorXd> find_broken_relations(const Eigen::MatrixXd& gram,
 
     // A column with a few large values may be nearly constant without them, but that is no
     // relation.
-    const double column_mass = compute_centred_mass(others, j);
+    const double column_mass = compute_centred_mass(others, Eigen::VectorXd::Unit(j + 1, j));
     const bool is_relation =
         !is_rounding_error(column_mass, gram, j) && residual.mass < kMaxShare * column_mass;
 
     // A residual that the witnesses lack is the noise that stands for an earlier hidden row.
-    const double witnessed_mass = compute_mass(witnesses, residual.combination);
+    const double witnessed_mass = compute_centred_mass(witnesses, residual.combination);
     const bool is_earlier_noise =
         witnessed_mass * others(0, 0) < kMaxWitnessedShare * residual.mass * witnesses(0, 0);
     const double real_mass = is_earlier_noise ? witnessed_mass : residual.mass;

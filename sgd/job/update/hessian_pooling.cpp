@@ -632,8 +632,12 @@ bool HessianPooler::pool(const RunSpec& spec, const PassFunction& sum,
     const Eigen::MatrixXd all = factor * measurements.read_gram(curvature_sums_, outputs);
     const Eigen::MatrixXd first_half = factor * measurements.read_gram(half_sums->scalars, outputs);
     const Eigen::MatrixXd second_half = all - first_half;
-    measurements.hide_errors(first_half, second_half, head);
-    measurements.hide_errors(second_half, first_half, head);
+
+    // Fewer than four rows per half cannot bear witness to a relation.
+    constexpr double kMinWitnessingRows = 8.0;
+    const double witness_weight = rows * find_new_share(spec) >= kMinWitnessingRows ? 1.0 : 0.0;
+    measurements.hide_errors(first_half, witness_weight * second_half, head);
+    measurements.hide_errors(second_half, witness_weight * first_half, head);
     gram = head.compute_gram();
     features = list_head_features(spec, gram, curvature_sums_);
   }
