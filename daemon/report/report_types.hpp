@@ -80,7 +80,7 @@ struct ReportedRun {
   double row_scale = 0;  ///< The power of two by which feature values were multiplied for training.
   std::optional<std::string> resumed_from{};  ///< The run id of the checkpoint, if one was resumed.
   std::optional<std::uint64_t> resumed_updates{};  ///< The update count of that checkpoint.
-  /// Present if the labels of this regression may as well be the codes of classes.
+  /// Present if the task is a guess, because the labels fit classes and numbers alike.
   http::Omissible<bool> is_task_unclear{};
 };
 BOOST_DESCRIBE_STRUCT(ReportedRun, (),

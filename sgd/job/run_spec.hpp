@@ -83,7 +83,7 @@ struct RunConstants {
   std::uint32_t positive = 1;
   bool is_positive_guessed = false;  ///< see LinearModel::is_positive_guessed
   bool has_groups = false;           ///< true if the rows have groups; see RowBatch::group
-  bool is_task_unclear = false;      ///< see TaskGuess::kUnclear
+  bool is_task_unclear = false;      ///< true if the labels fit classes and numbers alike
   /// For each output, the fraction of the total sample weight that belongs to positive rows.
   std::vector<double> positive_shares;
   /// The number of rows with a positive sample weight in each class, not counting the rows of an

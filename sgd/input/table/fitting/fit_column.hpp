@@ -46,7 +46,7 @@ struct FittedColumn {
 /// applies:
 ///
 ///   embedding    the values are equal-length lists of numbers; other lists are ignored
-///   date         the values are numbers such as 20260821, even if their stored type is numeric
+///   date         the values are numbers such as 20260821, unless the name suggests an id
 ///   ignored      the column is empty, or contains row numbers
 ///   categorical  the values are equal-length codes with leading zeros, such as 02134, or integers
 ///                in a column with a name such as user_id, unless none repeats
