@@ -1,8 +1,10 @@
 """A job that fits into the memory with 18 hash bits does not fail because more bits would suit its data."""
 
+import random
+
 import pytest
 
-from support import hogwild, memory_limit
+from support import SGD, hogwild, memory_limit
 from support.model_file import read_model
 
 LIMIT_BYTES = 150 << 20
@@ -34,3 +36,12 @@ def test_the_node_with_the_least_memory_limits_the_bits(swarm, job, route):
     small = swarm.start("small", route, *job, *own_id, "--join", large.gossip, **limited(swarm))
     swarm.assert_same_result([large, small], accuracy=None)
     assert read_model(small.out / "model.bin")["recipe"]["hash_bits"] == 18
+
+
+def test_a_sample_with_many_ids_fits(swarm):
+    rng = random.Random(1)
+    lines = (f"{i % 2},u{rng.randrange(200_000)},i{rng.randrange(200_000)}\n" for i in range(1_100_000))
+    rows = swarm.write("ids.csv", ["label,user,item\n", *lines])
+    model = swarm.directory / "model"
+    hogwild("train", rows, "--threads", 2, *SGD, "--epochs", 1, "--model", model, **limited(swarm))
+    assert [len(column["categories"]) for column in read_model(model)["recipe"]["columns"]] == [10_000, 10_000]

@@ -138,14 +138,19 @@ class SampleSummarizer {
         if (is_counted[rows[text]]) terms_[i] += counter_.add(values[i], text);
       }
       if (!rows.empty()) values[i] = {};  // Frees the counted terms.
+      separate_categories_ += values[i].categories.counts().size();
     }
 
     summary_.stats.merge(std::move(chunk.stats));
 
     // finish() merges the chunks in parallel, but keeping them apart takes memory for each column
-    // of each chunk. Wide tables and small files therefore need earlier merges.
+    // and each category of each chunk. Wide tables, small files and ids need earlier merges.
     constexpr std::size_t kMaxSeparateColumns = 16'384;
-    if (chunks_.size() * values.size() > kMaxSeparateColumns) merge_chunks();
+    constexpr std::size_t kMaxSeparateCategories = 65'536;
+    if (chunks_.size() * values.size() > kMaxSeparateColumns ||
+        separate_categories_ > kMaxSeparateCategories) {
+      merge_chunks();
+    }
   }
 
   /// Returns the summary of all chunks. `number_uses` has one element per column.
@@ -173,6 +178,7 @@ class SampleSummarizer {
       for (std::size_t i = 0; i < later.size(); ++i) append_column_values(later[i], chunks_[0][i]);
     }
     chunks_.resize(1);
+    separate_categories_ = 0;
   }
 
   SampleSummary summary_;
@@ -182,6 +188,7 @@ class SampleSummarizer {
   bool has_holdout_;
   HoldoutSelector held_out_;
   std::vector<std::vector<ColumnValues>> chunks_;  ///< (chunks, columns)
+  std::size_t separate_categories_ = 0;            ///< Those added since merge_chunks().
 };
 
 }  // namespace
