@@ -201,7 +201,11 @@ int run_job(NodeOptions& options, NodeHooks hooks, Logging& log, JobInputs input
                         checkpoint.error().exit_code);
   }
 
-  if (*checkpoint) inputs.saved = SavedReading::of((*checkpoint)->spec);
+  if (*checkpoint) {
+    // Other shards may replace a finished run, and their new run must use the present rules.
+    const auto& [spec, state] = **checkpoint;
+    if (!spec.settings.is_sharded || !state.final_record) inputs.saved = SavedReading::of(spec);
+  }
   if (options.cannot_check_min_loss() && !*checkpoint) {
     return report_error("node", kMinLossRequirement, kUsage);
   }

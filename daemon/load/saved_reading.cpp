@@ -15,7 +15,7 @@ SavedReading::SavedReading(const sgd::RunSpec& spec)
 std::optional<SavedReading> SavedReading::of(const sgd::RunSpec& spec) {
   const bool has_fitted_recipe = spec.recipe && !spec.job.options.table.recipe;
   const bool has_ignored_split = spec.settings.is_split && spec.constants.files_id == 0;
-  if (spec.settings.is_sharded || (!has_fitted_recipe && !has_ignored_split)) return std::nullopt;
+  if (!has_fitted_recipe && !has_ignored_split) return std::nullopt;
   return SavedReading(spec);
 }
 

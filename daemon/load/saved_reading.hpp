@@ -15,8 +15,7 @@ namespace hogwild::daemon {
 /// It may also divide files that the run has read as a whole.
 class SavedReading {
  public:
-  /// Returns the reading of the run `spec`, or nullopt if the options alone determine it, or if the
-  /// members have different files.
+  /// Returns the reading of the run `spec`, or nullopt if the options alone determine it.
   [[nodiscard]] static std::optional<SavedReading> of(const sgd::RunSpec& spec);
 
   /// Returns the recipe that the run has fitted, or null.

@@ -21,6 +21,9 @@ DataResult<void> ShardInput::open() {
   InputReader& reader = rows_.reader();
   auto source_options = reader.make_options(options_.given_recipe(), sgd::Extension::kDeclared);
   source_options.fitting.is_shard = options_.given_recipe() == nullptr;
+  const std::optional<SavedReading>& saved = options_.inputs.saved;
+  source_options.fitting.resumes_earlier_shard =
+      saved && saved->recipe() && !saved->recipe()->keeps_codes;
   auto source = reader.open(source_options, options_.initial_schema());
   if (!source) return accept_if_empty(source.error());
   if (options_.given_recipe()) {

@@ -1,8 +1,10 @@
 """A stored run resumes even if this version would fit another recipe to its files, or would refuse them.
 
-refitted/ca059aef/CASE.N is the checkpoint of node N after the end of the run. Never regenerate these files.
+refitted/ca059aef/CASE.N is the checkpoint of node N after the end of the run, and refitted/ab9cf55f/CASE.N during
+SGD. Never regenerate these files.
 """
 
+import functools
 import json
 import random
 import shutil
@@ -37,8 +39,16 @@ def run_local_split(swarm):
     hogwild("local", 2, table, "--split", "--cluster", "refitted", "--state", state, "--out", out)
 
 
-def run_shards(swarm):
-    arguments = (["--shard", "--train", write_sparse_keys(swarm, n), *list_options(swarm, n)] for n in (1, 2))
+def write_later_forms(swarm, shard):
+    """Writes dates and units that ab9cf55f has read as numbers and categories."""
+    draw = random.Random(shard).random
+    amounts = ["0", *(f"{1 + int(20 * draw())} kg" for _ in range(299))]
+    rows = (f"202403{i % 28 + 1:02},2024年{i % 12 + 1}月1日,{amount},{i % 2}\n" for i, amount in enumerate(amounts))
+    return swarm.write(f"{shard}.csv", "day,month,amount,label\n" + "".join(rows))
+
+
+def run_shards(swarm, write=write_sparse_keys, options=()):
+    arguments = (["--shard", "--train", write(swarm, n), *options, *list_options(swarm, n)] for n in (1, 2))
     first = swarm.start("node-1", *next(arguments), "--expect", 2)
     second = swarm.start("node-2", *next(arguments), "--join", first.gossip)
     first.assert_ends()
@@ -52,13 +62,22 @@ def list_options(swarm, number):
 CASES = {"dates": run_node, "local": run_local_split, "shards": run_shards}
 
 
-@pytest.mark.parametrize("case", CASES)
-def test_the_finished_run_is_returned(swarm, case):
-    for checkpoint in STORED.glob(f"{case}.[0-9]"):
+def assert_run_continues(swarm, stored, case, run):
+    for checkpoint in stored.glob(f"{case}.[0-9]"):
         state = swarm.directory / f"state/node-{checkpoint.suffix[1:]}"
         state.mkdir(parents=True)
         shutil.copyfile(checkpoint, state / "checkpoint")
 
-    CASES[case](swarm)
+    run(swarm)
     report = json.loads((swarm.directory / "node-1/report.json").read_text())
-    assert report["run"]["id"] == (STORED / f"{case}.run").read_text().strip()
+    assert report["run"]["id"] == (stored / f"{case}.run").read_text().strip()
+
+
+@pytest.mark.parametrize("case", CASES)
+def test_the_finished_run_is_returned(swarm, case):
+    assert_run_continues(swarm, STORED, case, CASES[case])
+
+
+def test_shards_resume_although_their_columns_now_have_other_kinds(swarm):
+    run = functools.partial(run_shards, write=write_later_forms, options=["--epochs", 20])
+    assert_run_continues(swarm, ROOT / "refitted/ab9cf55f", "shards", run)

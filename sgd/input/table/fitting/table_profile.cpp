@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "sgd/base/block_hash.hpp"
+#include "sgd/base/decimal.hpp"
 #include "sgd/base/mix64.hpp"
 #include "sgd/base/parallel.hpp"
 #include "sgd/base/unicode.hpp"
@@ -185,6 +186,34 @@ class ChunkSample {
   std::pmr::monotonic_buffer_resource texts_;
 };
 
+/// Returns true if the date `text` has a form that model version 12 has introduced: 20260821,
+/// 2026年8月21日, 2026년 8월 21일, or 2026. 8. 21.
+bool has_later_date_form(std::string_view text) {
+  const bool is_compact = text.size() >= 8 && std::ranges::all_of(text.substr(0, 8), is_digit);
+  return is_compact || text.contains("年") || text.contains("년") || text.ends_with('.');
+}
+
+/// Returns the profile of `values` as it was before model version 12. It knew fewer forms of dates,
+/// took the unit from the first value, and counted its own gaps against row numbers.
+ColumnProfile profile_as_before(std::vector<SampledValue> values, double rows,
+                                std::optional<DateOrder> order) {
+  for (SampledValue& value : values) value.may_follow_gap = false;
+  ColumnProfile profile = ColumnProfile::from_values(values, rows, order);
+
+  const auto later_dates = std::ranges::count_if(values, has_later_date_form, &SampledValue::text);
+  if (2 * static_cast<double>(later_dates) > profile.filled_rows) profile.dates = {};
+
+  const auto needs_no_unit = [](const SampledValue& value) {
+    return parse_formatted_number(value.text, value.decimal_separator).has_value();
+  };
+  const auto first = std::ranges::find_if_not(values, is_missing, &SampledValue::text);
+  if (!profile.numbers.unit.empty() && needs_no_unit(*first)) {
+    profile.numbers.unit.clear();
+    profile.numbers.valid = static_cast<double>(std::ranges::count_if(values, needs_no_unit));
+  }
+  return profile;
+}
+
 /// Records from all over a sample, arranged by column.
 class SampledTable {
  public:
@@ -222,9 +251,12 @@ class SampledTable {
     return columns_[column].values;
   }
 
-  [[nodiscard]] ColumnProfile profile(std::size_t column, const DeclaredColumn* declared) const {
-    ColumnProfile profile = ColumnProfile::from_values(
-        list_values(column), rows_, declared != nullptr ? declared->date_order : std::nullopt);
+  [[nodiscard]] ColumnProfile profile(std::size_t column, const RecipeOptions& options) const {
+    const DeclaredColumn* const declared = options.find_declaration(file_.names[column]);
+    const auto order = declared != nullptr ? declared->date_order : std::nullopt;
+    ColumnProfile profile = options.resumes_earlier_shard
+                                ? profile_as_before(list_values(column), rows_, order)
+                                : ColumnProfile::from_values(list_values(column), rows_, order);
     profile.merge({.types = columns_[column].types, .nesting = columns_[column].nesting});
     return profile;
   }
@@ -394,7 +426,7 @@ Result<std::vector<ColumnProfile>> profile_columns(const TableSample& sample,
   std::vector<ColumnProfile> profiles(names.size());
   parallel_for(names.size(), threads, [&](std::size_t i) {
     const std::size_t field = sample.chunks.front().file->match_field(names[i], wanted);
-    if (field != kNoField) profiles[i] = table.profile(field, options.find_declaration(names[i]));
+    if (field != kNoField) profiles[i] = table.profile(field, options);
   });
   return profiles;
 }
@@ -416,9 +448,8 @@ Result<TableProfile> profile_table(const TableSample& sample, const RecipeOption
 
   const SampledTable table(sample, file, threads);
   std::vector<ColumnProfile> columns(file.names.size());
-  parallel_for(columns.size(), threads, [&](std::size_t i) {
-    columns[i] = table.profile(i, options.find_declaration(file.names[i]));
-  });
+  parallel_for(columns.size(), threads,
+               [&](std::size_t i) { columns[i] = table.profile(i, options); });
 
   // Report a wrong header first, because it would also cause the other errors.
   const Result<std::string> label = find_label(whole_file, options);

@@ -80,6 +80,9 @@ struct RecipeOptions {
   std::string_view text_option{};
   /// True if other nodes have additional rows, which may contain other keys.
   bool is_shard = false;
+  /// True if the shard resumes a run from before model version 12. That run identifies the shard by
+  /// its own recipe, so the columns must be profiled by the rules of that time.
+  bool resumes_earlier_shard = false;
   std::vector<std::string> late_keys{};  ///< JSON Lines keys that an earlier sample missed.
   /// True if the user has not given `hash_bits`, so that it may be raised to suit the data.
   bool may_raise_hash_bits = false;
