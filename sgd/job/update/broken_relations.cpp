@@ -15,10 +15,17 @@ double compute_mass(const Eigen::MatrixXd& gram, const Eigen::VectorXd& combinat
   return mass;
 }
 
-/// Returns true if a residual of `column` with this `mass` is only a rounding error. Features are
-/// floats, whose squared relative errors are below 10⁻¹⁴.
-bool is_rounding_error(double mass, const Eigen::MatrixXd& gram, Eigen::Index column) {
-  return mass <= 1e-13 * gram(column, column);
+/// Bounds the share of a column's mass that is only a rounding error. Features are floats, whose
+/// squared relative errors are below 10⁻¹⁴.
+constexpr double kMaxErrorShare = 1e-13;
+
+/// Returns true if the rounding errors of the columns can explain the `mass` of `combination`. Each
+/// error grows with its coefficient, and those of nearly dependent columns, as in a curve, are
+/// huge.
+bool is_rounding_error(double mass, const Eigen::MatrixXd& gram,
+                       const Eigen::VectorXd& combination) {
+  const double term_masses = combination.cwiseAbs2().dot(gram.diagonal().head(combination.size()));
+  return mass <= kMaxErrorShare * term_masses;
 }
 
 /// Regresses each column of a Gram matrix on some earlier columns, by Gram–Schmidt
@@ -70,7 +77,7 @@ bool has_nearly_exact_relation(const Eigen::MatrixXd& gram,
   ColumnRegression regression(gram);
   for (Eigen::Index j = 0; j < gram.cols(); ++j) {
     const ColumnRegression::Residual residual = regression.regress(j);
-    if (is_rounding_error(residual.mass, gram, j)) continue;
+    if (is_rounding_error(residual.mass, gram, residual.combination)) continue;
     if (residual.mass < max_row_masses[static_cast<std::size_t>(j)]) return true;
     regression.add(residual);
   }
@@ -95,7 +102,7 @@ std::vector<Eigen::VectorXd> find_broken_relations(const Eigen::MatrixXd& gram,
     // relation.
     const double column_mass = compute_centred_mass(others, Eigen::VectorXd::Unit(j + 1, j));
     const bool is_relation =
-        !is_rounding_error(column_mass, gram, j) && residual.mass < kMaxShare * column_mass;
+        column_mass > kMaxErrorShare * gram(j, j) && residual.mass < kMaxShare * column_mass;
 
     // A residual that the witnesses lack is the noise that stands for an earlier hidden row.
     const double witnessed_mass = compute_centred_mass(witnesses, residual.combination);
@@ -104,11 +111,11 @@ std::vector<Eigen::VectorXd> find_broken_relations(const Eigen::MatrixXd& gram,
     const double real_mass = is_earlier_noise ? witnessed_mass : residual.mass;
 
     const double suspect_mass = compute_mass(suspects, residual.combination);
-    const bool is_broken = !is_rounding_error(suspect_mass, gram, j) &&
+    const bool is_broken = !is_rounding_error(suspect_mass, gram, residual.combination) &&
                            real_mass < kMaxShare * (real_mass + suspect_mass);
     if (is_relation && is_broken) {
       relations.push_back(residual.combination);
-    } else if (!is_rounding_error(residual.mass, gram, j)) {
+    } else if (!is_rounding_error(residual.mass, gram, residual.combination)) {
       regression.add(residual);
     }
   }

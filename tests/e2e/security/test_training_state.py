@@ -223,6 +223,21 @@ def test_a_small_difference_in_many_rows_stays_exact(tmp_path, share):
     assert np.allclose(hessian, X.T @ X / len(X), rtol=0, atol=2e-7)
 
 
+def test_a_relation_between_columns_with_curves_does_not_distort_the_hessian(tmp_path):
+    """The features of a curve nearly depend on each other, which magnifies their rounding errors."""
+    rng, data, model = random.Random(1), tmp_path / "rows.csv", tmp_path / "model"
+    rows = [{name: rng.randrange(100) for name in "abcdefgh"} for _ in range(700)]
+    for index, row in enumerate(rows):
+        row |= {"total": row["a"] + row["b"] + 10 * (index == SECRET), "days": round(rng.gauss(row["c"] / 10, 1), 2)}
+    write(data, rows, "days")
+
+    for seed in range(4):
+        hogwild("train", data, "--label", "days", "--splines", "--seed", seed, "--model", model)
+        features, hessian = read_hessian(model)
+        X = read_features(model, data, features)
+        assert hessian.trace() == pytest.approx((X**2).sum() / len(X), rel=0.01)
+
+
 @pytest.mark.extended
 def test_a_heavy_row_and_a_row_of_an_array_are_hidden(tmp_path):
     lines = []
