@@ -258,7 +258,9 @@ int run_node(NodeOptions options, NodeHooks hooks, const JobInputs* loaded) {
     protect_secrets();
   }
 
-  if (options.learn.train.empty() || options.learn.job.is_sharded == true) record_foreign_input();
+  const bool reads_training_files = !options.learn.train.empty() && options.mode != NodeMode::kIdle;
+  if (!reads_training_files || options.learn.job.is_sharded == true) record_foreign_input();
+
   const auto inputs = loaded != nullptr ? *loaded : load_node_inputs(options);
   if (!inputs) return report_error("node", inputs.error().message, inputs.error().exit_code);
   const int exit_code = run_job(options, std::move(hooks), **log, *inputs);

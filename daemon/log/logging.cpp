@@ -1,9 +1,11 @@
 #include "daemon/log/logging.hpp"
 
+#include <fcntl.h>
 #include <spdlog/async_logger.h>
 #include <spdlog/details/thread_pool.h>
 #include <spdlog/sinks/sink.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <array>
@@ -12,6 +14,7 @@
 #include <condition_variable>
 #include <cstring>
 #include <deque>
+#include <filesystem>
 #include <mutex>
 #include <optional>
 #include <ranges>
@@ -20,6 +23,7 @@
 #include "daemon/log/console.hpp"
 #include "daemon/log/log_file.hpp"
 #include "daemon/os/clocks.hpp"
+#include "daemon/os/permissions/output_access.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -37,7 +41,21 @@ struct LineHeader {
   bool is_sentence;  ///< Printed only on the screen, next to the progress display.
   bool is_printed;   ///< Written to standard error or --log-file, if the verbosity allows it.
   bool is_stored;    ///< Written to the run's log files and the ring buffers.
+  bool is_sensitive = false;  ///< May quote the data.
 };
+
+/// Closes the --log-file `path` to the users who cannot read the input files. Does nothing unless
+/// it is a regular file.
+void limit_log_access(const std::filesystem::path& path) {
+  std::error_code error;
+  const std::filesystem::path file = std::filesystem::canonical(path, error);
+  if (!std::filesystem::is_regular_file(file, error)) return;
+
+  const int descriptor = ::open(file.c_str(), O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+  if (descriptor < 0) return;
+  limit_output_access(descriptor, file.parent_path());
+  ::close(descriptor);
+}
 
 /// Returns true if an event is printed as a sentence, next to the progress display.
 bool needs_sentence(const LogOptions& options, LogPriority priority) {
@@ -51,7 +69,7 @@ bool needs_sentence(const LogOptions& options, LogPriority priority) {
 class Logging::Sink final : public spdlog::sinks::sink {
  public:
   explicit Sink(const LogOptions& options)
-      : level(static_cast<LogLevel>(options.level)), console(options) {
+      : level(static_cast<LogLevel>(options.level)), console(options), file(options.file) {
     if (options.is_watched && !options.file.empty()) {
       LogOptions without_file = options;
       without_file.file.clear();
@@ -67,6 +85,7 @@ class Logging::Sink final : public spdlog::sinks::sink {
 
   std::mutex mutex;  // Guards the rest of this group.
   Console console;
+  const std::filesystem::path file;  // --log-file, or empty.
   // Standard error, if a watched node has --log-file. It receives the sentences.
   std::optional<Console> screen;
   LogFile filtered{kMaxFileBytes};
@@ -88,7 +107,11 @@ class Logging::Sink final : public spdlog::sinks::sink {
 
     const std::scoped_lock lock(mutex);
     if (header.is_sentence) (screen ? *screen : console).print_sentence(text, priority);
-    if (header.is_printed && is_enabled(header.verbosity)) console.print(text, priority);
+    if (header.is_printed && is_enabled(header.verbosity)) {
+      // The input files are not known yet when the log is opened.
+      if (header.is_sensitive && !file.empty()) limit_log_access(file);
+      console.print(text, priority);
+    }
     if (header.is_stored) {
       if (is_enabled(header.verbosity)) filtered.append(header.verbosity, text);
       all.append(header.verbosity, text);
@@ -185,7 +208,8 @@ void Logging::log(LogPriority priority, std::string_view event, std::span<const 
       {.verbosity = priority.verbosity,
        .is_sentence = false,
        .is_printed = is_printed,
-       .is_stored = !is_sensitive},
+       .is_stored = !is_sensitive,
+       .is_sensitive = is_sensitive},
       options_.format == LogFormat::kJson ? format_json_line(record) : format_text_line(record));
 }
 

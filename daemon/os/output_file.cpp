@@ -69,7 +69,11 @@ void sync_directory(const fs::path& directory) {
 /// Copies the owner, group and mode of `old`. If the group cannot be set, clears the group bits, so
 /// that another group does not gain access.
 void copy_permissions(int descriptor, const struct stat& old) {
-  const bool has_group = ::fchown(descriptor, old.st_uid, old.st_gid) == 0 ||
+  // The systemd unit forbids fchown(), even if it would change nothing.
+  struct stat info{};
+  const bool is_unchanged =
+      old.st_gid == ::getegid() && ::fstat(descriptor, &info) == 0 && info.st_gid == old.st_gid;
+  const bool has_group = ::fchown(descriptor, old.st_uid, old.st_gid) == 0 || is_unchanged ||
                          ::fchown(descriptor, static_cast<uid_t>(-1), old.st_gid) == 0;
   ::fchmod(descriptor, old.st_mode & (has_group ? 0777U : 0707U));
 }

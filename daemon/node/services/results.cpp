@@ -14,6 +14,7 @@
 #include "daemon/node/context/replaced_members.hpp"
 #include "daemon/os/clocks.hpp"
 #include "daemon/os/exit_code.hpp"
+#include "daemon/os/permissions/output_access.hpp"
 #include "daemon/report/result_events.hpp"
 #include "daemon/report/result_text.hpp"
 #include "http/api/text_views.hpp"
@@ -31,6 +32,12 @@ constexpr std::size_t kMaxMemberChanges = 10'000;
 constexpr std::chrono::milliseconds kProcessExitTime{500};
 /// The time in which Kubernetes notices that the uploader's pod has ended.
 constexpr std::chrono::seconds kPodExitTime{6};
+
+/// Returns true if the run `spec` has an --init model or a test file that `own` does not name.
+bool has_foreign_files(const sgd::RunSpec& spec, const LearnOptions& own) {
+  const bool has_test_file = spec.constants.test_fingerprint != 0 && spec.settings.holdout == 0;
+  return (spec.initial && own.init.empty()) || (has_test_file && own.test.empty());
+}
 
 /// Returns true if the file at `path` was written between `unix_ms` and now.
 bool is_written_since(const std::filesystem::path& path, std::uint64_t unix_ms) {
@@ -218,6 +225,7 @@ void RunResults::on_run_entered() {
   const sgd::RunState& run = *context_.run().state();
   // An observer stands in for nodes that have trained, however late it arrives.
   is_result_old_ = context_.run().final_record() && !context_.options.is_observer;
+  if (has_foreign_files(run.spec(), context_.options.learn)) record_foreign_input();
 
   const sgd::PeerId self(context_.members().self().short_id());
   const bool is_late =

@@ -105,6 +105,14 @@ UserSet choose_output_readers(const fs::path& directory) {
   return is_protected ? inputs.by_files : inputs.by_files.intersect(inputs.by_directories);
 }
 
+/// Gives the file `descriptor`, whose status is `info`, the `group`. Returns true on success.
+bool set_group(int descriptor, const struct stat& info, gid_t group) {
+  // The systemd unit forbids fchown(), even if it would change nothing. Only this process's group
+  // is trusted, because a user namespace reports all unmapped groups under a single id.
+  if (info.st_gid == group && group == ::getegid()) return true;
+  return ::fchown(descriptor, static_cast<uid_t>(-1), group) == 0;
+}
+
 }  // namespace
 
 void record_input_file(const fs::path& path) {
@@ -133,8 +141,8 @@ void limit_output_access(int descriptor, const fs::path& directory) {
   }
   ::fremovexattr(descriptor, kAclAttribute);
 
-  const bool is_open_to_group = readers.group && (info.st_mode & S_IRGRP) != 0 &&
-                                ::fchown(descriptor, static_cast<uid_t>(-1), *readers.group) == 0;
+  const bool is_open_to_group =
+      readers.group && (info.st_mode & S_IRGRP) != 0 && set_group(descriptor, info, *readers.group);
   ::fchmod(descriptor, info.st_mode & (is_open_to_group ? S_IRWXU | S_IRWXG : S_IRWXU));
 }
 

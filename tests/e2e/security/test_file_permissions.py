@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from support import HOGWILD, NOBODY, hogwild, needs_root, shell
+from support import ANY_PORTS, HOGWILD, NOBODY, hogwild, needs_root, needs_tool, shell
 
 ROWS = "patient,age,label\n" + "".join(f"name {i % 30},{20 + i % 61},{i % 2}\n" for i in range(300))
 
@@ -115,6 +115,47 @@ def test_checkpoints_and_the_results_of_a_node_without_files_are_always_private(
     assert get_mode(state / "checkpoint") == 0o600
     assert {get_mode(first.out / name) for name in ["model.bin", "report.json", "report.html"]} == {mode}
     assert {get_mode(joiner.out / name) for name in ["model.bin", "report.json", "report.html"]} == {0o600}
+
+
+@pytest.mark.parametrize("option", ["--init", "--test"])
+def test_a_joiner_with_open_rows_keeps_the_other_files_of_the_job_private(swarm, option):
+    rows, secret = write_rows(swarm.directory / "open.csv", 0o644), write_rows(swarm.directory / "rows.csv", 0o600)
+    if option == "--init":
+        model = swarm.directory / "model"
+        assert train(secret, model) == 0o600
+        secret = model
+
+    nodes = swarm.start_together(["--train", rows, option, secret], ["--train", rows])
+    swarm.assert_same_result(nodes, accuracy=None)
+    assert {get_mode(node.out / name) for node in nodes for name in ["model.bin", "report.json"]} == {0o600}
+
+
+def test_a_joiner_with_all_open_rows_of_the_job_follows_the_umask(swarm):
+    rows = write_rows(swarm.directory / "open.csv", 0o644)
+    nodes = swarm.start_together(["--train", rows, "--test", "20%"], ["--train", rows])
+    swarm.assert_same_result(nodes, accuracy=None)
+    assert {get_mode(node.out / "model.bin") for node in nodes} == {0o644}
+
+
+@pytest.mark.parametrize("mode", [0o600, 0o644], ids=oct)
+def test_a_log_file_that_quotes_the_rows_gets_their_mode(tmp_path, mode):
+    rows, test, log = write_rows(tmp_path / "rows.csv", mode), tmp_path / "test.csv", tmp_path / "node.log"
+    test.write_text("patient,age,label\nSmith,30,1\n")
+    options = ["--test", test, "--out", tmp_path / "out", "--log-file", log, "--log-level", 2]
+    hogwild("node", rows, *options, *ANY_PORTS)
+    assert "Smith" in log.read_text()
+    assert get_mode(log) == mode
+
+
+@pytest.mark.system
+@needs_tool("strace")
+@pytest.mark.parametrize("mode", [0o640, 0o644], ids=oct)
+def test_the_group_keeps_its_access_if_fchown_is_forbidden_as_in_the_systemd_unit(tmp_path, mode):
+    rows, model = write_rows(tmp_path / "rows.csv", mode), tmp_path / "model"
+    forbid = "strace -f -o /dev/null -e trace=fchown -e inject=fchown:error=EPERM"
+    for _ in range(2):  # The second model replaces the first.
+        shell(f"{forbid} {shlex.quote(str(HOGWILD))} train {rows} --model {model}")
+        assert get_mode(model) == mode
 
 
 def test_a_model_from_python_follows_the_umask(tmp_path):
