@@ -118,7 +118,7 @@ def test_the_metrics_count_rows_and_unknown_values_in_every_format_and_across_re
 
     server.signal(SIGHUP)
     server.await_log("event=model_reloaded")
-    table = "when,shop,size\n" + "2025-03-01 08:00,S1,900\n" * 500
+    table = "when,shop,size\n" + "2025-03-01 08:00,s7,900\n" * 500
     server.text("/v1/predict?from=csv", "POST", table)
     server.text("/v1/predict?from=csv", "POST", table + "never,s1,1\n", status=400)
     assert count() == [502, 1, 500, 501]
