@@ -129,6 +129,17 @@ def test_the_seed_does_not_decide_the_model_of_many_tiny_classes(swarm):
     assert max(losses) < 1.03 * min(losses)
 
 
+def test_tiny_classes_are_not_separated_by_their_unique_words(swarm):
+    rng = random.Random(1)
+
+    def draw_row(label):
+        own = [f"k{label}x{word}" for word in rng.sample(range(4), 2)]
+        return {"title": " ".join([*own, *(f"u{rng.randrange(10**7)}" for _ in range(9))]), "label": f"c{label}"}
+
+    files = [write_rows(swarm, name, [draw_row(i % 400) for i in range(1600)]) for name in ("train", "test")]
+    assert measure(*files, "--hash", 22)["test_loss"] < 0.3
+
+
 def test_an_l1_penalty_keeps_the_score_factor_of_many_tiny_classes(swarm):
     files = write_tiny_classes(swarm)
     losses = [measure(*files, "--l1", 1e-5, "--seed", seed)["test_loss"] for seed in (1, 2)]
