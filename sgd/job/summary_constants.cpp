@@ -16,6 +16,7 @@
 #include "sgd/job/rate_bound.hpp"
 #include "sgd/model/initial_model.hpp"
 #include "sgd/model/positive_class.hpp"
+#include "sgd/refinement/solver/plan.hpp"
 #include "sgd/rows/survey/task_guess.hpp"
 
 namespace hogwild::sgd {
@@ -43,7 +44,10 @@ void promote_close_columns(std::uint32_t outputs, const StandardizationOptions& 
   } else if (is_dense_enough(columns.nonzeros, columns.rows, columns.features.size())) {
     return;  // The solver treats all columns of a dense matrix alike.
   }
-  move_to_front(all.close_pairs, columns);
+
+  // The first column of the solver's head is the intercept.
+  const std::size_t head_features = std::max<std::size_t>(1, kMaxHeadParameters / outputs) - 1;
+  move_to_front(select_outstanding_pairs(all.close_pairs, head_features), columns);
 }
 
 /// Sets the feature order, scale, standardization and preconditioner in `constants`.

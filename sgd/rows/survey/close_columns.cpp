@@ -105,6 +105,19 @@ ClosePairs keep_closest_pairs(ClosePairs pairs) {
   return closest;
 }
 
+ClosePairs select_outstanding_pairs(ClosePairs pairs, std::size_t max_features) {
+  constexpr float kMinGapRatio = 4.0F;
+  std::set<std::uint32_t> features;
+  for (const ClosePair pair : pairs) {
+    features.insert({pair.first, pair.second});
+    if (features.size() <= max_features) continue;
+
+    std::erase_if(pairs, [&](ClosePair each) { return kMinGapRatio * each.gap > pair.gap; });
+    break;
+  }
+  return pairs;
+}
+
 void code_close_pairs(Codec& codec, ClosePairs& pairs) {
   codec.array(pairs, kMaxClosePairs);
   codec.check([&] {

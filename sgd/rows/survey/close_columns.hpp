@@ -4,6 +4,7 @@
 // time, only if both are among the first features, whose Hessian it computes in full. So columns
 // that are nearly equal to another column come first, wherever the input has them.
 
+#include <cstddef>
 #include <cstdint>
 #include <span>
 #include <vector>
@@ -32,6 +33,11 @@ using ClosePairs = std::vector<ClosePair>;
 
 /// Returns the closest of `pairs`, which may be in any order and repeat each other.
 [[nodiscard]] ClosePairs keep_closest_pairs(ClosePairs pairs);
+
+/// Returns the closest of `pairs` that have at most `max_features` together. If others do not fit,
+/// a pair must be far closer than these. Among many similar columns, the closest pairs are those
+/// whose difference has no signal.
+[[nodiscard]] ClosePairs select_outstanding_pairs(ClosePairs pairs, std::size_t max_features);
 
 /// Encodes or decodes `pairs`, depending on the direction of `codec`. Decoding validates them.
 void code_close_pairs(Codec& codec, ClosePairs& pairs);
