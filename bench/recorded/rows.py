@@ -218,7 +218,8 @@ def as_differences(source: Source, span: float, *columns: str) -> Source:
         names = list(columns or rows.columns.drop(LABEL))
         rows = rows[(rows[names] != "").all(axis=1)]
 
-        random, pairs = np.random.RandomState(5), {}
+        random = np.random.RandomState(5)
+        pairs: dict[str, pd.Series] = {}
         for name in names:
             values = rows[name].astype(float)
             start = pd.Series(random.rand(len(rows)) * span * values.std(), rows.index).round(4)
