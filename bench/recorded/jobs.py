@@ -350,7 +350,7 @@ def list_solver_jobs() -> dict[str, Job]:
     return {
         "solver/probe": Job(as_differences(weaken(grade_labels(cells, 5), 0.3), 100), in_files(1400)),
         "solver/bisection": Job(generate_portfolio(300, 500)),
-        "solver/misled": Job(generate_portfolio(300, 80)),
+        "solver/misled": Job(generate_portfolio(300, 70)),
         "solver/separate-search": Job(read_living, in_files(40)),
         "solver/phasing-in": Job(concepts, in_files(200, 600), ("--lambda=1e-9",)),
         "solver/aggregated-rows": on("crashes", "dvcat", "seatbelt").divided(aggregated(15_000)).using(WEIGHTED),
