@@ -35,7 +35,7 @@
 namespace hogwild::daemon {
 namespace {
 
-/// What the report says about the input, apart from its metrics.
+/// The report's description of the input, apart from its metrics.
 struct InputRemarks {
   std::vector<std::string> classes;  ///< The names of the labels in the metrics.
   std::vector<std::string> warnings{};

@@ -4,7 +4,7 @@
 
 namespace hogwild::http {
 
-/// Who has opened a connection, as far as the server can tell without credentials. Every value but
+/// The identity of a client, as far as the server can find it without credentials. Every value but
 /// kOwner needs the token, and the difference is only in the reason that the client receives.
 enum class ClientIdentity : std::uint8_t {
   kOwner,     ///< The user of this process, on the same machine.

@@ -9,7 +9,7 @@ const formatEpoch = (value) => formatIfKnown(value, (x) => x.toFixed(1));
 /// Formats a fraction from 0 to 1.
 const formatPercent = (value, decimals = 2) => formatIfKnown(value, (x) => `${(100 * x).toFixed(decimals)} %`);
 
-/// Returns true if `value` has too many zeros to be read without an exponent. The limits are those of the terminal.
+/// Returns true if `value` has too many zeros to be read without an exponent. The terminal uses the same limits.
 const needsExponent = (value) => value !== 0 && (Math.abs(value) < 1e-4 || Math.abs(value) >= 1e15);
 const formatWithExponent = (value, digits) => Number(value.toPrecision(digits)).toExponential();
 

@@ -78,7 +78,7 @@ UserSet find_entering_users(const fs::path& directory) {
   return users;
 }
 
-/// Who can read all inputs of this process.
+/// The users who can read all inputs of this process.
 struct InputReaders {
   UserSet by_files{};
   UserSet by_directories{};

@@ -32,7 +32,7 @@ bool is_rounding_error(double mass, const Eigen::MatrixXd& gram,
 /// orthogonalization.
 class ColumnRegression {
  public:
-  /// What remains of a column after the regression.
+  /// The part of a column that the regression does not explain.
   struct Residual {
     Eigen::VectorXd combination;  ///< Ends with the coefficient 1 of that column.
     double mass;

@@ -633,7 +633,7 @@ bool HessianPooler::pool(const RunSpec& spec, const PassFunction& sum,
     const Eigen::MatrixXd first_half = factor * measurements.read_gram(half_sums->scalars, outputs);
     const Eigen::MatrixXd second_half = all - first_half;
 
-    // Fewer than four rows per half cannot bear witness to a relation.
+    // Fewer than four rows per half cannot confirm a relation.
     constexpr double kMinWitnessingRows = 8.0;
     const double witness_weight = rows * find_new_share(spec) >= kMinWitnessingRows ? 1.0 : 0.0;
     measurements.hide_errors(first_half, witness_weight * second_half, head);

@@ -48,7 +48,7 @@ using LabelProfiles = std::vector<LabelProfile>;
 /// Encodes or decodes `profiles`, depending on the direction of `codec`. Decoding validates them.
 void code_label_profiles(Codec& codec, LabelProfiles& profiles);
 
-/// What the features reveal about the order of the labels.
+/// The meaning of the labels' order, inferred from the features.
 enum class LabelOrder : std::uint8_t {
   kMeaningful,  ///< The features change gradually with the label.
   kArbitrary,   ///< The features tell neighbouring labels apart about as well as distant labels.

@@ -17,7 +17,7 @@ namespace hogwild::sgd {
 /// The number of training rows of each label.
 using RowsByLabel = std::map<double, std::uint64_t>;
 
-/// What numeric labels are taken for if the user has not chosen a loss.
+/// The task that is inferred from numeric labels if the user has not chosen a loss.
 enum class TaskGuess : std::uint8_t {
   kClasses,
   kTargets,

@@ -267,7 +267,7 @@ Recipe copy_without_values(Recipe recipe) {
 }
 
 // Maps feature ids from the recipe `from` to the recipe `to`, which is identical except that some
-// formerly ignored columns or new placeholders have features. Ids below `first_cell` belong to
+// newly activated columns or new placeholders have features. Ids below `first_cell` belong to
 // single columns.
 std::vector<std::uint32_t> translate_features(std::vector<std::uint32_t> features,
                                               const Recipe& from, const Recipe& to) {

@@ -26,7 +26,7 @@
 
 namespace hogwild::sgd {
 
-/// What the conversion of some or all rows has revealed about the recipe that it used.
+/// Statistics of converted rows, used to confirm or correct their recipe.
 struct RowEvidence {
   TableStats stats{};
   std::vector<std::string> late_keys{};  ///< JSON keys that the recipe lacks.
