@@ -452,6 +452,9 @@ std::string describe_unfit_class(float label) {
 }
 
 std::string_view to_key(std::string_view value, char decimal_separator) {
+  // Only booleans and numbers such as 1.0 change, and most other values end differently.
+  if (!value.ends_with('0') && !value.ends_with('e') && !value.ends_with('E')) return value;
+
   // Booleans become lower case. The first two tests spare most values the call of to_lower().
   for (const std::string_view word : {"true", "false"}) {
     if (value.size() == word.size() && !is_digit(value[0]) && to_lower(value) == word) return word;

@@ -144,9 +144,20 @@ class NumericEncoder final : public ColumnEncoder {
     const std::span<const std::string_view> texts = input.texts();
     const std::span<double> numbers = input.make_numbers();
     const char separator = input.decimal_separator();
+    if (column_.is_duration || !column_.unit.empty()) {
+      std::ranges::fill(numbers, kMissingNumber);
+    } else {
+      parse_short_decimals(texts, separator, numbers);
+    }
+
+    // Parse the texts of all other forms.
     for (std::size_t row = 0; row < texts.size(); ++row) {
       const std::string_view text = texts[row];
-      const auto number = text.empty() ? kMissingNumber : column_.parse(text, separator);
+      const bool is_unread = std::isnan(numbers[row]);
+      const bool has_text = !text.empty();
+      if (!(is_unread & has_text)) continue;  // Separate branches would mispredict empty fields.
+
+      const auto number = column_.parse(text, separator);
       numbers[row] = number.value_or(kMissingNumber);
       if (!number && !input.check_missing(text)) reject(input, row, text);
     }

@@ -39,7 +39,15 @@ bool is_sign_category(std::string_view text) {
 
 }  // namespace
 
-bool is_null_spelling(std::string_view text) { return std::ranges::contains(kNullSpellings, text); }
+bool is_null_spelling(std::string_view text) {
+  // The length or the first byte rules out nearly every category.
+  constexpr std::size_t kMaxLength =
+      std::ranges::max(kNullSpellings, {}, &std::string_view::size).size();
+  if (text.empty() || text.size() > kMaxLength) return false;
+  return std::ranges::any_of(kNullSpellings, [text](std::string_view spelling) {
+    return spelling.front() == text.front() && spelling == text;
+  });
+}
 
 MissingCategory::MissingCategory(std::span<const std::string> categories)
     : has_signs_(std::ranges::any_of(categories, is_sign_category)) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cctype>
 #include <cmath>
+#include <limits>
 #include <ranges>
 
 #include "sgd/base/decimal.hpp"
@@ -26,6 +27,21 @@ constexpr std::array<std::string_view, 26> kMissing{
     "#n/a n/a", "1.#ind", "-1.#ind", "1.#qnan", "-1.#qnan", "#null!", "#div/0!", "#value!", "#ref!",
     "#name?", "#num!", "\u2013", "0000-00-00", "0000-00-00 00:00:00"};
 // clang-format on
+
+constexpr unsigned kAlphanumeric = 1;    ///< A digit, a letter, or a byte beyond ASCII.
+constexpr unsigned kHintsAtMissing = 2;  ///< Every entry of kMissing has such a byte.
+
+/// The flags above, for each value of a byte.
+constexpr std::array<std::uint8_t, 256> kByteClasses = [] {
+  std::array<std::uint8_t, 256> classes{};
+  for (std::size_t byte = 0; byte < classes.size(); ++byte) {
+    const auto c = static_cast<char>(byte);
+    const bool is_letter = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
+    if (is_digit(c) || is_letter || byte >= 0x80) classes[byte] |= kAlphanumeric;
+    if (std::string_view("nN#-\xe2").contains(c)) classes[byte] |= kHintsAtMissing;
+  }
+  return classes;
+}();
 
 /// Returns the first of `tokens` that is a prefix of `text`, or an empty view.
 std::string_view match_prefix(std::string_view text, Tokens tokens) {
@@ -88,16 +104,22 @@ std::optional<double> parse_finite(std::string_view text) {
   return number && std::isfinite(*number) ? number : std::nullopt;
 }
 
-/// Parses the usual form of a number: an optional minus, and up to 15 digits with an optional
-/// decimal separator. The result is exact, because one division of exact doubles rounds correctly.
-std::optional<double> parse_short_decimal(std::string_view text, char decimal_separator) {
-  static constexpr std::array kPowers{1e0, 1e1, 1e2,  1e3,  1e4,  1e5,  1e6, 1e7,
-                                      1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14};
+/// Says that a text is no short decimal. A std::optional would take longer than the parsing: GCC
+/// stores it in two pieces, which the processor cannot forward to the load that follows.
+constexpr double kOtherForm = std::numeric_limits<double>::quiet_NaN();
+
+/// The powers of ten by which a short decimal is divided: 12.5 = 125 / 10¹. The result is exact,
+/// because one division of exact doubles rounds correctly.
+constexpr std::array kDecimalPowers{1e0, 1e1, 1e2,  1e3,  1e4,  1e5,  1e6, 1e7,
+                                    1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14};
+
+/// Implements parse_short_decimal() for a text of any length, one character at a time.
+[[gnu::noinline]] double parse_decimal_characters(std::string_view text, char decimal_separator) {
   const bool is_negative = text.starts_with('-');
   text.remove_prefix(is_negative ? 1 : 0);
-  if (text.empty() || text.size() > kPowers.size()) return std::nullopt;
+  if (text.empty() || text.size() > kDecimalPowers.size()) return kOtherForm;
 
-  // Read all digits as one integer, and count the digits after the separator: 12.5 = 125 / 10¹.
+  // Read all digits as one integer, and count the digits after the separator.
   std::int64_t digits = 0;
   std::size_t decimals = 0;
   for (std::size_t i = 0; i < text.size(); ++i) {
@@ -106,12 +128,53 @@ std::optional<double> parse_short_decimal(std::string_view text, char decimal_se
     } else if (text[i] == decimal_separator && decimals == 0 && i + 1 < text.size()) {
       decimals = text.size() - i - 1;
     } else {
-      return std::nullopt;
+      return kOtherForm;
     }
   }
 
-  const double number = static_cast<double>(digits) / kPowers[decimals];
+  const double number = static_cast<double>(digits) / kDecimalPowers[decimals];
   return is_negative ? -number : number;
+}
+
+/// Returns the 1 to 8 bytes of `text` as a little-endian number. It reads nothing beyond `text`.
+[[gnu::always_inline]] inline std::uint64_t load_short_text(std::string_view text) {
+  const auto place = [text](std::size_t at, auto part) {
+    std::memcpy(&part, text.data() + at, sizeof part);
+    return std::uint64_t{part} << (8 * at);
+  };
+
+  // The parts may overlap.
+  const std::size_t size = text.size();
+  if (size >= 4) return place(0, std::uint32_t{}) | place(size - 4, std::uint32_t{});
+  return place(0, std::uint8_t{}) | place(size / 2, std::uint8_t{}) |
+         place(size - 1, std::uint8_t{});
+}
+
+/// Parses one text for parse_short_decimals(). It reads up to eight characters all at once, because
+/// a loop would mispredict their number and the sign.
+[[gnu::always_inline]] inline double parse_short_decimal(std::string_view text,
+                                                         char decimal_separator) {
+  static constexpr std::array kSigns{1.0, -1.0};
+  if (text.empty() || text.size() > 8) return parse_decimal_characters(text, decimal_separator);
+  if (!is_digit(text.back())) return kOtherForm;
+
+  // Turn a minus into a zero. Then put the value of each digit into one byte, as load_digits()
+  // does, after leading zeros.
+  const auto minus_signs = static_cast<std::size_t>(text.front() == '-');
+  const std::uint64_t characters = load_short_text(text) + minus_signs * ('0' - '-');
+  std::uint64_t digits = (characters ^ 0x3030303030303030U) << (64 - 8 * text.size());
+
+  // Remove the separator, by moving the digits before it up by one byte.
+  std::size_t decimals = 0;
+  if (const std::uint64_t others = non_digit_mask(digits); others != 0) {
+    const auto position = static_cast<std::size_t>(std::countr_zero(others)) / 8;
+    const std::uint64_t lower_bytes = (std::uint64_t{1} << (8 * position)) - 1;
+    digits = (digits & lower_bytes) << 8U | (digits & ~lower_bytes << 8U);
+    decimals = 7 - position;
+    const bool is_separator = text[text.size() - 1 - decimals] == decimal_separator;
+    if (!is_separator || non_digit_mask(digits) != 0) return kOtherForm;
+  }
+  return combine_digits(digits) / (kSigns[minus_signs] * kDecimalPowers[decimals]);
 }
 
 /// Removes a sign from `text`, and returns it as +1 or −1, or nullopt if there is none. Enclosing
@@ -167,20 +230,20 @@ bool is_hexadecimal_id(std::string_view text, std::string_view suffix) {
 bool is_missing(std::string_view field) {
   field = trim(field);
 
+  // Every entry of kMissing is short. The loop has no branch, which random ids would mispredict.
+  constexpr std::size_t kMaxLength = 19;
+  const auto classify = [](char c) { return kByteClasses[static_cast<unsigned char>(c)]; };
+  unsigned classes = 0;
+  for (const char c : field.substr(0, kMaxLength)) classes |= classify(c);
+
   // Mere punctuation, such as "?", is missing. The exception is "$-", which is Excel's zero.
-  const auto is_alphanumeric = [](char c) {
-    return is_digit(c) || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||
-           static_cast<unsigned char>(c) >= 0x80;
-  };
-  if (std::ranges::none_of(field, is_alphanumeric)) {
+  const auto is_alphanumeric = [classify](char c) { return (classify(c) & kAlphanumeric) != 0; };
+  if ((classes & kAlphanumeric) == 0 && std::ranges::none_of(field, is_alphanumeric)) {
     return field.empty() || !parse_formatted_number(field);
   }
 
-  // Spare most values the search. Every entry of kMissing is short, and has one of these bytes.
-  constexpr std::size_t kMaxLength = 19;
-  if (field.size() > kMaxLength || field.find_first_of("nN#-\xe2") == std::string_view::npos) {
-    return false;
-  }
+  // Spare most values the search.
+  if (field.size() > kMaxLength || (classes & kHintsAtMissing) == 0) return false;
   return std::ranges::find(kMissing, to_lower(field)) != kMissing.end();
 }
 
@@ -213,8 +276,16 @@ bool is_missing(std::string_view field) {
 }
 
 std::optional<double> parse_formatted_number(std::string_view text, char decimal_separator) {
-  const auto number = parse_short_decimal(text, decimal_separator);
-  return number ? number : parse_any_number(text, decimal_separator);
+  const double number = parse_short_decimal(text, decimal_separator);
+  if (std::isnan(number)) return parse_any_number(text, decimal_separator);
+  return number;
+}
+
+void parse_short_decimals(std::span<const std::string_view> texts, char decimal_separator,
+                          std::span<double> numbers) {
+  for (std::size_t i = 0; i < texts.size(); ++i) {
+    numbers[i] = parse_short_decimal(texts[i], decimal_separator);
+  }
 }
 
 std::optional<double> parse_boolean(std::string_view text) {

@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -22,6 +23,12 @@ namespace hogwild::sgd {
 ///   $(5) = -5   $- = 0   - € = 0   Excel's Accounting format
 [[nodiscard]] std::optional<double> parse_formatted_number(std::string_view text,
                                                            char decimal_separator = '.');
+
+/// Parses those of `texts` that have the usual form of a number: an optional minus, and up to 15
+/// digits with an optional decimal separator. Sets `numbers` to the results, which equal those of
+/// parse_formatted_number(), and to NaN for all other texts.
+void parse_short_decimals(std::span<const std::string_view> texts, char decimal_separator,
+                          std::span<double> numbers);
 
 /// Returns true if `text` is an IPv4 address in dotted decimal notation, without leading zeros.
 [[nodiscard]] bool is_ipv4_address(std::string_view text);

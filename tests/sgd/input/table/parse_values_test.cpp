@@ -1,9 +1,12 @@
 #include "sgd/input/table/values/parse_values.hpp"
 
 #include <boost/test/unit_test.hpp>
+#include <cmath>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "sgd/base/text_buffer.hpp"
 #include "tests/sgd/rows/datasets.hpp"
@@ -36,6 +39,41 @@ BOOST_AUTO_TEST_CASE(formatted_numbers_are_parsed) {
     BOOST_TEST_REQUIRE(parse_formatted_number(text, ',').has_value(), text);
     BOOST_TEST(*parse_formatted_number(text, ',') == number, text);
   }
+}
+
+BOOST_AUTO_TEST_CASE(short_decimals_are_exact_at_every_length) {
+  const auto parse = [](const std::string& text) {
+    // The copy has no spare bytes, so that a sanitizer notices any read beyond it.
+    const std::vector<char> copy(text.begin(), text.end());
+    const std::string_view view(copy.data(), copy.size());
+    double number = 0.0;
+    parse_short_decimals({&view, 1}, '.', {&number, 1});
+    return number;
+  };
+
+  for (std::size_t length = 1; length <= 15; ++length) {
+    const std::string digits = std::string("907182635409871").substr(0, length);
+    BOOST_TEST(parse(digits) == std::stod(digits), digits);
+    for (std::size_t at = 0; at < length; ++at) {
+      std::string text = digits;
+      for (const char other : {',', '/', ':', ' ', '\0', '\xb5'}) {
+        text[at] = other;
+        BOOST_TEST(std::isnan(parse(text)), text);
+      }
+
+      text[at] = '.';
+      if (at + 1 == length) continue;
+      BOOST_TEST(parse(text) == std::stod(text), text);
+      BOOST_TEST(parse("-" + text) == -std::stod(text), text);
+      for (std::size_t second = at + 1; second < length; ++second) {
+        BOOST_TEST(std::isnan(parse(std::string(text).replace(second, 1, "."))), text);
+      }
+    }
+  }
+  for (const char* text : {"", "-", ".", "5.", "--5", "1234567890123456"}) {
+    BOOST_TEST(std::isnan(parse(text)), text);
+  }
+  BOOST_TEST(std::signbit(parse("-0")));
 }
 
 BOOST_AUTO_TEST_CASE(ambiguous_text_is_not_a_number) {
