@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <cstdint>
 #include <cstring>
 #include <new>
@@ -62,10 +63,18 @@ std::string quote_value(std::string_view text, std::size_t max_length) {
 }
 
 std::uint64_t count_newlines(std::string_view text) {
-  // memchr is several times as fast as std::count for lines of usual length.
+  // Most fields have no newline, which memchr finds out fastest.
+  text.remove_prefix(std::min(text.find('\n'), text.size()));
+
+  // The count of a block fits into a byte, so the vectorized loop need not widen its comparisons.
+  constexpr std::size_t kBlockBytes = 240;
   std::uint64_t count = 0;
-  for (auto at = text.find('\n'); at != std::string_view::npos; at = text.find('\n', at + 1)) {
-    ++count;
+  for (std::size_t first = 0; first < text.size(); first += kBlockBytes) {
+    std::uint8_t block_count = 0;
+    for (const char c : text.substr(first, kBlockBytes)) {
+      block_count = static_cast<std::uint8_t>(block_count + (c == '\n' ? 1 : 0));
+    }
+    count += block_count;
   }
   return count;
 }

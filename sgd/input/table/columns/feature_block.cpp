@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <bit>
+#include <cstring>
 #include <limits>
 
 namespace hogwild::sgd {
@@ -61,8 +62,8 @@ void EntrySorter::sort_and_sum(std::vector<FeatureEntry>& entries) {
 
 /// Sorts `entries` stably: the position of each entry is the number of entries with a smaller key.
 void EntrySorter::sort_by_rank(std::vector<FeatureEntry>& entries) {
-  // key = feature·kMaxRankSort + index, so all keys are distinct. The array is padded so that the
-  // inner loop below has a fixed length, and can be vectorized.
+  // key = feature·kMaxRankSort + index, so all keys are distinct. The array is padded to whole
+  // vectors.
   constexpr std::size_t kVectorWidth = 16;
   std::array<std::int32_t, kMaxRankSort> keys;
   keys.fill(std::numeric_limits<std::int32_t>::max());
@@ -74,13 +75,19 @@ void EntrySorter::sort_by_rank(std::vector<FeatureEntry>& entries) {
   // Count the smaller keys for kVectorWidth entries at a time, and move these entries into place.
   sorted_.resize(count);
   for (std::size_t first = 0; first < count; first += kVectorWidth) {
-    std::array<std::int32_t, kVectorWidth> ranks{};
+    // Explicit vectors stay in registers, whereas GCC keeps an array of numbers in memory.
+    using FourKeys = std::int32_t __attribute__((vector_size(16)));
+    FourKeys own_keys[kVectorWidth / 4];
+    FourKeys smaller_counts[kVectorWidth / 4]{};
+    std::memcpy(own_keys, &keys[first], sizeof own_keys);
     for (std::size_t other = 0; other < count; ++other) {
 #pragma GCC unroll 4
-      for (std::size_t lane = 0; lane < kVectorWidth; ++lane) {
-        ranks[lane] += keys[other] < keys[first + lane] ? 1 : 0;
+      for (std::size_t i = 0; i < std::size(own_keys); ++i) {
+        smaller_counts[i] -= keys[other] < own_keys[i];  // A true comparison gives −1.
       }
     }
+
+    const auto ranks = std::bit_cast<std::array<std::int32_t, kVectorWidth>>(smaller_counts);
     for (std::size_t i = first; i < std::min(first + kVectorWidth, count); ++i) {
       sorted_[static_cast<std::size_t>(ranks[i - first])] = entries[i];
     }

@@ -7,6 +7,7 @@
 #include "sgd/base/decimal.hpp"
 #include "sgd/base/strings.hpp"
 #include "sgd/base/text_buffer.hpp"
+#include "sgd/input/table/values/byte_vector.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -18,30 +19,37 @@ bool is_line_end(char c) { return c == '\n' || c == '\r'; }
 /// The number of bytes scanned at a time: one for each bit of a 64-bit mask.
 constexpr std::size_t kBlockBytes = 64;
 
-/// Returns a mask whose bit i is set if block[i] is `delimiter`, LF or CR, for kBlockBytes bytes.
-std::uint64_t find_field_ends(const char* block, char delimiter) {
-  static_assert(std::endian::native == std::endian::little);
-  // The compiler vectorizes this loop.
-  std::array<std::uint8_t, kBlockBytes> flags;
-  for (std::size_t i = 0; i < kBlockBytes; ++i) {
-    flags[i] = static_cast<std::uint8_t>((block[i] == delimiter) | (block[i] == '\n') |
-                                         (block[i] == '\r'));
-  }
+/// Marks some of kBlockBytes bytes. Bit i of each mask stands for byte i.
+struct BlockMasks {
+  std::uint64_t field_ends = 0;  ///< The delimiters and the line endings.
+  std::uint64_t line_ends = 0;
+  /// The other bytes that may call for trimming or unquoting, if they start or end a field.
+  std::uint64_t unusual = 0;
+};
 
-  // The multiplication moves the flag in byte i of a word to bit 56 + i, which packs eight flags
-  // into the top byte.
-  std::uint64_t mask = 0;
-  for (const std::uint64_t word : std::bit_cast<std::array<std::uint64_t, 8>>(flags)) {
-    mask = mask >> 8U | ((word * 0x0102040810204080U) & 0xff00000000000000U);
+/// Classifies the kBlockBytes bytes at `block`.
+[[gnu::always_inline]] inline BlockMasks classify_block(const char* block, char delimiter) {
+  BlockMasks masks;
+#pragma GCC unroll 4
+  for (std::size_t at = 0; at < kBlockBytes; at += sizeof(ByteVector)) {
+    const ByteVector bytes = load_bytes(block + at);
+    const ByteVector is_newline = (bytes == '\n') | (bytes == '\r');
+    const ByteVector is_delimiter = bytes == static_cast<signed char>(delimiter);
+    masks.line_ends |= gather_top_bits(is_newline) << at;
+    masks.field_ends |= gather_top_bits(is_newline | is_delimiter) << at;
+    // White space and the quote precede nearly all other ASCII characters, so one comparison finds
+    // them. It is signed, to find bytes beyond ASCII too.
+    masks.unusual |= gather_top_bits(bytes <= '"') << at;
   }
-  return mask;
+  masks.unusual &= ~masks.field_ends;
+  return masks;
 }
 
 /// Returns the offset of the first delimiter or line ending at or after `from`, or the end of
 /// `text`.
 std::size_t find_field_end(std::string_view text, std::size_t from, char delimiter) {
   for (; from + kBlockBytes <= text.size(); from += kBlockBytes) {
-    const std::uint64_t ends = find_field_ends(text.data() + from, delimiter);
+    const std::uint64_t ends = classify_block(text.data() + from, delimiter).field_ends;
     if (ends != 0) return from + static_cast<std::size_t>(std::countr_zero(ends));
   }
   while (from < text.size() && text[from] != delimiter && !is_line_end(text[from])) ++from;
@@ -56,6 +64,21 @@ std::size_t find_closing_quote(std::string_view text, std::size_t opening, Quoti
     if (at == kNotFound) return kNotFound;
     if (text[at] == '"' && !text.substr(at + 1).starts_with('"')) return at;
   }
+}
+
+/// Works like find_closing_quote(), for the usual field that has neither escapes nor line breaks.
+/// Returns kNotFound for any other field, and near the end of `text`.
+std::size_t find_plain_closing_quote(std::string_view text, std::size_t opening) {
+  for (std::size_t at = opening + 1; at + sizeof(ByteVector) < text.size();
+       at += sizeof(ByteVector)) {
+    const ByteVector bytes = load_bytes(&text[at]);
+    const std::uint64_t stops = gather_top_bits((bytes == '"') | (bytes == '\\') | (bytes == '\n'));
+    if (stops == 0) continue;
+
+    const std::size_t stop = at + static_cast<std::size_t>(std::countr_zero(stops));
+    return text[stop] == '"' && text[stop + 1] != '"' ? stop : kNotFound;
+  }
+  return kNotFound;
 }
 
 /// Returns the `content` of a quoted field with each escape sequence replaced by its character.
@@ -173,11 +196,8 @@ bool CsvReader::next() {
   line_ = next_line_++;
 
   record_start_ = at_;
-  while (true) {
-    // The fast path stops at a field that needs more care, at the latest at the record's last
-    // field.
-    read_plain_fields();
-
+  while (!read_plain_fields()) {
+    // The fast path has stopped at a field that needs more care.
     starts_.push_back(at_);
     const std::size_t content = skip_spaces(at_);
     const bool starts_with_quote = content < text_.size() && text_[content] == '"';
@@ -215,40 +235,47 @@ inline void CsvReader::read_unquoted(std::size_t start, bool starts_with_quote) 
   fields_.push_back(field);
 }
 
-// Reads fields for as long as they end in a delimiter and need neither trimming nor unquoting,
-// which is nearly every field. Finding the ends a block at a time avoids a mispredicted branch per
-// field.
-inline void CsvReader::read_plain_fields() {
+// Reads fields for as long as they need neither trimming nor unquoting, which is nearly every
+// field. Returns true at the end of the record. Finding the ends a block at a time avoids a
+// mispredicted branch per field.
+inline bool CsvReader::read_plain_fields() {
   const char* const text = text_.data();
-  const char delimiter = dialect_.delimiter;
-  // White space and the quote precede nearly all other ASCII characters, so one comparison rules
-  // them out. It is signed, to rule out bytes beyond ASCII too.
-  const auto is_after = [](char c, char limit) { return static_cast<signed char>(c) > limit; };
   std::size_t start = at_;
-  if (start < text_.size() && text[start] == '"') return;
+  if (start < text_.size() && text[start] == '"') return false;
 
   // Each field takes at least a byte, so stopping here lets next() enforce the limit on fields.
-  const std::size_t stop = std::min(text_.size(), start + kMaxFieldsPerRow);
+  const std::size_t stop = std::min(text_.size(), start + kMaxFieldsPerRow - fields_.size());
+  BlockMasks previous{.field_ends = std::uint64_t{1} << (kBlockBytes - 1)};
   for (std::size_t block = start; block + kBlockBytes <= stop; block += kBlockBytes) {
-    // Visit the set bits, lowest first. Each marks the end of a field.
-    for (std::uint64_t ends = find_field_ends(text + block, delimiter); ends != 0;
+    const BlockMasks masks = classify_block(text + block, dialect_.delimiter);
+
+    // Find the first byte at which a field turns out to start or to end with an unusual byte.
+    const auto mark_following = [&](std::uint64_t BlockMasks::* mask) {
+      return masks.*mask << 1U | previous.*mask >> (kBlockBytes - 1);
+    };
+    const std::uint64_t irregular = (masks.unusual & mark_following(&BlockMasks::field_ends)) |
+                                    (masks.field_ends & mark_following(&BlockMasks::unusual));
+    const std::uint64_t before_irregular = ~irregular & (irregular - 1);
+    const std::uint64_t up_to_line_end = masks.line_ends ^ (masks.line_ends - 1);
+
+    // Visit the set bits, lowest first. Each marks the end of a plain field of this record.
+    for (std::uint64_t ends = masks.field_ends & before_irregular & up_to_line_end; ends != 0;
          ends &= ends - 1) {
       const std::size_t end = block + static_cast<std::size_t>(std::countr_zero(ends));
-      const bool is_empty = end == start;
-      const bool has_plain_start = is_after(text[start], '"');
-      const bool has_plain_end = is_after(text[end - (is_empty ? 0 : 1)], ' ');
-      const bool is_plain = has_plain_start & has_plain_end;
-      if (text[end] != delimiter || !(is_plain | is_empty)) {
-        at_ = start;
-        return;
-      }
-
       starts_.emplace_back(std::size_t{start});
       fields_.emplace_back(text + start, end - start);
       start = end + 1;
     }
+
+    if ((masks.line_ends & before_irregular) != 0) {
+      at_ = start - 1;
+      return true;
+    }
+    if (irregular != 0) break;
+    previous = masks;
   }
   at_ = start;
+  return false;
 }
 
 /// Removes the empty fields between the spaces that align a record. A quoted empty field stays.
@@ -282,16 +309,19 @@ inline std::string_view CsvReader::unquote(std::size_t opening, std::size_t clos
 /// and returns false.
 bool CsvReader::read_quoted(std::size_t opening) {
   has_quoted_field_ = true;
-  const std::size_t closing = find_closing_quote(text_, opening, dialect_.quoting);
-  if (closing == kNotFound) {
-    status_ = error_at({}, position_at(opening),
-                       "unterminated quoted field; add a closing quote, or use --quoting none");
-    return false;
+  std::size_t closing = find_plain_closing_quote(text_, opening);
+  if (closing != kNotFound) {
+    fields_.push_back(trim(text_.substr(opening + 1, closing - opening - 1)));
+  } else {
+    closing = find_closing_quote(text_, opening, dialect_.quoting);
+    if (closing == kNotFound) {
+      status_ = error_at({}, position_at(opening),
+                         "unterminated quoted field; add a closing quote, or use --quoting none");
+      return false;
+    }
+    next_line_ += count_newlines(text_.substr(opening, closing - opening));
+    fields_.push_back(trim(unquote(opening, closing)));
   }
-
-  const std::string_view field = unquote(opening, closing);
-  next_line_ += count_newlines(text_.substr(opening, closing - opening));
-  fields_.push_back(trim(field));
 
   // Only spaces may stand between the closing quote and the end of the field.
   at_ = skip_spaces(closing + 1);
@@ -443,18 +473,38 @@ std::string escape_formula(std::string_view name) {
   return std::string(is_formula ? "'" : "").append(name);
 }
 
-void append_field(std::string_view field, std::string& out, char delimiter) {
-  const auto needs_quotes = [delimiter](char c) {
-    return c == delimiter || c == ',' || c == ';' || c == '|' || c == '\t' || c == '"' ||
-           is_line_end(c);
+bool needs_quotes(std::string_view field, char delimiter) {
+  // `c` is a single byte or a ByteVector.
+  const auto match_special = [own = static_cast<signed char>(delimiter)](auto c) {
+    return (c == own) | (c == ',') | (c == ';') | (c == '|') | (c == '\t') | (c == '"') |
+           (c == '\n') | (c == '\r');
   };
-  if (std::ranges::none_of(field, needs_quotes)) {
+  if (field.size() < sizeof(ByteVector)) {
+    return std::ranges::any_of(
+        field, [&](char c) { return match_special(static_cast<signed char>(c)) != 0; });
+  }
+
+  // The last vector may overlap the one before it.
+  const std::size_t last = field.size() - sizeof(ByteVector);
+  for (std::size_t at = 0; at < field.size(); at += sizeof(ByteVector)) {
+    if (gather_top_bits(match_special(load_bytes(&field[std::min(at, last)]))) != 0) return true;
+  }
+  return false;
+}
+
+void append_field(std::string_view field, std::string& out, char delimiter) {
+  if (!needs_quotes(field, delimiter)) {
     out += field;
     return;
   }
 
   out += '"';
-  for (const char c : field) out.append(c == '"' ? 2 : 1, c);
+  for (std::size_t quote = field.find('"'); quote != kNotFound; quote = field.find('"')) {
+    out += field.substr(0, quote + 1);
+    out += '"';
+    field.remove_prefix(quote + 1);
+  }
+  out += field;
   out += '"';
 }
 

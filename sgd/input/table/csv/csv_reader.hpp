@@ -89,7 +89,7 @@ class CsvReader {
   [[nodiscard]] bool has_bare_quote() const;
 
  private:
-  void read_plain_fields();
+  [[nodiscard]] bool read_plain_fields();
   void drop_padding();
   [[nodiscard]] std::size_t skip_spaces(std::size_t from) const;
   void read_unquoted(std::size_t start, bool starts_with_quote);
@@ -140,8 +140,10 @@ class CsvReader {
 [[nodiscard]] CsvDialect detect_late_backslashes(std::string_view text, CsvDialect dialect,
                                                  bool is_whole);
 
-/// Appends `field` to `out` as CSV. The field is quoted if it contains a quote, a line break,
-/// `delimiter`, or any common delimiter (comma, semicolon, tab or pipe).
+/// Returns true if `field` contains a quote, a line break, `delimiter`, or any common delimiter
+/// (comma, semicolon, tab or pipe).
+[[nodiscard]] bool needs_quotes(std::string_view field, char delimiter);
+/// Appends `field` to `out` as CSV, in quotes if needs_quotes() returns true.
 void append_field(std::string_view field, std::string& out, char delimiter = ',');
 
 /// Prefixes `name` with an apostrophe if a spreadsheet would interpret it as a formula. Numbers and

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "sgd/base/decimal.hpp"
+#include "sgd/input/table/values/byte_vector.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -98,60 +99,43 @@ bool starts_with_non_ascii(std::string_view text) {
   return !text.empty() && static_cast<unsigned char>(text.front()) > 0x7f;
 }
 
-constexpr std::uint64_t kEachByte = 0x0101010101010101U;
-
-/// Sets the top bit of each byte of `bytes` that lies in [first, last], and clears all other bits.
-std::uint64_t match_range(std::uint64_t bytes, unsigned first, unsigned last) {
-  // Adding 128 − n to a 7-bit value sets the top bit if the value is at least n, and never carries
-  // into the next byte. `~bytes` then excludes the bytes that are not ASCII.
-  const std::uint64_t low_bits = bytes & (0x7f * kEachByte);
-  const std::uint64_t at_least_first = low_bits + (0x80 - first) * kEachByte;
-  const std::uint64_t above_last = low_bits + (0x7f - last) * kEachByte;
-  return at_least_first & ~above_last & ~bytes & (0x80 * kEachByte);
+/// Compares `bytes` with the ASCII characters from `first` to `last`.
+ByteVector match_range(ByteVector bytes, signed char first, signed char last) {
+  return (bytes >= first) & (bytes <= last);
 }
 
-/// Packs the result of match_range() into eight bits, one for each byte.
-std::uint64_t gather_top_bits(std::uint64_t matches) {
-  return matches * 0x0002040810204081U >> 56U;
-}
-
-/// Converts `bytes` to lower case. Returns the top bit of each ASCII letter, digit or underscore.
-[[gnu::always_inline]] inline std::uint64_t lower_and_match_letters(std::uint64_t& bytes) {
-  // match_range() gives 0x80 for each capital. Shifted to 0x20, that bit makes it lower case.
-  bytes |= match_range(bytes, 'A', 'Z') >> 2U;
-  return match_range(bytes, 'a', 'z') | match_range(bytes, '0', '9') | match_range(bytes, '_', '_');
+/// Converts `bytes` to lower case. Returns a bit for each ASCII letter, digit or underscore.
+[[gnu::always_inline]] inline std::uint64_t lower_and_match_letters(ByteVector& bytes) {
+  bytes |= match_range(bytes, 'A', 'Z') & ('a' - 'A');
+  return gather_top_bits(match_range(bytes, 'a', 'z') | match_range(bytes, '0', '9') |
+                         (bytes == '_'));
 }
 
 /// Consumes the ASCII letters, digits and underscores at the start of `text`, writes their lower
-/// case to `out`, and returns their number. It may write 8 more bytes. Testing 8 bytes at a time
-/// avoids a mispredicted branch in most words.
+/// case to `out`, and returns their number. It may write 16 more bytes.
 [[gnu::always_inline]] inline std::size_t take_ascii_letters(std::string_view& text, char*& out) {
   std::size_t length = 0;
   while (true) {
-    // Load 8 bytes, with zeros after the end of the text.
-    std::uint64_t bytes = 0;
-    if (text.size() >= 8) [[likely]] {
-      std::memcpy(&bytes, text.data(), 8);
+    // Load a vector, with zeros after the end of the text.
+    ByteVector bytes{};
+    if (text.size() >= sizeof bytes) [[likely]] {
+      bytes = load_bytes(text.data());
     } else {
-      text.copy(reinterpret_cast<char*>(&bytes), 8);
+      text.copy(reinterpret_cast<char*>(&bytes), sizeof bytes);
     }
 
-    // Count the bytes before the first byte that is not part of a word.
-    const std::uint64_t letters = lower_and_match_letters(bytes);
-    const auto count =
-        static_cast<std::size_t>(std::countr_zero(~letters & (0x80 * kEachByte))) / 8;
-
-    // Store all 8 bytes, but advance only past the letters.
-    std::memcpy(out, &bytes, 8);
+    // Store all bytes, but advance only past the letters.
+    const auto count = static_cast<std::size_t>(std::countr_one(lower_and_match_letters(bytes)));
+    std::memcpy(out, &bytes, sizeof bytes);
     out += count;
     text.remove_prefix(count);
     length += count;
-    if (count != 8) return length;
+    if (count != sizeof bytes) return length;
   }
 }
 
 /// Consumes the word at the start of `text`, and writes its lower case to `out`. Returns its length
-/// in characters, which is 0 if `text` does not start with a word. It may write 8 more bytes.
+/// in characters, which is 0 if `text` does not start with a word. It may write 16 more bytes.
 [[gnu::always_inline]] inline std::size_t take_lower_case_word(std::string_view& text, char*& out) {
   std::size_t length = take_ascii_letters(text, out);
 
@@ -180,18 +164,26 @@ constexpr unsigned kAsciiBlockBytes = 64;
 [[gnu::always_inline]] inline void take_ascii_blocks(std::string_view& text, char*& out,
                                                      std::vector<const char*>& starts,
                                                      bool keeps_digits) {
-  while (text.size() >= kAsciiBlockBytes) {
-    // Bit i of `letters` is set if byte i is part of a word, and `digits` marks the digits.
+  while (!text.empty()) {
+    // Pad the last block with zeros, which are separators.
     std::array<char, 2UZ * kAsciiBlockBytes> lower;
+    const char* block = text.data();
+    if (text.size() < kAsciiBlockBytes) {
+      std::fill_n(lower.begin(), kAsciiBlockBytes, '\0');
+      std::memcpy(lower.data(), text.data(), text.size());
+      block = lower.data();
+    }
+
+    // Bit i of `letters` is set if byte i is part of a word, and `digits` marks the digits.
     std::uint64_t letters = 0;
     std::uint64_t digits = 0;
-    for (unsigned at = 0; at < kAsciiBlockBytes; at += 8) {
-      std::uint64_t bytes = 0;
-      std::memcpy(&bytes, text.data() + at, 8);
-      if ((bytes & (0x80 * kEachByte)) != 0) return;
-      letters |= gather_top_bits(lower_and_match_letters(bytes)) << at;
+#pragma GCC unroll 4
+    for (unsigned at = 0; at < kAsciiBlockBytes; at += sizeof(ByteVector)) {
+      ByteVector bytes = load_bytes(block + at);
+      if (gather_top_bits(bytes) != 0) return;
+      letters |= lower_and_match_letters(bytes) << at;
       digits |= gather_top_bits(match_range(bytes, '0', '9')) << at;
-      std::memcpy(&lower[at], &bytes, 8);
+      std::memcpy(&lower[at], &bytes, sizeof bytes);
     }
 
     // The last word may continue after the block, so leave it. Then drop the single letters.
@@ -199,14 +191,19 @@ constexpr unsigned kAsciiBlockBytes = 64;
     if (unfinished == kAsciiBlockBytes) return;
     letters &= ~std::uint64_t{0} >> unfinished;
     letters &= letters << 1U | letters >> 1U | (keeps_digits ? digits : 0);
-    text.remove_prefix(kAsciiBlockBytes - unfinished);
+    text.remove_prefix(std::min<std::size_t>(kAsciiBlockBytes - unfinished, text.size()));
 
     // Each word has one bit in `firsts`, and one in `ends` for the byte that follows it.
     std::uint64_t ends = ~letters & letters << 1U;
     for (std::uint64_t firsts = letters & ~(letters << 1U); firsts != 0; firsts &= firsts - 1) {
       const int first = std::countr_zero(firsts);
-      std::memcpy(out, lower.data() + first, kAsciiBlockBytes);  // A fixed size needs no branch.
-      out += std::countr_zero(ends) - first;
+      const int length = std::countr_zero(ends) - first;
+      // A copy of a fixed size needs no branch, and one vector holds nearly every word.
+      std::memcpy(out, lower.data() + first, sizeof(ByteVector));
+      if (std::cmp_greater(length, sizeof(ByteVector))) [[unlikely]] {
+        std::memcpy(out, lower.data() + first, kAsciiBlockBytes);
+      }
+      out += length;
       *out++ = ' ';
       starts.push_back(out);
       ends &= ends - 1;
@@ -230,6 +227,7 @@ void Tokenizer::split(std::string_view text) {
   while (!text.empty()) {
     if (text.size() <= next_attempt) {
       take_ascii_blocks(text, out, starts_, keeps_digits_);
+      if (text.empty()) break;
       next_attempt = text.size() - std::min<std::size_t>(text.size(), kAsciiBlockBytes);
     }
 

@@ -18,7 +18,9 @@ struct Read {
 };
 
 Read read_all(std::string_view text, CsvDialect dialect = {}) {
-  CsvReader reader(text, dialect);
+  // The copy has no spare bytes, so that a sanitizer notices any read beyond it.
+  const std::vector<char> copy(text.begin(), text.end());
+  CsvReader reader({copy.data(), copy.size()}, dialect);
   Read all;
   while (reader.next()) all.rows.emplace_back(reader.fields().begin(), reader.fields().end());
   if (!reader.status()) all.failure = reader.status().error().message();
@@ -54,6 +56,38 @@ BOOST_AUTO_TEST_CASE(fields_are_read_as_rfc_4180_and_spreadsheets_write_them) {
     BOOST_TEST((read.rows == rows), text);
   }
   BOOST_TEST((read_all("a;b,c;d", {';'}).rows == Rows{{"a", "b,c", "d"}}));
+}
+
+BOOST_AUTO_TEST_CASE(fields_do_not_depend_on_their_place_in_a_block) {
+  const std::pair<std::string, std::string> cases[] = {
+      {"a", "a"},          {"", ""},         {" a", "a"},          {"a\t", "a"},
+      {"a b!", "a b!"},    {"é", "é"},       {"a\u00a0", "a"},     {"5\"", "5\""},
+      {"\"\"", ""},        {"\"a,\"", "a,"}, {"\"a\"\"\"", "a\""}, {"\"a\nb\"", "a\nb"},
+      {R"( "a\" )", "a\\"}};
+  for (std::size_t length = 0; length < 140; ++length) {
+    const std::string filler(length, 'x');
+    for (const auto& [written, value] : cases) {
+      // The field is in the middle, at the end and at the start of a record, and ends the text.
+      const std::string text = filler + "," + written + "," + written + "\r\n" + written + "," +
+                               filler + "\n\"" + filler + "\"," + written;
+      const Rows rows{{filler, value, value}, {value, filler}, {filler, value}};
+      BOOST_TEST((read_all(text).rows == rows), text);
+    }
+  }
+}
+
+BOOST_AUTO_TEST_CASE(a_special_byte_needs_quotes_at_any_place) {
+  for (std::size_t length = 1; length < 40; ++length) {
+    std::vector<char> field(length, 'x');
+    BOOST_TEST(!needs_quotes({field.data(), length}, ':'));
+    for (char& byte : field) {
+      for (const char special : std::string_view(":,;|\t\"\n\r")) {
+        byte = special;
+        BOOST_TEST(needs_quotes({field.data(), length}, ':'));
+      }
+      byte = 'x';
+    }
+  }
 }
 
 BOOST_AUTO_TEST_CASE(quotes_may_be_escaped_by_a_backslash_or_be_ordinary_text) {

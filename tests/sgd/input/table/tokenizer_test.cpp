@@ -3,6 +3,7 @@
 #include <boost/test/unit_test.hpp>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace hogwild::sgd {
 
@@ -12,10 +13,12 @@ namespace {
 
 /// Returns the terms of `text`, each followed by '|'.
 std::string list_terms(std::string_view text, unsigned ngrams = 1, bool keeps_digits = true) {
+  // The copy has no spare bytes, so that a sanitizer notices any read beyond it.
+  const std::vector<char> copy(text.begin(), text.end());
   std::string terms;
-  Tokenizer(ngrams, keeps_digits).for_each(text, [&terms](std::string_view term) {
-    (terms += term) += '|';
-  });
+  Tokenizer(ngrams, keeps_digits)
+      .for_each({copy.data(), copy.size()},
+                [&terms](std::string_view term) { (terms += term) += '|'; });
   return terms;
 }
 
