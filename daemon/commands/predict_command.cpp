@@ -15,6 +15,7 @@
 #include "daemon/log/errors.hpp"
 #include "daemon/log/progress_display.hpp"
 #include "daemon/os/exit_code.hpp"
+#include "daemon/os/memory_limits.hpp"
 #include "daemon/os/messages.hpp"
 #include "daemon/os/output_file.hpp"
 #include "daemon/os/permissions/output_access.hpp"
@@ -383,6 +384,7 @@ int fail_prediction(const DataFailure& failure) {
 int predict_and_report(const PredictOptions& options, const sgd::LinearModel& model,
                        const sgd::SharedRecipe& recipe, const LocatedInput& located,
                        OutputFile* report) {
+  keep_memory_of_batches();
   const sgd::DataSource& source = located.source;
   const bool uses_recipe = source.format.has_value();  // Only tables and text have a format.
   InputRemarks remarks{.classes = uses_recipe ? recipe->classes : model.class_names};

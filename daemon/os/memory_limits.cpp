@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 #include <linux/magic.h>
+#include <malloc.h>
 #include <sys/vfs.h>
 #include <unistd.h>
 
@@ -179,6 +180,13 @@ std::expected<void, std::string> validate_memory(const std::string& purpose,
   return std::unexpected(fmt::format(
       "{} needs {:.0f} MiB of memory, but only {:.0f} MiB are available", purpose,
       static_cast<double>(needed_bytes) / kMebibyte, static_cast<double>(available) / kMebibyte));
+}
+
+void keep_memory_of_batches() {
+  constexpr int kKeptBytes = 16 << 20;
+  ::malloc_trim(0);
+  ::mallopt(M_MMAP_THRESHOLD, kKeptBytes);
+  ::mallopt(M_TRIM_THRESHOLD, kKeptBytes);
 }
 
 std::jthread start_memory_watchdog() {

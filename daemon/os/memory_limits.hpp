@@ -42,6 +42,10 @@ struct MemorySnapshot {
                                                                std::uint64_t needed_bytes,
                                                                std::uint64_t available);
 
+/// Releases the memory that loading a model has freed, and makes malloc() keep the memory of one
+/// batch of rows for the next. Mapping it anew would take up to a fifth of the time to predict.
+void keep_memory_of_batches();
+
 /// Starts a thread that prints an error and exits with code 1 just before memory runs out, where
 /// the OOM killer would give no explanation. It covers needs that cannot be estimated in advance,
 /// such as the number of features in a text file. Destroying the returned thread stops it.

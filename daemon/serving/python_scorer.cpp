@@ -1,6 +1,5 @@
 #include "daemon/serving/python_scorer.hpp"
 
-#include <malloc.h>
 #include <unistd.h>
 
 #include <cstdint>
@@ -15,6 +14,7 @@
 #include "daemon/log/errors.hpp"
 #include "daemon/log/log_line.hpp"
 #include "daemon/os/exit_code.hpp"
+#include "daemon/os/memory_limits.hpp"
 #include "sgd/base/parallel.hpp"
 #include "sgd/input/table/features/row_converter.hpp"
 #include "sgd/input/table/features/table_notes.hpp"
@@ -201,15 +201,6 @@ sgd::Result<sgd::LinearModel> receive_table_model(ScorerChannel& channel) {
   auto model = sgd::parse_model(file.view(), kScorerInput, sgd::ModelFields::kWithoutState);
   if (model && !model->recipe) return sgd::file_error(kScorerInput, "the model has no recipe");
   return model;
-}
-
-/// Releases the memory that loading has freed, and makes malloc() keep that of a batch for the
-/// next. Mapping it anew would take a fifth of the time.
-void keep_memory_of_batches() {
-  constexpr int kKeptBytes = 16 << 20;
-  ::malloc_trim(0);
-  ::mallopt(M_MMAP_THRESHOLD, kKeptBytes);
-  ::mallopt(M_TRIM_THRESHOLD, kKeptBytes);
 }
 
 }  // namespace

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <span>
 #include <string>
@@ -21,14 +22,8 @@ class KeptValues {
   KeptValues(std::shared_ptr<const TableFile> file, std::vector<std::string> selection)
       : file_(std::move(file)), selection_(std::move(selection)) {}
 
-  /// Appends one row, taking the value at index `row` from each of `columns`. `columns` must be
-  /// parallel to names().
-  void add_row(std::span<const ValueArray> columns, std::size_t row) {
-    for (const ValueArray& column : columns) {
-      column.append_text(row, file_->decimal_separator, text_);
-      offsets_.push_back(text_.size());
-    }
-  }
+  /// Appends the given `rows` of `columns`, which must be parallel to names().
+  void add_rows(std::span<const ValueArray> columns, std::span<const std::uint32_t> rows);
 
   /// Returns the number of values, which is rows × columns.
   [[nodiscard]] std::size_t size() const { return offsets_.size() - 1; }
@@ -41,14 +36,21 @@ class KeptValues {
   /// Returns the text at `row` and `column`, where `column` is an index into names().
   [[nodiscard]] std::string_view at(std::size_t row, std::size_t column) const {
     const std::size_t index = row * names().size() + column;
-    return std::string_view(text_).substr(offsets_[index], offsets_[index + 1] - offsets_[index]);
+    return {text_.data() + offsets_[index], offsets_[index + 1] - offsets_[index] - 1};
   }
+  /// Returns all values of `row`, each followed by a zero byte.
+  [[nodiscard]] std::string_view view_row(std::size_t row) const {
+    const std::size_t start = offsets_[row * names().size()];
+    return {text_.data() + start, offsets_[(row + 1) * names().size()] - start};
+  }
+  /// Appends all values of `row` to `out` as they are, each followed by `delimiter`.
+  void append_row(std::size_t row, char delimiter, std::string& out) const;
 
  private:
   std::shared_ptr<const TableFile> file_;
   std::vector<std::string> selection_;
-  std::string text_;  ///< All values, row by row.
-  /// The start offset of each value in `text_`, followed by the end offset of the last value.
+  std::string text_;  ///< All values, row by row, each followed by a zero byte.
+  /// The start offset of each value in `text_`, followed by the size of `text_`.
   std::vector<std::size_t> offsets_{0};
 };
 

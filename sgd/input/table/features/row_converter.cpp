@@ -264,7 +264,7 @@ class RowConverter::Conversion {
   /// Appends the kept columns of the batch to `kept_`. REQUIRES: each record gives a row.
   void copy_kept_values() {
     const auto columns = std::span(batch_.columns).last(kept_->names().size());
-    for (const std::uint32_t row : rows_) kept_->add_row(columns, row);
+    kept_->add_rows(columns, rows_);
 
     for (std::size_t i = 0; i < columns.size() && kept_->is_selection(); ++i) {
       if (columns[i].object_rows.empty()) continue;
