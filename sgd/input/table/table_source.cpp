@@ -634,7 +634,7 @@ class TableSource final : public Source {
   /// features, if they were collected.
   void report_rows(const TableStats& stats) {
     count_skipped_records(stats);
-    if (names_) findings().names = names_->list();
+    if (names_) findings().names = names_->list(options_.threads);
     add_warnings("", reader_->list_guesses());
     warn_of_keys();
     warn_of_values(stats);

@@ -19,6 +19,11 @@ float to_moment(double value) {
   return static_cast<float>(std::clamp(value, -kMax, kMax));
 }
 
+/// Returns layout.locate(feature), but saves the call for the hashed features of a large model.
+FeatureOrigin find_origin(const TermLayout& layout, std::uint32_t feature) {
+  return feature < layout.features().first_hashed ? layout.locate(feature) : FeatureOrigin();
+}
+
 /// Returns the term (the column or cross) of each feature index, or RunTerms::kUnknownTerm.
 std::vector<std::uint32_t> find_feature_terms(const RunSpec& spec, const TermLayout& layout) {
   const Recipe& recipe = *spec.recipe;
@@ -29,21 +34,26 @@ std::vector<std::uint32_t> find_feature_terms(const RunSpec& spec, const TermLay
 
   // The id of a feature tells its term, unless the feature is hashed and several terms hash.
   const std::uint32_t unnamed = hashed_terms.size() == 1 ? hashed_terms[0] : RunTerms::kUnknownTerm;
+  const std::uint32_t first_hashed = layout.features().first_hashed;
   std::vector<std::uint32_t> terms;
   terms.reserve(spec.constants.feature_ids.size());
   for (const std::uint32_t id : spec.constants.feature_ids) {
-    terms.push_back(id < layout.features().first_hashed ? layout.locate(id).term : unnamed);
+    terms.push_back(id < first_hashed ? layout.locate(id).term : unnamed);
   }
 
   // For those remaining features, use the terms that were recorded with their names.
   const HashedNames& names = *spec.feature_names;
   if (hashed_terms.size() < 2 || names.features.empty()) return terms;
-  const FeatureIndex order = FeatureIndex::make_compact(spec.constants.feature_ids);
-  for (std::size_t i = 0; i < names.features.size(); ++i) {
-    const std::uint32_t index = order.to_index(names.features[i]);
-    if (index != FeatureIndex::kNoIndex && terms[index] == RunTerms::kUnknownTerm &&
-        std::ranges::binary_search(hashed_terms, names.terms[i])) {
-      terms[index] = names.terms[i];
+  std::vector<bool> is_hashed(recipe.term_count());
+  for (const std::uint32_t term : hashed_terms) is_hashed[term] = true;
+
+  const Array<std::uint32_t> indices =
+      FeatureIndex::make_compact(spec.constants.feature_ids).to_indices(names.features);
+  for (std::size_t i = 0; i < indices.size(); ++i) {
+    const std::uint32_t term = names.terms[i];
+    const bool is_valid = names.features[i] >= first_hashed && term < is_hashed.size();
+    if (indices[i] != FeatureIndex::kNoIndex && is_valid && is_hashed[term]) {
+      terms[indices[i]] = term;
     }
   }
   return terms;
@@ -122,7 +132,7 @@ class TermAverager {
     std::vector<double> listed_shares(spec_.recipe->term_count());
     for (std::size_t j = 0; j < terms.size(); ++j) {
       const double mean = moments_.features[j];
-      const FeatureOrigin origin = layout_.locate(spec_.constants.feature_ids[j]);
+      const FeatureOrigin origin = find_origin(layout_, spec_.constants.feature_ids[j]);
       if (origin.kind != FeatureOrigin::Kind::kHashed) listed_shares[origin.term] += mean;
 
       if (terms[j] == RunTerms::kUnknownTerm) {
@@ -314,7 +324,7 @@ RunRowDecoder::RunRowDecoder(const RunConstants& constants, const TermLayout& la
 
   origins_.reserve(uses_.size());
   for (std::uint32_t index = 0; index < uses_.size(); ++index) {
-    origins_.push_back(layout.locate(constants.feature_ids[index]));
+    origins_.push_back(find_origin(layout, constants.feature_ids[index]));
     if (origins_.back().kind == FeatureOrigin::Kind::kPart) uses_[index] = Use::kIgnored;
     if (uses_[index] == Use::kIgnored || constants.subtracted_mean(index) == 0.0) continue;
     uses_[index] = Use::kCentred;

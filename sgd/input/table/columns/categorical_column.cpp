@@ -16,6 +16,10 @@
 namespace hogwild::sgd {
 namespace {
 
+/// Stands for the index of a category that is not listed. In the loops over the rows, a
+/// std::optional would stall the processor, because GCC stores it in two pieces and loads it whole.
+constexpr std::uint32_t kUnlisted = 0xfffe;
+
 /// Finds a value among the listed categories of one column, by its hash_chunk().
 ///
 /// This is a hash table with linear probing. The tables of many columns together exceed the CPU
@@ -33,7 +37,7 @@ class CategoryTable {
     for (std::size_t i = 0; i < categories.size(); ++i) {
       const std::uint64_t hash = hash_chunk(categories[i]);
       std::uint64_t& slot = slots_[find_slot(hash)];
-      slot = (hash & ~kIndexBits) | (slot == kEmpty ? i : kRepeated);
+      slot = (hash & ~kIndexBits) | (slot == kEmpty ? i : kUnlisted);
     }
   }
 
@@ -47,20 +51,18 @@ class CategoryTable {
 
   void prefetch(std::uint64_t hash) const { __builtin_prefetch(&slots_[hash & mask_]); }
 
-  /// Returns the index of the category with `hash`, if it is listed.
-  [[nodiscard, gnu::always_inline]] std::optional<std::uint32_t> find(std::uint64_t hash) const {
-    const std::uint64_t index = slots_[find_slot(hash)] & kIndexBits;
-    if (index >= kRepeated) return std::nullopt;  // This includes an empty slot.
-    return static_cast<std::uint32_t>(index);
+  /// Returns the index of the category with `hash`, or kUnlisted.
+  [[nodiscard, gnu::always_inline]] std::uint32_t find(std::uint64_t hash) const {
+    // An empty slot has the largest index.
+    return std::min(static_cast<std::uint32_t>(slots_[find_slot(hash)] & kIndexBits), kUnlisted);
   }
 
  private:
   static constexpr std::uint64_t kIndexBits = 0xffff;
-  static constexpr std::uint64_t kRepeated = kIndexBits - 1;
   static constexpr std::uint64_t kEmpty = ~std::uint64_t{0};
   /// Collisions cost mispredicted branches, which a small table can avoid cheaply.
   static constexpr std::size_t kSpareSlots = 64;
-  static_assert(kMaxCategories < kRepeated);
+  static_assert(kMaxCategories < kUnlisted && kUnlisted < kIndexBits);
 
   /// Returns the slot that has the upper bits of `hash`, or else the empty slot where they belong.
   [[nodiscard, gnu::always_inline]] std::size_t find_slot(std::uint64_t hash) const {
@@ -92,8 +94,8 @@ class FoldedCategories {
     table_.emplace(folded);
   }
 
-  /// Returns the index of the only category that has the form `folded`.
-  [[nodiscard]] std::optional<std::uint32_t> find(std::string_view folded) const {
+  /// Returns the index of the only category that has the form `folded`, or kUnlisted.
+  [[nodiscard]] std::uint32_t find(std::string_view folded) const {
     return (table_ ? *table_ : exact_).find(hash_chunk(folded));
   }
 
@@ -107,7 +109,7 @@ class CategoricalEncoder final : public ColumnEncoder {
  public:
   CategoricalEncoder(const CategoricalColumn& column, const EncoderSetup& setup)
       : column_(column), setup_(setup), table_(column.categories) {
-    for (std::uint32_t i = 0; setup.weighted_features && i < column.categories.size(); ++i) {
+    for (std::uint32_t i = 0; setup.seen_features && i < column.categories.size(); ++i) {
       is_novel_.push_back(setup.is_unseen(setup.features.listed + i));
     }
     if (column.is_sparse && !is_novel_.empty()) is_novel_[0] = false;
@@ -124,7 +126,7 @@ class CategoricalEncoder final : public ColumnEncoder {
     const auto presence = column_.is_sparse ? block.add_lane(first) : std::span<FeatureEntry>();
     const std::span<FeatureEntry> listed = block.add_lane(first);
     encode_one_hot(input, listed, block, names);
-    if (setup_.weighted_features && std::ranges::all_of(input.texts(), &std::string_view::empty)) {
+    if (setup_.seen_features && std::ranges::all_of(input.texts(), &std::string_view::empty)) {
       input.count_all_empty();
     }
 
@@ -157,10 +159,8 @@ class CategoricalEncoder final : public ColumnEncoder {
                       NameProposals& names) const {
     // Fast path: look up all values as they are written. An entry with the value 0 is a miss.
     const std::span<const std::string_view> texts = input.texts();
-    const ValueArray& values = input.values();
-    const bool has_few_values = !values.codes.empty() && values.dictionary.size() < texts.size();
-    const std::size_t misses =
-        has_few_values ? look_up_codes(values, listed) : look_up(texts, listed);
+    const bool has_codes = !input.values().codes.empty();
+    const std::size_t misses = has_codes ? look_up_codes(input, listed) : look_up(texts, listed);
     // If the column is part of a cross, that cross later reads each row's category from `crossed`.
     const std::span<CrossValue> crossed =
         setup_.is_crossed ? block.add_cross_values(setup_.index) : std::span<CrossValue>();
@@ -168,7 +168,7 @@ class CategoricalEncoder final : public ColumnEncoder {
     const bool needs_second_pass = misses > 0 || !crossed.empty() || may_list_novel;
     if (!needs_second_pass) return;
 
-    const bool reports_novel = setup_.weighted_features.has_value();
+    const bool reports_novel = setup_.seen_features != nullptr;
     std::span<FeatureEntry> hashed;  // Allocated when the first row needs it.
     std::string buffer;
     for (std::size_t row = 0; row < texts.size(); ++row) {
@@ -176,11 +176,10 @@ class CategoricalEncoder final : public ColumnEncoder {
       // After a miss, try the canonical spelling of the value, which is what the recipe lists.
       if (listed[row].value == 0.0F) {
         key = to_key(key, setup_.decimal_separator);
-        if (key != texts[row]) listed[row] = find_entry(hash_chunk(key));
+        if (key != texts[row]) listed[row] = make_indicator(table_.find(hash_chunk(key)));
       }
       if (listed[row].value == 0.0F) {
-        const std::optional<std::uint32_t> index = find_other_spelling(key, input.use(), buffer);
-        if (index) listed[row] = {setup_.features.listed + *index, 1.0F};
+        listed[row] = make_indicator(find_other_spelling(key, input.use(), buffer));
       }
 
       const bool is_listed = listed[row].value != 0.0F;
@@ -201,34 +200,32 @@ class CategoricalEncoder final : public ColumnEncoder {
     }
   }
 
-  /// Returns the listed category that the unlisted `key` stands for. If there is none, it changes
-  /// `key` to the spelling that is hashed, which may be stored in `buffer`.
-  [[nodiscard]] std::optional<std::uint32_t> find_other_spelling(std::string_view& key,
-                                                                 TableUse use,
-                                                                 std::string& buffer) const {
+  /// Returns the listed category that the unlisted `key` stands for. If there is none, it returns
+  /// kUnlisted, and changes `key` to the spelling that is hashed, which may be stored in `buffer`.
+  [[nodiscard]] std::uint32_t find_other_spelling(std::string_view& key, TableUse use,
+                                                  std::string& buffer) const {
     // First try the spellings that training merges.
     const bool is_missing = missing_.is_spelled(key);
+    const std::uint32_t as_missing = is_missing ? missing_.index().value_or(kUnlisted) : kUnlisted;
     if (setup_.spelling != SpellingRules::kNone) {
       key = fold_value(key, buffer, setup_.spelling);
-      if (const auto index = same_values_.find(key)) return index;
+      if (const std::uint32_t index = same_values_.find(key); index != kUnlisted) return index;
     }
     if (is_missing && merges_missing_) {
       key = "";
-      return missing_.index();
+      return as_missing;
     }
 
     // The rest are guesses, which must not replace a value that the model has learnt as a hash.
     // Training learns a new code instead, since a0x may differ from a0X.
-    if (is_training(use)) {
-      return is_missing && column_.has_all_categories ? missing_.index() : std::nullopt;
-    }
+    if (is_training(use)) return column_.has_all_categories ? as_missing : kUnlisted;
     // The checkpoints of older recipes identify the test rows by their features without guesses.
-    if ((use == TableUse::kTest && !merges_missing_) || may_have_learnt(key)) return std::nullopt;
+    if ((use == TableUse::kTest && !merges_missing_) || may_have_learnt(key)) return kUnlisted;
 
     std::string folded;
-    if (const auto index = same_values_.find(fold_value(key, folded, known_rules_))) return index;
-    if (const auto index = other_cases_.find(fold_case(key, folded, known_rules_))) return index;
-    return is_missing ? missing_.index() : std::nullopt;
+    std::uint32_t index = same_values_.find(fold_value(key, folded, known_rules_));
+    if (index == kUnlisted) index = other_cases_.find(fold_case(key, folded, known_rules_));
+    return index == kUnlisted ? as_missing : index;
   }
 
   /// Returns false if training has certainly not hashed `key`.
@@ -237,10 +234,11 @@ class CategoricalEncoder final : public ColumnEncoder {
            !setup_.is_unseen(setup_.first_hashed + hash_to_bucket(key, setup_.hash_bits, seed_));
   }
 
-  /// Returns the indicator of the category with `hash`, or else an empty entry.
-  [[nodiscard]] FeatureEntry find_entry(std::uint64_t hash) const {
-    const auto index = table_.find(hash);
-    return index ? FeatureEntry{setup_.features.listed + *index, 1.0F} : FeatureEntry();
+  /// Returns the indicator of the category `index`, or an entry with the value 0 for kUnlisted.
+  [[nodiscard]] FeatureEntry make_indicator(std::uint32_t index) const {
+    // A branch would be unpredictable in a column of ids.
+    const int is_listed = index != kUnlisted ? 1 : 0;
+    return {setup_.features.listed + index, static_cast<float>(is_listed)};
   }
 
   /// Sets `lane` to the indicator of each of `texts`. Returns the number of texts that are not
@@ -257,17 +255,22 @@ class CategoricalEncoder final : public ColumnEncoder {
         table_.prefetch(hashes[i]);
       }
       for (std::size_t i = 0; i < count; ++i) {
-        lane[first + i] = find_entry(hashes[i]);
-        misses += lane[first + i].value == 0.0F ? 1U : 0U;
+        const std::uint32_t index = table_.find(hashes[i]);
+        lane[first + i] = make_indicator(index);
+        misses += index == kUnlisted ? 1U : 0U;
       }
     }
     return misses;
   }
 
-  /// Works like look_up(), but looks up each string of the dictionary of `values` only once.
-  std::size_t look_up_codes(const ValueArray& values, std::span<FeatureEntry> lane) const {
-    std::vector<FeatureEntry> entries(values.dictionary.size());
-    look_up(values.dictionary, entries);
+  /// Works like look_up(), but looks up each string of a dictionary only once per chunk.
+  std::size_t look_up_codes(ColumnInput& input, std::span<FeatureEntry> lane) const {
+    const ValueArray& values = input.values();
+    std::vector<FeatureEntry>& entries = input.dictionary_entries();
+    if (entries.empty()) {
+      entries.resize(values.dictionary.size());
+      look_up(values.dictionary, entries);
+    }
 
     std::size_t misses = 0;
     for (std::size_t row = 0; row < lane.size(); ++row) {

@@ -48,6 +48,11 @@ std::span<std::uint8_t> ColumnInput::make_placeholders() {
   return placeholders_;
 }
 
+std::vector<FeatureEntry>& ColumnInput::dictionary_entries() {
+  if (index_ >= dictionary_entries_.size()) dictionary_entries_.resize(index_ + 1);
+  return dictionary_entries_[index_];
+}
+
 bool ColumnInput::check_missing(std::string_view text) {
   if (text == last_missing_) return true;
   if (!is_missing(text)) return false;

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "sgd/base/error.hpp"
+#include "sgd/input/table/columns/feature_block.hpp"
 #include "sgd/input/table/stats/column_sample.hpp"
 #include "sgd/input/table/stats/table_stats.hpp"
 #include "sgd/input/table/values/parse_values.hpp"
@@ -99,6 +100,9 @@ class ColumnInput {
   [[nodiscard]] std::span<std::uint8_t> make_placeholders();
   /// Returns the result of make_placeholders(), or an empty span if the column has not called it.
   [[nodiscard]] std::span<const std::uint8_t> placeholders() const { return placeholders_; }
+  /// Returns the place where the encoder keeps a feature for each string of ValueArray::dictionary.
+  /// It is empty at first, and lasts for all batches of the chunk, as the dictionary does.
+  [[nodiscard]] std::vector<FeatureEntry>& dictionary_entries();
   /// Returns true if `row` is included in the statistics, that is, if it is a training row with a
   /// nonzero sample weight.
   [[nodiscard]] bool is_trained(std::size_t row) const {
@@ -162,6 +166,7 @@ class ColumnInput {
   std::vector<std::uint8_t> placeholders_;
 
   Result<void> status_;
+  std::vector<std::vector<FeatureEntry>> dictionary_entries_;  ///< By column.
 };
 
 }  // namespace hogwild::sgd

@@ -6,6 +6,7 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
@@ -156,6 +157,31 @@ struct ObservedRange {
   friend bool operator==(const ObservedRange&, const ObservedRange&) = default;
 };
 
+/// A flag for each hash bucket. Every hashed value reads one, so the flags are bits, which fit into
+/// the CPU cache.
+/// Thread safety: any thread may call test(), but may miss a flag that is just being set. Calls to
+/// set() must not overlap.
+class BucketFlags {
+ public:
+  explicit BucketFlags(std::size_t buckets) : words_((buckets + kWordBits - 1) / kWordBits) {}
+
+  // Relaxed: a flag refers to no other memory, and only one thread at a time writes.
+  [[nodiscard]] bool test(std::uint32_t bucket) const {
+    return (words_[bucket / kWordBits].load(std::memory_order_relaxed) & to_bit(bucket)) != 0;
+  }
+  void set(std::uint32_t bucket) {
+    std::atomic<std::uint32_t>& word = words_[bucket / kWordBits];
+    word.store(word.load(std::memory_order_relaxed) | to_bit(bucket), std::memory_order_relaxed);
+  }
+
+ private:
+  static constexpr std::uint32_t kWordBits = 32;
+
+  static std::uint32_t to_bit(std::uint32_t bucket) { return 1U << (bucket % kWordBits); }
+
+  std::vector<std::atomic<std::uint32_t>> words_;
+};
+
 /// Collects the names that columns propose for their hashed features.
 class NameProposals {
  public:
@@ -163,13 +189,13 @@ class NameProposals {
   NameProposals() = default;
   /// Creates a collector that adds proposals to `votes` for the buckets not marked in `is_decided`.
   /// Both arguments must outlive this object.
-  NameProposals(std::span<const std::atomic<bool>> is_decided, NameVotes& votes)
-      : is_decided_(is_decided), votes_(&votes) {}
+  NameProposals(const BucketFlags& is_decided, NameVotes& votes)
+      : is_decided_(&is_decided), votes_(&votes) {}
 
   /// Returns true if the hash bucket `bucket` still needs a name.
   [[nodiscard]] bool needs_name(std::uint32_t bucket) const {
-    // Relaxed: a stale value only causes a vote that is then ignored.
-    return votes_ != nullptr && !is_decided_[bucket].load(std::memory_order_relaxed);
+    // A stale flag only causes a vote that is then ignored.
+    return votes_ != nullptr && !is_decided_->test(bucket);
   }
   /// Proposes a name; see NameVotes::add(). REQUIRES: needs_name() has returned true.
   void add(std::uint32_t bucket, std::size_t term, std::initializer_list<std::string_view> parts) {
@@ -177,7 +203,7 @@ class NameProposals {
   }
 
  private:
-  std::span<const std::atomic<bool>> is_decided_;
+  const BucketFlags* is_decided_ = nullptr;
   NameVotes* votes_ = nullptr;
 };
 
@@ -197,17 +223,14 @@ struct EncoderSetup {
   bool is_fitting;        ///< True if the statistics of the rows may still correct the recipe.
   bool collects_numbers;  ///< If true, ColumnEncoder::observe() collects numbers.
   const TermWeights& term_weights;
-  /// Two sorted feature lists, for rows that a model scores. `weighted_features` lists the features
-  /// that have a weight in the model. `unweighted_features` lists the features that occurred in
-  /// training but have no weight. If the lists are set, the encoder reports novel values.
-  std::optional<std::span<const std::uint32_t>> weighted_features;
-  std::span<const std::uint32_t> unweighted_features;
+  /// For each feature of the recipe, true if it occurred in training, with or without a weight. It
+  /// is set only for rows that a model scores, and makes the encoder report novel values.
+  std::shared_ptr<const std::vector<bool>> seen_features;
 
   /// Returns true if `feature` did not occur in the model's training rows. Always returns false
   /// for the training rows themselves.
   [[nodiscard]] bool is_unseen(std::uint32_t feature) const {
-    return weighted_features && !std::ranges::binary_search(*weighted_features, feature) &&
-           !std::ranges::binary_search(unweighted_features, feature);
+    return seen_features && !(*seen_features)[feature];
   }
 };
 

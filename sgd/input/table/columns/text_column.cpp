@@ -75,6 +75,7 @@ class TextEncoder final : public ColumnEncoder {
         sorter.sort_and_sum(terms);
       }
       terms.push_back({bucket, 1.0F});
+      setup_.term_weights.prefetch(bucket);
       if (names.needs_name(bucket)) names.add(bucket, setup_.index, {setup_.name, colon, name...});
     };
 
@@ -83,7 +84,7 @@ class TextEncoder final : public ColumnEncoder {
       terms.clear();
       hasher.for_each(texts[row], add_term);
       sorter.sort_and_sum(terms);
-      if (setup_.weighted_features && !has_known_term(terms)) {
+      if (setup_.seen_features && !has_known_term(terms)) {
         input.count(texts[row].empty() ? &UnexpectedValues::empty : &UnexpectedValues::novel, row);
       }
       setup_.term_weights.weigh(terms, min_norm_);
@@ -149,19 +150,24 @@ float TermWeights::compute_min_norm(double mean_terms) const {
 }
 
 void TermWeights::weigh(std::span<FeatureEntry> terms, float min_norm) const {
+  // A branch on the rarity of a term would be unpredictable, so both loops multiply instead. The
+  // first marks a rare term by a negative value, which lets the compiler vectorize the second.
   double squares = 0.0;
   for (auto& [bucket, value] : terms) {
-    value = std::sqrt(value) * idf_[bucket];
-    const bool is_common = idf_[bucket] <= max_common_idf_;
-    squares += is_common ? std::pow(double{value}, 2) : 0.0;
+    const float idf = idf_[bucket];
+    const float weighted = std::sqrt(value) * idf;
+    const int is_common = idf <= max_common_idf_ ? 1 : 0;
+    squares += is_common * std::pow(double{weighted}, 2);
+    value = std::copysign(weighted, max_common_idf_ - idf);
   }
 
   // Divide by the norm of the common terms. A rare term counts only in its own divisor, so its
-  // value is at most 1 and does not affect the other terms.
+  // value is at most 1 and does not affect the other terms. In binary floating point, the divisor
+  // √(norm·norm) of a common term is exactly the norm.
   const float norm = std::max(static_cast<float>(std::sqrt(squares)), min_norm);
-  for (auto& [bucket, value] : terms) {
-    const bool is_common = idf_[bucket] <= max_common_idf_;
-    value /= is_common ? norm : std::sqrt(norm * norm + value * value);
+  for (FeatureEntry& term : terms) {
+    const float rare_value = term.value < 0.0F ? term.value : 0.0F;
+    term.value = std::abs(term.value) / std::sqrt(norm * norm + rare_value * rare_value);
   }
 }
 

@@ -44,6 +44,8 @@ class TermWeights {
   [[nodiscard]] float compute_min_norm(double mean_terms) const;
   /// Returns true if a text of the sample has a term in `bucket`.
   [[nodiscard]] bool is_sampled(std::uint32_t bucket) const { return idf_[bucket] < unseen_idf_; }
+  /// Starts to load the weight of `bucket` into the CPU cache, for a later call of weigh().
+  void prefetch(std::uint32_t bucket) const { __builtin_prefetch(&idf_[bucket]); }
   /// Converts term counts to normalized tf-idf values in place. `terms` holds the distinct terms of
   /// one text.
   void weigh(std::span<FeatureEntry> terms, float min_norm) const;

@@ -1,10 +1,12 @@
 #include "sgd/input/table/features/feature_names.hpp"
 
 #include <algorithm>
+#include <cstring>
 
+#include "sgd/base/array.hpp"
+#include "sgd/base/parallel.hpp"
 #include "sgd/base/text_buffer.hpp"
 #include "sgd/base/unicode.hpp"
-#include "sgd/rows/training/feature_index.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -18,6 +20,8 @@ constexpr std::size_t kMaxNameBytes = 100;
 /// table lookup.
 constexpr std::uint8_t kWinningLead = 3;
 constexpr std::uint8_t kMaxVotes = 7;
+/// The number of ballots that a loop starts to load ahead of their use.
+constexpr std::size_t kPrefetchedBallots = 16;
 
 /// Returns the index of the cross that has the listed cell `feature`.
 std::size_t find_cross(const FeatureLayout& layout, std::uint32_t feature) {
@@ -101,16 +105,22 @@ std::vector<FeatureDescription> describe_features(const Recipe& recipe,
 
   // Describe the buckets from `names`, which training has collected. It has three parallel lists:
   // the ids, the names (separated by zero bytes), and the columns or crosses of origin (`terms`).
-  const Array<std::uint32_t> positions =
-      FeatureIndex::make_compact(features).to_indices(names.features);
+  // The ids ascend, as `features` does, so one pass over both lists matches them.
+  std::vector<FeatureRole> roles;
+  for (std::size_t term = 0; term < recipe.term_count(); ++term) {
+    roles.push_back(recipe.find_hashed_role(term).value_or(FeatureRole::kWord));
+  }
+
   std::string_view rest = names.joined;
+  std::size_t position = 0;
   for (std::size_t i = 0; i < names.features.size(); ++i) {
     const std::string_view name = take_until(rest, '\0');
+    while (position < features.size() && features[position] < names.features[i]) ++position;
+    if (position == features.size() || features[position] != names.features[i]) continue;
+
     const std::uint32_t term = names.terms[i];
-    const bool is_valid = names.features[i] >= layout.first_hashed && term < recipe.term_count();
-    if (positions[i] == FeatureIndex::kNoIndex || !is_valid) continue;
-    described[positions[i]] = {std::string(name),
-                               recipe.find_hashed_role(term).value_or(FeatureRole::kWord), term};
+    const bool is_valid = names.features[i] >= layout.first_hashed && term < roles.size();
+    if (is_valid) described[position] = {std::string(name), roles[term], term};
   }
   return described;
 }
@@ -144,95 +154,138 @@ NameSizes measure_names(const Recipe& recipe, std::span<const std::uint32_t> fea
   return sizes;
 }
 
+/// The state of the vote on the name of one hash bucket.
+struct FeatureNames::Ballot {
+  std::uint32_t term = 0;    ///< The column or cross that the candidate belongs to.
+  std::uint16_t length = 0;  ///< The length of the candidate, which is the name that now leads.
+  std::uint8_t lead = 0;     ///< Votes for the candidate minus votes against it.
+  std::uint8_t votes = 0;
+};
+
 FeatureNames::FeatureNames(const Recipe& recipe)
     : first_hashed_(FeatureLayout(recipe).first_hashed),
-      is_decided_(std::size_t{1} << recipe.hash_bits),
-      vote_numbers_(is_decided_.size()) {}
+      is_decided_(std::size_t{1} << recipe.hash_bits) {
+  reserve_large(offsets_, std::size_t{1} << recipe.hash_bits);
+  offsets_.resize(std::size_t{1} << recipe.hash_bits);
+  ballots_.resize(1);
+}
+
+inline FeatureNames::Ballot FeatureNames::read_ballot(std::uint32_t offset) const {
+  Ballot ballot;
+  std::memcpy(&ballot, ballots_.view().data() + offset, sizeof ballot);
+  return ballot;
+}
+
+inline std::string_view FeatureNames::read_candidate(std::uint32_t offset) const {
+  return {ballots_.view().data() + offset + sizeof(Ballot), read_ballot(offset).length};
+}
 
 /// Several words or categories may hash to one `bucket`, which is named after the most common one.
 /// This function counts one occurrence of `name` in the column or cross `term`, using the
 /// Boyer-Moore majority vote algorithm. Returns true if the bucket needs no more votes.
 inline bool FeatureNames::count_vote(std::uint32_t bucket, std::uint32_t term,
                                      std::string_view name) {
-  // vote_numbers_ has 1 + the bucket's index in votes_, or 0 if it has no entry there yet.
-  const bool is_first_vote = vote_numbers_[bucket] == 0;
-  if (is_first_vote) {
-    if (votes_.size() == kMaxNames) return true;  // The bucket stays unnamed.
-    votes_.emplace_back();
-    vote_numbers_[bucket] = static_cast<std::uint32_t>(votes_.size());
-  }
+  static_assert(kMaxNames * kMaxVotes * (sizeof(Ballot) + kMaxNameBytes) < UINT32_MAX);
+  std::uint32_t& offset = offsets_[bucket];
+  const bool is_first_vote = offset == 0;
+  if (is_first_vote && named_buckets_ == kMaxNames) return true;  // The bucket stays unnamed.
+  named_buckets_ += is_first_vote ? 1U : 0U;
 
-  MajorityVote& vote = votes_[vote_numbers_[bucket] - 1];
-  if (vote.lead == 0) {
-    vote.candidate = name;
-    vote.term = term;
-  }
-  if (vote.candidate == name && vote.term == term) {
-    ++vote.lead;
+  Ballot ballot = is_first_vote ? Ballot() : read_ballot(offset);
+  if (ballot.lead == 0) {
+    // `name` becomes the candidate. If it is longer than the last one, the ballot moves to the end.
+    if (is_first_vote || name.size() > ballot.length) {
+      offset = static_cast<std::uint32_t>(ballots_.size());
+      ballots_.resize(offset + sizeof ballot + name.size());
+    }
+    name.copy(ballots_.data() + offset + sizeof ballot, name.size());
+    ballot.term = term;
+    ballot.length = static_cast<std::uint16_t>(name.size());
+    ballot.lead = 1;
+  } else if (ballot.term == term && read_candidate(offset) == name) {
+    ++ballot.lead;
   } else {
-    --vote.lead;
+    --ballot.lead;
   }
 
-  ++vote.votes;
-  return vote.votes == kMaxVotes || vote.lead == kWinningLead;
-}
-
-/// Starts to load the votes on the buckets at later positions of a list, whose elements
-/// `get_bucket(position)` returns. A vote is reached through three scattered reads, and the threads
-/// that convert rows wait while the votes are counted.
-[[gnu::always_inline]] inline void FeatureNames::prefetch_votes(std::size_t position,
-                                                                std::size_t size,
-                                                                const auto& get_bucket) const {
-  constexpr std::size_t kDistance = 8;
-  if (position + 3 * kDistance >= size || votes_.empty()) return;
-  const auto find_vote = [&](std::size_t at) {
-    return &votes_[std::max(vote_numbers_[get_bucket(at)], 1U) - 1];
-  };
-
-  __builtin_prefetch(&vote_numbers_[get_bucket(position + 3 * kDistance)]);
-  __builtin_prefetch(find_vote(position + 2 * kDistance));
-  __builtin_prefetch(&find_vote(position + 2 * kDistance)->votes);
-  __builtin_prefetch(find_vote(position + kDistance)->candidate.data());
+  ++ballot.votes;
+  std::memcpy(ballots_.data() + offset, &ballot, sizeof ballot);
+  return ballot.votes == kMaxVotes || ballot.lead == kWinningLead;
 }
 
 void FeatureNames::add(const NameVotes& votes) {
   // Chunks that are converted at the same time vote on many buckets that are decided by now.
-  // Relaxed: only this function writes the flags, and its calls do not overlap.
   Array<std::size_t> open(votes.votes.size());
   std::size_t open_count = 0;
   for (std::size_t i = 0; i < votes.votes.size(); ++i) {
     open[open_count] = i;
-    open_count += is_decided_[votes.votes[i].bucket].load(std::memory_order_relaxed) ? 0U : 1U;
+    open_count += is_decided_.test(votes.votes[i].bucket) ? 0U : 1U;
   }
 
+  // The threads that convert rows wait for this loop, so it loads the offsets and then the ballots
+  // of later votes in advance.
+  const auto find_offset = [&](std::size_t i) {
+    return &offsets_[votes.votes[open[std::min(i, open_count - 1)]].bucket];
+  };
   for (std::size_t i = 0; i < open_count; ++i) {
-    prefetch_votes(i, open_count, [&](std::size_t at) { return votes.votes[open[at]].bucket; });
+    __builtin_prefetch(find_offset(i + 2 * kPrefetchedBallots));
+    __builtin_prefetch(ballots_.data() + *find_offset(i + kPrefetchedBallots));
     const auto [bucket, term, end] = votes.votes[open[i]];
-    if (is_decided_[bucket].load(std::memory_order_relaxed)) continue;
+    if (is_decided_.test(bucket)) continue;
 
     const std::size_t start = open[i] == 0 ? 0 : votes.votes[open[i] - 1].end;
     const std::string_view name(votes.text.data() + start, end - start);
     const bool is_over = count_vote(bucket, term, truncate_utf8(name, kMaxNameBytes));
-    if (is_over) is_decided_[bucket].store(true, std::memory_order_relaxed);
+    if (is_over) is_decided_.set(bucket);
   }
 }
 
-HashedNames FeatureNames::list() const {
-  HashedNames names;
-  if (votes_.empty()) return names;
-  for (std::uint32_t bucket = 0; bucket < vote_numbers_.size(); ++bucket) {
-    if (vote_numbers_[bucket] != 0) names.features.push_back(first_hashed_ + bucket);
+/// Implements list() for the buckets in [first_bucket, last_bucket).
+HashedNames FeatureNames::list_range(std::size_t first_bucket, std::size_t last_bucket) const {
+  // Collect the buckets that have votes, without a branch.
+  Array<std::uint32_t> buckets(last_bucket - first_bucket);
+  std::size_t count = 0;
+  for (std::size_t bucket = first_bucket; bucket < last_bucket; ++bucket) {
+    buckets[count] = static_cast<std::uint32_t>(bucket);
+    count += offsets_[bucket] != 0 ? 1U : 0U;
   }
 
-  const auto get_bucket = [&](std::size_t i) { return names.features[i] - first_hashed_; };
-  for (std::size_t i = 0; i < names.features.size(); ++i) {
-    prefetch_votes(i, names.features.size(), get_bucket);
-    const MajorityVote& vote = votes_[vote_numbers_[get_bucket(i)] - 1];
-    names.terms.push_back(vote.term);
-    names.joined += vote.candidate;
-    std::replace(names.joined.end() - std::ssize(vote.candidate), names.joined.end(), '\0', ' ');
+  HashedNames names;
+  for (std::size_t i = 0; i < count; ++i) {
+    const std::uint32_t later_bucket = buckets[std::min(i + kPrefetchedBallots, count - 1)];
+    __builtin_prefetch(ballots_.view().data() + offsets_[later_bucket]);
+
+    const std::uint32_t offset = offsets_[buckets[i]];
+    const std::string_view name = read_candidate(offset);
+    names.features.push_back(first_hashed_ + buckets[i]);
+    names.terms.push_back(read_ballot(offset).term);
+    names.joined += name;
+    if (name.contains('\0')) {
+      std::replace(names.joined.end() - std::ssize(name), names.joined.end(), '\0', ' ');
+    }
     names.joined += '\0';
   }
+  return names;
+}
+
+HashedNames FeatureNames::list(unsigned threads) const {
+  HashedNames names;
+  if (named_buckets_ == 0) return names;
+  names.features.reserve(named_buckets_);
+  names.terms.reserve(named_buckets_);
+  // A name has a terminator here, in place of its Ballot.
+  names.joined.reserve(ballots_.size() - named_buckets_ * (sizeof(Ballot) - 1));
+
+  const auto append_range = [&](std::size_t first, std::size_t last, OrderedTicket& ticket) {
+    const HashedNames part = list_range(first, last);
+    if (ticket.wait()) {
+      names.features.append_range(part.features);
+      names.terms.append_range(part.terms);
+      names.joined += part.joined;
+    }
+    return Result<void>();
+  };
+  parallel_for_ranges_ordered(offsets_.size(), kCheapItemsPerTask, threads, append_range).value();
   return names;
 }
 

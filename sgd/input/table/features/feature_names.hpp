@@ -1,12 +1,12 @@
 #pragma once
 
-#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <span>
-#include <string>
+#include <string_view>
 #include <vector>
 
+#include "sgd/base/text_buffer.hpp"
 #include "sgd/input/table/recipe/recipe.hpp"
 #include "sgd/rows/dataset/source.hpp"
 
@@ -15,8 +15,9 @@ namespace hogwild::sgd {
 /// Describes the features below FeatureLayout::first_cell, in order.
 [[nodiscard]] std::vector<FeatureDescription> list_column_features(const Recipe& recipe);
 
-/// Describes the given `features`, which must be distinct but can be in any order. A hashed feature
-/// has a name and a term only if it appears in `names`, which may come from an untrusted source.
+/// Describes the given `features`, which must be strictly ascending. A hashed feature has a name
+/// and a term only if it appears in `names`. These may come from an untrusted source, and those
+/// that are not in ascending order are ignored.
 [[nodiscard]] std::vector<FeatureDescription> describe_features(
     const Recipe& recipe, std::span<const std::uint32_t> features, const HashedNames& names = {});
 
@@ -50,26 +51,24 @@ class FeatureNames {
   /// Counts the votes from the next chunk. The result is deterministic for a given order of chunks.
   void add(const NameVotes& votes);
   /// Returns the current winning name of each bucket that has votes.
-  [[nodiscard]] HashedNames list() const;
+  [[nodiscard]] HashedNames list(unsigned threads) const;
 
  private:
-  /// The vote on the name of one hash bucket.
-  struct MajorityVote {
-    std::string candidate{};  ///< The name that currently leads the vote.
-    std::uint32_t term = 0;   ///< The column or cross that the candidate belongs to.
-    std::uint8_t lead = 0;    ///< Votes for the candidate minus votes against it.
-    std::uint8_t votes = 0;
-  };
+  struct Ballot;
 
   [[nodiscard]] bool count_vote(std::uint32_t bucket, std::uint32_t term, std::string_view name);
-  void prefetch_votes(std::size_t position, std::size_t size, const auto& get_bucket) const;
+  [[nodiscard]] Ballot read_ballot(std::uint32_t offset) const;
+  [[nodiscard]] std::string_view read_candidate(std::uint32_t offset) const;
+  [[nodiscard]] HashedNames list_range(std::size_t first_bucket, std::size_t last_bucket) const;
 
   std::uint32_t first_hashed_;
-  /// For each hash bucket, true if its name has been decided.
-  std::vector<std::atomic<bool>> is_decided_;
-  /// For each bucket, a one-based index into `votes_`, or 0 if the bucket has no votes.
-  std::vector<std::uint32_t> vote_numbers_;
-  std::vector<MajorityVote> votes_;
+  BucketFlags is_decided_;  ///< The buckets that need no more votes.
+  /// For each bucket, the offset of its Ballot in `ballots_`, or 0 if the bucket has no votes.
+  std::vector<std::uint32_t> offsets_;
+  /// Each Ballot, followed by the name of its candidate. Most buckets of a large model get only one
+  /// vote, which then costs one scattered access and no allocation. The first byte is unused.
+  TextBuffer ballots_;
+  std::size_t named_buckets_ = 0;
 };
 
 }  // namespace hogwild::sgd

@@ -19,6 +19,21 @@
 namespace hogwild::sgd {
 namespace {
 
+/// Returns EncoderSetup::seen_features for a model that has the weights of `model_features`.
+std::shared_ptr<const std::vector<bool>> mark_seen_features(
+    const Recipe& recipe, const FeatureLayout& layout,
+    std::optional<std::span<const std::uint32_t>> model_features) {
+  if (!model_features) return nullptr;
+
+  std::vector<bool> is_seen(layout.first_hashed + (std::size_t{1} << recipe.hash_bits));
+  for (const auto features : {*model_features, std::span(recipe.unweighted_features)}) {
+    for (const std::uint32_t feature : features) {
+      if (feature < is_seen.size()) is_seen[feature] = true;
+    }
+  }
+  return std::make_shared<const std::vector<bool>>(std::move(is_seen));
+}
+
 /// Returns the idf table of `recipe`, or an empty table if the conversion encodes no text.
 TermWeights make_term_weights(const Recipe& recipe, const ConversionOptions& options) {
   const auto has_words = [](const Column& column) {
@@ -501,6 +516,7 @@ RowConverter::RowConverter(const Recipe& recipe, const ConversionOptions& option
     }
   }
 
+  const auto seen_features = mark_seen_features(recipe, layout_, options.model_features);
   options_.number_uses.resize(recipe.columns.size());
   for (std::size_t i = 0; i < recipe.columns.size(); ++i) {
     encoders_.push_back(
@@ -517,8 +533,7 @@ RowConverter::RowConverter(const Recipe& recipe, const ConversionOptions& option
                                         .is_fitting = options.use == TableUse::kFit,
                                         .collects_numbers = options_.number_uses[i].has_any(),
                                         .term_weights = term_weights_,
-                                        .weighted_features = options.model_features,
-                                        .unweighted_features = recipe.unweighted_features}));
+                                        .seen_features = seen_features}));
   }
 }
 

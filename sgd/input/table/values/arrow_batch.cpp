@@ -282,10 +282,14 @@ void ArrowBatch::decode_dictionary(Column& column, std::size_t first, std::size_
   column.format->load(column.validity, first, out);
 
   out.strings.resize(count);
-  std::ranges::transform(out.codes, out.strings.begin(), [&, strings = out.dictionary](auto code) {
-    const bool needs_original = out.is_verbatim && code + 1 < strings.size();
-    return needs_original ? column.read_string(column.offset + code) : strings[code];
-  });
+  std::ranges::transform(out.codes, out.strings.begin(),
+                         [strings = out.dictionary](std::uint32_t code) { return strings[code]; });
+
+  // The dictionary is trimmed, and its last string stands for a missing value.
+  for (std::size_t i = 0; out.is_verbatim && i < count; ++i) {
+    const bool is_missing = out.codes[i] + 1 == out.dictionary.size();
+    if (!is_missing) out.strings[i] = column.read_string(column.offset + out.codes[i]);
+  }
 }
 
 /// Implements decode() for a column of strings. Missing values become empty strings.

@@ -371,6 +371,14 @@ BOOST_AUTO_TEST_CASE(the_earliest_error_is_reported_whatever_its_column) {
 BOOST_AUTO_TEST_CASE(most_frequent_name_wins_a_hash_collision) {
   const std::string_view text = "a\trare common\nb\tcommon words\na\tcommon\nb\tcommon\n";
   BOOST_TEST(fit_text(text, {.hash_bits = 1}).names[at("common", 1)] == "common");
+  // The winner may be longer or shorter than the name that it replaces.
+  const auto name_winner = [this](const std::string& first, const std::string& winner) {
+    BOOST_TEST_REQUIRE(at(first, 1) == at(winner, 1));
+    const std::string rows = "a\t" + first + "\nb\t" + winner + "\na\t" + winner + "\n";
+    return fit_text(rows, {.hash_bits = 1}).names[at(winner, 1)];
+  };
+  BOOST_TEST(name_winner("ox", "caterpillar") == "caterpillar");
+  BOOST_TEST(name_winner("caterpillar", "ox") == "ox");
 }
 
 BOOST_AUTO_TEST_CASE(long_names_are_truncated_between_characters) {
