@@ -49,10 +49,17 @@ void NestingProfile::add(const ValueArray& array) {
   values += array.object_rows.size();  // Objects have no text, so the loop skips them.
 
   const bool has_strings = array.type == ValueArray::Type::kStrings;
+  if (!has_strings && !array.has_lists()) {
+    values += static_cast<std::uint64_t>(
+        std::ranges::count_if(array.numbers, [](double x) { return !std::isnan(x); }));
+    return;
+  }
+
   std::vector<double> list;
   for (std::size_t row = 0; row < array.size(); ++row) {
     if (has_strings ? array.strings[row].empty() : std::isnan(array.numbers[row])) continue;
     ++values;
+    if (has_strings && !may_be_number_list(array.strings[row])) continue;
 
     if (!array.read_numbers(row, list)) {
       shortened += has_strings && is_shortened_array(array.strings[row]) ? 1U : 0U;

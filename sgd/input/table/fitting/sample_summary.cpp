@@ -112,18 +112,20 @@ BucketProbe probe_words(std::span<const ColumnValues> columns) {
 /// Thread safety: calls must not overlap.
 class SampleSummarizer {
  public:
-  SampleSummarizer(const Recipe& recipe, const std::optional<Holdout>& holdout, bool is_complete)
+  SampleSummarizer(const Recipe& recipe, const std::optional<Holdout>& holdout, bool is_complete,
+                   unsigned threads)
       : summary_{.is_complete = is_complete},
         counter_(recipe.hash_bits),
         terms_(recipe.columns.size()),
         recipe_(recipe),
+        threads_(threads),
         has_holdout_(holdout.has_value()),
         held_out_(holdout.value_or(0.0)) {}
 
-  /// Adds the next `chunk`, in input order.
-  void add(ConvertedChunk&& chunk) {
+  /// Adds the next `chunk`, in input order. `word_buckets` is its result of probe_words().
+  void add(ConvertedChunk&& chunk, const BucketProbe& word_buckets) {
     std::vector<ColumnValues>& values = chunks_.emplace_back(std::move(chunk.values));
-    summary_.word_buckets.merge(probe_words(values));
+    summary_.word_buckets.merge(word_buckets);
 
     // Count the terms of the rows that are not held out. After a gap in the sample, the true row
     // numbers are unknown, so the skipped rows may differ from the real test rows.
@@ -154,14 +156,14 @@ class SampleSummarizer {
   }
 
   /// Returns the summary of all chunks. `number_uses` has one element per column.
-  SampleSummary finish(std::span<const NumberUses> number_uses, unsigned threads) && {
+  SampleSummary finish(std::span<const NumberUses> number_uses) && {
     const std::size_t columns = terms_.size();
     summary_.frequencies = counter_.list(summary_.documents);
     summary_.stats.numbers.resize(columns);
     summary_.stats.unlisted.resize(columns);
 
     summary_.columns.resize(columns);
-    parallel_for(columns, threads, [&](std::size_t i) {
+    parallel_for(columns, threads_, [&](std::size_t i) {
       std::vector<const ColumnValues*> parts;
       for (const std::vector<ColumnValues>& chunk : chunks_) parts.push_back(&chunk[i]);
       summary_.columns[i] =
@@ -174,9 +176,12 @@ class SampleSummarizer {
  private:
   /// Merges all chunks into the first.
   void merge_chunks() {
-    for (const std::vector<ColumnValues>& later : std::span(chunks_).subspan(1)) {
-      for (std::size_t i = 0; i < later.size(); ++i) append_column_values(later[i], chunks_[0][i]);
-    }
+    // The other threads are waiting for their turn meanwhile, so their cores are free.
+    parallel_for(chunks_[0].size(), threads_, [this](std::size_t i) {
+      for (const std::vector<ColumnValues>& later : std::span(chunks_).subspan(1)) {
+        append_column_values(later[i], chunks_[0][i]);
+      }
+    });
     chunks_.resize(1);
     separate_categories_ = 0;
   }
@@ -185,6 +190,7 @@ class SampleSummarizer {
   DocumentCounter counter_;
   std::vector<double> terms_;  ///< ColumnSample::terms of each column.
   const Recipe& recipe_;
+  unsigned threads_;
   bool has_holdout_;
   HoldoutSelector held_out_;
   std::vector<std::vector<ColumnValues>> chunks_;  ///< (chunks, columns)
@@ -201,7 +207,7 @@ Result<SampleSummary> summarize_sample(const TableSample& sample, const Recipe& 
   const RowConverter converter(recipe, options);
 
   // Convert the chunks in parallel, and add them up in input order.
-  SampleSummarizer summarizer(recipe, holdout, sample.is_complete);
+  SampleSummarizer summarizer(recipe, holdout, sample.is_complete, threads);
   const auto observe = [&](std::size_t index, std::size_t, OrderedTicket& ticket) -> Result<void> {
     auto converted = converter.convert(sample.chunks[index]);
     // A chunk from the middle of a file does not know its line numbers. Its errors are left to the
@@ -209,13 +215,16 @@ Result<SampleSummary> summarize_sample(const TableSample& sample, const Recipe& 
     if (!converted && sample.chunks[index].has_true_lines) {
       return std::unexpected(converted.error());
     }
-    if (converted && ticket.wait()) summarizer.add(std::move(*converted));
+    if (!converted) return {};
+
+    const BucketProbe word_buckets = probe_words(converted->values);
+    if (ticket.wait()) summarizer.add(std::move(*converted), word_buckets);
     return {};
   };
   const auto done = parallel_for_ranges_ordered(sample.chunks.size(), 1, threads, observe);
   if (!done) return std::unexpected(done.error());
 
-  return std::move(summarizer).finish(options.number_uses, threads);
+  return std::move(summarizer).finish(options.number_uses);
 }
 
 void choose_sparse_columns(const SampleSummary& summary, std::span<Column> columns) {

@@ -212,9 +212,10 @@ ValueSketch choose_quantiles(ValueSketch values) {
 
 ColumnSample ColumnSample::from_values(std::span<const ColumnValues* const> chunks, NumberUses uses,
                                        SpellingRules spelling) {
-  CategoryCounter categories;
-  for (const ColumnValues* chunk : chunks) {
-    for (const auto& [key, rows] : chunk->categories.counts()) categories.add(key, rows);
+  // The first chunk may be the result of earlier merges, and copying it saves most lookups.
+  CategoryCounter categories = chunks.empty() ? CategoryCounter() : chunks.front()->categories;
+  for (std::size_t i = 1; i < chunks.size(); ++i) {
+    for (const auto& [key, rows] : chunks[i]->categories.counts()) categories.add(key, rows);
   }
   categories.merge_spellings(spelling);
   ColumnSample sample{.categories = choose_categories(categories), .spelling = spelling};

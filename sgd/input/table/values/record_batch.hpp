@@ -103,6 +103,10 @@ struct ValueArray {
   void keep_rows(std::span<const std::uint32_t> rows);
 };
 
+/// Returns false if `text` is certainly no list of numbers, which spares most values the parsing.
+[[nodiscard]] inline bool may_be_number_list(std::string_view text) {
+  return text.ends_with(']') || text.ends_with(')');
+}
 /// Returns true if `text` is an array that NumPy has abbreviated, such as "[0.1 0.2 ... 0.9]".
 [[nodiscard]] bool is_shortened_array(std::string_view text);
 
