@@ -309,7 +309,9 @@ def _cut_dictionary(array: pa.Array) -> tuple[str, int, Parts] | None:
     strings = strings.cast(pa.large_string()) if types.is_string(strings.type) else strings
     offset, (_, offsets, values) = _cut_buffers(strings, "U")
 
-    indices = array.indices if _find_format(array.type.index_type) in ("c", "s") else array.indices.cast(pa.int32())
+    indices = (
+        array.indices if _find_format(array.type.index_type) in ("c", "s", "i") else array.indices.cast(pa.int32())
+    )
     indices = indices.fill_null(-1) if indices.null_count else indices
     width = indices.type.byte_width
     codes = indices.buffers()[1].slice(width * indices.offset, width * len(indices))

@@ -385,6 +385,8 @@ class TableToScore:
             self._table = self._table.add_column(0, "label", import_pyarrow().nulls(len(table)))
 
         encoded_bytes = estimate_encoded_bytes(self._table) if len(table) > _MIN_BATCH_ROWS else 0
+        # Most dictionaries are sent as they are, and each batch costs time in Python, so allow larger batches of them.
+        encoded_bytes = max(encoded_bytes // 4, min(encoded_bytes, self._table.get_total_buffer_size()))
         self._batch_rows = min(_choose_batch_rows(len(table), encoded_bytes), max_batch_rows)
 
     def encode(self) -> Iterator[list]:

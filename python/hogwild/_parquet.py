@@ -48,6 +48,10 @@ _TAIL_BYTES = 65_536  # holds the footer of most files
 _INT96_UNIT = "us"  # nanoseconds overflow after the year 2262
 _MAX_SEGMENTS = 16_384
 
+# In smaller files and batches, a dictionary of strings saves less time than it takes to load pyarrow's kernels, and to
+# pass on the dictionary with each batch.
+_MIN_CODED_FILE_ROWS, _MIN_CODED_BATCH_ROWS = 100_000, 4096
+
 _DOCUMENTATION = re.compile(r"(?i)/(readme|licen[sc]e)(\.md|\.rst|\.txt)?$")
 
 # The names under which pandas and Dask store an index that has no name.
@@ -293,6 +297,26 @@ class File:
             is_same = self._stat(info) == (self.size, self.changed_ns)
         return self if is_same else File(self.filesystem, self.name, info)
 
+    def _list_coded_strings(self, group: int, names: Collection[str], batch_rows: int) -> list[str]:
+        """Return those of the stored columns `names` that a row group has as codes for a few strings.
+
+        Passing on the codes is several times as fast as expanding the strings, validating them and looking them up.
+        """
+        metadata = self.metadata.row_group(group)
+        if self.rows < _MIN_CODED_FILE_ROWS or min(batch_rows, metadata.num_rows) < _MIN_CODED_BATCH_ROWS:
+            return []
+
+        def is_coded(column: pq.ColumnChunkMetaData) -> bool:
+            # A string that is not coded takes 4 bytes for its length alone.
+            is_small = column.total_uncompressed_size < 4 * column.num_values
+            return column.physical_type == "BYTE_ARRAY" and column.has_dictionary_page and is_small
+
+        string_types = pa.string(), pa.large_string(), pa.string_view()
+        fields = (field for field in self.schema if field.type in string_types and not is_nested(field))
+        strings = {self._stored_names.get(field.name, field.name) for field in fields}.intersection(names)
+        columns = map(metadata.column, range(metadata.num_columns))
+        return [column.path_in_schema for column in columns if column.path_in_schema in strings and is_coded(column)]
+
     def read(self, group: int, needed: set[str], batch_rows: int, is_whole: bool) -> Iterator[pa.RecordBatch]:
         """Yield the needed columns of a row group. If `is_whole`, fetch them all together, using fewer requests."""
         # pyarrow takes "a.b" for a path, and returns the struct `a` with only the requested fields.
@@ -304,6 +328,7 @@ class File:
             parquet = pq.ParquetFile(
                 source,
                 metadata=self.metadata,
+                read_dictionary=self._list_coded_strings(group, columns, batch_rows),
                 pre_buffer=pre_buffer,
                 buffer_size=_MIB // 4,
                 coerce_int96_timestamp_unit=_INT96_UNIT,

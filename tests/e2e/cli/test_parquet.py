@@ -47,6 +47,24 @@ def predict_table(model, data):
         return list(csv.DictReader(file))
 
 
+def test_a_large_file_gives_the_same_model_and_output_with_or_without_a_dictionary_of_strings():
+    rng = random.Random(0)
+    shops = rng.choices([None, "", " s1 ", "S2", "NULL", *(f"s{i}" for i in range(1500))], k=100_000)
+    notes = rng.choices(["late and cold", "on time, and hot"], k=len(shops))
+    labels = ["yes" if rng.random() < len(note) / 20 else "no" for note in notes]
+    columns = {"shop": shops, "note": pa.array(notes, pa.large_string()), "label": labels}
+
+    outputs = []
+    for name, use_dictionary in {"plain": False, "coded": True}.items():
+        write(f"{name}.parquet", columns, use_dictionary=use_dictionary)
+        hogwild("train", f"{name}.parquet", "--threads", 1, "--seed", 1, "--model", f"{name}.model")
+        output = hogwild("predict", f"{name}.model", f"{name}.parquet", "--keep", "shop", "--top", 1).stdout
+        outputs.append(output.splitlines())
+
+    assert [line.split(",")[0] for line in outputs[1][1:]] == [shop or "" for shop in shops]
+    assert outputs[0] == outputs[1]
+
+
 def test_a_lake_is_trained_on_tested_continued_and_predicted():
     write_lake()
     report = trained("lake", "--test", "lake/*/*", "--model", "a.model")
