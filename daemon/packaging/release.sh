@@ -57,7 +57,7 @@ mkdir -p "$work/files/empty"
 cp "$program" "$work/files/hogwild"
 cp "$work/copyright" "$work/files/"
 cat /usr/share/ca-certificates/mozilla/*.crt >"$work/files/ca-certificates.crt"
-cp -R /usr/share/zoneinfo "$work/files/"
+cp /usr/share/zoneinfo/tzdata.zi "$work/files/"
 
 # A temporary image store leaves the machine's own images alone.
 printf '[storage]\ndriver = "vfs"\ngraphroot = "%s"\nrunroot = "%s"\n' "$work/images" "$work/run" >"$work/storage.conf"

@@ -1,5 +1,6 @@
 """An instant has the local hour of its column, in any notation and all year."""
 
+import pathlib
 from datetime import UTC, datetime, timedelta
 from zoneinfo import ZoneInfo
 
@@ -26,6 +27,10 @@ def spell_in_utc(time):
 
 def train(swarm, table, *options, **keywords):
     return hogwild("train", table, "--loss", "squared", "--model", swarm.directory / "m.bin", *options, **keywords)
+
+
+def read_zone(swarm):
+    return read_model(swarm.directory / "m.bin")["recipe"]["columns"][0]["zone"]
 
 
 @pytest.mark.parametrize(
@@ -75,7 +80,27 @@ def test_shards_of_winter_and_summer_get_the_zone_that_train_gets(swarm, kind, z
 
 
 @pytest.mark.parametrize("name", ["Mars/Olympus", "/usr/share/zoneinfo/UTC", "../zoneinfo/UTC", "Europe"])
-def test_an_unknown_zone_is_reported(swarm, name):
+def test_an_unknown_zone_is_an_error_whose_remedy_works(swarm, name):
     table = write_times(swarm, "a.csv", list_times(NEW_YORK, 2026, 1, 2), lambda time: f"{spell_in_utc(time)}[{name}]")
-    for completed in train(swarm, table), train(swarm, table, "--columns", f"t=date@{name}", code=3):
-        assert f'unknown time zone "{name}"' in completed.stdout + completed.stderr
+    assert f'unknown time zone "{name}"' in train(swarm, table, "--columns", f"t=date@{name}", code=3).stderr
+    refusal = train(swarm, table, code=3).stderr
+    assert f"""unknown time zone "{name}"; name its zone with --columns 't=date@ZONE'""" in refusal
+
+    train(swarm, table, "--columns", f"t=date@{NEW_YORK}")
+    assert read_zone(swarm)["name"] == str(NEW_YORK)
+
+
+def test_an_old_name_has_the_rules_of_the_new_one_without_a_file_of_its_own(swarm):
+    swarm.write("tzdata.zi", pathlib.Path("/usr/share/zoneinfo/tzdata.zi").read_bytes())
+    table, zones = write_times(swarm, "a.csv", list_times(NEW_YORK, 2026, 1, 2)), []
+    for name in "US/Eastern", str(NEW_YORK):
+        train(swarm, table, "--columns", f"t=date@{name}", env=clean_environment(TZDIR=str(swarm.directory)))
+        zones.append(read_zone(swarm))
+    assert zones[0] == zones[1] | {"name": "US/Eastern"}
+
+
+def test_the_rules_come_from_tzdir(swarm):
+    swarm.write("tzdata.zi", "# version 2099a\nZ Etc/UTC 0 - UTC\nZ Mars/Olympus 3:30 - MST\n")
+    table = write_times(swarm, "a.csv", list_times(NEW_YORK, 2026, 1, 2))
+    train(swarm, table, "--columns", "t=date@Mars/Olympus", env=clean_environment(TZDIR=str(swarm.directory)))
+    assert read_zone(swarm)["offsets"] == [3.5 * 3600]

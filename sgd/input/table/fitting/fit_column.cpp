@@ -484,24 +484,13 @@ class ColumnFitter {
       column.calendar_baseline = DateColumn::kAllWeekdays;
     }
 
-    // The column gets a zone if most values have an offset.
-    // Several zones give an empty name, for UTC.
-    std::string note;
+    // The column gets a zone if most values have an offset. Values in several zones have no common
+    // name, and get UTC. load_zone() adds the rules.
     if (declared.zone || 2 * dates.zoned > dates.valid) {
       const std::string name = declared.zone.value_or(dates.zone.value_or(""));
-      const auto zone = name.empty() ? TimeZone() : TimeZone::load(name);
-      column.zone = zone.value_or(TimeZone());
-      if (!zone) {
-        note = fmt::format(
-            "uses the unknown time zone {}, so its times are read in UTC; install tzdata, or use "
-            "{}",
-            quote_value(name), format_option("date@ZONE"));
-      }
+      column.zone = name.empty() ? TimeZone() : TimeZone{.name = name};
     }
-
-    const std::string guess = declared.first_year ? "" : describe_date_guess(column, dates);
-    if (!note.empty() && !guess.empty()) note += "; it ";
-    return make_result(column, note + guess);
+    return make_result(column, declared.first_year ? "" : describe_date_guess(column, dates));
   }
 
   /// Returns a note that shows how `column` reads a date, and how to override that. It is empty if
@@ -628,6 +617,22 @@ class ColumnFitter {
   const double distinct_count_ = std::round(profile_.distinct.estimate_count());
 };
 
+/// Returns `fitted` with the rules of its time zone, if it has one. Fails if the zone is unknown.
+std::expected<FittedColumn, std::string> load_zone(FittedColumn fitted) {
+  auto* const dates = std::get_if<DateColumn>(&fitted.column.reading);
+  if (dates == nullptr || !dates->zone) return fitted;
+
+  auto zone = TimeZone::load(dates->zone->name);
+  if (!zone) {
+    return std::unexpected(fmt::format(
+        "column \"{0}\" uses the unknown time zone {1}; name its zone with --columns "
+        "'{0}=date@ZONE', such as Europe/Rome or UTC, or update tzdata if the zone is new",
+        fitted.column.name, quote_value(dates->zone->name)));
+  }
+  dates->zone = std::move(zone);
+  return fitted;
+}
+
 }  // namespace
 
 std::expected<FittedColumn, std::string> fit_column(std::string name, const ColumnProfile& profile,
@@ -646,11 +651,11 @@ std::expected<FittedColumn, std::string> fit_column(std::string name, const Colu
   }
 
   const ColumnFitter fitter(std::move(name), profile);
-  if (declared != nullptr) return fitter.follow(*declared);
+  if (declared != nullptr) return load_zone(fitter.follow(*declared));
   if (auto disagreement = fitter.find_disagreement()) {
     return std::unexpected(std::move(*disagreement));
   }
-  return fitter.infer();
+  return load_zone(fitter.infer());
 }
 
 std::vector<std::string> list_column_notes(std::span<const FittedColumn> columns) {

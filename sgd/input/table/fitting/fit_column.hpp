@@ -56,7 +56,8 @@ struct FittedColumn {
 ///   ignored      no value repeats
 ///   categorical  in all other cases
 ///
-/// Returns an error message if the column has conflicting types in different files.
+/// Returns an error message if the column has conflicting types in different files, or an unknown
+/// time zone.
 [[nodiscard]] std::expected<FittedColumn, std::string> fit_column(
     std::string name, const ColumnProfile& profile, const DeclaredColumn* declared = nullptr);
 

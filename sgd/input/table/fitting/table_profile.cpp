@@ -349,7 +349,7 @@ Result<void> validate_declarations(const TableFile& file, const RecipeOptions& o
     if (declared.zone && !TimeZone::load(*declared.zone)) {
       return file_error(name,
                         fmt::format("--columns: unknown time zone {}; expected UTC, an offset, or "
-                                    "a name such as Europe/Rome (names require the tzdata package)",
+                                    "a name such as Europe/Rome (update tzdata if the zone is new)",
                                     quote_value(*declared.zone)));
     }
 
