@@ -17,7 +17,7 @@ jobs:
       IMAGE: hogwild:test
       KUBECONFIG: ${{ github.workspace }}/build/kubeconfig
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - name: Build the image
@@ -26,11 +26,11 @@ jobs:
         run: |
           kind create cluster --config tests/e2e/kubernetes/kind.yaml --wait 5m
           kind load docker-image "$IMAGE"
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
           micromamba-binary-path: ${{ runner.temp }}/bin/micromamba
-      - uses: astral-sh/setup-uv@v7
+      - uses: astral-sh/setup-uv@v10
       # The tests create namespaces, mounts and control groups, and need a PID 1 that reaps orphans.
       - name: Test
         run: |
@@ -48,7 +48,7 @@ jobs:
     container:
       image: gcc:16
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - name: Compile each file alone

@@ -25,13 +25,13 @@ jobs:
           apt-get update
           apt-get install -y --no-install-recommends ccache
           git config --system --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: astral-sh/setup-uv@v7
+      - uses: astral-sh/setup-uv@v10
       - name: Install the Python of .python-version
         run: UV_PYTHON_INSTALL_DIR=/opt/python UV_PYTHON_BIN_DIR=/usr/local/bin uv python install
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
           micromamba-binary-path: /usr/local/bin/micromamba
@@ -43,7 +43,7 @@ jobs:
         run: CCACHE_BASEDIR="$PWD" CCACHE_NOHASHDIR=1 sh daemon/packaging/release.sh release
       - name: Test the files that will be published
         run: RELEASE_DIR=release sh tests/run.sh release
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: ${{ matrix.runner }}
           path: release/hogwild*
@@ -60,7 +60,7 @@ jobs:
       packages: write # the image
       id-token: write # PyPI's trusted publishing
     steps:
-      - uses: actions/download-artifact@v5.0.0
+      - uses: actions/download-artifact@v8
         with:
           path: artifacts
       - name: Collect the files of both architectures
@@ -86,4 +86,4 @@ jobs:
           buildah manifest push --all hogwild "docker://$REGISTRY/${GITHUB_REPOSITORY,,}:${GITHUB_REF_NAME#v}"
       - name: Upload the wheels
         if: vars.PUBLISH_TO_PYPI == 'true'
-        uses: pypa/gh-action-pypi-publish@v1.14.1
+        uses: pypa/gh-action-pypi-publish@v1.14.3
