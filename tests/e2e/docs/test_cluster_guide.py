@@ -190,6 +190,7 @@ def test_a_job_with_invalid_data_fails(swarm, lab):
 # ---- Stores ---------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.skipif(not (TOOLS / "usr/bin/rclone").exists(), reason="this version of Debian has no rclone")
 def test_a_bucket_is_read_through_a_mount(swarm, lab):
     for day in range(4):
         swarm.write(f"days/day-{day}.svm.gz", gzip.compress("".join(lab.rows[day::4]).encode()))
