@@ -105,7 +105,7 @@ struct WindowParams {
   /// The minimum decay factor, which applies to the last rows of a run. With a smaller factor, the
   /// gradients of those rows would be rounded to zero, and a one-epoch run would not learn from
   /// every row. The value was chosen by hand. With a minimum of 0, one epoch ignored about 30 of
-  /// 20,000 rows (commit 974aaf8).
+  /// 20,000 rows.
   static constexpr double kMinDecay = 1.0 / 32;
 
   /// Returns the decay factor for the next row's gradient, after `updates` rows of the window have

@@ -19,7 +19,7 @@ constexpr float kMaxGradient = 8.0F;
 /// The minimum number of rows per sweep over the rare weights, for a node without peers, unless its
 /// epochs are short. Fewer rows would touch nearly as many tiles. Found by trial: with 2.1 million
 /// features, a nonzero took 25, 24 and 15 ns at 8,192, 16,384 and 32,768 rows, for the same
-/// objective (commit 0f863c65, whose benchmark has since been removed).
+/// objective.
 constexpr double kMinLoneSweepRows = 32768;
 /// The minimum number of sweeps over the rare weights per epoch, for a node without and with peers.
 /// A feature that is rare overall may be frequent in part of the data, so its gradients must reach
