@@ -1,7 +1,7 @@
 """HogwildRegressor."""
 
 from dataclasses import replace
-from typing import Self
+from typing import Any, Self
 
 import numpy as np
 from numpy.typing import ArrayLike
@@ -133,6 +133,11 @@ class HogwildRegressor(RegressorMixin, LinearModel):
     loss: str = "squared_error"
 
     _losses = {"squared_error": "squared", "huber": "huber", "poisson": "poisson"}
+
+    def __sklearn_tags__(self) -> Any:
+        tags = super().__sklearn_tags__()
+        tags.target_tags.positive_only = self.loss == "poisson"
+        return tags
 
     def _extract_coefficients(self) -> np.ndarray:
         return super()._extract_coefficients()[0]

@@ -45,6 +45,7 @@ def waiting_node(swarm, monkeypatch):
         pytest.param(HogwildClassifier("hinge"), marks=pytest.mark.slow),
         pytest.param(HogwildRegressor("squared_error"), marks=pytest.mark.slow),
         pytest.param(HogwildRegressor("huber"), marks=pytest.mark.slow),
+        pytest.param(HogwildRegressor("poisson"), marks=pytest.mark.slow),
     ],
     ids=repr,
 )
