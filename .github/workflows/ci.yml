@@ -30,9 +30,9 @@ jobs:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: astral-sh/setup-uv@v10
-      - name: Install the Python of .python-version
-        run: UV_PYTHON_INSTALL_DIR=/opt/python UV_PYTHON_BIN_DIR=/usr/local/bin uv python install
+      - uses: astral-sh/setup-uv@v10.3.2
+      - name: Install the Python of .python-version, and the newest
+        run: UV_PYTHON_INSTALL_DIR=/opt/python UV_PYTHON_BIN_DIR=/usr/local/bin uv python install "$(cat .python-version)" 3.15
       - uses: actions/cache@v6
         with:
           path: ${{ env.CCACHE_DIR }}

@@ -30,7 +30,7 @@ jobs:
         with:
           init-shell: none
           micromamba-binary-path: ${{ runner.temp }}/bin/micromamba
-      - uses: astral-sh/setup-uv@v10
+      - uses: astral-sh/setup-uv@v10.3.2
       # The tests create namespaces, mounts and control groups, and need a PID 1 that reaps orphans.
       - name: Test
         run: |
@@ -39,7 +39,7 @@ jobs:
             --volume "$PWD:$PWD" --workdir "$PWD" --volume "$(command -v kubectl):/usr/local/bin/kubectl:ro" \
             --volume "$RUNNER_TEMP/bin/micromamba:/usr/local/bin/micromamba:ro" \
             --volume "$(command -v uv):/usr/local/bin/uv:ro" \
-            gcc:16 sh -ec 'UV_PYTHON_INSTALL_DIR=/opt/python UV_PYTHON_BIN_DIR=/usr/local/bin uv python install
+            gcc:16 sh -ec 'UV_PYTHON_INSTALL_DIR=/opt/python UV_PYTHON_BIN_DIR=/usr/local/bin uv python install "$(cat .python-version)" 3.15
               git config --system --add safe.directory "$PWD"; sh tests/run.sh --skip=separate full'
 
   separate:
