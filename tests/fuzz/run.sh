@@ -16,6 +16,8 @@ if ! command -v "$CXX" >/dev/null; then
   echo "tests/fuzz/run.sh: $CXX was not found; on Debian: apt-get install clang-22 libclang-rt-22-dev" >&2
   exit 77
 fi
+# Clang would take the C++ library of Debian's own g++, which may be older than the g++ on PATH.
+CXX="$CXX --gcc-install-dir=$(dirname -- "$(g++ -print-libgcc-file-name)")"
 if command -v ccache >/dev/null; then CXX="ccache $CXX"; fi
 
 [ -f "$build/build.ninja" ] ||
