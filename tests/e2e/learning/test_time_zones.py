@@ -103,4 +103,4 @@ def test_the_rules_come_from_tzdir(swarm):
     swarm.write("tzdata.zi", "# version 2099a\nZ Etc/UTC 0 - UTC\nZ Mars/Olympus 3:30 - MST\n")
     table = write_times(swarm, "a.csv", list_times(NEW_YORK, 2026, 1, 2))
     train(swarm, table, "--columns", "t=date@Mars/Olympus", env=clean_environment(TZDIR=str(swarm.directory)))
-    assert read_zone(swarm)["offsets"] == [3.5 * 3600]
+    assert read_zone(swarm)["offsets"] == (3.5 * 3600,)
