@@ -15,6 +15,7 @@
 #include "sgd/job/advice/leak_warning.hpp"
 #include "sgd/job/stages/export_model.hpp"
 #include "sgd/model/model_file.hpp"
+#include "sgd/model/weight_table.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -14,6 +14,7 @@
 #include "sgd/job/stages/export_model.hpp"
 #include "sgd/job/stages/stop_rule.hpp"
 #include "sgd/model/liblinear.hpp"
+#include "sgd/model/weight_table.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -3,6 +3,7 @@
 #include <boost/test/unit_test.hpp>
 #include <cmath>
 
+#include "sgd/model/weight_table.hpp"
 #include "tests/sgd/model/dense_model.hpp"
 
 namespace hogwild::sgd {
