@@ -7,10 +7,10 @@
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/output_file.hpp"
 #include "daemon/os/permissions/output_access.hpp"
+#include "sgd/model/explanation/weight_table.hpp"
 #include "sgd/model/liblinear.hpp"
 #include "sgd/model/model_file.hpp"
 #include "sgd/model/positive_class.hpp"
-#include "sgd/model/weight_table.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -8,7 +8,7 @@
 #include <string_view>
 #include <utility>
 
-#include "sgd/model/term_charts.hpp"
+#include "sgd/model/explanation/term_charts.hpp"
 
 namespace hogwild::sgd {
 

@@ -23,7 +23,7 @@
 #include "sgd/job/stages/outcome.hpp"
 #include "sgd/job/stages/stop_rule.hpp"
 #include "sgd/learn/metrics/evaluation_report.hpp"
-#include "sgd/model/feature_importance.hpp"
+#include "sgd/model/explanation/feature_importance.hpp"
 
 namespace hogwild::daemon {
 

@@ -14,8 +14,8 @@
 #include "daemon/report/run_files.hpp"
 #include "sgd/job/advice/leak_warning.hpp"
 #include "sgd/job/stages/export_model.hpp"
+#include "sgd/model/explanation/weight_table.hpp"
 #include "sgd/model/model_file.hpp"
-#include "sgd/model/weight_table.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -15,8 +15,8 @@
 #include "sgd/input/formats/svmlight.hpp"
 #include "sgd/input/table/features/key_checks.hpp"
 #include "sgd/input/table/values/parse_values.hpp"
+#include "sgd/model/explanation/weight_table.hpp"
 #include "sgd/model/prediction_table.hpp"
-#include "sgd/model/weight_table.hpp"
 #include "sgd/rows/io/line_reader.hpp"
 
 namespace hogwild::daemon {

@@ -1,5 +1,5 @@
 // Draws what each term of a model contributes to its scores. The data format is defined by TermChart in
-// sgd/model/term_charts.hpp. All charts plot the scores, and only their labels turn them into factors.
+// sgd/model/explanation/term_charts.hpp. All charts plot the scores, and only their labels turn them into factors.
 "use strict";
 
 const kDayMs = 86400e3;

@@ -11,8 +11,8 @@
 //   predict_source()    streams the rows of any Source through a Predictor.
 //   ModelTerms          splits the score of a row into the contributions of the terms.
 //   Decomposition       defines how the score is split, using the parts listed in a TermLayout.
-//   TermChart           shows the contribution of a term for all of its values.
-//   FeatureImportance   describes the features and columns that affect predictions most.
+//
+// explanation/ describes a whole model, and is not needed to predict a row.
 //
 // sgd/job/stages/export_model.hpp converts the Weights of a run to a LinearModel. `hogwild predict`
 // loads the model with load_model(), and a node's HTTP API builds it from the current weights.

@@ -13,8 +13,8 @@
 #include "sgd/base/strings.hpp"
 #include "sgd/job/stages/export_model.hpp"
 #include "sgd/job/stages/stop_rule.hpp"
+#include "sgd/model/explanation/weight_table.hpp"
 #include "sgd/model/liblinear.hpp"
-#include "sgd/model/weight_table.hpp"
 
 namespace hogwild::daemon {
 namespace {

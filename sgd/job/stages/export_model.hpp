@@ -6,7 +6,7 @@
 #include "sgd/job/stages/model_state.hpp"
 #include "sgd/learn/rule/solution.hpp"
 #include "sgd/learn/rule/weights.hpp"
-#include "sgd/model/feature_importance.hpp"
+#include "sgd/model/explanation/feature_importance.hpp"
 #include "sgd/model/model_file.hpp"
 #include "sgd/rows/training/feature_index.hpp"
 

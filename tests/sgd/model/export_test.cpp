@@ -11,9 +11,9 @@
 #include <random>
 #include <utility>
 
+#include "sgd/model/explanation/weight_table.hpp"
 #include "sgd/model/liblinear.hpp"
 #include "sgd/model/predictor.hpp"
-#include "sgd/model/weight_table.hpp"
 #include "tests/sgd/model/dense_model.hpp"
 #include "tests/sgd/rows/datasets.hpp"
 #include "tests/sgd/rows/files.hpp"

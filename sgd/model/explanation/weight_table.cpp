@@ -1,4 +1,4 @@
-#include "sgd/model/weight_table.hpp"
+#include "sgd/model/explanation/weight_table.hpp"
 
 #include <algorithm>
 #include <cmath>
@@ -12,7 +12,7 @@
 #include "sgd/base/parallel.hpp"
 #include "sgd/input/table/csv/csv_reader.hpp"
 #include "sgd/input/table/features/feature_names.hpp"
-#include "sgd/model/effect_matrix.hpp"
+#include "sgd/model/explanation/effect_matrix.hpp"
 #include "sgd/model/term_layout.hpp"
 
 namespace hogwild::sgd {

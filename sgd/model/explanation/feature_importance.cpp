@@ -1,4 +1,4 @@
-#include "sgd/model/feature_importance.hpp"
+#include "sgd/model/explanation/feature_importance.hpp"
 
 #include <fmt/format.h>
 
@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "sgd/input/table/features/feature_names.hpp"
-#include "sgd/model/effect_matrix.hpp"
+#include "sgd/model/explanation/effect_matrix.hpp"
 
 namespace hogwild::sgd {
 namespace {

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "sgd/input/table/columns/column_parts.hpp"
-#include "sgd/model/feature_importance.hpp"
+#include "sgd/model/explanation/feature_importance.hpp"
 
 namespace hogwild::sgd {
 

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "sgd/model/feature_importance.hpp"
+#include "sgd/model/explanation/feature_importance.hpp"
 
 namespace hogwild::sgd {
 

@@ -1,5 +1,12 @@
 #pragma once
 
+// sgd/model/explanation/ describes a whole model, for the summary, the report and `hogwild export`.
+//
+//   FeatureImportance   describes the features and columns that affect predictions most.
+//   TermChart           shows the contribution of a term for all of its values.
+//   to_weights_csv()    lists all weights, with their names and effects.
+//   EffectMatrix        computes the effects by which the features are ranked.
+
 #include <span>
 #include <string>
 #include <string_view>

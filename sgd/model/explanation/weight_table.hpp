@@ -3,7 +3,7 @@
 #include <cstddef>
 #include <string>
 
-#include "sgd/model/feature_importance.hpp"
+#include "sgd/model/explanation/feature_importance.hpp"
 
 namespace hogwild::sgd {
 

@@ -1,4 +1,4 @@
-#include "sgd/model/term_charts.hpp"
+#include "sgd/model/explanation/term_charts.hpp"
 
 #include <algorithm>
 #include <array>

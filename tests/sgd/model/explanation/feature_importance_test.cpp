@@ -1,9 +1,9 @@
-#include "sgd/model/feature_importance.hpp"
+#include "sgd/model/explanation/feature_importance.hpp"
 
 #include <boost/test/unit_test.hpp>
 #include <cmath>
 
-#include "sgd/model/weight_table.hpp"
+#include "sgd/model/explanation/weight_table.hpp"
 #include "tests/sgd/model/dense_model.hpp"
 
 namespace hogwild::sgd {

@@ -1,4 +1,4 @@
-#include "sgd/model/effect_matrix.hpp"
+#include "sgd/model/explanation/effect_matrix.hpp"
 
 #include <algorithm>
 
