@@ -98,10 +98,20 @@ class LinearModel(BaseEstimator):
         return hasattr(self, "_model")
 
     def __getstate__(self) -> dict[str, Any]:
-        return _pickling.export_state(self)
+        attributes = dict(vars(self))
+        # The weights are in the model file, unless the user has changed them.
+        if self.__sklearn_is_fitted__() and not self._has_edited_coefficients():
+            attributes.pop("coef_", None)
+            del attributes["intercept_"]
+        return _pickling.export_state(attributes)
 
     def __setstate__(self, state: dict[str, Any]) -> None:
-        _pickling.restore_state(self, state)
+        attributes, model, feature_names = _pickling.import_state(state)
+        vars(self).update(attributes)
+        if model is not None:
+            self._set_model(model, feature_names)
+            # Stored attributes, such as edited weights, replace those that were derived from the model.
+            vars(self).update(attributes)
 
     # ── Training ──
 

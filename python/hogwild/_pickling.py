@@ -15,60 +15,57 @@ A pickle has only plain data and NumPy arrays, so the package's private classes 
 A change of this layout needs a new PICKLE_VERSION, and a step in `_migrate`.
 """
 
-from typing import TYPE_CHECKING, Any
+from collections.abc import Mapping
+from typing import Any, NamedTuple
 
 from ._archive import reject_newer_version
 from ._classes import ClassEncoding
 from ._feature_names import FeatureNames
 from ._model import Model
 
-if TYPE_CHECKING:
-    from ._base import LinearModel
-
 PICKLE_VERSION = 1
 
-# `restore_state` rebuilds these from the key `fitted`.
+# `import_state` rebuilds these from the key `fitted`.
 _PRIVATE_ATTRIBUTES = ("_model", "_feature_names", "_report", "_encoding", "_coefficients")
 
 
-def export_state(estimator: LinearModel) -> dict[str, Any]:
-    """Return the state that the pickle of `estimator` holds."""
-    attributes = {name: value for name, value in vars(estimator).items() if name not in _PRIVATE_ATTRIBUTES}
-    if not estimator.__sklearn_is_fitted__():
-        return {"version": PICKLE_VERSION, "attributes": attributes, "fitted": None}
+class ImportedState(NamedTuple):
+    """The content of a pickle: the estimator's attributes, and its model unless it is unfitted."""
 
-    # The weights are in the model file, unless the user has changed them.
-    if not estimator._has_edited_coefficients():
-        attributes.pop("coef_", None)
-        del attributes["intercept_"]
+    attributes: dict[str, Any]
+    model: Model | None = None
+    feature_names: FeatureNames | None = None
 
-    encoding = getattr(estimator, "_encoding", None)
+
+def export_state(attributes: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the state that a pickle holds for the `attributes` of an estimator."""
+    public = {name: value for name, value in attributes.items() if name not in _PRIVATE_ATTRIBUTES}
+    if "_model" not in attributes:
+        return {"version": PICKLE_VERSION, "attributes": public, "fitted": None}
+
+    encoding = attributes.get("_encoding")
     fitted = {
-        "model": estimator._model.content,
-        "feature_names": estimator._feature_names.to_dict(),
-        "report": getattr(estimator, "_report", None),
+        "model": attributes["_model"].content,
+        "feature_names": attributes["_feature_names"].to_dict(),
+        "report": attributes.get("_report"),
         "labels": encoding and encoding.labels,
         "label_names": encoding and encoding.names,
     }
-    return {"version": PICKLE_VERSION, "attributes": attributes, "fitted": fitted}
+    return {"version": PICKLE_VERSION, "attributes": public, "fitted": fitted}
 
 
-def restore_state(estimator: LinearModel, state: dict[str, Any]) -> None:
-    """Give an empty `estimator` the `state` of a pickle of any version. Raise ValueError if it is too new."""
+def import_state(state: dict[str, Any]) -> ImportedState:
+    """Return the content of the `state` of a pickle of any version. Raise ValueError if it is too new."""
     state = _migrate(state)
-    attributes, fitted = state["attributes"], state["fitted"]
-    estimator.__dict__.update(attributes)
+    attributes, fitted = dict(state["attributes"]), state["fitted"]
     if fitted is None:
-        return
+        return ImportedState(attributes)
 
     if fitted["labels"] is not None:
-        estimator.__dict__["_encoding"] = ClassEncoding(attributes["classes_"], fitted["labels"], fitted["label_names"])
+        attributes["_encoding"] = ClassEncoding(attributes["classes_"], fitted["labels"], fitted["label_names"])
     if fitted["report"] is not None:
-        estimator._report = fitted["report"]
-    estimator._set_model(Model(fitted["model"]), FeatureNames(fitted["feature_names"]))
-
-    # Stored attributes, such as edited weights, replace those that were derived from the model.
-    estimator.__dict__.update(attributes)
+        attributes["_report"] = fitted["report"]
+    return ImportedState(attributes, Model(fitted["model"]), FeatureNames(fitted["feature_names"]))
 
 
 def _migrate(state: dict[str, Any]) -> dict[str, Any]:
