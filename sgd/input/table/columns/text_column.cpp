@@ -3,8 +3,7 @@
 #include <algorithm>
 #include <cmath>
 
-#include "sgd/input/table/values/tokenizer.hpp"
-#include "sgd/rows/dataset/spelling.hpp"
+#include "sgd/input/table/values/term_hasher.hpp"
 #include "sgd/rows/io/archive.hpp"
 
 namespace hogwild::sgd {
@@ -21,49 +20,22 @@ constexpr std::uint32_t kMinCommonFrequency = 5;
 /// texts.
 constexpr double kMinSquaredNormShare = 0.5;
 
-/// Splits the texts of one column into terms, and hashes them. Thread safety: not thread-safe.
-class TermHasher {
- public:
-  TermHasher(const EncoderSetup& setup, bool keeps_digits)
-      : setup_(setup), words_(setup.ngrams, keeps_digits) {}
-
-  /// Calls visit(bucket, parts...) for each term of `text`. The parts make up its name.
-  void for_each(std::string_view text, const auto& visit) {
-    if (setup_.spelling != SpellingRules::kNone) {
-      text = fold_spelling(text, folded_, setup_.spelling);
-    }
-
-    const unsigned bits = setup_.hash_bits;
-    words_.for_each(text, [&, bits, seed = seed_](std::string_view word) {
-      visit(hash_to_bucket(word, bits, seed), word);
-    });
-    if (!setup_.has_char_ngrams) return;
-    pieces_.for_each(text, [&, bits, seed = seed_ + 1](std::string_view piece) {
-      visit(hash_to_bucket(piece, bits, seed), "[", piece, "]");
-    });
-  }
-
- private:
-  const EncoderSetup& setup_;
-  /// Hash seed that separates this column's terms from other columns. It is 0 for an unnamed
-  /// column.
-  const std::uint32_t seed_ = murmur3(setup_.name);
-  std::string folded_;
-  Tokenizer words_;
-  CharacterTokenizer pieces_;
-};
-
 class TextEncoder final : public ColumnEncoder {
  public:
   TextEncoder(const TextColumn& column, const EncoderSetup& setup)
       : setup_(setup),
         min_norm_(setup.term_weights.compute_min_norm(column.mean_terms)),
-        keeps_digits_(column.keeps_digits) {}
+        rules_{.column = setup.name,
+               .hash_bits = setup.hash_bits,
+               .ngrams = setup.ngrams,
+               .has_char_ngrams = setup.has_char_ngrams,
+               .spelling = setup.spelling,
+               .keeps_digits = column.keeps_digits} {}
 
   /// Adds the normalized tf-idf values of the hashed terms of each text.
   void encode(ColumnInput& input, FeatureBlock& block, NameProposals& names) const override {
     EntryLists& lists = block.add_hashed_lists();
-    TermHasher hasher(setup_, keeps_digits_);
+    TermHasher hasher(rules_);
     EntrySorter sorter(setup_.hash_bits);
 
     std::vector<FeatureEntry> terms;
@@ -95,7 +67,7 @@ class TextEncoder final : public ColumnEncoder {
   }
 
   void observe(ColumnInput& input, FeatureBlock& /*block*/, ColumnValues& values) const override {
-    TermHasher hasher(setup_, keeps_digits_);
+    TermHasher hasher(rules_);
     const auto add_term = [&](std::uint32_t bucket, auto... /*name*/) {
       values.terms.push_back(bucket);
     };
@@ -118,7 +90,7 @@ class TextEncoder final : public ColumnEncoder {
 
   const EncoderSetup setup_;
   const float min_norm_;
-  const bool keeps_digits_;
+  const TermRules rules_;
 };
 
 }  // namespace

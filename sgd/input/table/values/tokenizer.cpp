@@ -214,8 +214,8 @@ constexpr unsigned kAsciiBlockBytes = 64;
 }  // namespace
 
 /// Writes the words of `text` to words_, in lower case and each followed by a space, and records
-/// their positions in starts_.
-void Tokenizer::split(std::string_view text) {
+/// their positions in starts_. Unless `sources` is null, appends to it where `text` has each word.
+void Tokenizer::split(std::string_view text, Sources* sources) {
   // In the worst case, a script without spaces, each character is written twice and with a space.
   // The functions for ASCII may write up to a block more.
   words_.resize(std::max(words_.size(), 3 * text.size() + kAsciiBlockBytes));
@@ -225,13 +225,14 @@ void Tokenizer::split(std::string_view text) {
 
   std::size_t next_attempt = text.size();  // Blocks are tried once only this much text is left.
   while (!text.empty()) {
-    if (text.size() <= next_attempt) {
+    if (text.size() <= next_attempt && sources == nullptr) {
       take_ascii_blocks(text, out, starts_, keeps_digits_);
       if (text.empty()) break;
       next_attempt = text.size() - std::min<std::size_t>(text.size(), kAsciiBlockBytes);
     }
 
     // Copy the next word, but discard it if it is too short.
+    const char* const source_start = text.data();
     char* const word_start = out;
     const std::size_t length = take_lower_case_word(text, out);
     const bool is_kept_digit = length == 1 && keeps_digits_ && is_digit(*word_start);
@@ -240,6 +241,7 @@ void Tokenizer::split(std::string_view text) {
     } else {
       *out++ = ' ';
       starts_.push_back(out);
+      if (sources != nullptr) sources->emplace_back(source_start, text.data());
     }
 
     // The word ends at a separator, which is skipped, or at a script without spaces, such as
@@ -248,7 +250,7 @@ void Tokenizer::split(std::string_view text) {
       // Pass copies, so that `text` and `out` can stay in registers for ASCII text.
       std::string_view rest = text;
       char* end = out;
-      split_into_pairs(rest, end);
+      split_into_pairs(rest, end, sources);
       const bool is_separator = rest.size() == text.size();
       text = is_separator ? text.substr(decode_character(text).bytes) : rest;
       out = end;
@@ -261,11 +263,12 @@ void Tokenizer::split(std::string_view text) {
 // Consumes the leading characters of `text` that belong to a script without spaces, such as
 // Chinese, and writes their pairs to `out` as words. The single characters go to
 // paired_characters_, because for_each_ngram() visits them too.
-void Tokenizer::split_into_pairs(std::string_view& text, char*& out) {
+void Tokenizer::split_into_pairs(std::string_view& text, char*& out, Sources* sources) {
   const auto write_word = [&](std::string_view word) {
     out = std::ranges::copy(word, out).out;
     *out++ = ' ';
     starts_.push_back(out);
+    if (sources != nullptr) sources->push_back(word);
   };
 
   // Each character forms a word with the previous character, so ABC gives AB and BC.
@@ -292,7 +295,7 @@ void Tokenizer::split_into_pairs(std::string_view& text, char*& out) {
 // Moves the next word of `text` to word_, as " word ", so that character n-grams show where a word
 // starts and ends. Returns false if no word is left.
 bool CharacterTokenizer::take_word(std::string_view& text) {
-  const auto starts_with_blank = [&] { return static_cast<unsigned char>(text.front()) <= ' '; };
+  const auto starts_with_blank = [&] { return is_blank(text.front()); };
   while (!text.empty() && starts_with_blank()) text.remove_prefix(1);
   if (text.empty()) return false;
 

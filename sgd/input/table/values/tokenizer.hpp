@@ -58,6 +58,21 @@ namespace hogwild::sgd {
   return magnitude & ((std::uint32_t{1} << bits) - 1U);
 }
 
+/// A term of a Tokenizer, and the part of the text from which it comes.
+struct LocatedTerm {
+  std::string_view term;
+  std::string_view source;
+  std::size_t word_count;  ///< 0 for a single character of a script without spaces.
+};
+
+/// A character n-gram, and the run of characters between two blanks from which it comes.
+struct LocatedPiece {
+  std::string_view ngram;
+  std::string_view word;    ///< The run in lower case.
+  std::string_view source;  ///< The run as a part of the text.
+  std::size_t middle;       ///< The offset in `word` of the middle of the n-gram.
+};
+
 /// Splits UTF-8 text into lower-case words and word n-grams.
 ///
 /// A word is a run of two or more Unicode letters, digits or underscores, with their combining
@@ -84,20 +99,43 @@ class Tokenizer {
   /// Calls visit(term) for each n-gram of `text`. The term is valid only during the call.
   template <typename Visit>
   void for_each_ngram(std::string_view text, Visit visit) {
-    split(text);
-    const std::size_t words = starts_.size() - 1;
-    for (std::size_t length = 1; length <= std::min<std::size_t>(ngrams_, words); ++length) {
-      for (std::size_t first = 0; first + length <= words; ++first) {
-        visit(std::string_view(starts_[first], starts_[first + length] - 1));
-      }
+    split(text, /*sources=*/nullptr);
+    visit_ngrams(
+        [&](std::string_view term, std::size_t /*first*/, std::size_t /*length*/) { visit(term); });
+  }
+
+  /// Calls visit(LocatedTerm) for the terms of for_each(). Single words come from left to right.
+  template <typename Visit>
+  void for_each_located(std::string_view text, Visit visit) {
+    sources_.clear();
+    split(text, &sources_);
+    visit_ngrams([&](std::string_view term, std::size_t first, std::size_t length) {
+      visit(
+          LocatedTerm{term, {sources_[first].begin(), sources_[first + length - 1].end()}, length});
+    });
+    for (const std::string_view character : paired_characters_) {
+      visit(LocatedTerm{character, character, 0});
     }
   }
 
  private:
-  void split(std::string_view text);
+  using Sources = std::vector<std::string_view>;
+
+  /// Calls visit(term, first word, number of words) for each n-gram of the text that was split.
+  template <typename Visit>
+  [[gnu::always_inline]] void visit_ngrams(Visit visit) const {
+    const std::size_t words = starts_.size() - 1;
+    for (std::size_t length = 1; length <= std::min<std::size_t>(ngrams_, words); ++length) {
+      for (std::size_t first = 0; first + length <= words; ++first) {
+        visit(std::string_view(starts_[first], starts_[first + length] - 1), first, length);
+      }
+    }
+  }
+
+  void split(std::string_view text, Sources* sources);
   /// Consumes a run of characters in a script that is written without spaces, and writes each pair
   /// of adjacent characters to `out`.
-  void split_into_pairs(std::string_view& text, char*& out);
+  void split_into_pairs(std::string_view& text, char*& out, Sources* sources);
 
   unsigned ngrams_;
   bool keeps_digits_;
@@ -107,6 +145,7 @@ class Tokenizer {
   std::vector<const char*> starts_;
   /// The single characters from scripts without spaces, as views into the text.
   std::vector<std::string_view> paired_characters_;
+  Sources sources_;  ///< The part of the text for each word. Only for_each_located() fills it.
 };
 
 /// Splits UTF-8 text into lower-case character n-grams of length 3 and 4.
@@ -122,18 +161,38 @@ class CharacterTokenizer {
   /// call.
   template <typename Visit>
   void for_each(std::string_view text, Visit visit) {
-    while (take_word(text)) {
-      for (std::size_t length = kMinLength; length <= kMaxLength; ++length) {
-        for (std::size_t first = 0; first + length < starts_.size(); ++first) {
-          visit(std::string_view(starts_[first], starts_[first + length]));
-        }
-      }
+    while (take_word(text)) visit_ngrams(visit);
+  }
+
+  /// Calls visit(LocatedPiece) for the n-grams of for_each().
+  template <typename Visit>
+  void for_each_located(std::string_view text, Visit visit) {
+    for (const char* start = text.data(); take_word(text); start = text.data()) {
+      while (is_blank(*start)) ++start;
+      const std::string_view source(start, text.data());
+      const std::string_view word(starts_[1], starts_[starts_.size() - 2]);
+      visit_ngrams([&](std::string_view ngram) {
+        const auto middle = static_cast<std::size_t>(&ngram[ngram.size() / 2] - word.data());
+        visit(LocatedPiece{ngram, word, source, middle});
+      });
     }
   }
 
  private:
   static constexpr std::size_t kMinLength = 3;
   static constexpr std::size_t kMaxLength = 4;
+
+  [[nodiscard]] static bool is_blank(char byte) { return static_cast<unsigned char>(byte) <= ' '; }
+
+  /// Calls visit(ngram) for each n-gram of `word_`.
+  template <typename Visit>
+  [[gnu::always_inline]] void visit_ngrams(Visit&& visit) const {
+    for (std::size_t length = kMinLength; length <= kMaxLength; ++length) {
+      for (std::size_t first = 0; first + length < starts_.size(); ++first) {
+        visit(std::string_view(starts_[first], starts_[first + length]));
+      }
+    }
+  }
 
   /// Consumes the next run of non-blank characters from `text`, and stores it in `word_`,
   /// lower-cased and padded with a space on each side. Returns false if there is no such run.
