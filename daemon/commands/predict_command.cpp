@@ -151,6 +151,12 @@ sgd::PredictionFormat select_prediction_format(const PredictOptions& options) {
   return options.scores ? sgd::PredictionFormat::kScores : sgd::PredictionFormat::kLabels;
 }
 
+sgd::PredictionDetails select_prediction_details(const PredictOptions& options) {
+  return {.top = options.top,
+          .has_contributions = options.contributions,
+          .words = options.words.value_or(0)};
+}
+
 /// Predicts the rows of `located`, passes the output to `write`, and prints the warnings. If
 /// `table` is set, the output is the input table in that format, with the predictions as additional
 /// columns. Adds the warnings to `remarks`, and possibly the name of a class.
@@ -173,12 +179,13 @@ sgd::Result<sgd::PredictionStats> predict_input(const PredictOptions& options,
     return sgd::file_error(input.name(), valid.error());
   }
 
+  const sgd::PredictionDetails details = select_prediction_details(options);
   const auto source =
       open_input(located, {.recipe = recipe,
                            .fitting = {.csv = sgd::resolve_recipe_options(options.table).csv},
                            .use = sgd::TableUse::kPredict,
                            .keeps_records = table.has_value(),
-                           .keeps_terms = options.contributions,
+                           .keeps_terms = details.needs_terms(),
                            .model_features = model.feature,
                            .kept_columns = options.kept_columns});
   if (!source) return std::unexpected(source.error());
@@ -197,7 +204,7 @@ sgd::Result<sgd::PredictionStats> predict_input(const PredictOptions& options,
                                           .is_converted = is_converted,
                                           .reading = reading,
                                           .format = select_prediction_format(options),
-                                          .top = options.top};
+                                          .details = details};
   auto stats = sgd::predict_source(**source, input.name(), predictor, prediction, write);
   display.finish();
   if (!stats) return stats;
@@ -303,8 +310,8 @@ DataResult<LocatedInput> locate_prediction_input(const PredictOptions& options,
   return located;
 }
 
-/// Checks that `model` can give --probabilities, --top, --keep and --contributions for `source`.
-/// Warns if class weights have shifted the probabilities.
+/// Checks that `model` can give --probabilities, --top, --keep, --contributions and --words for
+/// `source`. Warns if class weights have shifted the probabilities.
 DataResult<void> validate_prediction_extras(const PredictOptions& options,
                                             const sgd::LinearModel& model,
                                             const sgd::DataSource& source) {
@@ -335,11 +342,17 @@ DataResult<void> validate_prediction_extras(const PredictOptions& options,
     if (const auto valid = sgd::validate_contribution_support(model); !valid) {
       return data_failure(kBadData, options.model.string() + ": " + valid.error());
     }
-    if (!source.format) {
-      return data_failure(kBadData,
-                          "--contributions: expected a table or text, but " + source.name() +
-                              " is read as numeric rows; pass the original file, or add --from");
+  }
+  if (options.words) {
+    if (const auto valid = sgd::validate_word_support(model); !valid) {
+      return data_failure(kBadData, "--words: " + options.model.string() + ": " + valid.error());
     }
+  }
+  if (select_prediction_details(options).needs_terms() && !source.format) {
+    return data_failure(kBadData,
+                        fmt::format("{}: expected a table or text, but {} is read as numeric rows; "
+                                    "pass the original file, or add --from",
+                                    options.words ? "--words" : "--contributions", source.name()));
   }
   return {};
 }
@@ -356,8 +369,8 @@ DataResult<void> validate_prediction_output(const PredictOptions& options,
   }
   if (!is_named_as_table || writes_table) return {};
 
-  const bool is_single_column =
-      !options.contributions && writes_single_column(predictor, select_prediction_format(options));
+  const bool is_single_column = !select_prediction_details(options).needs_terms() &&
+                                writes_single_column(predictor, select_prediction_format(options));
   if (is_single_column) return {};
   return data_failure(kUsage,
                       "--output: predictions can be written as a table only for CSV input; use a "

@@ -104,7 +104,7 @@ constexpr CommandSpec kCommands[] = {
      "hogwild predict my.model new.csv --probabilities --output predicted.csv\n"
      "hogwild predict my.model test.csv --report metrics.json\n",
      kPredictShorthands,
-     "output keep top probabilities scores contributions threshold from label report"},
+     "output keep top probabilities scores contributions words threshold from label report"},
     {kServeCommand, make_options<ServeOptions>, "serve", "Serve a model's predictions over HTTP",
      kServeArguments,
      "hogwild serve my.model                      # at http://127.0.0.1:8080\n"

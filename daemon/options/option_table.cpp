@@ -409,8 +409,13 @@ constexpr OptionSpec kOptions[] = {
     {"contributions", {}, kPredictCommand, {}, "off",
      "Also print each column's contribution to the score. The contributions of the columns, the "
      "column pairs and the intercept add up to the score. Requires a model trained on a table or "
-     "on text.",
+     "on text. With --top, only the listed classes are explained.",
      member_target<&PredictOptions::contributions>()},
+    {"words", "K", kPredictCommand, {}, "off",
+     "Also print the K words most for and against the prediction. Each word or n-gram of the row's "
+     "text has its part of the score. These parts and a rest add up to the text's contribution. "
+     "With --top, each listed class is explained. Requires a model that reads text.",
+     member_target<&PredictOptions::words>(), ValueRange{1, 1000}},
     {"binary-scores", {}, kPredictCommand, {}, "off",
      "Write only the scores, as binary doubles. The values are little-endian, and there is no "
      "header. Each row has one score, or one score per class for a multiclass model. With "

@@ -500,6 +500,8 @@ void validate_predict_options(const PredictOptions& options, UsageErrors& errors
   errors.add_if(
       options.top && (options.scores || options.binary_scores),
       "--top prints probabilities, so it cannot be combined with --scores or --binary-scores");
+  errors.add_if(options.binary_scores && options.words,
+                "--words cannot be combined with --binary-scores");
   errors.add_if(options.binary_scores && !options.kept_columns.empty(),
                 "--keep cannot be combined with --binary-scores");
   errors.add_if(options.format == OutputFormat::kJson && is_standard_output(options.output),

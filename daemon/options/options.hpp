@@ -274,7 +274,8 @@ struct PredictOptions : CommonOptions, ModelOptions, InputOptions {
   bool contributions = false;    ///< True to print each term's part of the scores.
   /// The columns that `predict` copies into its output. If empty, a table gets all columns.
   std::vector<std::string> kept_columns;
-  std::optional<std::size_t> top;  ///< Number of top classes that `predict` prints.
+  std::optional<std::size_t> top;    ///< Number of top classes that `predict` prints.
+  std::optional<std::size_t> words;  ///< Number of words that it prints for and against a class.
 };
 
 /// The options of `serve`.

@@ -4,10 +4,13 @@
 // JSON: rows are either passed to the JSON Lines reader or converted to svmlight text. A row
 // therefore produces the same prediction in JSON as in a file.
 
+#include <cstddef>
 #include <expected>
+#include <map>
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "http/api/backend.hpp"
@@ -18,12 +21,17 @@
 
 namespace hogwild::daemon {
 
+/// The number of characters that were trimmed from the start of a string, by its row and its key.
+/// Strings that start without padding are not listed.
+using TrimmedLengths = std::map<std::pair<std::size_t, std::string>, std::size_t>;
+
 /// The features of the rows of a JSON request, in the same order.
 struct JsonInput {
   sgd::RowBatch rows{};
   /// Sentences about ignored keys, absent columns, and values that are unlike the training data.
   std::vector<std::string> warnings{};
-  sgd::TableStats stats{};  ///< Empty unless a recipe has converted the rows.
+  sgd::TableStats stats{};   ///< Empty unless a recipe has converted the rows.
+  TrimmedLengths trimmed{};  ///< Empty unless the rows have RowBatch::texts.
 };
 
 /// Converts `rows` for a model that was trained on CSV or text, whose recipe `converter` applies.

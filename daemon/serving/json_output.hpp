@@ -3,6 +3,7 @@
 #include <expected>
 #include <span>
 #include <string>
+#include <string_view>
 
 #include "daemon/serving/json_input.hpp"
 #include "sgd/model/predictor.hpp"
@@ -13,11 +14,19 @@ namespace hogwild::daemon {
 /// clients.
 inline constexpr std::size_t kMaxResponseBytes = 16U << 20U;
 
+/// The model that answers a request.
+struct AnsweringModel {
+  const sgd::Predictor& predictor;
+  /// The names of the labels 1, 2, …. If it is empty, labels are written as numbers.
+  std::span<const std::string> class_names;
+  std::string_view digest;
+};
+
 /// Predicts the rows of `input`, and returns the JSON response of `POST /v1/predict` with a final
-/// newline; docs/reference/serving.md describes it. `class_names` names the labels 1, 2, …; if it
-/// is empty, labels are written as numbers. Returns a message if the response would be too long.
+/// newline; docs/reference/serving.md describes it. Also passes each prediction to `observe`.
+/// Returns a message if the response would be too long.
 [[nodiscard]] std::expected<std::string, std::string> predict_as_json(
-    const JsonInput& input, const sgd::Predictor& predictor,
-    std::span<const std::string> class_names, sgd::TopCount top);
+    const JsonInput& input, const AnsweringModel& model, const sgd::PredictionDetails& details,
+    const sgd::Predictor::Visitor& observe);
 
 }  // namespace hogwild::daemon

@@ -56,11 +56,12 @@ sgd::Result<LoadedModel> load_served_model(const ModelOptions& options) {
     return sgd::file_error(path.string(), set.error());
   }
 
-  auto served = std::make_shared<const ServedModel>(std::move(*read));
+  auto served = std::make_shared<const ServedModel>(std::move(*read), digest);
   const sgd::LinearModel& model = served->model();
   http::ModelSummary summary = describe_model_file(model, path, std::move(digest));
   summary.loaded_at = wall_now();
-  return LoadedModel{std::move(served), std::move(summary)};
+  return LoadedModel{std::move(served), std::move(summary),
+                     std::make_shared<AnswerCounters>(model)};
 }
 
 ModelServer::ModelServer(ServeOptions options, LoadedModel model, std::optional<std::string> token,
@@ -115,7 +116,7 @@ int ModelServer::run() {
 
 void ModelServer::predict(http::PredictionQuery query, http::PredictCallback completion) {
   if (query.rows.size() <= kMaxInlineBytes) {
-    completion(model_.served->predict(query, input_counters_));
+    completion(model_.served->predict(query, input_counters_, *model_.answers));
     return;
   }
 
@@ -126,9 +127,9 @@ void ModelServer::predict(http::PredictionQuery query, http::PredictCallback com
     return;
   }
   post_task(workers_,
-            [this, served = model_.served, query = std::move(query),
+            [this, served = model_.served, answers = model_.answers, query = std::move(query),
              completion = std::move(completion), reservation = std::move(*reservation)]() mutable {
-              completion(served->predict(query, input_counters_));
+              completion(served->predict(query, input_counters_, *answers));
             });
 }
 
@@ -157,6 +158,7 @@ void ModelServer::metrics(http::MetricsWriter& out) const {
   out.counter("hogwild_model_reloads_total", "Reloads of the model file, by result.")
       .samples("result", {{"ok", reloads_total_}, {"failed", failed_reloads_total_}});
   input_counters_.write_to(out, model_.served->model().recipe.get());
+  model_.answers->write_to(out);
   server_.metrics().write_to(out);
 }
 
@@ -211,6 +213,13 @@ void ModelServer::start_model_reload() {
 void ModelServer::finish_model_reload(sgd::Result<LoadedModel> loaded) {
   if (loaded) {
     ++reloads_total_;
+
+    // The counts of the answers continue, unless their classes have another meaning now.
+    const http::ModelSummary& old_summary = model_.summary;
+    if (loaded->summary.task == old_summary.task &&
+        loaded->summary.classes == old_summary.classes) {
+      loaded->answers = model_.answers;
+    }
 
     // Freeing a large model takes time, so an empty task takes the old one to the loader thread.
     post_task(loader_, [old = std::exchange(model_, std::move(*loaded))] {});

@@ -25,6 +25,7 @@ namespace hogwild::daemon {
 struct LoadedModel {
   std::shared_ptr<const ServedModel> served;
   http::ModelSummary summary;
+  std::shared_ptr<AnswerCounters> answers;
 };
 
 /// Loads and prepares `options.model`, with its --positive and --threshold.

@@ -7,6 +7,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -35,10 +36,12 @@ enum class ScorerTask : std::uint8_t {
   kScore,
   kScoreWithContributions,
   kNameContributions,  ///< The reply has the event `contribution` for each name.
+  kListWords,
 };
 
 struct ScorerRequest {
   ScorerTask task = ScorerTask::kScore;
+  std::size_t words = 0;
   bool ends_table = true;
   std::vector<sgd::TableChunk> batches{};
 };
@@ -65,11 +68,12 @@ class ScorerChannel {
 
   [[nodiscard]] std::optional<ScorerRequest> read_request() {
     const auto task = read_number();
+    const auto words = read_number();
     const auto ends_table = read_number();
     const auto count = read_number();
-    if (!task || !ends_table || !count) return std::nullopt;
+    if (!task || !words || !ends_table || !count) return std::nullopt;
 
-    ScorerRequest request{static_cast<ScorerTask>(*task), *ends_table != 0};
+    ScorerRequest request{static_cast<ScorerTask>(*task), *words, *ends_table != 0};
     while (request.batches.size() < *count) {
       if (!read_bytes(request.batches.emplace_back().text)) return std::nullopt;
     }
@@ -102,6 +106,36 @@ class ScorerChannel {
                                                           &std::fclose};
 };
 
+/// Returns the reply to ScorerTask::kListWords for `rows`, which start at `first_row` of the table.
+std::string list_binary_words(const sgd::Predictor& predictor, const sgd::RowBatch& rows,
+                              std::uint64_t first_row, std::size_t words) {
+  std::vector<double> numbers;
+  std::string names;
+  std::uint64_t row = first_row;
+  const auto add = [&](const sgd::TextParts& text, std::string_view name, double part) {
+    numbers.insert(numbers.end(),
+                   {static_cast<double>(row), static_cast<double>(text.label.value_or(0)),
+                    static_cast<double>(text.contribution), part});
+    names.append(name).append(1, '\n');
+  };
+  const auto add_row = [&](const sgd::RowPrediction& prediction) {
+    for (const sgd::TextParts& text : *prediction.texts) {
+      for (const sgd::WordPart& word : text.words) add(text, word.word, word.part);
+      add(text, sgd::kRestName, text.rest);
+    }
+    ++row;
+  };
+  predictor.for_each_prediction(rows, add_row, {.words = words});
+
+  std::string reply;
+  for (const auto bytes : {std::as_bytes(std::span(numbers)), std::as_bytes(std::span(names))}) {
+    const std::uint64_t size = bytes.size();
+    reply.append(reinterpret_cast<const char*>(&size), sizeof size);
+    reply.append(reinterpret_cast<const char*>(bytes.data()), bytes.size());
+  }
+  return reply;
+}
+
 /// Scores the batches of one table, and collects the statistics for its warnings.
 class TableScorer {
  public:
@@ -123,7 +157,7 @@ class TableScorer {
       return {};
     }
 
-    auto scored = score(request.batches, request.task != ScorerTask::kScore, reply.scores);
+    auto scored = score(request, reply.scores);
     if (scored && request.ends_table) add_warnings(reply);
     return scored;
   }
@@ -154,8 +188,10 @@ class TableScorer {
     }
   }
 
-  [[nodiscard]] sgd::Result<void> score(const std::vector<sgd::TableChunk>& batches,
-                                        bool has_contributions, std::vector<std::string>& scores) {
+  [[nodiscard]] sgd::Result<void> score(const ScorerRequest& request,
+                                        std::vector<std::string>& scores) {
+    const std::vector<sgd::TableChunk>& batches = request.batches;
+    const bool keeps_terms = request.task != ScorerTask::kScore;
     sgd::DateOrderFinder find_order;
     if (!votes_.empty()) {
       find_order = [this](std::size_t column, bool has_dots) {
@@ -165,11 +201,13 @@ class TableScorer {
 
     scores.resize(batches.size());
     const auto score_batch = [&](std::size_t i, std::size_t /*last*/, sgd::OrderedTicket& ticket) {
-      auto converted =
-          converter_.convert(batches[i], /*names=*/nullptr, has_contributions, find_order);
+      auto converted = converter_.convert(batches[i], /*names=*/nullptr, keeps_terms, find_order);
       if (!converted) return sgd::Result<void>(std::unexpected(converted.error()));
 
-      scores[i] = predictor_.predict_binary_scores(converted->rows);
+      scores[i] = request.task == ScorerTask::kListWords
+                      ? list_binary_words(predictor_, converted->rows, batches[i].first_line - 1,
+                                          request.words)
+                      : predictor_.predict_binary_scores(converted->rows);
       if (ticket.wait()) stats_.merge(std::move(converted->stats));
       return sgd::Result<void>();
     };

@@ -6,13 +6,18 @@
 // program runs on every Linux. The process loads its model once, and answers requests in turn:
 //
 //   session   model (request reply)...
-//   request   TASK ENDS_TABLE COUNT batch...
+//   request   TASK WORDS ENDS_TABLE COUNT batch...
 //   reply     scores events
 //
 // Names in capitals are unsigned little-endian 64-bit numbers. The other parts are byte strings
 // with a 64-bit length prefix: a model file, ArrowBatches, the doubles of --binary-scores, and the
 // lines of --log-format json. A table may take several requests. Its warnings are in the reply to
 // the last one, and an error ends it early.
+//
+// If the task is to list up to WORDS words for and against each prediction, the scores of each
+// batch are replaced by `numbers names`. A word or a rest has four doubles in `numbers`: its row in
+// the table, the indices of its label and of its text's contribution, and its part. Its name is a
+// line.
 //
 // The package contains the program, so this interface is private and has no versions.
 

@@ -27,6 +27,8 @@ using http::RowFormat;
 
 /// Bounds the time of a request with ?top, which computes more scores than it returns.
 constexpr std::size_t kMaxRankedScoresPerRequest = 16 * sgd::kMaxReportedScores;
+/// Bounds the time of a request with ?words and ?top, which goes through the texts for each class.
+constexpr std::size_t kMaxExplainedBytes = std::size_t{1} << 23U;
 /// Bounds the memory of a CSV header: a column takes one byte to send, and over 1 KiB to read.
 constexpr std::size_t kMaxExtraColumns = 16'384;
 /// Bounds the memory of the converted rows, at 8 bytes per feature or repeated field.
@@ -123,6 +125,10 @@ RowFormat infer_row_format(std::string_view body, const sgd::LinearModel& model)
   return is_json ? RowFormat::kJson : RowFormat::kCsv;
 }
 
+sgd::PredictionDetails select_requested_details(const http::PredictionQuery& query) {
+  return {.top = query.top, .has_contributions = query.with_contributions, .words = query.words};
+}
+
 /// Returns advice on how to send `body`, which could not be parsed, or an empty string.
 std::string suggest_request(std::string_view body) {
   if (starts_like_json(body)) {
@@ -176,7 +182,8 @@ http::ModelSummary describe_model_file(const sgd::LinearModel& model,
   return summary;
 }
 
-ServedModel::ServedModel(sgd::LinearModel model) : model_(std::move(model)) {
+ServedModel::ServedModel(sgd::LinearModel model, std::string digest)
+    : model_(std::move(model)), digest_(std::move(digest)) {
   if (model_.recipe) {
     converter_.emplace(*model_.recipe,
                        sgd::ConversionOptions{.use = sgd::TableUse::kPredict,
@@ -187,7 +194,7 @@ ServedModel::ServedModel(sgd::LinearModel model) : model_(std::move(model)) {
 }
 
 http::PredictResult ServedModel::predict(const http::PredictionQuery& query,
-                                         InputCounters& counters) const {
+                                         InputCounters& counters, AnswerCounters& answers) const {
   if (query.with_probabilities) {
     if (auto valid = sgd::validate_probability_support(model_); !valid) {
       return api_error(ApiError::kInvalid, valid.error());
@@ -196,6 +203,18 @@ http::PredictResult ServedModel::predict(const http::PredictionQuery& query,
   if (query.with_contributions) {
     if (auto valid = sgd::validate_contribution_support(model_); !valid) {
       return api_error(ApiError::kInvalid, valid.error());
+    }
+  }
+  if (query.words > 0) {
+    if (auto valid = sgd::validate_word_support(model_); !valid) {
+      return api_error(ApiError::kInvalid, valid.error());
+    }
+    const std::size_t classes = std::min(query.top.value_or(1), model_.labels.size());
+    if (classes * query.rows.size() > kMaxExplainedBytes) {
+      return api_error(ApiError::kInvalid,
+                       fmt::format("expected at most {} bytes to show the words of {} classes; got "
+                                   "{}. Lower ?top, or send fewer rows",
+                                   kMaxExplainedBytes / classes, classes, query.rows.size()));
     }
   }
 
@@ -207,15 +226,18 @@ http::PredictResult ServedModel::predict(const http::PredictionQuery& query,
 
   const RowFormat from = query.from.value_or(infer_row_format(query.rows, model_));
   try {
-    Answer answer = from == RowFormat::kJson ? predict_json(query, counters)
-                                             : predict_lines(query, from, counters);
+    AnswerTally tally(model_);
+    const auto observe = [&tally](const sgd::RowPrediction& row) { tally.add(row); };
+    Answer answer = from == RowFormat::kJson ? predict_json(query, counters, observe)
+                                             : predict_lines(query, from, counters, observe);
     if (!answer) {
       const bool may_be_text = !query.from && from == RowFormat::kJson && reads_text(model_);
       return api_error(
           ApiError::kInvalid,
           answer.error() + (may_be_text ? "; if the body is text, add ?from=text" : ""));
     }
-    return http::PredictedRows{from, std::move(*answer)};
+    answers.add(tally);
+    return http::PredictedRows{from, std::move(*answer), digest_};
   } catch (const std::bad_alloc&) {  // One request must not end the process.
     return api_error(ApiError::kUnavailable, "out of memory; send fewer rows per request");
   }
@@ -239,7 +261,8 @@ http::ExportResult ServedModel::weight_table() const {
 
 // Answers a request whose body is JSON.
 ServedModel::Answer ServedModel::predict_json(const http::PredictionQuery& query,
-                                              InputCounters& counters) const {
+                                              InputCounters& counters,
+                                              const sgd::Predictor::Visitor& observe) const {
   auto rows = sgd::parse_json_request(query.rows);
   if (!rows) {
     // A colon after a quote ends a key, so such a body was meant as JSON.
@@ -252,8 +275,9 @@ ServedModel::Answer ServedModel::predict_json(const http::PredictionQuery& query
     return std::unexpected(valid.error());
   }
 
+  const sgd::PredictionDetails details = select_requested_details(query);
   auto input = model_.recipe ? convert_json_records(std::move(*rows), *converter_,
-                                                    query.with_contributions, query.audience)
+                                                    details.needs_terms(), query.audience)
                              : convert_json_features(*rows, model_.input());
   if (!input) return std::unexpected(input.error());
   if (sgd::has_shifted_probabilities(model_)) {
@@ -262,12 +286,13 @@ ServedModel::Answer ServedModel::predict_json(const http::PredictionQuery& query
 
   counters.add_rows(input->rows.row_count());
   if (model_.recipe) counters.add_values(*model_.recipe, input->stats);
-  return predict_as_json(*input, predictor_, class_names(), query.top);
+  return predict_as_json(*input, {predictor_, class_names(), digest_}, details, observe);
 }
 
 // Answers a request whose body is CSV, text or svmlight.
 ServedModel::Answer ServedModel::predict_lines(const http::PredictionQuery& query, RowFormat from,
-                                               InputCounters& counters) const {
+                                               InputCounters& counters,
+                                               const sgd::Predictor::Visitor& observe) const {
   // Check that the model accepts the format of the body. A schema without a format means svmlight.
   const sgd::InputSchema trained = model_.input();
   sgd::InputSchema given;
@@ -283,8 +308,9 @@ ServedModel::Answer ServedModel::predict_lines(const http::PredictionQuery& quer
     return std::unexpected("body: no rows to predict");
   }
 
-  const auto input = parse_request_rows(sgd::TextBuffer::copy_of(query.rows), converter_,
-                                        query.with_contributions);
+  const sgd::PredictionDetails details = select_requested_details(query);
+  const auto input =
+      parse_request_rows(sgd::TextBuffer::copy_of(query.rows), converter_, details.needs_terms());
   if (!input) return std::unexpected(input.error().message() + suggest_request(query.rows));
   if (input->rows.row_count() == 0) {
     return std::unexpected("body: no rows to predict" + suggest_request(query.rows));
@@ -298,7 +324,7 @@ ServedModel::Answer ServedModel::predict_lines(const http::PredictionQuery& quer
   const sgd::PredictionFormat default_format = sgd::can_predict_table(model_) ? kLabels : kScores;
   auto lines = sgd::predict_batch(input->rows, predictor_,
                                   query.with_probabilities ? kProbabilities : default_format,
-                                  query.top, kMaxResponseBytes);
+                                  details, kMaxResponseBytes, observe);
   if (!lines) return std::unexpected(lines.error().message());
   if (lines->size() > kMaxResponseBytes) {
     return std::unexpected(fmt::format("a response is limited to {} bytes; send fewer rows at once",
@@ -310,14 +336,14 @@ ServedModel::Answer ServedModel::predict_lines(const http::PredictionQuery& quer
   return std::move(*lines);
 }
 
-// Limits the size of a response, which has rows × outputs × (1 + contributions) scores.
+// Limits the size of a response, and the time for the scores that ?top computes but leaves out.
 std::expected<void, std::string> ServedModel::validate_row_count(
     std::size_t rows, const http::PredictionQuery& query) const {
-  const bool has_parts = query.with_contributions;
-  const std::size_t scores_per_row = predictor_.count_reported_scores(has_parts, /*top=*/{});
+  const std::size_t reported = predictor_.count_reported_scores(select_requested_details(query));
+  const std::size_t scores_per_row = std::max(
+      reported, predictor_.count_reported_scores({.has_contributions = query.with_contributions}));
   const std::size_t max_rows =
-      std::min(sgd::kMaxReportedScores / predictor_.count_reported_scores(has_parts, query.top),
-               kMaxRankedScoresPerRequest / scores_per_row);
+      std::min(sgd::kMaxReportedScores / reported, kMaxRankedScoresPerRequest / scores_per_row);
   if (rows <= max_rows) return {};
   return std::unexpected(fmt::format("expected at most {} rows, since each has {} scores; got {}",
                                      max_rows, scores_per_row, rows));

@@ -2,12 +2,13 @@
 
 // daemon/serving/ answers POST /v1/predict, for `hogwild serve` and for nodes.
 //
-//   ServedModel    a model with the tables that predictions need; turns a request into a response
-//   json_input     passes these rows to the reader of the model's own input format
-//   json_output    writes the JSON response
-//   InputCounters  counts the predicted rows and their unknown values, for /metrics
-//   WaitingBytes   limits the memory of the requests that wait for a thread
-//   ModelServer    the process of `hogwild serve`: a model file, an HTTP server, and signals
+//   ServedModel     a model with the tables that predictions need; turns a request into a response
+//   json_input      passes these rows to the reader of the model's own input format
+//   json_output     writes the JSON response
+//   InputCounters   counts the predicted rows and their unknown values, for /metrics
+//   AnswerCounters  counts the predicted classes and scores, for /metrics
+//   WaitingBytes    limits the memory of the requests that wait for a thread
+//   ModelServer     the process of `hogwild serve`: a model file, an HTTP server, and signals
 //
 // A ServedModel never changes. To replace the model, its owner builds another one, and requests
 // that have begun keep the old one alive through a shared_ptr.
@@ -19,6 +20,7 @@
 #include <span>
 #include <string>
 
+#include "daemon/serving/answer_counters.hpp"
 #include "daemon/serving/input_counters.hpp"
 #include "http/api/backend.hpp"
 #include "sgd/input/table/features/row_converter.hpp"
@@ -40,14 +42,15 @@ namespace hogwild::daemon {
 /// Thread safety: all methods may be called concurrently.
 class ServedModel {
  public:
-  /// Prepares `model`, in time proportional to its size.
-  explicit ServedModel(sgd::LinearModel model);
+  /// Prepares `model`, in time proportional to its size. Its answers name the `digest`.
+  ServedModel(sgd::LinearModel model, std::string digest);
 
   /// Predicts the rows in `query`. Returns JSON for JSON, CSV for CSV, or else a line per row.
   /// Returns a 400 error if the rows are malformed or too many, or if the model does not support
-  /// the query. Adds the rows of a successful request to `counters`.
+  /// the query. Adds the rows of a successful request to `counters`, and its predictions to
+  /// `answers`.
   [[nodiscard]] http::PredictResult predict(const http::PredictionQuery& query,
-                                            InputCounters& counters) const;
+                                            InputCounters& counters, AnswerCounters& answers) const;
 
   /// Returns the table of weights as CSV. Concurrent downloads share one copy.
   [[nodiscard]] http::ExportResult weight_table() const;
@@ -57,15 +60,17 @@ class ServedModel {
  private:
   using Answer = std::expected<std::string, std::string>;
 
-  [[nodiscard]] Answer predict_json(const http::PredictionQuery& query,
-                                    InputCounters& counters) const;
+  [[nodiscard]] Answer predict_json(const http::PredictionQuery& query, InputCounters& counters,
+                                    const sgd::Predictor::Visitor& observe) const;
   [[nodiscard]] Answer predict_lines(const http::PredictionQuery& query, http::RowFormat from,
-                                     InputCounters& counters) const;
+                                     InputCounters& counters,
+                                     const sgd::Predictor::Visitor& observe) const;
   [[nodiscard]] std::expected<void, std::string> validate_row_count(
       std::size_t rows, const http::PredictionQuery& query) const;
   [[nodiscard]] std::span<const std::string> class_names() const;
 
   const sgd::LinearModel model_;
+  const std::string digest_;
   std::optional<sgd::RowConverter> converter_;  ///< Applies the model's recipe.
   const sgd::Predictor predictor_{model_, class_names()};
   mutable std::mutex weight_table_mutex_;

@@ -57,6 +57,8 @@ struct PredictionQuery {
   /// If set, only the given number of most likely classes is returned. Implies
   /// `with_probabilities`.
   std::optional<std::size_t> top{};
+  /// How many words of each text to return for and against the prediction; 0 for none.
+  std::size_t words = 0;
   Audience audience = Audience::kPublic;  ///< Decides whether warnings quote the training data.
 };
 
@@ -68,8 +70,9 @@ using ExportResult = ApiResult<SharedBytes>;
 using ExportCallback = std::move_only_function<void(ExportResult)>;
 /// The response to `POST /v1/predict`.
 struct PredictedRows {
-  RowFormat from;    ///< The format in which the request was read.
-  std::string body;  ///< JSON for JSON, CSV for CSV, or else one line per row.
+  RowFormat from;        ///< The format in which the request was read.
+  std::string body;      ///< JSON for JSON, CSV for CSV, or else one line per row.
+  std::string digest{};  ///< Identifies the model that has made the predictions.
 };
 /// The predictions, or an error.
 using PredictResult = ApiResult<PredictedRows>;

@@ -282,8 +282,13 @@ std::string_view select_prediction_media_type(RowFormat format) {
 DeferredResponse defer_prediction(PredictionBackend& backend, PredictionQuery query) {
   return [&backend, query = std::move(query)](ResponseCallback respond) mutable {
     auto on_predicted = [respond = std::move(respond)](PredictResult rows) mutable {
-      respond(rows ? Response(200, select_prediction_media_type(rows->from), std::move(rows->body))
-                   : to_response(rows.error()));
+      if (!rows) {
+        respond(to_response(rows.error()));
+        return;
+      }
+      Response response(200, select_prediction_media_type(rows->from), std::move(rows->body));
+      response.set("Hogwild-Model-Digest", rows->digest);
+      respond(std::move(response));
     };
     backend.predict(std::move(query), std::move(on_predicted));
   };
@@ -297,6 +302,8 @@ HandlerResult post_predict(const ApiCall& call) {
   if (!contributions) return make_parameter_error("contributions", "given without a value");
   const auto top = parse_integer<std::size_t>(call.target.find("top").value_or(""), 1, 1'000'000);
   if (!top && call.target.find("top")) return make_parameter_error("top", "from 1 to 1000000");
+  const auto words = call.get_integer<std::size_t>("words", 1, 1000, /*default_value=*/0);
+  if (!words) return make_parameter_error("words", "from 1 to 1000");
 
   const std::string_view content_type = call.request["Content-Type"];
   const auto format_name = call.target.find("from");
@@ -314,6 +321,7 @@ HandlerResult post_predict(const ApiCall& call) {
                                          .with_probabilities = *probabilities || top.has_value(),
                                          .with_contributions = *contributions,
                                          .top = top,
+                                         .words = *words,
                                          .audience = call.audience});
 }
 
@@ -420,7 +428,7 @@ constexpr Route kRoutes[] = {
     {"GET", "/v1/config", "all settings", {"format"}, get<&Backend::config>, "Config"},
     {"GET", "/v1/openapi.json", "this API as an OpenAPI document", {}, get_openapi, kJsonType, kShared},
     {"POST", "/v1/predict", "predict rows of JSON, CSV, text or svmlight",
-     {"from", "probabilities", "contributions", "top"}, post_predict, "Predictions", kShared},
+     {"from", "probabilities", "contributions", "top", "words"}, post_predict, "Predictions", kShared},
     {"POST", "/v1/stop", "end the run; ?reason=", {"reason"}, post_stop},
     {"POST", "/v1/leave", "leave the cluster and exit", {}, post_leave},
     {"POST", "/v1/join", "join a cluster; ?address=HOST:PORT", {"address"}, post_join},

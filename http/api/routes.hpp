@@ -81,7 +81,7 @@ struct Route {
   std::string_view pattern;  ///< The path. A last segment in braces matches any one segment.
   std::string_view summary;  ///< A short description, for the OpenAPI document.
   /// The names of the allowed query parameters. Unused elements are empty.
-  std::array<std::string_view, 4> parameters;
+  std::array<std::string_view, 5> parameters;
   HandlerResult (*handle)(const ApiCall& call);
   /// The media type or the OpenAPI schema name of the response. Empty for mutating routes.
   std::string_view response_type = {};

@@ -22,7 +22,7 @@ from ._program import ProgramLog, open_program
 # Each process takes two descriptors and a copy of its model, so a program with many models must not keep them all.
 MAX_IDLE_PROCESSES = 32
 _SIZE = struct.Struct("<Q")
-_REQUEST = struct.Struct("<3Q")
+_REQUEST = struct.Struct("<4Q")
 
 Batch = Sequence[Any]  # the buffers whose concatenation is one batch of columns
 
@@ -30,7 +30,7 @@ Batch = Sequence[Any]  # the buffers whose concatenation is one batch of columns
 class Task(IntEnum):
     """What a request asks for; see ScorerTask in python_scorer.cpp."""
 
-    VOTE_ON_DATES, SCORE, SCORE_WITH_CONTRIBUTIONS, NAME_CONTRIBUTIONS = range(4)
+    VOTE_ON_DATES, SCORE, SCORE_WITH_CONTRIBUTIONS, NAME_CONTRIBUTIONS, LIST_WORDS = range(5)
 
 
 def _end_process(process: Popen, channel: socket.socket) -> None:
@@ -74,20 +74,21 @@ class Scorer:
             return self.end.alive and not os.waitid(os.P_PID, self._process.pid, os.WEXITED | os.WNOHANG | os.WNOWAIT)
         return False
 
-    def send(self, task: Task, batches: Sequence[Batch] = (), ends_table: bool = True) -> None:
+    def send(self, task: Task, batches: Sequence[Batch] = (), ends_table: bool = True, words: int = 0) -> None:
         """Send a request, on which the process then works."""
-        parts = [_REQUEST.pack(task, ends_table, len(batches))]
+        parts = [_REQUEST.pack(task, words, ends_table, len(batches))]
         for batch in batches:
             parts += _SIZE.pack(sum(map(len, batch))), *batch
         self._write(b"".join(parts))
 
-    def receive(self, scores: memoryview) -> tuple[int, list[dict[str, Any]]]:
-        """Read the reply. Write its scores to the start of the bytes `scores`, and return their size and the events."""
+    def receive(self, output: memoryview | None = None) -> tuple[memoryview, list[dict[str, Any]]]:
+        """Return the scores and the events of the reply. The scores use the start of the bytes `output`, if given."""
         size = self._read_size()
-        self._read_into(scores[:size])
+        scores = memoryview(bytearray(size)) if output is None else output[:size]
+        self._read_into(scores)
         events = bytearray(self._read_size())
         self._read_into(memoryview(events))
-        return size, [json.loads(line) for line in events.splitlines()]
+        return scores, [json.loads(line) for line in events.splitlines()]
 
     def leave_to_parent(self) -> None:
         """Close this scorer in a forked Python, without affecting the process."""

@@ -142,25 +142,37 @@ void ModelTerms::impute(const RowMatrix& rows, std::size_t row, DecodedRow& scra
   });
 }
 
-void ModelTerms::split(const RowBatch& rows, std::size_t row, DecodedRow& scratch,
-                       std::vector<double>& contributions) const {
+void ModelTerms::split(const RowBatch& rows, std::size_t row, OutputSelection selected,
+                       DecodedRow& scratch, std::vector<double>& contributions) const {
   // Split the scores of `row` into one contribution per term (column or cross). The result has the
   // shape [outputs, names].
   const auto add = [&](std::size_t term, std::size_t c, double amount) {
     contributions[c * names_.size() + positions_[term]] += amount;
   };
 
+  if (selected) {
+    contributions.resize(constants_.size());
+    for (const std::size_t c : *selected) {
+      std::copy_n(&constants_[c * names_.size()], names_.size(), &contributions[c * names_.size()]);
+    }
+  } else {
+    contributions = constants_;
+  }
+
   // Add weight·value to the term from which each feature comes.
-  contributions = constants_;
   for (std::size_t term = 0; term < positions_.size(); ++term) {
     const EntryLists& entries = (*rows.term_entries)[term];
     if (entries.ends.empty()) continue;  // The column was not read.
     for (const auto [feature, value] : entries.row(row)) {
       const std::uint32_t index = index_.to_index(feature);
       if (index == FeatureIndex::kNoIndex) continue;
-      model_.row(index).for_each([&](std::size_t position, std::size_t c) {
-        add(term, c, double{value} * model_.weight[position]);
-      });
+      if (selected && selected->size() < model_.row(index).size) {
+        for (const std::size_t c : *selected) add(term, c, value * model_.find_weight(index, c));
+      } else {
+        model_.row(index).for_each([&](std::size_t position, std::size_t c) {
+          add(term, c, double{value} * model_.weight[position]);
+        });
+      }
     }
   }
 

@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <expected>
+#include <optional>
 #include <span>
 #include <string>
 #include <vector>
@@ -16,6 +17,9 @@ namespace hogwild::sgd {
 /// Returns an error message if `model` has no recipe, which is required to compute contributions.
 [[nodiscard]] std::expected<void, std::string> validate_contribution_support(
     const LinearModel& model);
+
+/// Some distinct outputs of a model, or nullopt for all.
+using OutputSelection = std::optional<std::span<const std::uint32_t>>;
 
 /// Splits a model's scores into per-term contributions; see decomposition.hpp. The model must have
 /// a recipe.
@@ -34,6 +38,8 @@ class ModelTerms {
   [[nodiscard]] const Decomposition& decomposition() const { return decomposition_; }
   /// Returns the names of the contributions, which are unique.
   [[nodiscard]] const std::vector<std::string>& names() const { return names_; }
+  /// Returns the index in names() of the contribution of `term`, which must have features.
+  [[nodiscard]] std::size_t find_contribution(std::size_t term) const { return positions_[term]; }
   /// Returns the weight of `feature` for `output`, or 0 if it has none.
   [[nodiscard]] double find_weight(std::uint32_t feature, std::size_t output) const;
   /// Returns true if `feature` occurred in training.
@@ -43,10 +49,10 @@ class ModelTerms {
   void impute(const RowMatrix& rows, std::size_t row, DecodedRow& scratch,
               std::span<double> scores) const;
   /// Computes the contributions of `row` and writes them to `contributions`, in row-major order
-  /// with shape [outputs, names].
+  /// with shape [outputs, names]. If some outputs are `selected`, the other rows are arbitrary.
   /// REQUIRES: RowBatch::term_entries is filled in for `rows`, because the term of a hashed feature
   /// cannot be determined from its id.
-  void split(const RowBatch& rows, std::size_t row, DecodedRow& scratch,
+  void split(const RowBatch& rows, std::size_t row, OutputSelection selected, DecodedRow& scratch,
              std::vector<double>& contributions) const;
 
  private:

@@ -23,9 +23,9 @@ enum class TableFormat : std::uint8_t { kCsv, kTsv };
 /// The settings of predict_source().
 struct PredictionOptions {
   /// If set, the output is a table in this format. The table contains the retained input columns,
-  /// the prediction, and then any scores, probabilities and contributions. The prediction column is
-  /// named after the label column, with the prefix `predicted_`. The decimal separator is taken
-  /// from the first input file.
+  /// the prediction, and then any scores, probabilities, contributions and words. The prediction
+  /// column is named after the label column, with the prefix `predicted_`. The decimal separator is
+  /// taken from the first input file.
   /// REQUIRES: can_predict_table() is true, and the source is a table that retains its records.
   std::optional<TableFormat> table{};
   /// True if the input consists of numeric rows that are known to have been produced by the model's
@@ -33,8 +33,8 @@ struct PredictionOptions {
   bool is_converted = false;
   ReadOptions reading{};
   PredictionFormat format = PredictionFormat::kLabels;
-  /// How many of the most likely labels to report. If it is set, `format` must be kProbabilities.
-  TopCount top{};
+  /// If it has a TopCount, `format` must be kProbabilities.
+  PredictionDetails details{};
 };
 
 /// Predicts every row of `source` and passes exactly one result per row to `write`, in input order.
@@ -53,9 +53,12 @@ struct PredictionOptions {
 
 /// Like predict_source(), but processes a single `batch` and returns the output as a string. The
 /// output is CSV if can_predict_table() is true. It ends with the first row that exceeds
-/// `max_bytes`. REQUIRES: RowBatch::kept is set if the output is CSV.
+/// `max_bytes`. Also passes each prediction to `observe`.
+/// REQUIRES: RowBatch::kept is set if the output is CSV.
 [[nodiscard]] Result<std::string> predict_batch(const RowBatch& batch, const Predictor& predictor,
-                                                PredictionFormat format, TopCount top,
-                                                std::size_t max_bytes);
+                                                PredictionFormat format,
+                                                const PredictionDetails& details,
+                                                std::size_t max_bytes,
+                                                const Predictor::Visitor& observe);
 
 }  // namespace hogwild::sgd

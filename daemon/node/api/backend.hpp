@@ -47,6 +47,7 @@ template <typename Reason>
   return labelled;
 }
 
+class AnswerCounters;
 struct CachedModel;
 
 /// Serves a node's HTTP API. It owns the HTTP server, converts the node's state to response types,
@@ -148,6 +149,8 @@ class NodeBackend final : public http::Backend {
   /// Calls `use` with the run's current model once it has been copied.
   /// REQUIRES: model_tag() is not empty.
   void with_model(std::move_only_function<void(ModelSource)> use);
+  /// Returns the run's model without its weights. REQUIRES: there is a run.
+  [[nodiscard]] sgd::LinearModel make_weightless_model() const;
   /// Returns the input and the output of the run's model. REQUIRES: there is a run.
   [[nodiscard]] http::ModelSummary describe_model_interface() const;
 
@@ -161,6 +164,8 @@ class NodeBackend final : public http::Backend {
 
   // Predictions (predictions.cpp).
   void warn_of_shifted_probabilities();
+  void add_answer_metrics(http::MetricsWriter& out) const;
+  [[nodiscard]] std::string name_answering_model() const;
   [[nodiscard]] bool is_cached_model_usable() const;
   void cache_model_and_predict(ModelSource source);
   void start_predictions();
@@ -221,6 +226,8 @@ class NodeBackend final : public http::Backend {
   WaitingBytes waiting_bytes_;
   /// Shared with the tasks of the serving thread, which may outlive this object.
   const std::shared_ptr<InputCounters> input_counters_ = std::make_shared<InputCounters>();
+  /// Null until the first prediction, because it depends on the classes of the run.
+  std::shared_ptr<AnswerCounters> answer_counters_;
   bool has_warned_of_probabilities_ = false;
 
   http::Histogram round_duration_{{0.005, 0.01, 0.02, 0.03, 0.05, 0.1, 0.2, 0.5, 1.0, 3.0}};

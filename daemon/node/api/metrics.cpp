@@ -225,6 +225,7 @@ void NodeBackend::metrics(http::MetricsWriter& out) const {
 
   const sgd::Run& run = context_.run();
   input_counters_->write_to(out, run.joined() ? run.spec()->recipe.get() : nullptr);
+  add_answer_metrics(out);
   server_.metrics().write_to(out);
   out.counter("hogwild_uploads_total", "Files uploaded, by result.")
       .samples("result", std::map<std::string, std::uint64_t>{

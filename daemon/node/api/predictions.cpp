@@ -8,6 +8,7 @@
 #include "daemon/os/task.hpp"
 #include "daemon/report/run_files.hpp"
 #include "daemon/serving/served_model.hpp"
+#include "sgd/base/ids.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -19,32 +20,34 @@ constexpr std::chrono::seconds kMaxCachedModelAge{1};
 
 /// A copy of the run's model that answers requests. The first request builds it.
 ///
-/// Thread safety: `tag` and `created_at` never change, so any thread may read them. Everything else
-/// belongs to the serving thread.
+/// Thread safety: `tag`, `digest` and `created_at` never change, so any thread may read them.
+/// Everything else belongs to the serving thread.
 struct CachedModel {
   /// A string that changes whenever the model changes, to detect that this copy is stale.
   std::string tag;
+  std::string digest;  ///< Identifies the model in its answers.
   Instant created_at;
   std::function<sgd::LinearModel()> build;  ///< Builds the model. Cleared after the first call.
   sgd::Result<std::shared_ptr<const ServedModel>> served{};
 
-  http::PredictResult predict(const http::PredictionQuery& query, InputCounters& counters) {
+  http::PredictResult predict(const http::PredictionQuery& query, InputCounters& counters,
+                              AnswerCounters& answers) {
     try {
       if (build) {
         // The function holds a copy of the run's state, which is freed with it.
         const auto build_once = std::exchange(build, nullptr);
-        served = std::make_shared<const ServedModel>(build_once());
+        served = std::make_shared<const ServedModel>(build_once(), digest);
       }
     } catch (const std::exception& error) {  // A request must not end the run.
       served = sgd::file_error("the model", describe_exception(error));
     }
 
-    if (served) return (*served)->predict(query, counters);
+    if (served) return (*served)->predict(query, counters, answers);
     return api_error(http::ApiError::kUnavailable, served.error().message());
   }
 };
 
-http::ModelSummary NodeBackend::describe_model_interface() const {
+sgd::LinearModel NodeBackend::make_weightless_model() const {
   assert(context_.run().joined());
   const sgd::Run& run = context_.run();
   const sgd::RunSpec& spec = *run.spec();
@@ -52,7 +55,20 @@ http::ModelSummary NodeBackend::describe_model_interface() const {
   model.loss = spec.settings.loss;
   model.threshold = spec.settings.threshold;
   model.recipe = spec.recipe;
-  return describe_interface(model);
+  return model;
+}
+
+http::ModelSummary NodeBackend::describe_model_interface() const {
+  return describe_interface(make_weightless_model());
+}
+
+// Prometheus would miss the first increase of a new series, so a run has zeros from its start.
+void NodeBackend::add_answer_metrics(http::MetricsWriter& out) const {
+  if (answer_counters_) {
+    answer_counters_->write_to(out);
+  } else if (context_.run().joined()) {
+    AnswerTally(make_weightless_model()).write_to(out);
+  }
 }
 
 void NodeBackend::predict(http::PredictionQuery query, http::PredictCallback completion) {
@@ -91,18 +107,30 @@ void NodeBackend::warn_of_shifted_probabilities() {
   context_.log.warning("probabilities_shifted", {{"reason", sgd::kShiftedProbabilitiesWarning}});
 }
 
+// Returns the digest of the model's file, or of the run's state as long as there is no file.
+std::string NodeBackend::name_answering_model() const {
+  return services_.results.model_digest().value_or(sgd::hex(context_.run().state()->digest()));
+}
+
 // During training, a slightly stale copy will do. After the run, only the final model may answer.
 bool NodeBackend::is_cached_model_usable() const {
   if (!cached_model_) return false;
-  if (cached_model_->tag == model_tag()) return true;
+  if (cached_model_->tag == model_tag() && cached_model_->digest == name_answering_model()) {
+    return true;
+  }
   const bool is_final = context_.run().phase() >= sgd::Phase::kConfirmed;
   return !is_final && Clock::now() - cached_model_->created_at < kMaxCachedModelAge;
 }
 
 // Caches a new copy of the model, and answers the waiting requests with it.
 void NodeBackend::cache_model_and_predict(ModelSource source) {
-  cached_model_ = std::make_shared<CachedModel>(
-      CachedModel{.tag = model_tag(), .created_at = Clock::now(), .build = std::move(source)});
+  if (!answer_counters_) {
+    answer_counters_ = std::make_shared<AnswerCounters>(make_weightless_model());
+  }
+  cached_model_ = std::make_shared<CachedModel>(CachedModel{.tag = model_tag(),
+                                                            .digest = name_answering_model(),
+                                                            .created_at = Clock::now(),
+                                                            .build = std::move(source)});
   start_predictions();
 
   // Free the copy once it is too old to be used, even if no further request arrives.
@@ -120,10 +148,11 @@ void NodeBackend::drop_cached_model() {
 // Passes all waiting requests to the serving thread. REQUIRES: there is a cached model.
 void NodeBackend::start_predictions() {
   for (PredictionRequest& waiting : waiting_predictions_) {
-    post_task(context_.serving_thread, [cached = cached_model_, counters = input_counters_,
-                                        request = std::move(waiting)]() mutable {
-      request.completion(cached->predict(request.query, *counters));
-    });
+    post_task(context_.serving_thread,
+              [cached = cached_model_, counters = input_counters_, answers = answer_counters_,
+               request = std::move(waiting)]() mutable {
+                request.completion(cached->predict(request.query, *counters, *answers));
+              });
   }
   waiting_predictions_.clear();
 }

@@ -71,6 +71,8 @@ class RunResults {
   [[nodiscard]] NodeReport build_short_report() const;
   /// Returns the places of the model and of report.html, once they are written.
   [[nodiscard]] const ResultPaths& paths() const { return saved_.paths; }
+  /// Returns the digest of the final model, once that has been written.
+  [[nodiscard]] const std::optional<std::string>& model_digest() const { return saved_.digest; }
   /// Returns the error of the last attempt, while the model waits for room on the disk.
   [[nodiscard]] const std::optional<std::string>& full_disk_error() const {
     return full_disk_error_;

@@ -45,6 +45,9 @@ struct ExtraLabel {
 struct EntryLists;
 class KeptValues;
 
+/// The values of the text columns of a recipe, by column and then by row. Other columns are empty.
+using ColumnTexts = std::vector<std::vector<std::string>>;
+
 /// Labeled rows in the order of their source, with the source's feature ids and labels.
 ///
 /// It is move-only. encode_rows() converts it to the form that is used for training.
@@ -77,6 +80,8 @@ struct RowBatch {
   /// The features that each term of the recipe generated, listed by term and then by row. Null
   /// unless the caller requested them.
   std::shared_ptr<const std::vector<EntryLists>> term_entries{};
+  /// The texts from which the features in `term_entries` come. Null if that is null.
+  std::shared_ptr<const ColumnTexts> texts{};
   /// The features that the --init model would compute for these rows at prediction time. Set only
   /// in a run with --init, and only if these features may differ from `rows`.
   std::optional<RowMatrix> rows_as_predicted{};

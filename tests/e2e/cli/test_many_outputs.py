@@ -1,5 +1,6 @@
 """`predict` writes the scores of many classes in pieces, so its memory does not grow with rows × classes."""
 
+import csv
 import json
 import subprocess
 import sys
@@ -54,3 +55,18 @@ def test_a_large_output_equals_that_of_its_parts(model, tmp_path, name):
     )
     assert whole == first + second[-1000:]
     assert correct == pytest.approx(correct_first + correct_second)
+
+
+def test_top_limits_the_contributions_to_the_listed_classes(model, tmp_path):
+    def predict(*options):
+        table, output = write_table(tmp_path / "new.csv", [3, 98]), tmp_path / "out.csv"
+        hogwild("predict", model, table, "--contributions", "--output", output, *options)
+        return list(csv.DictReader(output.read_text().splitlines()))
+
+    for listed, full in zip(predict("--top=2"), predict(), strict=True):
+        expected = {
+            f"contribution_{term}{rank}": full[f"contribution_{listed[f'predicted_y{rank}']}_{term}"]
+            for rank in ["", "_2"]
+            for term in ["x", "intercept"]
+        }
+        assert list(listed.items())[7:] == list(expected.items())

@@ -91,7 +91,10 @@ def test_json_numbers_suit_a_model_from_a_table_with_decimal_commas(swarm, model
     server = serve_trained(swarm, model, table, "--label", "y", "--loss", "squared")
     ((expected,),) = predict_file(swarm, model, "new.csv", "x;y\n2,125;\n")
     prediction = {"label": float(expected), "score": float(expected), "probabilities": None}
-    assert server.predict([{"x": 2.125}, {"x": "2,125"}]) == {"predictions": [prediction] * 2}
+    assert server.predict([{"x": 2.125}, {"x": "2,125"}]) == {
+        "predictions": [prediction] * 2,
+        "digest": server.json("/v1/model")["digest"],
+    }
     assert float(expected) == pytest.approx(17, abs=1)
 
 

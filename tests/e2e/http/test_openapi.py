@@ -151,6 +151,16 @@ def test_a_server_documents_exactly_its_own_routes(swarm):
         assert actual == status
 
 
+@needs_jsonschema
+def test_the_words_of_an_answer_match_their_schema(swarm):
+    server = swarm.serve(REPOSITORY / "tests/e2e/compatibility/models/f07dc9b1/ngrams.model")
+    doc = forbid_extra_properties(server.json("/v1/openapi.json"))
+    operation = doc["paths"]["/v1/predict"]["post"]
+    assert "Hogwild-Model-Digest" in operation["responses"]["2XX"]["headers"]
+    request = "/v1/predict?words=2", "POST", '["a good item"]', {"Content-Type": "application/json"}
+    assert check_response(server, doc, operation, *request) == 200
+
+
 def read_events(node, last_event_id, is_done):
     """Reads /v1/events until `is_done(events)` is true, and returns the events as a list of (type, data)."""
     received = []

@@ -57,6 +57,19 @@ def expect_result(query, labels="{}"):
     return {"expr": query, "eval_time": "9m", "exp_samples": [{"labels": labels, "value": 1}]}
 
 
+@needs_tool("promtool")
+@pytest.mark.parametrize(("last_hour", "results"), [("+20x12", 0), ("+200x12", 1)], ids=["steady", "drifted"])
+def test_the_query_of_the_serving_guide_detects_a_changed_mix_of_classes(tmp_path, last_hour, results):
+    query = re.search(r"```promql\n(.*?)```", (REPOSITORY / "docs/how-to/serving.md").read_text(), re.DOTALL)[1]
+    counts = {0: "0+100x312", 1: f"0+20x299 6000{last_hour}"}  # 26 hours, in steps of five minutes
+    series = [{"series": f'hogwild_predicted_classes_total{{position="{i}"}}', "values": counts[i]} for i in counts]
+    expected = [{"labels": "{}", "value": results}]
+    check = {"expr": f"count({query}) or vector(0)", "eval_time": "26h", "exp_samples": expected}
+    tests = [{"interval": "5m", "input_series": series, "promql_expr_test": [check]}]
+    (tmp_path / "drift.json").write_text(json.dumps({"evaluation_interval": "1h", "tests": tests}))
+    subprocess.run(["promtool", "test", "rules", tmp_path / "drift.json"], check=True)
+
+
 def metrics_after_a_restart(swarm):
     """Returns the metrics of a healthy run in which a node was killed and restarted under the same name."""
     settings = ["--mode", "sync", *SGD, "--max-time", "10m", "--rate", "2000"]

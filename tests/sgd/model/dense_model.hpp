@@ -56,7 +56,7 @@ inline Predictions predict(const LinearModel& model, PredictionFormat format,
   Predictions outcome;
   const Predictor predictor(model);
   outcome.stats =
-      predictor.predict(rows, format, predictor.make_line_writer(rows, format, outcome.lines));
+      predictor.predict(rows, format, predictor.make_line_writer(format, outcome.lines));
   return outcome;
 }
 

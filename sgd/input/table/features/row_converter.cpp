@@ -73,6 +73,7 @@ class RowConverter::Conversion {
         names_(names != nullptr ? names->collect_in(out_.names) : NameProposals()),
         term_entries_(keeps_terms ? std::make_shared<std::vector<EntryLists>>(recipe_.term_count())
                                   : nullptr),
+        texts_(keeps_terms ? std::make_shared<ColumnTexts>(recipe_.columns.size()) : nullptr),
         kept_(std::move(kept)) {}
 
   /// Converts all records, which start on `first_line`. Reserves room for `usual_entries` nonzeros.
@@ -100,6 +101,7 @@ class RowConverter::Conversion {
     out_.rows.feature_count = block_.feature_count();
     out_.rows.rows = std::move(block_).take_rows();
     out_.rows.term_entries = std::move(term_entries_);
+    out_.rows.texts = std::move(texts_);
     out_.rows.kept = std::move(kept_);
     out_.json_keys.assign(reader_.json_keys().begin(), reader_.json_keys().end());
     return std::move(out_);
@@ -386,6 +388,9 @@ class RowConverter::Conversion {
     if (text != nullptr && text->reads_lists) join_lists(values, /*needs_single_value=*/false);
     input_.select(index, values, select_sample_weights(values));
     reject_nested_values(values, recipe_.columns[index]);
+    if (texts_ && text != nullptr) {
+      for (const std::string_view value : input_.texts()) (*texts_)[index].emplace_back(value);
+    }
 
     const auto encode = [this, index] {
       if (options_.is_sample) {
@@ -475,6 +480,7 @@ class RowConverter::Conversion {
   ConvertedChunk out_;
   NameProposals names_;
   std::shared_ptr<std::vector<EntryLists>> term_entries_;  ///< Null unless requested.
+  std::shared_ptr<ColumnTexts> texts_;                     ///< Null unless requested.
   std::shared_ptr<KeptValues> kept_;                       ///< Null unless requested.
   FeatureBlock block_{converter_.layout_.first_hashed, recipe_.hash_bits};
   std::uint64_t next_line_ = 1;

@@ -55,8 +55,9 @@ class RowConverter {
 
   /// Converts all records of `chunk` in O(bytes) time. If `names` is not null, also proposes names
   /// for the hashed features whose names are still undecided. If `keeps_terms` is true, also fills
-  /// in RowBatch::term_entries. If `find_order` is empty, the chunk counts as a whole file.
-  /// Errors: a malformed chunk; a missing column; an invalid number, date, weight or label.
+  /// in RowBatch::term_entries and RowBatch::texts. If `find_order` is empty, the chunk counts as a
+  /// whole file. Errors: a malformed chunk; a missing column; an invalid number, date, weight or
+  /// label.
   [[nodiscard]] Result<ConvertedChunk> convert(const TableChunk& chunk,
                                                const FeatureNames* names = nullptr,
                                                bool keeps_terms = false,
