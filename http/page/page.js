@@ -17,6 +17,7 @@
 //
 //   token.js             the token in the link, and downloads with it
 //   members.js           the table of nodes
+//   marked_words.js      the words behind a prediction
 //   predict_form.js      the form that tries the model
 //   failover.js          moves to the page of another node
 //   status.js            converts the responses of the API, and calls all of the above

@@ -107,7 +107,10 @@ async function requestPrediction(body) {
     body,
     signal: AbortSignal.timeout(30000),
   };
-  const response = await fetch("v1/predict", options).catch(() => null);
+  const readsText = formModel.columns?.some(({ kind }) => kind === "text");
+  const response = await fetch(readsText ? `v1/predict?words=${kMarkedWords}` : "v1/predict", options).catch(() =>
+    null
+  );
   if (response === null) throw new Error("No response");
 
   const answer = await response.json().catch(() => null);
@@ -133,9 +136,9 @@ function createClassBars({ probabilities, scores }) {
   return createBars(bars, "node-0");
 }
 
-/// Creates the elements that show a response of POST /v1/predict for one row.
-function createPrediction({ predictions: [prediction], warnings = [] }) {
-  const { label, score, scores, probabilities } = prediction;
+/// Creates the elements that show a response of POST /v1/predict for one row, whose fields had the `texts`.
+function createPrediction({ predictions: [prediction], warnings = [] }, texts) {
+  const { label, score, scores, probabilities, words = [] } = prediction;
   const { task, label_column: column, positive_class: positive, threshold } = formModel;
 
   let confidence = null;
@@ -152,6 +155,7 @@ function createPrediction({ predictions: [prediction], warnings = [] }) {
     confidence,
     isKnown(threshold) &&
     element("p", { class: "soft" }, `“${positive}” is predicted above ${formatNumber(100 * threshold)} %.`),
+    ...createWordExplanations(words, new Map(formModel.columns?.map(({ name }, index) => [name, texts[index]]))),
     !isModelFinal && element("p", { class: "soft" }, "The model is still being trained, so this answer may change."),
     ...warnings.map((warning) => element("p", { class: "warning" }, warning)),
   ];
@@ -164,7 +168,8 @@ async function predict(event) {
 
   let content;
   try {
-    content = createPrediction(await requestPrediction(formatRequest()));
+    const texts = readFields();
+    content = createPrediction(await requestPrediction(formatRequest()), texts);
   } catch (error) {
     content = [element("p", { class: "bad" }, error.message)];
   }

@@ -56,6 +56,26 @@ def test_a_text_without_a_known_word_gets_a_warning(swarm, browser):
     assert page.ask({"text": "good, wunderbar"}).locator(".warning").count() == 0
 
 
+def test_the_words_behind_a_decision_are_marked_in_the_typed_text(swarm, browser):
+    lines = [
+        f"{label}\tmy {words} {i % 9}\n"
+        for i in range(50)
+        for label, words in [("card", "card arrived"), ("<i>", "img fee")]
+    ]
+    _, page = serve_form(swarm, browser, swarm.write("messages.txt", lines), "--from", "text")
+    text = "  😀 The CARD has not\narrived <img src=x> & card"
+    answer = page.ask({"text": text})
+
+    assert answer.locator(".marked").text_content() == text
+    assert answer.locator("mark.for").all_text_contents() == ["CARD", "arrived", "card"]
+    assert answer.locator("mark.against").all_text_contents() == ["img"]
+    assert answer.locator(".word-parts bdi").all_text_contents() == ["card", "arrived", "img", "(rest)"]
+    save_screenshots(page, "words")
+
+    assert "for and against “<i>”" in page.ask({"text": "fee"}).inner_text()
+    assert answer.locator("img, i").count() == 0
+
+
 def test_numbers_are_read_in_the_notation_of_the_training_file(swarm, browser):
     amounts = [random.Random(i).uniform(10, 3000) for i in range(300)]
     rows = [f"{amount:.2f};{2 * amount + i % 3:.2f}\n".replace(".", ",") for i, amount in enumerate(amounts)]
