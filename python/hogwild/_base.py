@@ -10,6 +10,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass
 from functools import cached_property
 from importlib.util import find_spec
+from numbers import Integral
 from typing import TYPE_CHECKING, Any, ClassVar, Self
 
 import numpy as np
@@ -28,7 +29,15 @@ from ._frames import list_parents, make_unique_name, name_positions, to_name
 from ._messages import warn
 from ._model import Model
 from ._model_files import export_feature_names, load_model, save_model
-from ._prediction import score_matrix, score_table, split_table_scores
+from ._prediction import (
+    ScoreReducer,
+    count_batch_rows,
+    list_table_words,
+    reduce_table_scores,
+    score_matrix,
+    score_table,
+    split_table_scores,
+)
 from ._recipe import Term
 from ._report import Report
 from ._training import TrainingResult, train
@@ -41,6 +50,8 @@ else:
     generate_init = dataclass(repr=False, eq=False)
 
 _HAS_PYARROW = find_spec("pyarrow") is not None
+_MAX_UNBATCHED_OUTPUTS = 16
+_MAX_WORDS = 1000  # as for --words
 
 
 def warn_if_unconverged(result: TrainingResult) -> None:
@@ -100,9 +111,10 @@ class LinearModel(BaseEstimator):
     def __getstate__(self) -> dict[str, Any]:
         attributes = dict(vars(self))
         # The weights are in the model file, unless the user has changed them.
-        if self.__sklearn_is_fitted__() and not self._has_edited_coefficients():
+        if self.__sklearn_is_fitted__() and not self._has_edited_coef():
             attributes.pop("coef_", None)
-            del attributes["intercept_"]
+            if not self._has_edited_intercept():
+                del attributes["intercept_"]
         return _pickling.export_state(attributes)
 
     def __setstate__(self, state: dict[str, Any]) -> None:
@@ -189,30 +201,38 @@ class LinearModel(BaseEstimator):
         """Return the model's value of `intercept_`."""
         return self._order_outputs(self._model.to_intercepts()[np.newaxis])[0]
 
-    def _insert_coefficients(self, coef: np.ndarray, intercept: np.ndarray) -> Model:
-        """Return the model with the values of `coef_` and `intercept_`, as arrays of 2 and 1 dimensions."""
-        return self._model.with_coefficients(coef, intercept)
+    def _restore_output_order(self, values: np.ndarray) -> np.ndarray:
+        """Rearrange `values`, which have a row for each row of `coef_`, to match the outputs of the model."""
+        return values
 
-    def _has_edited_coefficients(self) -> bool:
-        """Return True if the user has changed `coef_` or `intercept_`."""
-        has_edited_coef = "coef_" in vars(self) and not np.array_equal(self._extract_coefficients(), self.coef_)
-        return has_edited_coef or not np.array_equal(self._extract_intercepts(), self.intercept_)
+    def _has_edited_coef(self) -> bool:
+        return "coef_" in vars(self) and not np.array_equal(self._extract_coefficients(), self.coef_)
+
+    def _has_edited_intercept(self) -> bool:
+        return not np.array_equal(self._extract_intercepts(), self.intercept_)
 
     def _get_model(self) -> Model:
         """Return the model, with any changes that the user has made to `coef_` and `intercept_`."""
         check_is_fitted(self)
         coef, known = vars(self).get("coef_"), self._coefficients.last
         if not known.equals(coef, self.intercept_):
-            edited_model = self._apply_edits() if self._has_edited_coefficients() else None
-            known = self._coefficients.store(coef, self.intercept_, edited_model)
+            known = self._coefficients.store(coef, self.intercept_, self._apply_edits())
         return known.edited_model or self._model
 
-    def _apply_edits(self) -> Model:
-        """Return a new model with the current values of `coef_` and `intercept_`."""
-        coef, intercept = self._extract_coefficients(), self._extract_intercepts()
-        if np.shape(self.coef_) != coef.shape:
-            raise ValueError(f"coef_ was changed to the shape {np.shape(self.coef_)}; expected {coef.shape}")
-        return self._insert_coefficients(np.atleast_2d(self.coef_), np.broadcast_to(self.intercept_, intercept.shape))
+    def _apply_edits(self) -> Model | None:
+        """Return a new model with the current values of `coef_` and `intercept_`, or None if they are unchanged."""
+        has_edited_coef = self._has_edited_coef()
+        if not has_edited_coef and not self._has_edited_intercept():
+            return None
+
+        intercept = self._restore_output_order(np.broadcast_to(self.intercept_, self._model.n_outputs))
+        if not has_edited_coef:
+            return self._model.with_intercepts(intercept)
+
+        shape = self._extract_coefficients().shape
+        if np.shape(self.coef_) != shape:
+            raise ValueError(f"coef_ was changed to the shape {np.shape(self.coef_)}; expected {shape}")
+        return self._model.with_coefficients(self._restore_output_order(np.atleast_2d(self.coef_)), intercept)
 
     def _get_label_names(self) -> tuple[str, ...]:
         """Return the names of the labels 1, 2, … for a model file."""
@@ -342,9 +362,29 @@ class LinearModel(BaseEstimator):
         rows = Rows(_validation.validate_features(self, X))
         if rows.is_table:
             return self._order_outputs(score_table(self._get_model(), rows.X, _options.resolve_threads(self)))
+        return self._score_matrix(rows.X)
 
+    def _reduce_scores(self, X: Features, reduce: ScoreReducer) -> np.ndarray:
+        """Return ``reduce(self._compute_scores(X))``, with the scores of only some rows in memory at a time."""
+        check_is_fitted(self)
+        rows = Rows(_validation.validate_features(self, X))
+        if rows.is_table:
+            threads = _options.resolve_threads(self)
+            return reduce_table_scores(
+                self._get_model(), rows.X, threads, lambda scores: reduce(self._order_outputs(scores))
+            )
+
+        # Slicing copies a sparse matrix, which costs more than a few scores for each row.
+        n_rows, n_outputs = rows.X.shape[0], self._model.n_outputs
+        step = count_batch_rows(n_outputs)
+        if n_rows <= step or n_outputs <= _MAX_UNBATCHED_OUTPUTS:
+            return reduce(self._score_matrix(rows.X))
+        return np.concatenate([reduce(self._score_matrix(rows.X[i : i + step])) for i in range(0, n_rows, step)])
+
+    def _score_matrix(self, X: Any) -> np.ndarray:
+        """Do the work of `_compute_scores` for a validated matrix."""
         # A loaded model has no weights beyond the last feature seen in training.
-        matrix = rows.X[:, : self._count_columns()] if rows.X.shape[1] > self._count_columns() else rows.X
+        matrix = X[:, : self._count_columns()] if X.shape[1] > self._count_columns() else X
         if "coef_" in vars(self) or not sparse.issparse(self._model.weights):
             scores = score_matrix(matrix, np.atleast_2d(self.coef_).T)
         else:
@@ -355,7 +395,7 @@ class LinearModel(BaseEstimator):
         with np.errstate(over="ignore"):
             return np.minimum(np.exp(scores), self._get_model().max_rate or np.inf)
 
-    def predict_contributions(self, X: Features) -> dict[str, np.ndarray]:
+    def predict_contributions(self, X: Features, words: int | None = None) -> dict[str, np.ndarray]:
         """Split the score of each sample into the parts of the columns, the pairs and the intercept.
 
         The parts add up to the result of `decision_function` for a classifier, and of `predict` for a regressor. With
@@ -366,6 +406,9 @@ class LinearModel(BaseEstimator):
         ----------
         X : {array-like, table} of shape (n_samples, n_features)
             Samples to explain.
+        words : int, default=None
+            If set, the part of each text is split into its words and n-grams instead. The result has up to this many
+            words that speak for the predicted class, as many that speak against it, and the rest. From 1 to 1000.
 
         Returns
         -------
@@ -374,13 +417,18 @@ class LinearModel(BaseEstimator):
             ``"intercept"``. The bound has the part 0, unless it lowers a Poisson model's rate to `max_rate_`.
             With one score per sample, ``pandas.DataFrame(contributions)`` shows them as a table.
 
+            With `words`, the arrays are the columns of a table that has a row for each word: ``"sample"`` is the
+            position in X, ``"label"`` the predicted class or one of the predicted labels, ``"column"`` the name of the
+            text, ``"word"`` the word or ``"(rest)"``, and ``"part"`` its part of the score of that class. A regressor
+            has no ``"label"``.
+
         Raises
         ------
         TypeError
             If X is a Dask collection.
         ValueError
-            If X has no rows, or if the model was fitted on a plain matrix. Each column of a matrix contributes its
-            value times its `coef_`.
+            If X has no rows, if `words` is set but the model reads no text, or if the model was fitted on a plain
+            matrix. Each column of a matrix contributes its value times its `coef_`.
         """
         model = self._get_model()
         if is_dask(X):
@@ -393,10 +441,27 @@ class LinearModel(BaseEstimator):
         table = _validation.validate_features(self, X)
         if len(table) == 0:
             raise ValueError("X has no rows; expected at least one row to explain")
+        if words is not None:
+            return self._list_words(model, table, words)
 
         parts = split_table_scores(model, table, _options.resolve_threads(self))
         ordered = {name: self._order_outputs(part) for name, part in parts.items()}
         return {name: part.ravel() if part.shape[1] == 1 else part for name, part in ordered.items()}
+
+    def _list_words(self, model: Model, table: Any, count: int) -> dict[str, np.ndarray]:
+        """Return the result of `predict_contributions` with ``words=count``."""
+        if isinstance(count, bool) or not isinstance(count, Integral) or not 1 <= count <= _MAX_WORDS:
+            raise ValueError(f"words={count!r}; expected an integer from 1 to {_MAX_WORDS}, or None")
+        if all(column.kind != "text" for column in model.recipe.columns):
+            raise ValueError("the model reads no text, so it has no words to show; leave out the argument words")
+
+        found = list_table_words(model, table, _options.resolve_threads(self), int(count))
+        labels = {"label": self._list_model_classes()[found.labels]} if len(model.labels) else {}
+        return {"sample": found.samples, **labels, "column": found.columns, "word": found.words, "part": found.parts}
+
+    def _list_model_classes(self) -> np.ndarray:
+        """Return the class for each of the model's labels."""
+        return self._model.labels
 
     def _order_outputs(self, scores: np.ndarray) -> np.ndarray:
         """Rearrange `scores`, which have a column per output of the model, to match the rows of `coef_`."""

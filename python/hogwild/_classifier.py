@@ -210,9 +210,14 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
     def _get_label_names(self) -> tuple[str, ...]:
         return self._encoding.names
 
-    def _insert_coefficients(self, coef: np.ndarray, intercept: np.ndarray) -> Model:
+    def _restore_output_order(self, values: np.ndarray) -> np.ndarray:
         outputs, sign = self._encoding.match_outputs(self._model)
-        return super()._insert_coefficients(sign * coef[outputs.argsort()], sign * intercept[outputs.argsort()])
+        return sign * values[outputs.argsort()]
+
+    def _list_model_classes(self) -> np.ndarray:
+        labels = self._encoding.labels
+        order = labels.argsort()
+        return self.classes_[order[np.searchsorted(labels[order], self._model.labels)]]
 
     def _order_outputs(self, scores: np.ndarray) -> np.ndarray:
         outputs, sign = self._encoding.match_outputs(self._model)
@@ -254,13 +259,17 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
         """
         check_is_fitted(self)
         classes = self.classes_.tolist()
-        is_binary = len(self.coef_) == 1
+        is_binary = self._model.n_outputs == 1
         if label not in classes and not (is_binary and label is None):
             raise ValueError(f"label={label!r}; expected one of the classes {classes}")
 
         if is_binary:
             return self._name_weights(-self.coef_[0] if label == classes[0] else self.coef_[0])
-        return self._name_weights(self.coef_[classes.index(label)])
+        if "coef_" in vars(self):  # The user may have changed it.
+            return self._name_weights(self.coef_[classes.index(label)])
+
+        outputs, _ = self._encoding.match_outputs(self._model)
+        return self._name_weights(self._model.to_coefficients(self._count_columns(), outputs[classes.index(label)])[0])
 
     @per_partition
     def decision_function(self, X: Features) -> np.ndarray:
@@ -294,7 +303,7 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
             Class with the highest score, unless `threshold` decides. A loaded multi-label model gives a matrix instead,
             with a column of 0 and 1 for each class.
         """
-        return self._choose_classes(self._compute_scores(X))
+        return self._reduce_scores(X, self._choose_classes)
 
     def _choose_classes(self, scores: np.ndarray) -> np.ndarray:
         """Return the prediction for each row of `scores`, which has the shape (n_samples, n_outputs)."""
@@ -385,7 +394,8 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
         Parameters
         ----------
         X : {array-like, sparse matrix, table} of shape (n_samples, n_features)
-            Training samples. A Dask DataFrame or array is trained on by its workers; see docs/how-to/clusters.md.
+            Training samples. A list or a Series of strings is one column of text.
+            A Dask DataFrame or array is trained on by its workers; see docs/how-to/clusters.md.
         y : array-like of shape (n_samples,)
             Class labels.
         sample_weight : array-like of shape (n_samples,), default=None

@@ -41,6 +41,8 @@ class Rows:
         For a matrix, a number below 2³² for the group of each row.
     group_column : str or None
         For a table, the name of the column that holds the argument `groups`.
+    text_column : str or None
+        If X was a list of strings, the name of its column. That column is a text, however short the strings are.
     """
 
     X: Any
@@ -49,6 +51,7 @@ class Rows:
     label_name: str = "label"
     groups: np.ndarray | None = None
     group_column: str | None = None
+    text_column: str | None = None
 
     @property
     def is_table(self) -> bool:
@@ -265,6 +268,8 @@ def _plan_recipe(rows: Rows, column_kinds: Mapping[str, str]) -> _Layout:
     def is_in_ignored_struct(field: Any) -> bool:
         return is_nested(field) and "ignored" in map(column_kinds.get, list_parents(field.name))
 
+    if rows.text_column:
+        column_kinds = {rows.text_column: "text", **column_kinds}
     names = [field.name for field in rows.X.schema if field.name in column_kinds or not is_in_ignored_struct(field)]
     kinds = {name: "group" if name == rows.group_column else column_kinds.get(name) for name in names}
     label = make_unique_name(rows.label_name, list(kinds))

@@ -40,6 +40,28 @@ def is_table(X: object) -> bool:
     return _is_pandas(X) or (has_columns and hasattr(kind, "__arrow_c_stream__"))
 
 
+def is_list_of_strings(X: Any) -> bool:
+    """Return True for a list, a tuple, a Series or a vector whose first value that is not missing is a string."""
+    is_arrow_array = hasattr(X, "to_pylist") and hasattr(X, "null_count")
+    if not (isinstance(X, list | tuple) or is_arrow_array or len(getattr(X, "shape", ())) == 1) or sparse.issparse(X):
+        return False
+    if is_arrow_array:
+        return "string" in str(X.type) and X.type.num_fields == 0
+    return isinstance(next((value for value in X if not _is_missing(value)), "" if len(X) else None), str)
+
+
+def strings_to_arrow(strings: Any, name: str) -> Any:
+    """Convert values that satisfy is_list_of_strings() to a ``pyarrow.Table`` with the one column `name`."""
+    pyarrow = import_pyarrow()
+    if "pandas" in sys.modules and isinstance(strings, sys.modules["pandas"].Series | sys.modules["pandas"].Index):
+        column = _convert_series(sys.modules["pandas"].Series(strings))
+    elif hasattr(strings, "__arrow_c_stream__") or hasattr(strings, "__arrow_c_array__"):
+        column = strings if isinstance(strings, pyarrow.Array) else pyarrow.chunked_array(strings)
+    else:
+        column = convert_values(strings.tolist() if hasattr(strings, "tolist") else list(strings))
+    return to_arrow(pyarrow.table([column], [name]))
+
+
 def as_frame(table: Any) -> Frame:
     """Return `table` as a frame, without copying its values."""
     return table if _is_pandas(table) else import_pyarrow().table(table)

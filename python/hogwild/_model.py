@@ -163,19 +163,20 @@ class Model:
         end = np.searchsorted(self.features, scaled.max(initial=-1), side="right")
         return np.append(np.union1d(scaled, self.features[:end]), self.features[end:])
 
-    def to_coefficients(self, n_columns: int) -> np.ndarray:
-        """Return the coefficients, of shape (n_outputs, n_coefficients), in the units of X."""
+    def to_coefficients(self, n_columns: int, output: int | None = None) -> np.ndarray:
+        """Return the coefficients in the units of X, with a row for each output, or only for the given `output`."""
+        weights = self.weights if output is None else self.weights[:, [output]]
         n_coefficients, positions = n_columns, self.features
         if self.recipe is not None:
             features = self.list_coefficient_features(n_columns)
             n_coefficients, positions = len(features), np.searchsorted(features, self.features)
 
-        coef = np.zeros((self.n_outputs, n_coefficients))
-        if sparse.issparse(self.weights):
-            pairs = self.weights.tocoo()
+        coef = np.zeros((weights.shape[1], n_coefficients))
+        if sparse.issparse(weights):
+            pairs = weights.tocoo()
             coef[pairs.col, positions[pairs.row]] = pairs.data
         else:
-            coef[:, positions] = self.weights.T
+            coef[:, positions] = weights.T
 
         # Undo the standardization: w·(x − mean)/deviation = coef·x − coef·mean, where coef = w/deviation.
         scaled, _, deviations = self._locate_scales(n_columns)
@@ -184,16 +185,20 @@ class Model:
 
     def to_intercepts(self) -> np.ndarray:
         """Return the intercepts that go with `to_coefficients`."""
-        intercept = np.zeros(self.n_outputs) if self.intercept is None else self.intercept.copy()
+        intercept = np.zeros(self.n_outputs) if self.intercept is None else self.intercept
+        return intercept - self._score_means()
+
+    def _score_means(self) -> np.ndarray:
+        """Return coef·mean for each output, which is what standardizing the numbers adds to the intercepts."""
         if self.recipe is None:
-            return intercept
+            return np.zeros(self.n_outputs)
 
         scaled, means, deviations = self.recipe.scales
         has_weights = np.isin(scaled, self.features[: np.searchsorted(self.features, scaled.max(initial=-1)) + 1])
         weights = self.weights[np.searchsorted(self.features, scaled[has_weights])]
         coef = np.zeros((len(scaled), self.n_outputs))
         coef[has_weights] = weights.toarray() if sparse.issparse(weights) else weights
-        return intercept - (coef.T / deviations) @ means
+        return (coef.T / deviations) @ means
 
     @cached_property
     def sparse_weights_by_column(self) -> sparse.csr_matrix:
@@ -202,6 +207,18 @@ class Model:
         row_sizes[self.features] = np.diff(self.weights.indptr)
         starts = np.append(0, row_sizes.cumsum())
         return sparse.csr_matrix((self.weights.data, self.weights.indices, starts), (len(row_sizes), self.n_outputs))
+
+    def with_intercepts(self, intercept: np.ndarray) -> Model:
+        """Return the model with the same weights, for which `to_intercepts` gives `intercept`."""
+        return self.with_fields(**self._make_intercept_fields(intercept + self._score_means()))
+
+    def _make_intercept_fields(self, intercept: np.ndarray) -> dict[str, Any]:
+        """Return the fields of the file that change if the standardized features get this `intercept`."""
+        has_intercept = self.intercept is not None or intercept.any()
+        fields = {"intercepts": np.asarray(intercept if has_intercept else [], "<f8")}
+        if self.max_rate:  # The bound suits only the scale of the trained model.
+            fields["max_rate"] = None
+        return fields
 
     def with_coefficients(self, coef: np.ndarray, intercept: np.ndarray) -> Model:
         """Return the model for which `to_coefficients` gives `coef`, and `to_intercepts` gives `intercept`."""
@@ -214,13 +231,11 @@ class Model:
         # The file lists only the features that have a nonzero weight.
         is_used = weights.any(axis=1)
         features = self.list_coefficient_features(coef.shape[1])[is_used]
-        has_intercept = self.intercept is not None or intercept.any()
-        fields = {
+        fields = self._make_intercept_fields(intercept) | {
             "feature_count": max(self.n_features, int(features.max(initial=-1)) + 1),
             "features": features.astype("<u4"),
             "pattern": None,
             "weights": weights[is_used].astype("<f8"),
-            "intercepts": np.asarray(intercept if has_intercept else [], "<f8"),
         }
 
         # The pattern of the state may borrow its outputs from the pattern of the weights, which is dropped.
@@ -228,13 +243,17 @@ class Model:
         if (pattern := stored.get("state_pattern")) and len(pattern["outputs"]) < pattern["starts"][-1]:
             fields["state_pattern"] = pattern | {"outputs": stored["pattern"]["outputs"]}
 
-        if self.max_rate:  # The bound suits only the scale of the trained model.
-            fields["max_rate"] = None
-
         # The statistics of the terms hold only for the trained weights.
         if not np.array_equal(coef, self.to_coefficients(coef.shape[1])):
             fields |= {"term_means": None, "column_shares": None}
         return self.with_fields(**fields)
+
+    def with_one_weight_per_feature(self) -> Model:
+        """Return a model that has the same features and recipe, but a single weight of 1 for each feature."""
+        count = len(self.features)
+        pattern = {"starts": np.arange(count + 1, dtype="<u4"), "outputs": np.zeros(count, "<u2")}
+        dropped = dict.fromkeys(["state", "state_pattern", "term_means", "column_shares"])
+        return self.with_fields(pattern=pattern, weights=np.ones(count, "<f8"), **dropped)
 
     def _locate_scales(self, n_columns: int) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
         """Return the positions of the standardized features among the coefficients, their means and their divisors."""

@@ -32,6 +32,8 @@ def save_model(model: Model, path: str | os.PathLike) -> None:
 @lru_cache(maxsize=1)  # callers read `coef_names_` in loops
 def export_feature_names(model: Model) -> dict[int, str]:
     """Return the names that the program derives from the recipe of `model`, by zero-based feature."""
+    if model.n_outputs > 1:  # The table would repeat each name for every class.
+        model = model.with_one_weight_per_feature()
     with tempfile.TemporaryDirectory(prefix="hogwild-") as directory, create_memory_file(model.content) as binary:
         table = Path(directory, "weights.csv")
         with collect_warnings():  # drops the warnings, which are about a file that the user never sees

@@ -155,7 +155,8 @@ class HogwildRegressor(RegressorMixin, LinearModel):
         Parameters
         ----------
         X : {array-like, sparse matrix, table} of shape (n_samples, n_features)
-            Training samples. A Dask DataFrame or array is trained on by its workers; see docs/how-to/clusters.md.
+            Training samples. A list or a Series of strings is one column of text.
+            A Dask DataFrame or array is trained on by its workers; see docs/how-to/clusters.md.
         y : array-like of shape (n_samples,)
             Targets.
         sample_weight : array-like of shape (n_samples,), default=None

@@ -45,12 +45,16 @@ def validate_rows(
         raise ValueError(f"{type(estimator).__name__} requires y to be passed, but the target y is None")
     targets, label_name = validate_targets(y, is_regressor(estimator)), get_label_name(y)
 
+    text_column = None
     if not reset:
         X = validate_features(estimator, X, is_update=True)
         if isinstance(X, np.ndarray):
             _frames.reject_missing_values(X)
     elif _frames.is_table(X):
         X = _validate_new_table(estimator, _frames.as_frame(X))
+    elif _frames.is_list_of_strings(X):
+        text_column = _name_text_column(X)
+        X = _validate_new_table(estimator, _frames.strings_to_arrow(X, text_column))
     else:
         X = _validate_new_matrix(estimator, X)
 
@@ -63,6 +67,7 @@ def validate_rows(
     if sample_weights is not None and not sample_weights.any():
         raise ValueError("sample_weight must have at least one weight that is not zero")
     rows, targets = make_rows(X, targets, sample_weights, label_name)
+    rows = replace(rows, text_column=text_column)
     if groups is None:
         return rows, targets
 
@@ -72,6 +77,12 @@ def validate_rows(
     recipe = None if reset else estimator._model.recipe
     kept_groups = groups if sample_weights is None else groups[sample_weights != 0]
     return _add_groups(rows, kept_groups, recipe), targets
+
+
+def _name_text_column(strings: Any) -> str:
+    """Return the name of the column for a list or a Series of `strings`."""
+    name = getattr(strings, "name", None)
+    return _frames.to_name(name) if isinstance(name, str) and name.strip() else "text"
 
 
 def _is_missing(value: Any) -> bool:
@@ -274,6 +285,17 @@ def validate_features(estimator: Any, X: Features, is_update: bool = False) -> A
 
 def _to_table(estimator: Any, X: Features, recipe: Recipe) -> Any:
     """Convert texts, or rows without column names, to a ``pyarrow.Table`` for `recipe`."""
+    if isinstance(X, str):
+        raise ValueError("X is a single string; expected a list of strings, such as [X]")
+    if _frames.is_list_of_strings(X) or (isinstance(X, list | tuple) and not X):
+        names = estimator._list_used_columns() or ["text"]
+        if len(names) > 1:
+            raise ValueError(
+                f"X is a list of strings, but the model reads {len(names)} columns; "
+                f"pass a DataFrame with the columns {', '.join(map(repr, names[:20]))}"
+            )
+        return _frames.strings_to_arrow(X, names[0])
+
     if recipe.is_for_text:
         return _frames.array_to_arrow(np.array(X, dtype=object).reshape(len(X), -1), ["text"])
     table = _frames.array_to_arrow(X, [column.name for column in recipe.input_columns])
