@@ -1,7 +1,7 @@
 """Draws the results as SVG. PLOTS has the plots by the names of their files in docs/images."""
 
 import math
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from .plan import SCALING_RUNS
 from .store import Store, find_max_cpu_seconds, find_max_link_megabytes
@@ -29,12 +29,26 @@ def draw_line(points: list[Point], style: str) -> str:
     return f'<polyline points="{coordinates}" fill="none" {style}/>'
 
 
-def choose_ticks(max_value: float) -> list[float]:
-    """Return evenly spaced round numbers, from 0 to at least `max_value`."""
-    min_step = max_value / MAX_GRID_STEPS
+def draw_image(title: str, elements: Iterable[str]) -> str:
+    """Return an SVG file that is two panels wide."""
+    width = 2 * PANEL_WIDTH
+    lines = [
+        f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {width} {HEIGHT}" width="{width}" height="{HEIGHT}"',
+        f'  font-family="Helvetica, Arial, sans-serif" font-size="14" text-anchor="middle" fill="{BLACK}">',
+        f"<title>{title}</title>",
+        '<rect width="100%" height="100%" fill="white"/>',
+        *elements,
+        "</svg>",
+    ]
+    return "\n".join(lines) + "\n"
+
+
+def choose_ticks(max_value: float, min_value: float = 0) -> list[float]:
+    """Return evenly spaced round numbers that enclose both values."""
+    min_step = (max_value - min_value) / MAX_GRID_STEPS
     magnitude = 10 ** math.floor(math.log10(min_step))
     step = next(factor * magnitude for factor in (1, 2, 5, 10) if factor * magnitude >= min_step)
-    return [index * step for index in range(math.ceil(max_value / step) + 1)]
+    return [index * step for index in range(math.floor(min_value / step), math.ceil(max_value / step) + 1)]
 
 
 def draw_panel(title: str, measured: Series, digits: int, ideal: Series | None = None) -> Iterator[str]:
@@ -77,19 +91,13 @@ def draw_scaling(store: Store) -> str:
     megabytes = {run.nodes: store.median(run, find_max_link_megabytes) for run in clusters}
     ideal_seconds = {nodes: store.median(alone, find_max_cpu_seconds) / nodes for nodes in seconds}
 
-    width = 2 * PANEL_WIDTH
     elements = [
-        f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {width} {HEIGHT}" width="{width}" height="{HEIGHT}"',
-        f'  font-family="Helvetica, Arial, sans-serif" font-size="14" text-anchor="middle" fill="{BLACK}">',
-        "<title>The CPU time and the traffic of the busiest node, by the number of nodes</title>",
-        '<rect width="100%" height="100%" fill="white"/>',
         *draw_panel("CPU seconds of the busiest node", seconds, digits=1, ideal=ideal_seconds),
         f'<g transform="translate({PANEL_WIDTH})">',
         *draw_panel("Megabytes on the busiest link", megabytes, digits=0),
         "</g>",
-        "</svg>",
     ]
-    return "\n".join(elements) + "\n"
+    return draw_image("The CPU time and the traffic of the busiest node, by the number of nodes", elements)
 
 
 PLOTS = {"scaling.svg": draw_scaling}

@@ -10,8 +10,7 @@ from argparse import Namespace
 from datetime import datetime
 from pathlib import Path
 
-from bench import harness
-from bench.harness import Command, RunError, limit_cpu
+from bench.harness import Command, RunError, limit_cpu, measure_test_loss
 from bench.harness.groups import POLL_SECONDS, ProcessGroup
 from bench.harness.limits import limit_running_process
 from bench.harness.network import WITHOUT_NET_ADMIN, create_hosts
@@ -152,9 +151,8 @@ class Measurement:
         }
 
     def measure_test_loss(self) -> float:
-        model, report = self.find_output(self.survivors[0]) / "model.bin", self.directory / "test.json"
-        harness.run([self.hogwild, "predict", model, format_source(self.data.test), "--report", report])
-        return round(json.loads(report.read_text())["metrics"]["log_loss"], 6)
+        model = self.find_output(self.survivors[0]) / "model.bin"
+        return round(measure_test_loss(self.hogwild, model, format_source(self.data.test)), 6)
 
 
 def measure(run: Run, store: Store, options: Namespace) -> dict:

@@ -6,7 +6,15 @@ and prints their medians as a table.
 `limits`, `network` and `groups` imitate several machines on one host.
 """
 
-from .files import cache_directory, cached_file, drop_from_page_cache, make_row_file, scratch_directory, synthetic_text
+from .files import (
+    cache_directory,
+    cached_file,
+    drop_from_page_cache,
+    make_row_file,
+    measure_test_loss,
+    scratch_directory,
+    synthetic_text,
+)
 from .limits import limit_cpu, limit_memory
 from .nodes import Node, Swarm, fetch
 from .options import (
@@ -50,6 +58,7 @@ __all__ = [
     "limit_memory",
     "make_row_file",
     "make_parser",
+    "measure_test_loss",
     "median_by_field",
     "parse_count",
     "parse_counts",

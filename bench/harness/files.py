@@ -1,6 +1,7 @@
 """Keeps generated data between runs, and provides a directory for all other files."""
 
 import contextlib
+import json
 import os
 import tempfile
 from collections.abc import Callable, Iterator
@@ -49,6 +50,15 @@ def make_row_file(hogwild: Path, source: str | Path, path: Path) -> Path:
     """Convert `source` to hogwild's binary format, which needs no parsing. Return `path`."""
     run([hogwild, "data", "convert", source, path])
     return path
+
+
+def measure_test_loss(hogwild: Path, model: Path, source: str | Path) -> float:
+    """Return the log loss of a model on the rows of `source`, or the RMSE of a regression."""
+    with tempfile.TemporaryDirectory() as directory:
+        report = Path(directory, "test.json")
+        run([hogwild, "predict", model, source, "--report", report])
+        metrics = json.loads(report.read_text())["metrics"]
+    return metrics.get("log_loss") or metrics["rmse"]
 
 
 def drop_from_page_cache(path: Path) -> None:

@@ -22,8 +22,9 @@ from sklearn.preprocessing import normalize
 from bench.data import debian, real
 from bench.data.arrays import draw_normal, draw_two_classes
 from bench.data.tables import zipf_cdf
+from bench.experiments.data import find_labels
 from bench.harness import cached_file
-from bench.peers.learners import Features, find_labels, is_table
+from bench.peers.learners import Features, is_table
 
 Samples = tuple[Features, np.ndarray]
 MAX_TEST_ROWS = 5000

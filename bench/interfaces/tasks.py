@@ -4,7 +4,6 @@ import contextlib
 import copy
 import hashlib
 import importlib.metadata
-import json
 import sys
 from collections.abc import Callable
 from functools import partial
@@ -15,9 +14,10 @@ import numpy as np
 import polars as pl
 from sklearn.model_selection import KFold
 
-from bench.harness import REPOSITORY, Command, cached_file, require_tool, run
+from bench.experiments.data import format_source
+from bench.harness import REPOSITORY, Command, cached_file, measure_test_loss, require_tool, run
 from bench.harness.servers import Server, run_server, serve_model
-from bench.peers.learners import Features, Learner, find_labels, read_labelled_rows, read_table
+from bench.peers.learners import Features, Learner, read_labelled_rows, read_table
 from bench.peers.online import CLUSTER_NODES, FastText
 
 from .inputs import Input, load_input, take_rows
@@ -98,11 +98,6 @@ def cross_validate(learner: Learner, X: Features, y: np.ndarray) -> None:
     learner.fit(X, y)
 
 
-def format_source(path: Path) -> str:
-    """Return the argument that names a file of labelled rows to hogwild."""
-    return f"{path},{find_labels(path)}" if path.suffix == ".npy" else str(path)
-
-
 def format_options(data: Input, row_count: int, penalty: float) -> Command:
     """Return hogwild's options for training on `row_count` rows. With the penalty 0, it chooses its own."""
     loss = "--loss", "logistic" if data.class_count else "squared"
@@ -141,8 +136,7 @@ class Training:
             command += ["--cv", FOLDS]
 
         def read_loss() -> float:
-            run([self.hogwild, "predict", MODEL, format_source(data.test_file()), "--report", "test.json"])
-            return json.loads(Path("test.json").read_text())["metrics"]["log_loss" if data.class_count else "rmse"]
+            return measure_test_loss(self.hogwild, MODEL, format_source(data.test_file()))
 
         contestant = time_program("hogwild", command)._replace(compute_loss=read_loss)
         # The peak of a cluster would be that of one node.

@@ -19,6 +19,8 @@ from sklearn.datasets import load_svmlight_file
 from sklearn.feature_extraction.text import TfidfVectorizer
 from sklearn.preprocessing import FunctionTransformer, OneHotEncoder, StandardScaler
 
+from bench.experiments.data import find_labels
+
 Features = Any  # a table, an array or a sparse matrix
 
 
@@ -32,10 +34,6 @@ def is_text(X: Features) -> bool:
 
 def list_categoricals(table: Features) -> list[str]:
     return [name for name, dtype in zip(table.columns, table.dtypes) if str(dtype).lower().startswith("categor")]
-
-
-def find_labels(array: Path) -> Path:
-    return array.with_suffix(".labels.npy")
 
 
 def read_table(path: Path) -> pl.DataFrame:

@@ -1,9 +1,13 @@
 """Starts Vowpal Wabbit from its Python package."""
 
 import importlib.util
+import re
 import sys
+from pathlib import Path
 
-COMMAND = [sys.executable, "-m", "vowpalwabbit"]
+from bench.harness import run
+
+COMMAND = [sys.executable, "-m", "vowpalwabbit", "--loss_function", "logistic"]
 
 
 def is_installed() -> bool:
@@ -15,3 +19,9 @@ def run_pass(arguments: str) -> None:
     import vowpalwabbit
 
     vowpalwabbit.Workspace(f"--quiet --loss_function logistic {arguments}").finish()
+
+
+def measure_test_loss(model: str | Path, lines: Path) -> float:
+    """Return the log loss of a model on a file in Vowpal Wabbit's format."""
+    tested = run([*COMMAND, "--data", lines, "--initial_regressor", model, "--testonly"])
+    return float(re.search(r"average loss = (\S+)", tested.stdout + tested.stderr)[1])

@@ -25,23 +25,14 @@ Needs: Debian 12's apt sources; apt-get install fasttext time wordnet-base wrk
 """
 
 import contextlib
-import os
 import re
 import sys
-import warnings
 from pathlib import Path
 
 from bench.experiments.store import describe_build_and_host
 from bench.harness import make_parser, scratch_directory, use_python_package
 from bench.interfaces.results import compute_ratio, format_results, store_result
-from bench.interfaces.timing import compete
-
-
-def use_one_core() -> None:
-    """Confine this process and its children to one core. Libraries size their thread pools when they are imported."""
-    os.sched_setaffinity(0, {max(os.sched_getaffinity(0))})
-    # With the batch policy, a thread that wakes up does not interrupt another. Vowpal Wabbit's two threads need that.
-    os.sched_setscheduler(0, os.SCHED_BATCH, os.sched_param(0))
+from bench.interfaces.timing import compete, prepare_process
 
 
 def main() -> None:
@@ -52,7 +43,7 @@ def main() -> None:
     options = parser.parse_intermixed_args()
     setup = describe_build_and_host(options.hogwild)
 
-    use_one_core()
+    prepare_process()
     from bench.interfaces.inputs import load_input
     from bench.interfaces.rows import ROWS
     from bench.interfaces.tasks import list_contestants
@@ -65,8 +56,6 @@ def main() -> None:
         print("\n".join(row.name for row in rows))
         return
 
-    warnings.simplefilter("ignore")  # The loss shows whether a solver has converged.
-    os.environ["PATH"] = f"{Path(sys.executable).parent}:{os.environ['PATH']}"  # hogwild reads Parquet with pyarrow.
     results = []
     with use_python_package(options.hogwild):
         for row in rows:

@@ -41,7 +41,6 @@ from bench.harness import (
     print_header,
     print_row,
     read_memory_kib,
-    run,
     scratch_directory,
     take_turns,
 )
@@ -169,12 +168,8 @@ def measure_cluster(options: Namespace, megabytes: int) -> Result:
 
 def measure_vw(options: Namespace, megabytes: int) -> Result:
     train, test = prepare_files(options, "vw")
-    command = [*vowpal_wabbit.COMMAND, "--loss_function", "logistic"]
-    group = run_alone([*command, "--data", train, "--final_regressor", "model"], megabytes)
-
-    tested = run([*command, "--data", test, "--initial_regressor", "model", "--testonly"])
-    loss = float(re.search(r"average loss = (\S+)", tested.stdout + tested.stderr)[1])
-    return summarize([group], exact_passes=0, test_loss=loss)
+    group = run_alone([*vowpal_wabbit.COMMAND, "--data", train, "--final_regressor", "model"], megabytes)
+    return summarize([group], exact_passes=0, test_loss=vowpal_wabbit.measure_test_loss("model", test))
 
 
 JOBS = {"train": measure_train, "cluster": measure_cluster, "vw": measure_vw}

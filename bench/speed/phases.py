@@ -24,6 +24,7 @@ from bench.experiments.real_files import prepare_files
 from bench.harness import (
     add_jobs,
     make_parser,
+    measure_test_loss,
     median_by_field,
     print_header,
     print_row,
@@ -52,9 +53,8 @@ def measure(hogwild: Path, data: Data, variant: str, seed: int) -> Result:
     with scratch_directory():
         outputs = "--model", "model.bin", "--report", "train.json"
         run([hogwild, "train", *data.training_arguments, *VARIANTS[variant], "--seed", seed, *outputs])
-        run([hogwild, "predict", "model.bin", format_source(data.test), "--report", "test.json"])
         training = json.loads(Path("train.json").read_text())["result"]
-        test_loss = json.loads(Path("test.json").read_text())["metrics"]["log_loss"]
+        test_loss = measure_test_loss(hogwild, Path("model.bin"), format_source(data.test))
     return Result(training["exact_passes"] or 0, training["elapsed_seconds"], test_loss)
 
 
